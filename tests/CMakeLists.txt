@@ -15,7 +15,7 @@ endif()
 set(on_local_cluster troupe run --local --cpus 4)
 
 # The repository itself.
-foreach(check Layers Wording Docs)
+foreach(check Layers Wording Vocabulary Docs)
   string(TOLOWER ${check} name)
   troupe_test(Lint.${check} LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_${name}.py)
 endforeach()

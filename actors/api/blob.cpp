@@ -9,9 +9,9 @@
 
 namespace troupe {
 
-Blobs::Blobs() : folder_(checked(BlobFolder::open(checked(blobs_path())))) {}
+Blobs::Blobs() : directory_(checked(BlobDirectory::open(checked(blobs_path())))) {}
 Blobs::Blobs(const std::string& place)
-    : folder_(checked(BlobFolder::open(s3::is_address(place) ? checked(blobs_path()) : place))) {
+    : directory_(checked(BlobDirectory::open(s3::is_address(place) ? checked(blobs_path()) : place))) {
   if (s3::is_address(place)) far_ = checked(s3::Bucket::open(place));
 }
 
@@ -19,26 +19,26 @@ std::string Blobs::add(std::string_view bytes) { return checked(store().add(byte
 std::string Blobs::add_file(const std::string& path) { return checked(store().add_file(path)); }
 
 std::string Blobs::path(const std::string& blob) {
-  if (folder_.has(blob)) return folder_.path_of(blob);
-  if (far_) return folder_.path_of(checked(folder_.add(checked(far_->read(blob)))));
+  if (directory_.has(blob)) return directory_.path_of(blob);
+  if (far_) return directory_.path_of(checked(directory_.add(checked(far_->read(blob)))));
   if (!Process::running())
     throw_failure(Error(ErrorKind::not_found, fmt::format("blob {} not found on this machine", blob)));
-  checked(ClusterBlobs(folder_).fetch(blob));
-  return folder_.path_of(blob);
+  checked(ClusterBlobs(directory_).fetch(blob));
+  return directory_.path_of(blob);
 }
 
 std::string Blobs::read(const std::string& blob) {
   if (far_) return checked(far_->read(blob));
   (void)path(blob);
-  return checked(folder_.read(blob));
+  return checked(directory_.read(blob));
 }
 
 void Blobs::share(const std::string& name, const std::vector<std::string>& blobs) {
   if (far_)
     for (const std::string& blob : blobs) (void)path(blob);
-  checked(ClusterBlobs(folder_).share(name, blobs));
+  checked(ClusterBlobs(directory_).share(name, blobs));
 }
-void Blobs::unshare(const std::string& name) { checked(ClusterBlobs(folder_).unshare(name)); }
+void Blobs::unshare(const std::string& name) { checked(ClusterBlobs(directory_).unshare(name)); }
 
 void Blobs::bind(const std::string& name, const std::string& blob, const std::optional<std::string>& before,
                  const std::vector<std::string>& needed) {
@@ -49,8 +49,8 @@ std::uint64_t Blobs::collect(const std::vector<std::string>& at_once) {
 }
 void Blobs::unbind(const std::string& name) { checked(store().unbind(name)); }
 std::string Blobs::find(const std::string& name) { return checked(store().find(name)); }
-std::vector<std::pair<std::string, std::string>> Blobs::list(const std::string& folder) {
-  return checked(store().list(folder));
+std::vector<std::pair<std::string, std::string>> Blobs::list(const std::string& directory) {
+  return checked(store().list(directory));
 }
 
 }  // namespace troupe

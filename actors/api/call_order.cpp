@@ -34,7 +34,7 @@ void warn_if_still_held(Lane& lane, Route& route, CallState& state) {
                     "is not ready; calls from one thread to one actor run in order",
                     to_string(actor), kWarnAfterSeconds));
   };
-  set_alarm(lane, steady_ns() + kWarnAfterSeconds * 1'000'000'000, std::move(warn), Runs::during_methods);
+  start_timer(lane, steady_ns() + kWarnAfterSeconds * 1'000'000'000, std::move(warn), Runs::during_methods);
 }
 
 }  // namespace

@@ -95,7 +95,7 @@ const ClassTable& function_table() {
     }
     methods.push_back({&FunctionWorker::decode_retire, false});
     methods.push_back({&FunctionWorker::decode_stand_in_report, false});
-    methods.push_back({&decode_vigil, false});
+    methods.push_back({&decode_exit_watch, false});
     methods.push_back({&decode_ping, false});
     return ClassTable{"functions",
                       &FunctionWorker::construct,

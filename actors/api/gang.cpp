@@ -9,8 +9,8 @@
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/lane/user_code_scope.h"
-#include "runtime/process/process.h"
 #include "runtime/process/preemption_warning.h"
+#include "runtime/process/process.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -80,14 +80,14 @@ Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>>
   held->ends = !request.detached;
   if (request.name.empty()) {
     held->id =
-        Process::get().create_gang(std::move(request), [refused = held->refused](Result<GangNews> made) {
+        Process::get().create_gang(std::move(request), [refused = held->refused](Result<GangUpdate> made) {
           if (made) return;
           log(Level::warning, "a gang was refused: " + made.error().message);
           *refused = made.error();
         });
   } else {
     GangId asked;
-    held->id = detail::answered<GangNews>([&](Answer<GangNews> answer) {
+    held->id = detail::answered<GangUpdate>([&](Answer<GangUpdate> answer) {
                  asked = Process::get().create_gang(std::move(request), std::move(answer));
                })
                    .get()
@@ -128,18 +128,18 @@ ActorOptions Gang::seat() const {
   return options;
 }
 
-Future<GangNews> Gang::news(std::optional<std::uint32_t> after) const {
+Future<GangUpdate> Gang::next_update(std::optional<std::uint32_t> after) const {
   if (!held_) refuse_gang("this gang has no bundles");
-  return detail::answered<GangNews>([&](Answer<GangNews> answer) {
-    auto told = [refused = held_->refused, answer = std::move(answer)](Result<GangNews> found) {
-      answer(!found && *refused ? Result<GangNews>(**refused) : std::move(found));
+  return detail::answered<GangUpdate>([&](Answer<GangUpdate> answer) {
+    auto told = [refused = held_->refused, answer = std::move(answer)](Result<GangUpdate> found) {
+      answer(!found && *refused ? Result<GangUpdate>(**refused) : std::move(found));
     };
     Process::get().await_gang(id(), after, std::move(told));
   });
 }
 
 Future<std::vector<std::string>> Gang::placed() const {
-  return news(0).then([held = held_](const GangNews& found) {
+  return next_update(0).then([held = held_](const GangUpdate& found) {
     if (found.failure) throw_failure(*found.failure);
     if (held->seats.empty()) return found.nodes;
     std::vector<std::string> nodes;
@@ -149,7 +149,7 @@ Future<std::vector<std::string>> Gang::placed() const {
 }
 
 Future<std::string> Gang::waiting() const {
-  return news(std::nullopt).then([](const GangNews& found) { return found.waiting; });
+  return next_update(std::nullopt).then([](const GangUpdate& found) { return found.waiting; });
 }
 
 void Gang::remove() {

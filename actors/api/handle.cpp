@@ -139,7 +139,7 @@ struct EmptySource final : CallSource {
 }  // namespace
 
 Invocation* decode_ping(Reader&) { return new Ping; }
-Invocation* decode_vigil(Reader&) { return new Vigil; }
+Invocation* decode_exit_watch(Reader&) { return new ExitWatch; }
 
 void no_such_constructor(const char* class_name, const std::string& structure) {
   throw DecodeError(std::string(class_name) + " has no constructor that takes " +
@@ -160,7 +160,7 @@ Future<Error> end_of(const std::shared_ptr<ActorRef>& actor) {
   Lane& lane = calling_lane();
   auto call = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane));
   auto told = Ref<LaterState<Error>>::adopt(new LaterState<Error>(lane, call.get()));
-  EmptySource<Vigil> source;
+  EmptySource<ExitWatch> source;
   CallRequest request;
   request.method = kVigil;
   request.retries = std::numeric_limits<int>::max();  // to the next incarnation

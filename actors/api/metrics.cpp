@@ -32,7 +32,7 @@ telemetry::Histogram histogram(const std::string& name, const std::string& help,
 
 void raise_alarm(const std::string& cause, const std::string& words) {
   static const std::string process = std::to_string(telemetry::new_arrow());
-  telemetry::post_alarm(cause, process, words);
+  telemetry::post_alert(cause, process, words);
 }
 
 void telemetry::show(const std::string& board, const std::string& key, const std::string& json, bool lasts) {

@@ -22,8 +22,8 @@ void run_in_order(Lane& lane, F f) {
 
 }  // namespace
 
-PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members,
-                   Writer constructor_arguments)
+PoolOwner::PoolOwner(const ClassTable& table, ActorOptions options, std::size_t members,
+                     Writer constructor_arguments)
     : door_{calling_lane(), nullptr} {
   const ActorOptions& asked = options;  // whose setters have the same names
   if (!asked.name().empty() || asked.detached() || asked.durability()) {
@@ -35,39 +35,39 @@ PoolCrew::PoolCrew(const ClassTable& table, ActorOptions options, std::size_t me
   if (!asked.on_failure())
     options.on_failure([](const ActorFailure&) {});  // whoever waits for its calls is told
   auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
-  Crew::Trade trade;
+  WorkerPool::Trade trade;
   trade.what = std::string("the pool of ") + table.name;
   trade.spawn = [&table, options, arguments, owner = running_actor()] {
     return spawn(table, options, *arguments, owner);
   };
-  CrewRules rules;
-  rules.most = members;
+  AssignmentRules rules;
+  rules.max = members;
   rules.fixed = true;
-  door_.crew = std::make_shared<Crew>(door_.lane, rules, std::move(trade));
-  run_in_order(door_.lane, [crew = door_.crew] { crew->work(); });
+  door_.workers = std::make_shared<WorkerPool>(door_.lane, rules, std::move(trade));
+  run_in_order(door_.lane, [workers = door_.workers] { workers->work(); });
 }
 
-PoolCrew::~PoolCrew() {
+PoolOwner::~PoolOwner() {
   if (!Process::running()) return;
-  run_on(door_.lane, [crew = std::move(door_.crew)] {
-    crew->close(Error(ErrorKind::cancelled, "the pool has shut down"));
+  run_on(door_.lane, [workers = std::move(door_.workers)] {
+    workers->close(Error(ErrorKind::cancelled, "the pool has shut down"));
   });
 }
 
-void PoolDoor::submit(const CallOptions& options, Piece* piece) const {
+void PoolReference::submit(const CallOptions& options, Piece* piece) const {
   piece->retries = std::max(options.retries(), 0);
   piece->after_exceptions = options.after_exceptions();
   if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());
-  run_in_order(lane, [crew = crew, piece] { crew->submit(piece); });
+  run_in_order(lane, [workers = workers, piece] { workers->submit(piece); });
 }
 
-void PoolDoor::resize(std::size_t size) const {
+void PoolReference::resize(std::size_t size) const {
   check_size(size);
-  run_in_order(lane, [crew = crew, size] { crew->resize(size); });
+  run_in_order(lane, [workers = workers, size] { workers->resize(size); });
 }
 
-void PoolDoor::with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const {
-  run_in_order(lane, [crew = crew, use = std::move(use)] { crew->with_members(use); });
+void PoolReference::with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const {
+  run_in_order(lane, [workers = workers, use = std::move(use)] { workers->with_members(use); });
 }
 
 }  // namespace troupe::detail

@@ -8,8 +8,8 @@
 #include <optional>
 #include <utility>
 
-#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/built_in.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
@@ -39,7 +39,7 @@ void finish_at(Lane& lane, std::int64_t at, const Ref<LaterState<void>>& slept) 
   if (lane.stopping())
     fail(Error(ErrorKind::cancelled, "the process is exiting"));
   else
-    slept->follow(set_alarm(lane, at, wake, Runs::between_methods, fail).get());
+    slept->follow(start_timer(lane, at, wake, Runs::between_methods, fail).get());
 }
 
 }  // namespace
@@ -125,7 +125,7 @@ class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_sha
 
   void arm() override {
     if (is_stopped_ || *life_ == nullptr || (*life_)->ended()) return;
-    alarm_ = detail::set_alarm(lane_, advance(), [self = shared_from_this()] { self->queue_tick(); });
+    alarm_ = detail::start_timer(lane_, advance(), [self = shared_from_this()] { self->queue_tick(); });
   }
   void stop() override {
     is_stopped_ = true;

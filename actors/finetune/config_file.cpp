@@ -172,7 +172,7 @@ ParallelConfig read_parallel(const Section& section) {
                   "attention", "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus",
                   "gpus"});
   ParallelConfig parallel{.cpus = section.number("cpus"), .gpus = section.number("gpus")};
-  parallel.is_automatic = section.truth("auto", false);
+  parallel.is_automatic = section.boolean("auto", false);
   if (section.has("cluster")) parallel.cluster_file = paths_of(section, "cluster").front();
   read_count(section, "ranks", parallel.ranks, 1, 65536);
   read_layout(section, parallel);
@@ -288,7 +288,7 @@ Config read_settings(const Section& top) {
     config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
   read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
   config.precision = enum_of(top, "precision", config.precision, {"f32", "bf16"});
-  config.activation_checkpointing = top.truth("activation_checkpointing", false);
+  config.activation_checkpointing = top.boolean("activation_checkpointing", false);
   config.peak_tflops = top.number("peak_tflops", 0);
   config.router_aux_loss_coef = top.number("router_aux_loss_coef", 0);
   if (top.has("local_sgd")) config.local_sgd = read_local_sgd(top.section("local_sgd", "local_sgd"));

@@ -1,10 +1,5 @@
 #include "actors/finetune/files.h"
 
-#include <fmt/core.h>
-
-#include <array>
-#include <fstream>
-
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "troupe/text.h"

@@ -124,7 +124,7 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   request.command = read_command(all);
   std::string workdir = all.text(all.key("workdir", "folder"), ".");
   request.workdir = (fs::absolute(path).parent_path() / workdir).lexically_normal().string();
-  request.uploads = all.truth(all.key("upload_workdir", "ship"), false);
+  request.uploads = all.boolean(all.key("upload_workdir", "ship"), false);
   request.environment = read_environment(all);
   request.name = all.text("name", path.stem().string());
   request.cpus = read_amount(all, "cpus", request.cpus);
@@ -145,13 +145,13 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   request.retries = static_cast<std::uint32_t>(all.integer("retries", request.retries, 0, UINT32_MAX));
   request.queue = all.text("queue");
   request.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
-  request.preemptible = all.truth("preemptible", false);
+  request.preemptible = all.boolean("preemptible", false);
   read_durations(all, request);
   request.output = all.text("output");
   request.error = all.text("error");
   request.array = read_array(all);
   request.after = read_dependencies(all);
-  request.hold = all.truth("hold", false);
+  request.hold = all.boolean("hold", false);
   return request;
 }
 

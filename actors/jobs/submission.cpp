@@ -30,7 +30,7 @@ void prepare_command(const JobRequest& request, JobSpec& spec) {
 
 void remove_upload(const JobSpec& spec, const std::optional<std::string>& head) {
   if (spec.upload_name.empty()) return;
-  BlobFolder local = checked(BlobFolder::open(checked(blobs_path())));
+  BlobDirectory local = checked(BlobDirectory::open(checked(blobs_path())));
   if (auto removed = ClusterBlobs(local, head).unshare(spec.upload_name); !removed)
     fmt::print(stderr, "warning: cannot remove the upload {} from the head: {}\n", spec.upload_name,
                removed.error().message);
@@ -38,7 +38,7 @@ void remove_upload(const JobSpec& spec, const std::optional<std::string>& head) 
 
 void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
   Blobs blobs;
-  folders::Tree tree = folders::pack(blobs, spec.workdir);
+  directories::Tree tree = directories::pack(blobs, spec.workdir);
   if (!tree.outside_links.empty())
     fmt::print(stderr,
                "warning: the upload has {} pointing outside the working directory, such as {}; their targets "
@@ -49,7 +49,7 @@ void upload_workdir(JobSpec& spec, const std::optional<std::string>& head) {
   checked(random_bytes(name));
   spec.tree = tree.blob;
   spec.upload_name = fmt::format("jobs/{:02x}", fmt::join(name, ""));
-  BlobFolder local = checked(BlobFolder::open(checked(blobs_path())));
+  BlobDirectory local = checked(BlobDirectory::open(checked(blobs_path())));
   Result<void> shared = ClusterBlobs(local, head).share(spec.upload_name, tree.blobs);
   if (!shared) remove_upload(spec, head);
   checked(std::move(shared));

@@ -41,14 +41,14 @@ bool is_at_fault(const Plan& plan, const Error& death) {
 
 }  // namespace
 
-std::string node_with_access(const std::string& folder, const std::string& preferred) {
+std::string node_with_access(const std::string& directory, const std::string& preferred) {
   std::vector<NodeDescription> all = nodes();
   std::erase_if(all, [](const NodeDescription& node) { return !node.alive; });
   std::vector<Future<bool>> answers;
   answers.reserve(all.size());
   for (const NodeDescription& node : all)
     answers.push_back(submit<&sees>(FunctionOptions().cpus(0).node(node.name).retries(0).deadline(10s),
-                                    journal_of(folder)));
+                                    journal_of(directory)));
   std::string seeing, blind;
   for (std::size_t i = 0; i < all.size(); ++i) {
     try {
@@ -62,27 +62,27 @@ std::string node_with_access(const std::string& folder, const std::string& prefe
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("neither {} nor any other node can access {}; start a node on this "
                                     "machine (`troupe node --cpus 0`), then run `troupe sweep resume`",
-                                    blind, folder)));
+                                    blind, directory)));
   return blind.empty() ? preferred : seeing;
 }
 
 detail::Launch launch_programs() {
-  return [](const FunctionOptions& options, const Handle<Conductor>& conductor, std::uint32_t worker,
-            const std::string& source, const std::string& folder) {
-    return submit<&run_programs>(options, conductor, worker, source, folder);
+  return [](const FunctionOptions& options, const Handle<SweepController>& controller, std::uint32_t worker,
+            const std::string& source, const std::string& directory) {
+    return submit<&run_programs>(options, controller, worker, source, directory);
   };
 }
 
-Driver::Driver(std::string folder, detail::Launch launch)
-    : folder_(std::move(folder)),
-      lock_(lock_sweep(folder_)),
+Driver::Driver(std::string directory, detail::Launch launch)
+    : directory_(std::move(directory)),
+      lock_(lock_sweep(directory_)),
       launch_(std::move(launch)),
-      source_(plan_record(folder_)),
+      source_(plan_record(directory_)),
       plan_(read_plan(decode_record(source_).source)),
       began_(Clock::now()) {
   ActorOptions options;
-  options.max_restarts(10).within(10min).node(node_with_access(folder_, plan_.needs.node));
-  conductor_ = spawn<Conductor>(options, folder_);
+  options.max_restarts(10).within(10min).node(node_with_access(directory_, plan_.needs.node));
+  controller_ = spawn<SweepController>(options, directory_);
 }
 
 Driver::~Driver() = default;
@@ -101,8 +101,8 @@ std::string Driver::gpu_warning() const {
 }
 
 void Driver::tell_lost(const Worker& worker, const Error& why, bool at_fault) {
-  conductor_.with(CallOptions().retries(5))
-      .call<&Conductor::lost>(worker.number, why.message, at_fault)
+  controller_.with(CallOptions().retries(5))
+      .call<&SweepController::lost>(worker.number, why.message, at_fault)
       .get();
 }
 
@@ -164,10 +164,10 @@ void Driver::hire(std::uint32_t wanted) {
   while (workers_.size() < std::min(wanted, room_)) {
     std::uint32_t number = ++last_worker_;
     if (plan_.needs.nodes == 1) {
-      workers_.push_back({number, launch_(options, conductor_, number, source_, folder_)});
+      workers_.push_back({number, launch_(options, controller_, number, source_, directory_)});
       continue;
     }
-    NodeGroup group = start_node_group(plan_, conductor_, number, source_, folder_);
+    NodeGroup group = start_node_group(plan_, controller_, number, source_, directory_);
     workers_.push_back({number, std::move(group.end), std::move(group.placed), std::move(group.resources)});
   }
 }
@@ -175,7 +175,7 @@ void Driver::hire(std::uint32_t wanted) {
 View Driver::turn() {
   collect();
   look_for_room();
-  View view = conductor_.with(CallOptions().retries(5)).call<&Conductor::view>().get();
+  View view = controller_.with(CallOptions().retries(5)).call<&SweepController::view>().get();
   if (!view.error.empty()) {
     interrupt();
     throw_failure(Error(ErrorKind::unavailable, view.error));
@@ -190,7 +190,7 @@ View Driver::turn() {
   }
   has_run_ = has_run_ || !view.running.empty();
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
-    conductor_.call<&Conductor::close>("the time limit was reached").get();
+    controller_.call<&SweepController::close>("the time limit was reached").get();
   } else if (!view.over) {
     hire(view.wanted);
   }
@@ -205,7 +205,7 @@ void Driver::wait() {
 }
 
 Outcome Driver::outcome() {
-  return conductor_.with(CallOptions().retries(5)).call<&Conductor::outcome>().get();
+  return controller_.with(CallOptions().retries(5)).call<&SweepController::outcome>().get();
 }
 
 // A command's worker terminates it and copies its files back. A function can only be canceled.
@@ -214,16 +214,16 @@ void Driver::interrupt() {
   if (runs_functions) {
     for (Worker& worker : workers_) worker.end.cancel();
   } else {
-    conductor_.call<&Conductor::interrupt>().get();
+    controller_.call<&SweepController::interrupt>().get();
   }
   auto limit = plan_.grace_period + (runs_functions ? 3s : 20s);
   for (auto began = Clock::now();; std::this_thread::sleep_for(50ms)) {
-    View view = conductor_.call<&Conductor::view>().get();
+    View view = controller_.call<&SweepController::view>().get();
     if (view.busy_workers == 0 || Clock::now() - began >= limit + (view.has_lent ? 120s : 0s)) break;
   }
   for (Worker& worker : workers_) worker.end.cancel();
   try {
-    conductor_.call<&Conductor::publish>().get();
+    controller_.call<&SweepController::publish>().get();
   } catch (const Failure& failure) {
     // The journal has everything, and the caller has yet to report why the sweep stopped.
     fmt::print(stderr, "{}the result tables are out of date: {}\n", kWarningPrefix, failure.error().message);

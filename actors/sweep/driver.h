@@ -22,7 +22,7 @@ class Driver {
  public:
   // `folder` has a journal (storage/directory.h); it is absolute, as nodes have other working folders.
   // `launch` submits the function that runs its trials. AlreadyExists: another program runs this sweep.
-  Driver(std::string folder, detail::Launch launch);
+  Driver(std::string directory, detail::Launch launch);
   ~Driver();
   Driver(const Driver&) = delete;
   Driver& operator=(const Driver&) = delete;
@@ -50,12 +50,12 @@ class Driver {
   void look_for_room();
   void hire(std::uint32_t wanted);
 
-  std::string folder_;
+  std::string directory_;
   RecordFile lock_;
   detail::Launch launch_;
   std::string source_;
   Plan plan_;
-  Handle<Conductor> conductor_;
+  Handle<SweepController> controller_;
   std::vector<Worker> workers_;
   std::uint32_t last_worker_ = 0;
   std::uint32_t room_ = 0;
@@ -66,7 +66,7 @@ class Driver {
 
 // Returns a node that can access the sweep's directory, preferably the given one, or `preferred` itself if
 // all nodes can. Throws InvalidArgument if none can.
-std::string node_with_access(const std::string& folder, const std::string& preferred);
+std::string node_with_access(const std::string& directory, const std::string& preferred);
 
 // For trials that are commands.
 detail::Launch launch_programs();

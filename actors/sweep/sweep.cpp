@@ -38,21 +38,21 @@ Value value_of(const Plan& plan, const Assignment& trial, const std::string& nam
   throw_invalid("the parameter {} must be {}, got {}", name, wanted, to_json(value));
 }
 
-std::string usual_folder() { return "sweeps/" + fs::path(own_executable()).filename().string(); }
+std::string usual_directory() { return "sweeps/" + fs::path(own_executable()).filename().string(); }
 
 // `is_watched`: by `troupe sweep run`, which ends this program when it is to stop.
-Outcome drive(const std::string& folder, const detail::Launch& launch, bool is_watched) {
-  Driver driver(folder, launch);
+Outcome drive(const std::string& directory, const detail::Launch& launch, bool is_watched) {
+  Driver driver(directory, launch);
   std::vector<std::string> warnings = driver.plan().warnings;
   warnings.push_back(driver.gpu_warning());
   for (const std::string& warning : warnings)
     if (!warning.empty()) std::fprintf(stderr, "%s%s\n", kWarningPrefix, warning.c_str());
   while (!driver.turn().over) {
-    if (!is_watched && is_asked_to_stop(folder)) {
+    if (!is_watched && is_asked_to_stop(directory)) {
       driver.interrupt();
       throw_failure(
           Error(ErrorKind::cancelled,
-                fmt::format("the sweep in {} was stopped; run the program again to resume it", folder)));
+                fmt::format("the sweep in {} was stopped; run the program again to resume it", directory)));
     }
     driver.wait();
   }
@@ -81,7 +81,7 @@ std::int64_t Trial::whole(const std::string& name) const {
 
 bool Trial::truth(const std::string& name) const {
   Value value = value_of(plan_, assignment_, name);
-  if (const auto* truth = std::get_if<bool>(&value)) return *truth;
+  if (const auto* boolean = std::get_if<bool>(&value)) return *boolean;
   wrong_type(name, value, "a boolean");
 }
 
@@ -108,10 +108,10 @@ std::string Trial::folder() const {
 
 namespace detail {
 
-void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
-                   const std::string& folder, void (*function)(Trial&)) {
+void run_functions(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
+                   const std::string& directory, void (*function)(Trial&)) {
   run_trials(
-      conductor, worker, source, folder,
+      controller, worker, source, directory,
       [&](const Plan& plan, const std::string& here, const Assignment& assignment, Link& link) {
         Trial trial(plan, assignment, here, link);
         try {
@@ -127,8 +127,8 @@ void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, con
       });
 }
 
-Outcome run(const std::string& text, const std::string& folder, const Launch& launch) {
-  std::string path = fs::absolute(folder.empty() ? usual_folder() : folder).string();
+Outcome run(const std::string& text, const std::string& directory, const Launch& launch) {
+  std::string path = fs::absolute(directory.empty() ? usual_directory() : directory).string();
   PlanSource source{"the sweep", text, fs::current_path().string(), {}};
   (void)read_plan(source);
   if (!fs::exists(journal_of(path)))
@@ -143,9 +143,9 @@ Outcome run(const std::string& text, const std::string& folder, const Launch& la
 }
 
 bool run_asked(const Launch& launch) {
-  const char* folder = std::getenv(kAsked);
-  if (folder == nullptr) return false;
-  std::string path = folder;
+  const char* directory = std::getenv(kAsked);
+  if (directory == nullptr) return false;
+  std::string path = directory;
   ::unsetenv(kAsked);
   drive(path, launch, true);
   return true;
@@ -185,7 +185,7 @@ Sweep& Sweep::maximize(const std::string& metric) {
   return set("metric", "{\"name\": " + quote_json(metric) + ", \"goal\": \"maximize\"}");
 }
 Sweep& Sweep::searcher(const std::string& name) { return set("troupe.searcher", quote_json(name)); }
-Sweep& Sweep::trials(std::uint32_t most) { return set("run_cap", std::to_string(most)); }
+Sweep& Sweep::trials(std::uint32_t max) { return set("run_cap", std::to_string(max)); }
 Sweep& Sweep::set(const std::string& key, const std::string& value) {
   constexpr std::string_view kParameterPrefix = "parameters.";
   if (key.starts_with(kParameterPrefix)) return parameter(key.substr(kParameterPrefix.size()), value);

@@ -16,7 +16,7 @@
 namespace troupe::train {
 namespace {
 
-constexpr std::uint32_t kMostRanks = 65'536;  // what they say to each other adds up exactly so far
+constexpr std::uint32_t kMaxRanks = 65'536;  // what they say to each other adds up exactly so far
 constexpr std::int64_t kMaxStepTimeoutMs = std::int64_t{365} * 24 * 3600 * 1000;
 
 [[noreturn]] void refuse(const std::string& why) { throw_invalid("training: " + why); }
@@ -160,8 +160,8 @@ void check_health_options(const Settings& all) {
 }
 
 Settings checked(Settings all) {
-  if (all.ranks == 0 || all.most_ranks > kMostRanks)
-    refuse(fmt::format("ranks() must be from 1 to {}, got {}", kMostRanks,
+  if (all.ranks == 0 || all.most_ranks > kMaxRanks)
+    refuse(fmt::format("ranks() must be from 1 to {}, got {}", kMaxRanks,
                        all.ranks == 0 ? all.ranks : all.most_ranks));
   if (all.parallel.divides_model())
     check_layout(all);

@@ -55,9 +55,9 @@ class Blobs {
   std::uint64_t collect(const std::vector<std::string>& at_once = {});
 
  private:
-  const BlobStore& store() const { return far_ ? *far_ : folder_; }
+  const BlobStore& store() const { return far_ ? *far_ : directory_; }
 
-  BlobFolder folder_;                     // for a bucket: this user's, which keeps what was read as a file
+  BlobDirectory directory_;               // for a bucket: this user's, which keeps what was read as a file
   std::shared_ptr<const BlobStore> far_;  // the bucket
 };
 

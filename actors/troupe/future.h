@@ -25,8 +25,8 @@
 #include "core/codec/archive.h"
 #include "runtime/call/behalf.h"
 #include "runtime/call/call_state.h"
-#include "runtime/lane/user_code_scope.h"
 #include "runtime/lane/task.h"
+#include "runtime/lane/user_code_scope.h"
 #include "troupe/errors.h"
 
 namespace troupe {

@@ -170,7 +170,7 @@ class Gang {
   struct Held;
   Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>> bundles);
   void adopt(GangId id);
-  Future<GangNews> news(std::optional<std::uint32_t> after) const;
+  Future<GangUpdate> next_update(std::optional<std::uint32_t> after) const;
   std::shared_ptr<const Held> held_;
   int size_ = 0;
 };

@@ -21,26 +21,26 @@ namespace troupe {
 namespace detail {
 
 // A reference to a pool. It may outlive the pool, in which case its calls are canceled.
-struct PoolDoor {
+struct PoolReference {
   void submit(const CallOptions& options, Piece* piece) const;
   void resize(std::size_t size) const;
   // Calls `use` on the pool's lane, in order with submit().
   void with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const;
   Lane& lane;
-  std::shared_ptr<Crew> crew;
+  std::shared_ptr<WorkerPool> workers;
 };
 
-class PoolCrew {
+class PoolOwner {
  public:
-  PoolCrew(const ClassTable& table, ActorOptions options, std::size_t members, Writer constructor_arguments);
-  ~PoolCrew();
-  PoolCrew(const PoolCrew&) = delete;
-  PoolCrew& operator=(const PoolCrew&) = delete;
+  PoolOwner(const ClassTable& table, ActorOptions options, std::size_t members, Writer constructor_arguments);
+  ~PoolOwner();
+  PoolOwner(const PoolOwner&) = delete;
+  PoolOwner& operator=(const PoolOwner&) = delete;
 
-  const PoolDoor& door() const { return door_; }
+  const PoolReference& door() const { return door_; }
 
  private:
-  PoolDoor door_;
+  PoolReference door_;
 };
 
 }  // namespace detail
@@ -143,7 +143,7 @@ class ActorPool {
     }
   }
   template <auto M, class... A>
-  static auto call_now(const detail::PoolDoor& door, const CallOptions& options, A&&... arguments) {
+  static auto call_now(const detail::PoolReference& door, const CallOptions& options, A&&... arguments) {
     constexpr int kMethod = detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{});
     static_assert(kMethod >= 0,
                   "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
@@ -163,7 +163,7 @@ class ActorPool {
     return detail::map_over(std::forward<Range>(inputs), submit, std::forward<A>(options_and_fixed)...);
   }
 
-  detail::PoolCrew crew_;
+  detail::PoolOwner crew_;
 };
 
 }  // namespace troupe

@@ -29,7 +29,7 @@
 namespace troupe::sweep {
 
 class Link;
-class Conductor;
+class SweepController;
 struct Plan;
 struct PlanSource;
 struct Assignment;
@@ -97,22 +97,22 @@ using Result = Outcome;
 namespace detail {
 
 using Launch =
-    std::function<Future<void>(const FunctionOptions&, const Handle<Conductor>&, std::uint32_t worker,
+    std::function<Future<void>(const FunctionOptions&, const Handle<SweepController>&, std::uint32_t worker,
                                const std::string& source, const std::string& folder)>;
 Outcome run(const std::string& text, const std::string& folder, const Launch& launch);
 // Runs the sweep for which `troupe sweep run` started this program. Returns false if there is none.
 bool run_asked(const Launch& launch);
-void run_functions(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
+void run_functions(const Handle<SweepController>& conductor, std::uint32_t worker, const std::string& source,
                    const std::string& folder, void (*function)(Trial&));
 
 template <auto F>
-void work(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
+void work(const Handle<SweepController>& conductor, std::uint32_t worker, const std::string& source,
           const std::string& folder) {
   run_functions(conductor, worker, source, folder, F);
 }
 template <auto F>
-Future<void> launch(const FunctionOptions& options, const Handle<Conductor>& conductor, std::uint32_t worker,
-                    const std::string& source, const std::string& folder) {
+Future<void> launch(const FunctionOptions& options, const Handle<SweepController>& conductor,
+                    std::uint32_t worker, const std::string& source, const std::string& folder) {
   return submit<&work<F>>(options, conductor, worker, source, folder);
 }
 

@@ -10,7 +10,6 @@
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 #include "core/os/files.h"
-#include "troupe/errors.h"
 
 namespace troupe::workflow {
 namespace {

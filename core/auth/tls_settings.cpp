@@ -4,7 +4,6 @@
 #include <sys/stat.h>
 
 #include <atomic>
-#include <cerrno>
 #include <cstdlib>
 #include <ctime>
 #include <mutex>

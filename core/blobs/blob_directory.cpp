@@ -45,8 +45,8 @@ Result<std::string> read_name(const std::string& path) {
   return is_hash(blob) ? blob : "";
 }
 
-UniqueFd lock(const std::string& folder) {
-  UniqueFd file(::open((folder + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+UniqueFd lock(const std::string& directory) {
+  UniqueFd file(::open((directory + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   while (file && ::flock(file.get(), LOCK_EX) != 0 && errno == EINTR) {
   }
   return file;
@@ -62,11 +62,11 @@ Result<std::string> blobs_path_of(const std::string& user) {
 Result<std::string> blobs_path() {
   if (const char* given = std::getenv("TROUPE_BLOBS"); given != nullptr && *given != 0)
     return std::string(given);
-  auto folder = home();
-  return folder ? Result<std::string>(*folder + "/blobs") : folder;
+  auto directory = home();
+  return directory ? Result<std::string>(*directory + "/blobs") : directory;
 }
 
-Result<BlobFolder> BlobFolder::open(const std::string& path) {
+Result<BlobDirectory> BlobDirectory::open(const std::string& path) {
   std::error_code error;
   if (auto made = make_private_directory(path); !made) return made.error();
   for (const char* part : {"files", "names", "new"}) fs::create_directories(path + "/" + part, error);
@@ -78,23 +78,23 @@ Result<BlobFolder> BlobFolder::open(const std::string& path) {
   } else if (*format != kFormat) {
     return Error(ErrorKind::mismatch, path + " was written by another version of Troupe: " + *format);
   }
-  return BlobFolder(path);
+  return BlobDirectory(path);
 }
 
-std::string BlobFolder::path_of(const std::string& blob) const { return path_of_blob(path_, blob); }
+std::string BlobDirectory::path_of(const std::string& blob) const { return path_of_blob(path_, blob); }
 
-bool BlobFolder::has(const std::string& blob) const {
+bool BlobDirectory::has(const std::string& blob) const {
   return is_hash(blob) && ::access(path_of(blob).c_str(), R_OK) == 0;
 }
 
-Result<std::string> BlobFolder::add(std::string_view bytes) const {
+Result<std::string> BlobDirectory::add(std::string_view bytes) const {
   auto writer = write();
   if (!writer) return writer.error();
   if (auto added = writer->add(bytes); !added) return added.error();
   return writer->end();
 }
 
-Result<std::string> BlobFolder::add_file(const std::string& path) const {
+Result<std::string> BlobDirectory::add_file(const std::string& path) const {
   UniqueFd from(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!from) return system_error(errno, "cannot read " + path);
   auto writer = write();
@@ -109,8 +109,8 @@ Result<std::string> BlobFolder::add_file(const std::string& path) const {
   return writer->end();
 }
 
-Result<std::string> BlobFolder::read_range(const std::string& blob, std::uint64_t offset,
-                                           std::uint64_t max_size) const {
+Result<std::string> BlobDirectory::read_range(const std::string& blob, std::uint64_t offset,
+                                              std::uint64_t max_size) const {
   if (is_hash(blob)) {
     auto bytes = read_stored_file(path_of(blob), offset, max_size);
     if (bytes || bytes.error().kind != ErrorKind::not_found) return bytes;
@@ -118,13 +118,13 @@ Result<std::string> BlobFolder::read_range(const std::string& blob, std::uint64_
   return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", blob, path_));
 }
 
-Result<std::string> BlobFolder::read_piece(const std::string& blob, std::uint64_t at) const {
+Result<std::string> BlobDirectory::read_piece(const std::string& blob, std::uint64_t at) const {
   if (!is_hash(blob))
     return Error(ErrorKind::invalid_argument, fmt::format("invalid blob hash \"{}\"", blob));
   return read_range(blob, at, kPiece);
 }
 
-Result<std::string> BlobFolder::read(const std::string& blob) const {
+Result<std::string> BlobDirectory::read(const std::string& blob) const {
   auto bytes = read_range(blob, 0, UINT64_MAX);
   // A bad sector is damage, like wrong content: reading again would not help.
   if (!bytes && bytes.error().kind == ErrorKind::unavailable)
@@ -135,14 +135,14 @@ Result<std::string> BlobFolder::read(const std::string& blob) const {
   return bytes;
 }
 
-Result<std::string> BlobFolder::place_of(const std::string& name) const {
+Result<std::string> BlobDirectory::place_of(const std::string& name) const {
   auto path = to_path(name);
   return path ? Result<std::string>(path_ + "/names/" + *path) : path;
 }
 
-Result<void> BlobFolder::bind(const std::string& name, const std::string& blob,
-                              const std::optional<std::string>& before,
-                              const std::vector<std::string>& needed) const {
+Result<void> BlobDirectory::bind(const std::string& name, const std::string& blob,
+                                 const std::optional<std::string>& before,
+                                 const std::vector<std::string>& needed) const {
   auto place = place_of(name);
   if (!place) return place.error();
   UniqueFd locked = lock(path_);
@@ -161,7 +161,7 @@ Result<void> BlobFolder::bind(const std::string& name, const std::string& blob,
   return write_name(path_, *place, text);
 }
 
-Result<void> BlobFolder::bind_ahead(const std::string& name, const std::vector<std::string>& blobs) const {
+Result<void> BlobDirectory::bind_ahead(const std::string& name, const std::vector<std::string>& blobs) const {
   auto place = place_of(name);
   if (!place) return place.error();
   std::string text;
@@ -170,7 +170,7 @@ Result<void> BlobFolder::bind_ahead(const std::string& name, const std::vector<s
   return write_name(path_, *place, text);
 }
 
-Result<void> BlobFolder::unbind(const std::string& name) const {
+Result<void> BlobDirectory::unbind(const std::string& name) const {
   auto place = place_of(name);
   if (!place) return place.error();
   UniqueFd locked = lock(path_);
@@ -178,7 +178,7 @@ Result<void> BlobFolder::unbind(const std::string& name) const {
   return {};
 }
 
-Result<std::string> BlobFolder::find(const std::string& name) const {
+Result<std::string> BlobDirectory::find(const std::string& name) const {
   auto place = place_of(name);
   if (!place) return place.error();
   auto blob = read_name(*place);
@@ -186,14 +186,15 @@ Result<std::string> BlobFolder::find(const std::string& name) const {
   return blob;
 }
 
-Result<std::vector<std::pair<std::string, std::string>>> BlobFolder::list(const std::string& folder) const {
-  auto place = place_of(folder);
+Result<std::vector<std::pair<std::string, std::string>>> BlobDirectory::list(
+    const std::string& directory) const {
+  auto place = place_of(directory);
   if (!place) return place.error();
   std::vector<std::pair<std::string, std::string>> out;
   std::error_code error;
   for (fs::recursive_directory_iterator at(*place, error), end; !error && at != end; at.increment(error)) {
     if (std::error_code unknown; !at->is_regular_file(unknown) && !unknown) continue;
-    std::string name = folder + "/" + from_path(fs::relative(at->path(), *place, error).string());
+    std::string name = directory + "/" + from_path(fs::relative(at->path(), *place, error).string());
     auto blob = read_name(at->path().string());
     if (!blob) return blob.error();
     if (!blob->empty()) out.emplace_back(name, *blob);
@@ -203,7 +204,7 @@ Result<std::vector<std::pair<std::string, std::string>>> BlobFolder::list(const 
   return out;
 }
 
-Result<std::set<std::string>> BlobFolder::needed() const {
+Result<std::set<std::string>> BlobDirectory::needed() const {
   std::set<std::string> out;
   std::error_code error;
   for (fs::recursive_directory_iterator at(path_ + "/names", error), end; !error && at != end;
@@ -218,7 +219,7 @@ Result<std::set<std::string>> BlobFolder::needed() const {
   return out;
 }
 
-Result<std::uint64_t> BlobFolder::collect(const std::vector<std::string>& at_once) const {
+Result<std::uint64_t> BlobDirectory::collect(const std::vector<std::string>& at_once) const {
   using namespace std::chrono_literals;
   UniqueFd locked = lock(path_);
   auto kept = needed();

@@ -28,10 +28,10 @@ Result<std::string> blobs_path();
 // The head keeps the blobs of each user in a store of their own. An empty name means the cluster token.
 Result<std::string> blobs_path_of(const std::string& user);
 
-class BlobFolder : public BlobStore {
+class BlobDirectory : public BlobStore {
  public:
   // Makes the folder if there is none. mismatch: it was written by a newer version.
-  static Result<BlobFolder> open(const std::string& path);
+  static Result<BlobDirectory> open(const std::string& path);
 
   Result<std::string> add(std::string_view bytes) const override;
   Result<std::string> add_file(const std::string& path) const override;
@@ -50,11 +50,11 @@ class BlobFolder : public BlobStore {
   Result<void> bind_ahead(const std::string& name, const std::vector<std::string>& blobs) const;
   Result<void> unbind(const std::string& name) const override;
   Result<std::string> find(const std::string& name) const override;
-  Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& folder) const override;
+  Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& directory) const override;
   Result<std::uint64_t> collect(const std::vector<std::string>& at_once) const override;
 
  private:
-  explicit BlobFolder(std::string path) : path_(std::move(path)) {}
+  explicit BlobDirectory(std::string path) : path_(std::move(path)) {}
   Result<std::string> place_of(const std::string& name) const;
   Result<std::string> read_range(const std::string& blob, std::uint64_t offset, std::uint64_t max_size) const;
   Result<std::set<std::string>> needed() const;

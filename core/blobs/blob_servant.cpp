@@ -21,7 +21,7 @@ std::vector<std::string> strings(capnp::List<capnp::Text>::Reader from) {
 }
 
 // It looks at every file, so not after each name.
-void collect_now_and_then(const BlobFolder& folder, const std::string& user) {
+void collect_now_and_then(const BlobDirectory& directory, const std::string& user) {
   constexpr std::time_t kEvery = 3600;
   static std::mutex mutex;
   static std::map<std::string, std::time_t> last;
@@ -30,7 +30,7 @@ void collect_now_and_then(const BlobFolder& folder, const std::string& user) {
     std::lock_guard lock(mutex);
     if (std::exchange(last[user], period) == period) return;
   }
-  (void)folder.collect({});
+  (void)directory.collect({});
 }
 
 }  // namespace
@@ -44,9 +44,9 @@ class BlobServant::UploadServant final : public wire::Upload::Server {
     std::string copy(bytes.asChars().begin(), bytes.size());
     context.releaseParams();
     return store_
-        ->run<bool>([writer = writer_, copy = std::move(copy)](BlobFolder& folder) -> Result<bool> {
+        ->run<bool>([writer = writer_, copy = std::move(copy)](BlobDirectory& directory) -> Result<bool> {
           if (!*writer) {
-            auto begun = folder.write();
+            auto begun = directory.write();
             if (!begun) return begun.error();
             *writer = std::move(*begun);
           }
@@ -57,8 +57,8 @@ class BlobServant::UploadServant final : public wire::Upload::Server {
   }
   kj::Promise<void> end(EndContext context) override {
     return store_
-        ->run<std::string>([writer = writer_](BlobFolder& folder) -> Result<std::string> {
-          return *writer ? (*writer)->end() : folder.add("");
+        ->run<std::string>([writer = writer_](BlobDirectory& directory) -> Result<std::string> {
+          return *writer ? (*writer)->end() : directory.add("");
         })
         .then([context](const std::string& blob) mutable { context.getResults().setBlob(blob.c_str()); });
   }
@@ -74,10 +74,10 @@ BlobServant::~BlobServant() noexcept(false) = default;
 kj::Promise<void> BlobServant::missing(MissingContext context) {
   auto asked = strings(context.getParams().getBlobs());
   return store_
-      ->run<std::vector<std::string>>([asked](BlobFolder& folder) -> Result<std::vector<std::string>> {
+      ->run<std::vector<std::string>>([asked](BlobDirectory& directory) -> Result<std::vector<std::string>> {
         std::vector<std::string> out;
         for (const std::string& blob : asked)
-          if (!folder.has(blob)) out.push_back(blob);
+          if (!directory.has(blob)) out.push_back(blob);
         return out;
       })
       .then([context](const std::vector<std::string>& found) mutable {
@@ -94,11 +94,12 @@ kj::Promise<void> BlobServant::add(AddContext context) {
 kj::Promise<void> BlobServant::read(ReadContext context) {
   std::string blob = context.getParams().getBlob();
   std::uint64_t at = context.getParams().getAt();
-  return store_->run<std::string>([blob, at](BlobFolder& folder) { return folder.read_piece(blob, at); })
+  return store_
+      ->run<std::string>([blob, at](BlobDirectory& directory) { return directory.read_piece(blob, at); })
       .then([context](const std::string& bytes) mutable {
         auto results = context.getResults();
         results.setBytes({reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size()});
-        results.setLast(bytes.size() < BlobFolder::kPiece);
+        results.setLast(bytes.size() < BlobDirectory::kPiece);
       });
 }
 
@@ -106,9 +107,9 @@ kj::Promise<void> BlobServant::keep(KeepContext context) {
   std::string name = context.getParams().getName();
   auto blobs = strings(context.getParams().getBlobs());
   return store_
-      ->run<bool>([name, blobs](BlobFolder& folder) -> Result<bool> {
+      ->run<bool>([name, blobs](BlobDirectory& directory) -> Result<bool> {
         if (blobs.empty()) return true;
-        auto done = folder.bind_ahead("shared/" + name, blobs);
+        auto done = directory.bind_ahead("shared/" + name, blobs);
         return done ? Result<bool>(true) : done.error();
       })
       .ignoreResult();
@@ -117,12 +118,12 @@ kj::Promise<void> BlobServant::keep(KeepContext context) {
 kj::Promise<void> BlobServant::drop(DropContext context) {
   std::string name = context.getParams().getName();
   return store_
-      ->run<bool>([name, user = store_->user()](BlobFolder& folder) -> Result<bool> {
-        auto all = folder.list("shared/" + name);
+      ->run<bool>([name, user = store_->user()](BlobDirectory& directory) -> Result<bool> {
+        auto all = directory.list("shared/" + name);
         if (!all) return all.error();
-        for (const auto& [one, blob] : *all) (void)folder.unbind(one);
-        (void)folder.unbind("shared/" + name);
-        collect_now_and_then(folder, user);
+        for (const auto& [one, blob] : *all) (void)directory.unbind(one);
+        (void)directory.unbind("shared/" + name);
+        collect_now_and_then(directory, user);
         return true;
       })
       .ignoreResult();

@@ -34,7 +34,8 @@ class BlobStore {
   virtual Result<void> unbind(const std::string& name) const = 0;
   virtual Result<std::string> find(const std::string& name) const = 0;  // not_found
   // Those that begin so, and what they name, in order.
-  virtual Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& folder) const = 0;
+  virtual Result<std::vector<std::pair<std::string, std::string>>> list(
+      const std::string& directory) const = 0;
   // Removes blobs that no name needs: these at once, all others a day after they were added last, since their
   // names may be about to come. Their bytes.
   virtual Result<std::uint64_t> collect(const std::vector<std::string>& at_once) const = 0;

@@ -18,12 +18,12 @@ class BlobWorker {
 
   // An error of `work` rejects the promise.
   template <class R>
-  kj::Promise<R> run(std::function<Result<R>(BlobFolder&)> work) {
+  kj::Promise<R> run(std::function<Result<R>(BlobDirectory&)> work) {
     auto done = background_.run<Result<R>>([this, work = std::move(work)]() -> Result<R> {
       if (!blobs_) {
         auto path = blobs_path_of(user_);
         if (!path) return path.error();
-        auto opened = BlobFolder::open(*path);
+        auto opened = BlobDirectory::open(*path);
         if (!opened) return opened.error();
         blobs_ = std::move(*opened);
       }
@@ -37,7 +37,7 @@ class BlobWorker {
 
  private:
   std::string user_;
-  std::optional<BlobFolder> blobs_;  // Only the background thread uses it.
+  std::optional<BlobDirectory> blobs_;  // Only the background thread uses it.
   Background background_;
 };
 

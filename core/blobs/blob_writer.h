@@ -14,7 +14,7 @@ namespace troupe {
 
 class BlobWriter {
  public:
-  static Result<BlobWriter> begin(const std::string& folder);
+  static Result<BlobWriter> begin(const std::string& directory);
   BlobWriter(BlobWriter&&) noexcept;
   BlobWriter& operator=(BlobWriter&&) noexcept;
   ~BlobWriter();
@@ -29,9 +29,9 @@ class BlobWriter {
 };
 
 // Text that appears at a place in the folder, or takes that of another: whole and on the disk, or not at all.
-Result<void> write_name(const std::string& folder, const std::string& place, const std::string& text);
+Result<void> write_name(const std::string& directory, const std::string& place, const std::string& text);
 
 // Where a blob lies in a folder.
-std::string path_of_blob(const std::string& folder, const std::string& blob);
+std::string path_of_blob(const std::string& directory, const std::string& blob);
 
 }  // namespace troupe

@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <functional>
-#include <thread>
 
 #include "core/blobs/fetch.h"
 #include "core/config/head_connection.h"
@@ -34,7 +33,7 @@ Result<void> with_head(const std::optional<std::string>& address, const Work& wo
   return out;
 }
 
-Result<void> send(const BlobFolder& from, const std::string& blob, Store& store, ControlLoop& loop) {
+Result<void> send(const BlobDirectory& from, const std::string& blob, Store& store, ControlLoop& loop) {
   auto upload = store.addRequest().send().getUpload();
   for (std::uint64_t at = 0;;) {
     auto piece = from.read_piece(blob, at);
@@ -43,7 +42,7 @@ Result<void> send(const BlobFolder& from, const std::string& blob, Store& store,
     write.setBytes({reinterpret_cast<const kj::byte*>(piece->data()), piece->size()});
     write.send().wait(loop.scope());
     at += piece->size();
-    if (piece->size() < BlobFolder::kPiece) break;
+    if (piece->size() < BlobDirectory::kPiece) break;
   }
   std::string came = upload.endRequest().send().wait(loop.scope()).getBlob();
   if (came != blob)

@@ -14,7 +14,7 @@ namespace troupe {
 class ClusterBlobs {
  public:
   // `head` is as in find_cluster().
-  explicit ClusterBlobs(const BlobFolder& here, std::optional<std::string> head = {})
+  explicit ClusterBlobs(const BlobDirectory& here, std::optional<std::string> head = {})
       : here_(here), head_(std::move(head)) {}
 
   Result<void> fetch(const std::string& blob) const;
@@ -23,7 +23,7 @@ class ClusterBlobs {
   Result<void> unshare(const std::string& name) const;  // and all names below it
 
  private:
-  const BlobFolder& here_;
+  const BlobDirectory& here_;
   std::optional<std::string> head_;
 };
 

@@ -13,26 +13,26 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMostAsked = 8;                                              // nodes
-constexpr auto kNodePatience = 2 * kj::SECONDS, kHeadPatience = 60 * kj::SECONDS;  // with each answer
+constexpr std::size_t kMaxAsked = 8;                                             // nodes
+constexpr auto kNodeTimeout = 2 * kj::SECONDS, kHeadTimeout = 60 * kj::SECONDS;  // with each answer
 
 auto read_piece(ControlLoop& loop, wire::BlobStore::Client& from, const std::string& blob, std::uint64_t at,
-                kj::Duration patience) {
+                kj::Duration timeout) {
   auto request = from.readRequest();
   request.setBlob(blob.c_str());
   request.setAt(at);
   kj::Promise<capnp::Response<wire::BlobStore::ReadResults>> answer = request.send();
-  return loop.timer().timeoutAfter(patience, kj::mv(answer)).wait(loop.scope());
+  return loop.timer().timeoutAfter(timeout, kj::mv(answer)).wait(loop.scope());
 }
 
 Result<void> copy_blob(ControlLoop& loop, wire::BlobStore::Client from, const std::string& blob,
-                       const BlobFolder& to, kj::Duration patience,
+                       const BlobDirectory& to, kj::Duration timeout,
                        const std::function<bool()>& is_canceled) {
   auto writer = to.write();
   if (!writer) return writer.error();
   for (std::uint64_t at = 0;;) {
     if (is_canceled && is_canceled()) return Error(ErrorKind::cancelled, "the download was canceled");
-    auto answer = read_piece(loop, from, blob, at, patience);
+    auto answer = read_piece(loop, from, blob, at, timeout);
     auto bytes = answer.getBytes();
     if (auto done = writer->add({bytes.asChars().begin(), bytes.size()}); !done) return done.error();
     at += bytes.size();
@@ -51,18 +51,18 @@ std::vector<Address> some_nodes(ControlLoop& loop, wire::Door::Client& head) {
     if (node.getAlive() && node.getObjectsPort() != 0)
       out.push_back({node.getAddress(), node.getObjectsPort(), {}});
   std::shuffle(out.begin(), out.end(), std::minstd_rand(std::random_device()()));
-  out.resize(std::min(out.size(), kMostAsked));
+  out.resize(std::min(out.size(), kMaxAsked));
   return out;
 }
 
-bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& blob, const BlobFolder& to,
+bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& blob, const BlobDirectory& to,
                      const std::function<bool()>& is_canceled) try {
   auto token = cluster_token(false);
   if (!token || !token->claim().empty()) return false;  // Only the head has the blobs of users.
   auto connection =
-      loop.timer().timeoutAfter(kNodePatience, rpc_connect(loop, node, *token)).wait(loop.scope());
+      loop.timer().timeoutAfter(kNodeTimeout, rpc_connect(loop, node, *token)).wait(loop.scope());
   auto store = connection->bootstrap().castAs<wire::NodeDoor>().blobsRequest().send().getStore();
-  return static_cast<bool>(copy_blob(loop, store, blob, to, kNodePatience, is_canceled));
+  return static_cast<bool>(copy_blob(loop, store, blob, to, kNodeTimeout, is_canceled));
 } catch (const kj::Exception&) {
   return false;  // it lacks the blob, or is gone
 }
@@ -70,14 +70,14 @@ bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& 
 }  // namespace
 
 Result<void> fetch_blob(ControlLoop& loop, wire::Door::Client& head, const std::string& blob,
-                        const BlobFolder& to, const std::function<bool()>& is_canceled) {
+                        const BlobDirectory& to, const std::function<bool()>& is_canceled) {
   auto store = head.blobsRequest().send().getStore();
-  bool is_large = read_piece(loop, store, blob, BlobFolder::kPiece, kHeadPatience).getBytes().size() > 0;
+  bool is_large = read_piece(loop, store, blob, BlobDirectory::kPiece, kHeadTimeout).getBytes().size() > 0;
   if (is_large) {
     for (const Address& node : some_nodes(loop, head))
       if (fetch_from_node(loop, node, blob, to, is_canceled)) return {};
   }
-  return copy_blob(loop, store, blob, to, kHeadPatience, is_canceled);
+  return copy_blob(loop, store, blob, to, kHeadTimeout, is_canceled);
 }
 
 }  // namespace troupe

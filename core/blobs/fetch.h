@@ -16,6 +16,6 @@
 namespace troupe {
 
 Result<void> fetch_blob(ControlLoop& loop, wire::Door::Client& head, const std::string& blob,
-                        const BlobFolder& to, const std::function<bool()>& is_canceled = nullptr);
+                        const BlobDirectory& to, const std::function<bool()>& is_canceled = nullptr);
 
 }  // namespace troupe

@@ -17,11 +17,11 @@ InArchive::InArchive(Reader& from) : InputArchive(this), from_(from) {}
 InArchive::~InArchive() noexcept = default;
 
 void InArchive::check_empty_elements(std::uint64_t size) {
-  constexpr std::uint64_t kMost = std::uint64_t{1} << 24;
+  constexpr std::uint64_t kMax = std::uint64_t{1} << 24;
   if (!has_empty_elements_) throw DecodeError("a container's element count exceeds the remaining bytes");
-  if (size > kMost - empty_elements_)
+  if (size > kMax - empty_elements_)
     throw DecodeError(
-        fmt::format("a value has more than {} elements of an empty type; pass their count instead", kMost));
+        fmt::format("a value has more than {} elements of an empty type; pass their count instead", kMax));
   empty_elements_ += static_cast<std::uint32_t>(size);
 }
 

@@ -41,13 +41,13 @@ inline constexpr bool kFits = fits<T>(std::make_index_sequence<Before>(), std::m
 // Without inner braces T takes `Total` initialisers. An array at place `At` takes as many of them as it has
 // elements; put into braces, they leave room for exactly the rest.
 template <class T, std::size_t Total, std::size_t At, std::size_t Size = 2>
-constexpr std::size_t initialisers_at() {
+constexpr std::size_t initializers_at() {
   if constexpr (At + Size > Total) {
     return 1;
   } else if constexpr (kFits<T, At, Size, Total - At - Size> && !kFits<T, At, Size, Total - At - Size + 1>) {
     return Size;
   } else {
-    return initialisers_at<T, Total, At, Size + 1>();
+    return initializers_at<T, Total, At, Size + 1>();
   }
 }
 
@@ -56,7 +56,7 @@ constexpr std::size_t count() {
   if constexpr (At >= Total)
     return 0;
   else
-    return 1 + count<T, Total, At + initialisers_at<T, Total, At>()>();
+    return 1 + count<T, Total, At + initializers_at<T, Total, At>()>();
 }
 
 // count() needs a number of probes that is quadratic in the fields. Initialization with parentheses allows no
@@ -130,14 +130,14 @@ requires fields_internal::HasFieldList<std::remove_const_t<T>>
 constexpr void for_each_field(T& value, F&& f) {
   using Plain = std::remove_const_t<T>;
   auto fields = fields_internal::FieldList<Plain>::tie(value);
-  static_assert(std::tuple_size_v<decltype(fields)> == fields_internal::initialisers<Plain>());
+  static_assert(std::tuple_size_v<decltype(fields)> == fields_internal::initializers<Plain>());
   std::apply([&](auto&... field) { (f(field), ...); }, fields);
 }
 
 template <class T, class F>
 constexpr void for_each_field(T& value, F&& f) {
   using Plain = std::remove_const_t<T>;
-  constexpr std::size_t kTotal = fields_internal::initialisers<Plain>();
+  constexpr std::size_t kTotal = fields_internal::initializers<Plain>();
   static_assert(kTotal <= 512,
                 "a struct with a C array can have at most 512 elements: use std::array, or define `template "
                 "<class A> void serialize(A& archive)`");

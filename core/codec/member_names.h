@@ -75,7 +75,7 @@ struct FieldAddress {
 
 template <class T>
 constexpr std::size_t count_fields() {
-  return fields_internal::count<T, fields_internal::initialisers<T>()>();
+  return fields_internal::count<T, fields_internal::initializers<T>()>();
 }
 
 template <class T>

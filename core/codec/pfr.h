@@ -15,7 +15,7 @@ namespace troupe::fields_internal {
 // g++ 12 crashes on PFR's `sizeof(T{})` where a field is like `std::vector<std::string> tags{"a"}`. These are
 // the steps of PFR before 1.84 without that one.
 template <class T>
-constexpr std::size_t initialisers() {
+constexpr std::size_t initializers() {
   namespace steps = boost::pfr::detail;
   if constexpr (requires { T{}; }) {
     constexpr std::size_t kMiddle = sizeof(T) * CHAR_BIT / 2 + 1;
@@ -41,7 +41,7 @@ constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
 #else
 
 template <class T>
-constexpr std::size_t initialisers() {
+constexpr std::size_t initializers() {
   return boost::pfr::tuple_size_v<T>;
 }
 

@@ -12,7 +12,7 @@ namespace troupe {
 namespace {
 
 constexpr std::size_t kWorthWriting = std::size_t{64} << 10;
-constexpr off_t kMostBytes = off_t{100} << 20;
+constexpr off_t kMaxBytes = off_t{100} << 20;
 
 // Clients choose these: they end neither the line nor the quotes.
 void append_quoted(std::string& out, std::string_view text) {
@@ -103,7 +103,7 @@ void AccessLog::write() {
 void AccessLog::make_room() {
   struct stat there {};
   bool is_ours = ::stat(path_.c_str(), &there) == 0 && there.st_dev == device_ && there.st_ino == inode_;
-  if (is_ours && there.st_size < kMostBytes) return;
+  if (is_ours && there.st_size < kMaxBytes) return;
   if (is_ours) std::rename(path_.c_str(), (path_ + ".1").c_str());
   (void)open_file();
 }

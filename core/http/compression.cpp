@@ -30,7 +30,7 @@ bool allows(std::string_view accepted, std::string_view name) {
 
 }  // namespace
 
-Result<std::string> decompress(std::string_view packed, std::string_view encoding, std::size_t most) {
+Result<std::string> decompress(std::string_view packed, std::string_view encoding, std::size_t max) {
   bool is_gzip = encoding == "gzip" || encoding == "x-gzip";
   if (!is_gzip && encoding != "deflate")
     return Error(ErrorKind::not_found,
@@ -45,18 +45,18 @@ Result<std::string> decompress(std::string_view packed, std::string_view encodin
     stream.avail_in = static_cast<uInt>(packed.size());
     int result = Z_OK;
     out.clear();
-    while (result == Z_OK && out.size() <= most) {
+    while (result == Z_OK && out.size() <= max) {
       std::size_t before = out.size();
-      out.resize(std::min(before + std::max(before, kStep), most + 1));
+      out.resize(std::min(before + std::max(before, kStep), max + 1));
       stream.next_out = reinterpret_cast<Bytef*>(out.data() + before);
       stream.avail_out = static_cast<uInt>(out.size() - before);
       result = ::inflate(&stream, Z_NO_FLUSH);
       out.resize(out.size() - stream.avail_out);
     }
     ::inflateEnd(&stream);
-    if (out.size() > most)
+    if (out.size() > max)
       return Error(ErrorKind::resource_exhausted,
-                   fmt::format("the decompressed body is larger than {} bytes", most));
+                   fmt::format("the decompressed body is larger than {} bytes", max));
     if (result == Z_STREAM_END) return out;
     if (is_gzip) break;
   }

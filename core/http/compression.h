@@ -10,7 +10,7 @@ namespace troupe {
 
 // `encoding` is the value of Content-Encoding. not_found: it is another one; resource_exhausted: more than
 // `most` bytes come out; invalid_argument: the bytes are damaged.
-Result<std::string> decompress(std::string_view packed, std::string_view encoding, std::size_t most);
+Result<std::string> decompress(std::string_view packed, std::string_view encoding, std::size_t max);
 
 // gzip or deflate, where the value of Accept-Encoding allows one of them; empty: it does not.
 std::string_view accepted_encoding(std::string_view accepted);

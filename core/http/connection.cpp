@@ -14,7 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::size_t kBuffer = std::size_t{16} << 10;
-constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
+constexpr std::size_t kMaxUnsent = std::size_t{1} << 20;
 constexpr std::size_t kWorthPacking = 1024;  // bytes
 constexpr std::size_t kUsualHead = 192;
 constexpr auto kHalfClosing = 100ms;
@@ -75,9 +75,9 @@ void HttpConnection::read() {
     end_ -= begin_;
     begin_ = 0;
     if (end_ == in_.size()) {
-      std::size_t most = options_.limits.header + kBuffer;
-      if (is_busy_ || in_.size() >= most) return;  // the next requests wait in the client
-      in_.resize(std::min(2 * in_.size(), most));
+      std::size_t max = options_.limits.header + kBuffer;
+      if (is_busy_ || in_.size() >= max) return;  // the next requests wait in the client
+      in_.resize(std::min(2 * in_.size(), max));
     }
   }
   is_reading_ = true;
@@ -132,7 +132,7 @@ void HttpConnection::has_read(std::size_t size, bool has_ended, bool has_failed)
 
 void HttpConnection::turn() {
   is_in_turn_ = true;
-  while (!is_busy_ && !closes_ && begin_ < end_ && left_to_send() < kMostUnsent) {
+  while (!is_busy_ && !closes_ && begin_ < end_ && left_to_send() < kMaxUnsent) {
     std::size_t used = parser_.feed({in_.data() + begin_, end_ - begin_}, request_);
     begin_ += used;
     if (parser_.state() == HttpParser::State::failed) {
@@ -145,7 +145,7 @@ void HttpConnection::turn() {
     }
   }
   is_in_turn_ = false;
-  bool was_held_up = left_to_send() >= kMostUnsent;
+  bool was_held_up = left_to_send() >= kMaxUnsent;
   flush();
   if (is_gone()) return;
   if (was_held_up && left_to_send() == 0 && !closes_) return turn();
@@ -272,7 +272,7 @@ void HttpConnection::append_stream(std::string_view part) {
 bool HttpConnection::write_stream(std::string_view part) {
   append_stream(part);
   std::size_t before = unsent_;
-  while (HttpLoop::current() != &loop_ && before > kMostUnsent && !is_gone()) {
+  while (HttpLoop::current() != &loop_ && before > kMaxUnsent && !is_gone()) {
     unsent_.wait(before);
     before = unsent_;
   }
@@ -302,7 +302,7 @@ void HttpConnection::take(std::string_view bytes, bool is_last) {
 bool HttpConnection::fill_wire() {
   if (sent_ < wire_.size()) return true;
   sent_ = 0;
-  if (wire_.capacity() > kMostUnsent)
+  if (wire_.capacity() > kMaxUnsent)
     std::string().swap(wire_);
   else
     wire_.clear();

@@ -15,7 +15,7 @@ namespace http = boost::beast::http;
 using boost::beast::error_code;
 using boost::beast::string_view;
 
-constexpr std::size_t kMostFields = 256;
+constexpr std::size_t kMaxFields = 256;
 constexpr std::size_t kTrusted = std::size_t{1}
                                  << 20;  // of an announced length: the rest is believed when it comes
 
@@ -53,7 +53,7 @@ class HttpParser::Reading final {
     }
     void on_response_impl(int, string_view, int, error_code&) override {}
     void on_field_impl(http::field, string_view name, string_view value, error_code& error) override {
-      if (request->fields_.size() == kMostFields) error = http::error::header_limit;
+      if (request->fields_.size() == kMaxFields) error = http::error::header_limit;
       auto key = request->keep(view(name));
       request->fields_.emplace_back(key, request->keep(view(value)));
     }
@@ -104,7 +104,7 @@ std::size_t HttpParser::feed(std::string_view bytes, HttpRequest& request) {
   if (error == http::error::need_more) error = {};
   if (error == http::error::header_limit || error == http::error::buffer_overflow) {
     fail(431, "the header is longer than " + std::to_string(limits_.header) + " bytes, or has more than " +
-                  std::to_string(kMostFields) + " fields");
+                  std::to_string(kMaxFields) + " fields");
   } else if (error == http::error::body_limit) {
     fail(413, "the body is longer than " + std::to_string(limits_.body) + " bytes");
   } else if (error) {

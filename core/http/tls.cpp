@@ -109,9 +109,9 @@ Tls::State Tls::open(std::string_view wire, std::string& plain) {
 
 void Tls::seal(std::string_view plain, std::string& wire) {
   ::ERR_clear_error();
-  constexpr std::size_t kMost = std::size_t{1} << 30;
+  constexpr std::size_t kMax = std::size_t{1} << 30;
   while (!plain.empty()) {
-    int size = ::SSL_write(parts_->ssl, plain.data(), static_cast<int>(std::min(plain.size(), kMost)));
+    int size = ::SSL_write(parts_->ssl, plain.data(), static_cast<int>(std::min(plain.size(), kMax)));
     if (size <= 0) break;  // the connection is no more: its next read tells
     plain.remove_prefix(static_cast<std::size_t>(size));
   }

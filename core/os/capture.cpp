@@ -15,7 +15,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-constexpr std::size_t kMostOutput = std::size_t{256} << 20;
+constexpr std::size_t kMaxOutput = std::size_t{256} << 20;
 
 // Returns an anonymous file, which unlike a pipe never blocks the writer.
 UniqueFd file_of(const std::string& text) {
@@ -30,7 +30,7 @@ bool read_both(int out, int err, std::string& output, std::string& errors, Clock
   std::string* texts[2] = {&output, &errors};
   while (waits[0].fd >= 0 || waits[1].fd >= 0) {
     auto left = std::chrono::duration_cast<std::chrono::milliseconds>(end - Clock::now()).count();
-    if (left <= 0 || output.size() + errors.size() > kMostOutput) return false;
+    if (left <= 0 || output.size() + errors.size() > kMaxOutput) return false;
     if (::poll(waits, 2, static_cast<int>(left)) < 0 && errno != EINTR) return false;
     for (int i = 0; i < 2; ++i) {
       if (waits[i].fd < 0 || waits[i].revents == 0) continue;

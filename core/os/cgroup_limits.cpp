@@ -58,10 +58,10 @@ std::optional<double> quota_in(const std::string& path) {
   return quota / period;
 }
 
-std::optional<double> old_quota_in(const std::string& folder) {
+std::optional<double> old_quota_in(const std::string& directory) {
   double quota = 0, period = 0;
-  std::ifstream(folder + "/cpu.cfs_quota_us") >> quota;  // -1: none
-  std::ifstream(folder + "/cpu.cfs_period_us") >> period;
+  std::ifstream(directory + "/cpu.cfs_quota_us") >> quota;  // -1: none
+  std::ifstream(directory + "/cpu.cfs_period_us") >> period;
   if (quota <= 0 || period <= 0) return std::nullopt;
   return quota / period;
 }
@@ -106,23 +106,23 @@ std::vector<ControlGroups::Group> ControlGroups::with(const std::string& control
 }
 
 std::optional<double> ControlGroups::cpus() const {
-  std::optional<double> least;
+  std::optional<double> min;
   for (const Group& group : cpu_) {
-    auto quota = group.unified ? quota_in(group.folder + "/cpu.max") : old_quota_in(group.folder);
-    if (quota && (!least || *quota < *least)) least = quota;
+    auto quota = group.unified ? quota_in(group.directory + "/cpu.max") : old_quota_in(group.directory);
+    if (quota && (!min || *quota < *min)) min = quota;
   }
-  return least;
+  return min;
 }
 
 std::vector<ControlGroups::Memory> ControlGroups::memory() const {
   std::vector<Memory> out;
-  for (const auto& [unified, folder] : memory_) {
-    auto limit = limit_in(folder + (unified ? "/memory.max" : "/memory.limit_in_bytes"));
+  for (const auto& [unified, directory] : memory_) {
+    auto limit = limit_in(directory + (unified ? "/memory.max" : "/memory.limit_in_bytes"));
     if (!limit) continue;
     std::uint64_t used = 0;
-    std::ifstream(folder + (unified ? "/memory.current" : "/memory.usage_in_bytes")) >> used;
+    std::ifstream(directory + (unified ? "/memory.current" : "/memory.usage_in_bytes")) >> used;
     std::uint64_t cache =
-        field_in(folder + "/memory.stat", unified ? "inactive_file" : "total_inactive_file");
+        field_in(directory + "/memory.stat", unified ? "inactive_file" : "total_inactive_file");
     out.push_back({*limit, used - std::min(used, cache)});
   }
   return out;

@@ -26,7 +26,7 @@ class ControlGroups {
 
   struct Group {
     bool unified = false;  // version 2
-    std::string folder;
+    std::string directory;
   };
   // This process's and all above it, in each hierarchy with that controller.
   static std::vector<Group> with(const std::string& controller, const std::string& root);

@@ -13,8 +13,8 @@ namespace troupe {
 namespace {
 
 // By descriptor, the socket's number (inode): the place may be another file's by the time of a fork.
-constexpr int kMostDescriptors = 1 << 16;
-std::array<std::atomic<std::uint64_t>, kMostDescriptors> sockets;
+constexpr int kMaxDescriptors = 1 << 16;
+std::array<std::atomic<std::uint64_t>, kMaxDescriptors> sockets;
 std::atomic<int> highest{-1};
 std::array<std::atomic<void (*)()>, 8> handlers;
 
@@ -50,7 +50,7 @@ void enlist() {
 }  // namespace
 
 void keep_from_forks(int fd) {
-  if (fd < 0 || fd >= kMostDescriptors) return;
+  if (fd < 0 || fd >= kMaxDescriptors) return;
   enlist();
   sockets[static_cast<std::size_t>(fd)] = socket_at(fd);
   for (int known = highest; known < fd && !highest.compare_exchange_weak(known, fd);) {

@@ -70,9 +70,10 @@ JobCgroup::Place JobCgroup::find_place(const std::string& controller, const std:
   std::string top;
   for (const ControlGroups::Group& group : ControlGroups::with(controller, root)) {
     if (group.unified)
-      top = group.folder;
+      top = group.directory;
     else
-      return ::access(group.folder.c_str(), W_OK) == 0 ? Place{group.folder + "/troupe-" + name} : Place();
+      return ::access(group.directory.c_str(), W_OK) == 0 ? Place{group.directory + "/troupe-" + name}
+                                                          : Place();
   }
   if (top.empty() || ::access(top.c_str(), W_OK) != 0) return {};
   bool is_available = controller == "devices" ? can_filter_devices() : can_delegate(top, controller);

@@ -30,7 +30,7 @@ int spare_cpus() {
   return static_cast<int>(cpus - runnable);
 }
 
-bool step_aside() {
+bool move_to_idle_cpu() {
   constexpr std::int64_t kShortest = 500'000, kLongest = 128'000'000;
   constexpr std::int64_t kQuick = 1'000'000;  // for those waits; who waits longer gains nothing by polling
   static thread_local std::int64_t asked = 0, next = 0, pause = 0;

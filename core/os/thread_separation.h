@@ -13,7 +13,7 @@ inline constexpr int kWaitsBeforeStepping = 8;
 
 // Moves this thread to another of its CPUs, and leaves it free to run on all of them. False: none is spare,
 // or it was tried just now; tries that do not last come ever more seldom.
-bool step_aside();
+bool move_to_idle_cpu();
 
 // Of the machine at this instant: CPUs less runnable threads, the caller among them.
 int spare_cpus();

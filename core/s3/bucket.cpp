@@ -11,7 +11,7 @@ namespace troupe::s3 {
 namespace {
 
 constexpr const char* kBucketFormat = "troupe blobs 1\n";
-constexpr std::uint64_t kMostBytes = 5'000'000'000;       // of one upload
+constexpr std::uint64_t kMaxBytes = 5'000'000'000;        // of one upload
 constexpr std::int64_t kYoung = std::int64_t{24} * 3600;  // seconds
 constexpr std::size_t kFewBlobs = 4;                      // one by one they are found sooner than in a list
 
@@ -51,7 +51,7 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
 
 // What is young enough to stay until it has a name is not written again.
 Result<std::string> Bucket::add(std::string_view bytes) const {
-  if (bytes.size() > kMostBytes)
+  if (bytes.size() > kMaxBytes)
     return Error(ErrorKind::invalid_argument,
                  fmt::format("a blob in S3 must be at most 5 GB, got {} bytes", bytes.size()));
   std::string blob = hash_of(bytes);
@@ -105,10 +105,10 @@ Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
   return {};
 }
 
-Result<std::vector<Object>> Bucket::objects(const std::string& folder) const {
+Result<std::vector<Object>> Bucket::objects(const std::string& directory) const {
   const Address& address = client_->address();
   std::string before = address.prefix.empty() ? "" : address.prefix + "/";
-  auto all = list_objects(*client_, before + folder);
+  auto all = list_objects(*client_, before + directory);
   if (!all) return all;
   for (Object& one : *all) one.key.erase(0, before.size());
   return all;

@@ -31,12 +31,12 @@ class Bucket : public BlobStore {
                     const std::vector<std::string>& needed) const override;
   Result<void> unbind(const std::string& name) const override;
   Result<std::string> find(const std::string& name) const override;
-  Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& folder) const override;
+  Result<std::vector<std::pair<std::string, std::string>>> list(const std::string& directory) const override;
   Result<std::uint64_t> collect(const std::vector<std::string>& at_once) const override;
 
  private:
   explicit Bucket(std::shared_ptr<Client> client) : client_(std::move(client)) {}
-  Result<std::vector<Object>> objects(const std::string& folder) const;
+  Result<std::vector<Object>> objects(const std::string& directory) const;
   Result<std::string> text_of(const std::string& key, std::string* etag = nullptr) const;
   Result<void> expect(const std::vector<std::string>& blobs) const;
 

@@ -67,8 +67,8 @@ Result<std::string> Bucket::find(const std::string& name) const {
   return first_line(*text);
 }
 
-Result<std::vector<std::pair<std::string, std::string>>> Bucket::list(const std::string& folder) const {
-  auto path = to_path(folder);
+Result<std::vector<std::pair<std::string, std::string>>> Bucket::list(const std::string& directory) const {
+  auto path = to_path(directory);
   if (!path) return path.error();
   auto all = objects("names/" + *path + "/");
   if (!all) return all.error();

@@ -70,7 +70,7 @@ Result<std::vector<Object>> list_all_pages(const FetchPage& fetch) {
   return incomplete_listing("the server sent " + std::to_string(kMaxEmptyPages) + " empty pages in a row");
 }
 
-Result<std::vector<Object>> list_objects(const Client& client, const std::string& prefix) {
+Result<std::vector<Object>> list_objects(Client& client, const std::string& prefix) {
   return list_all_pages([&](const std::string& token) -> Result<std::string> {
     Request request;
     request.fields = {{"list-type", "2"}, {"encoding-type", "url"}, {"prefix", prefix}};

@@ -35,6 +35,6 @@ Result<std::vector<Object>> list_all_pages(const FetchPage& fetch);
 
 class Client;
 // Returns all objects whose keys start with the prefix. It blocks on the network.
-Result<std::vector<Object>> list_objects(const Client& client, const std::string& prefix);
+Result<std::vector<Object>> list_objects(Client& client, const std::string& prefix);
 
 }  // namespace troupe::s3

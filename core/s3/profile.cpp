@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <cctype>
 #include <sstream>
 
 #include "core/s3/values.h"

@@ -37,45 +37,46 @@ void add_histogram(std::string& out, const Sample& of) {
 }  // namespace
 
 // The lines of a histogram have names of their own.
-bool MetricTable::clashes(const Sample& news) const {
+bool MetricTable::clashes(const Sample& update) const {
   auto first_of = [&](const std::string& name) {
     auto at = entries_.lower_bound({name, ""});
     return at != entries_.end() && at->first.first == name ? &at->second.sum : nullptr;
   };
   for (std::string end : {"_bucket", "_sum", "_count"}) {
-    if (news.kind == Kind::histogram && first_of(news.name + end) != nullptr) return true;
-    const Sample* whole =
-        news.name.ends_with(end) ? first_of(news.name.substr(0, news.name.size() - end.size())) : nullptr;
+    if (update.kind == Kind::histogram && first_of(update.name + end) != nullptr) return true;
+    const Sample* whole = update.name.ends_with(end)
+                              ? first_of(update.name.substr(0, update.name.size() - end.size()))
+                              : nullptr;
     if (whole != nullptr && whole->kind == Kind::histogram) return true;
   }
   return false;
 }
 
-bool MetricTable::add(const Sample& news, std::uint64_t source) {
-  if (news.kind > Kind::histogram ||
-      news.counts.size() != (news.kind == Kind::histogram ? news.bounds.size() + 1 : 0))
+bool MetricTable::add(const Sample& update, std::uint64_t source) {
+  if (update.kind > Kind::histogram ||
+      update.counts.size() != (update.kind == Kind::histogram ? update.bounds.size() + 1 : 0))
     return false;
-  if (auto kin = entries_.lower_bound({news.name, ""});
-      kin != entries_.end() && kin->first.first == news.name)
-    if (kin->second.sum.kind != news.kind || kin->second.sum.bounds != news.bounds) return false;
-  Key key(news.name, news.labels);
-  if (std::isnan(news.value)) {
+  if (auto kin = entries_.lower_bound({update.name, ""});
+      kin != entries_.end() && kin->first.first == update.name)
+    if (kin->second.sum.kind != update.kind || kin->second.sum.bounds != update.bounds) return false;
+  Key key(update.name, update.labels);
+  if (std::isnan(update.value)) {
     if (auto own = gauges_.find(source); own != gauges_.end() && own->second.erase(key) > 0)
       forget(key, source);
     return true;
   }
   auto at = entries_.find(key);
   if (at == entries_.end()) {
-    if (lines_ >= kMostLines || clashes(news)) return false;
-    lines_ += 1 + news.counts.size();
-    at = entries_.emplace(key, Entry{news, {}}).first;
+    if (lines_ >= kMaxLines || clashes(update)) return false;
+    lines_ += 1 + update.counts.size();
+    at = entries_.emplace(key, Entry{update, {}}).first;
   } else {
-    at->second.sum.value += news.value;
-    for (std::size_t i = 0; i < news.counts.size(); ++i) at->second.sum.counts[i] += news.counts[i];
+    at->second.sum.value += update.value;
+    for (std::size_t i = 0; i < update.counts.size(); ++i) at->second.sum.counts[i] += update.counts[i];
   }
-  if (news.kind == Kind::gauge) {
+  if (update.kind == Kind::gauge) {
     at->second.sum.value = 0;
-    at->second.parts[source] = news.value;
+    at->second.parts[source] = update.value;
     gauges_[source].insert(std::move(key));
   }
   return true;

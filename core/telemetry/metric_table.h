@@ -14,10 +14,10 @@ namespace troupe::telemetry {
 
 class MetricTable {
  public:
-  static constexpr std::size_t kMostLines = 200'000;  // of the text
+  static constexpr std::size_t kMaxLines = 200'000;  // of the text
 
   // False: there is no room, or its name has another kind or other bounds.
-  bool add(const Sample& news, std::uint64_t source = 0);
+  bool add(const Sample& update, std::uint64_t source = 0);
   void forget(std::uint64_t source);
   std::string text() const;
 
@@ -27,7 +27,7 @@ class MetricTable {
     Sample sum;
     std::map<std::uint64_t, double> parts;  // of a gauge
   };
-  bool clashes(const Sample& news) const;
+  bool clashes(const Sample& update) const;
   void forget(const Key& key, std::uint64_t source);
 
   std::map<Key, Entry> entries_;

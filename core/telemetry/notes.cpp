@@ -9,7 +9,7 @@
 namespace troupe::telemetry {
 namespace {
 
-constexpr std::size_t kMostNoted = std::size_t{16} << 20, kMostEndings = 1000;
+constexpr std::size_t kMaxNoted = std::size_t{16} << 20, kMaxEndings = 1000;
 
 struct Noted {
   using Key = std::pair<std::string, std::string>;
@@ -38,7 +38,7 @@ void post(Note note) {
   auto old = now.all.find(key);
   if (old == now.all.end() ? note.text.empty() : old->second.text == note.text) return;
   std::size_t bytes = now.bytes + bytes_of(note) - (old == now.all.end() ? 0 : bytes_of(old->second));
-  if (bytes > kMostNoted) return;
+  if (bytes > kMaxNoted) return;
   now.bytes = bytes;
   now.all[key] = std::move(note);
   now.changed.insert(std::move(key));
@@ -46,11 +46,11 @@ void post(Note note) {
 
 void post(Ending ending) {
   std::lock_guard hold(noted().mutex);
-  if (noted().endings.size() < kMostEndings) noted().endings.push_back(std::move(ending));
+  if (noted().endings.size() < kMaxEndings) noted().endings.push_back(std::move(ending));
 }
 
-void post_alarm(const std::string& cause, const std::string& of, const std::string& words) {
-  post(Note{kAlarmBoard, cause + ":" + of, words.empty() ? "" : quote(words)});
+void post_alert(const std::string& cause, const std::string& of, const std::string& words) {
+  post(Note{kAlertBoard, cause + ":" + of, words.empty() ? "" : quote(words)});
 }
 
 void take_notes(Report& to) {

@@ -10,11 +10,11 @@
 
 namespace troupe::telemetry {
 
-inline constexpr const char* kAlarmBoard = "alarms";  // keys begin with the cause and a colon
+inline constexpr const char* kAlertBoard = "alarms";  // keys begin with the cause and a colon
 
 void post(Note note);
 void post(Ending ending);
-void post_alarm(const std::string& cause, const std::string& of,
+void post_alert(const std::string& cause, const std::string& of,
                 const std::string& words);  // no words: it is over
 
 void take_notes(Report& to);  // those that have changed

@@ -52,16 +52,16 @@ void Reporter::add_samples(Report& to, bool is_new_head) {
   static auto& told = *new std::vector<Sample>;  // as the series, it outlives a Runtime
   std::vector<Sample> all = read_series();
   for (std::size_t i = 0; i < all.size(); ++i) {
-    Sample news = all[i];
+    Sample update = all[i];
     if (i < told.size()) {
       bool is_same =
-          std::bit_cast<std::uint64_t>(news.value) == std::bit_cast<std::uint64_t>(told[i].value) &&
-          news.counts == told[i].counts;
+          std::bit_cast<std::uint64_t>(update.value) == std::bit_cast<std::uint64_t>(told[i].value) &&
+          update.counts == told[i].counts;
       if (is_same && !is_new_head) continue;
-      if (news.kind != Kind::gauge) news.value -= told[i].value;
-      for (std::size_t n = 0; n < news.counts.size(); ++n) news.counts[n] -= told[i].counts[n];
+      if (update.kind != Kind::gauge) update.value -= told[i].value;
+      for (std::size_t n = 0; n < update.counts.size(); ++n) update.counts[n] -= told[i].counts[n];
     }
-    to.samples.push_back(std::move(news));
+    to.samples.push_back(std::move(update));
   }
   told = std::move(all);
 }

@@ -13,7 +13,7 @@
 namespace troupe::telemetry {
 namespace {
 
-constexpr std::size_t kMostBounds = 64, kMostLabels = 16, kLongestLabel = 200;
+constexpr std::size_t kMaxBounds = 64, kMaxLabels = 16, kLongestLabel = 200;
 
 struct Registry {
   Registry() {
@@ -42,7 +42,7 @@ bool is_metric_name(const std::string& name) {
 const char* fault_of(const std::string& name, const Labels& labels, const std::vector<double>& bounds) {
   if (!is_metric_name(name))
     return "the name must start with a letter and contain only letters, digits and _";
-  if (labels.size() > kMostLabels || bounds.size() > kMostBounds)
+  if (labels.size() > kMaxLabels || bounds.size() > kMaxBounds)
     return "at most 16 labels and 64 bucket bounds are allowed";
   for (const auto& label : labels) {
     auto is_same = [&](const auto& other) { return other.first == label.first; };
@@ -109,7 +109,7 @@ Result<Series*> find_series(Kind kind, const std::string& name, const std::strin
           "name");
   }
   if (auto found = known.by_name.find(key); found != known.by_name.end()) return found->second;
-  if (known.all.size() > kMostSeries) {
+  if (known.all.size() > kMaxSeries) {
     known.all.front().add(1);
     return &known.nowhere;
   }

@@ -28,7 +28,7 @@ class alignas(64) Series {
   const Sample what_;
 };
 
-inline constexpr std::size_t kMostSeries = 1000;
+inline constexpr std::size_t kMaxSeries = 1000;
 const std::vector<double>& usual_seconds();  // bounds from a microsecond to 1,000 s
 
 // The same for the same name and labels. Those beyond kMostSeries go nowhere, and are counted.

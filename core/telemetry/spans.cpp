@@ -9,7 +9,7 @@
 namespace troupe::telemetry {
 namespace {
 
-constexpr std::size_t kMostSlices = 10'000, kLongestText = 300;
+constexpr std::size_t kMaxSlices = 10'000, kLongestText = 300;
 
 struct Recorded {
   std::mutex mutex;
@@ -37,7 +37,7 @@ void record(Slice slice) {
   for (std::string* text : {&slice.name, &slice.kind, &slice.detail})
     if (text->size() > kLongestText) *text = text->substr(0, kLongestText);
   std::lock_guard hold(recorded().mutex);
-  if (recorded().slices.size() < kMostSlices) recorded().slices.push_back(std::move(slice));
+  if (recorded().slices.size() < kMaxSlices) recorded().slices.push_back(std::move(slice));
 }
 
 std::vector<Slice> take_slices() {

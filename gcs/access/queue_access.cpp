@@ -28,11 +28,11 @@ Membership membership_of(const QueueTree& tree, const std::string& name, const s
   return membership;
 }
 
-std::vector<std::string> leaf_queues(const QueueTree& tree, const std::string& user, Membership least) {
+std::vector<std::string> leaf_queues(const QueueTree& tree, const std::string& user, Membership min) {
   std::vector<std::string> names;
   for (const Queue& queue : tree.queues) {
     if (std::ranges::count(tree.queues, queue.name, &Queue::parent) == 0 &&
-        membership_of(tree, queue.name, user) >= least)
+        membership_of(tree, queue.name, user) >= min)
       names.push_back(queue.name);
   }
   return names;

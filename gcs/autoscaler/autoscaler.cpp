@@ -95,7 +95,7 @@ void Autoscaler::listed(const std::string& engine, const std::vector<Machine>& m
   for (const auto& [name, machine] : by_name) out.end.push_back({engine, name});
 }
 
-void Autoscaler::decide(const Sight& sight, Time now, Orders& out) {
+void Autoscaler::decide(const FleetSnapshot& sight, Time now, Orders& out) {
   if (began_ == 0) began_ = now;
   Nodes nodes;
   for (const SeenNode& node : sight.nodes) nodes[node.name] = &node;

@@ -35,18 +35,18 @@ struct SeenNode {
   std::string fault = {};  // The reason why it is out of service, if it is.
 };
 
-struct Sight {
+struct FleetSnapshot {
   std::vector<SeenNode> nodes;
   std::vector<Wish> wishes;            // the rarest resources first
   std::set<std::string> missing = {};  // Lost nodes whose jobs may still be running.
 };
 
 struct FleetRules {
-  Time idle = 300'000;                             // after which a node that nobody needs goes
-  std::uint32_t batch = 100;                       // launches at once
-  Time first_pause = 2'000, most_pause = 300'000;  // of a type whose nodes do not come
-  Time young = 60'000;                             // a node that is lost before has failed to come
-  std::size_t gone = 20;                           // records kept of what has ended
+  Time idle = 300'000;                            // after which a node that nobody needs goes
+  std::uint32_t batch = 100;                      // launches at once
+  Time first_pause = 2'000, max_pause = 300'000;  // of a type whose nodes do not come
+  Time young = 60'000;                            // a node that is lost before has failed to come
+  std::size_t gone = 20;                          // records kept of what has ended
 };
 
 // To be carried out in this order. Records are written before the engine hears of a launch.
@@ -78,7 +78,7 @@ class Autoscaler {
   // All machines of an engine, as it answered a question of that time.
   void listed(const std::string& engine, const std::vector<Machine>& machines, Time asked, Orders& out);
 
-  void decide(const Sight& sight, Time now, Orders& out);
+  void decide(const FleetSnapshot& sight, Time now, Orders& out);
   void end() { ends_ = true; }  // nothing comes any more, and all of them go
   bool has_ended() const;
 
@@ -119,7 +119,7 @@ class Autoscaler {
   void follow_one_that_leaves(Known& one, const SeenNode& node, Time now, Orders& out);
 
   // growth.cpp
-  void grow(const Sight& sight, const Nodes& nodes, Time now, Orders& out);
+  void grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, Orders& out);
   void shrink(const Nodes& nodes, Time now, Orders& out);
   void close_surplus(const NodeType& type, const Nodes& nodes, Time now, Orders& out);
   void explain(const Wish& wish, std::uint64_t left);

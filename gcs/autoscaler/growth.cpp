@@ -10,7 +10,7 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kMostNotes = 20;
+constexpr std::size_t kMaxNotes = 20;
 constexpr double kSpare = 1.25;  // nodes, against those that would just do
 
 // So many nodes of the type would hold what these have taken.
@@ -36,7 +36,7 @@ std::uint32_t Autoscaler::count(const NodeType& type, bool only_staying) const {
 }
 
 void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
-  if (unserved_.size() >= kMostNotes) return;
+  if (unserved_.size() >= kMaxNotes) return;
   std::string what = wish.who;
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
@@ -58,18 +58,18 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
   std::string limits;
   for (const NodeType& type : types_) {
     if (find_impossible({type}, wish) != nullptr) continue;
-    if (count(type, false) >= type.most) {
+    if (count(type, false) >= type.max) {
       unserved_.push_back(
-          fmt::format("{}: node type {} is at its maximum of {} nodes", what, type.name, type.most));
+          fmt::format("{}: node type {} is at its maximum of {} nodes", what, type.name, type.max));
       return;
     }
-    if (pauses_.count(type.name) == 0) limits += ", " + std::to_string(type.most) + " of type " + type.name;
+    if (pauses_.count(type.name) == 0) limits += ", " + std::to_string(type.max) + " of type " + type.name;
   }
   if (wish.bundles.size() > 1 && !limits.empty())
     unserved_.push_back(fmt::format("{}: it needs more nodes than the maximum allows{}", what, limits));
 }
 
-void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& out) {
+void Autoscaler::grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, Orders& out) {
   NodePlan plan;
   unserved_.clear();
   std::uint32_t batch = rules_.batch;
@@ -77,10 +77,10 @@ void Autoscaler::grow(const Sight& sight, const Nodes& nodes, Time now, Orders& 
     std::uint32_t there = count(type, false);
     auto pause = pauses_.find(type.name);
     bool waits = pause != pauses_.end() && now < pause->second.until;
-    std::uint32_t room = waits || there >= type.most ? 0 : type.most - there;
-    for (std::uint32_t stay = count(type, true); stay < type.least && room > 0 && batch > 0;
+    std::uint32_t room = waits || there >= type.max ? 0 : type.max - there;
+    for (std::uint32_t stay = count(type, true); stay < type.min && room > 0 && batch > 0;
          ++stay, --room, --batch)
-      launch(type, fmt::format("to keep the minimum of {} nodes", type.least), now, out);
+      launch(type, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
     plan.offer(type, room);
   }
   std::map<std::string, std::size_t> places;
@@ -132,7 +132,7 @@ void Autoscaler::shrink(const Nodes& nodes, Time now, Orders& out) {
     const NodeType* type = this->type(one.record.type);
     bool rests =
         one.rests != 0 && !one.is_asked_for && now - one.rests >= (type == nullptr ? 0 : rules_.idle);
-    if (!rests || (type != nullptr && stay[type->name] <= type->least)) continue;
+    if (!rests || (type != nullptr && stay[type->name] <= type->min)) continue;
     std::string why = fmt::format("idle for {} s", rules_.idle / 1000);
     if (type == nullptr) why = fmt::format("node type {} is no longer configured", one.record.type);
     if (advance(one, InstanceTrigger::unneeded, now, out, why) && type != nullptr) --stay[type->name];
@@ -159,7 +159,7 @@ void Autoscaler::close_surplus(const NodeType& type, const Nodes& nodes, Time no
   peaks.emplace_back(now, need);
   while (peaks.front().first < now - rules_.idle) peaks.pop_front();
   auto enough = static_cast<std::uint32_t>(std::ceil(kSpare * peaks.front().second));
-  enough = std::max(enough, type.least);
+  enough = std::max(enough, type.min);
   if (now - began_ < rules_.idle || there.size() <= enough || !out.launch.empty()) return;
   std::sort(there.begin(), there.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   there.resize(there.size() - enough);

@@ -19,8 +19,8 @@ struct NodeType {
   std::string engine;                           // that starts them: "local", "slurm"
   Resources resources;                          // of each
   double cost = 1;                              // against that of the others
-  std::uint32_t least = 0;                      // that are there whatever is wanted
-  std::uint32_t most = 0;                       // at once
+  std::uint32_t min = 0;                        // that are there whatever is wanted
+  std::uint32_t max = 0;                        // at once
   Time join = 120'000;                          // from its start until it must be in the cluster
   std::map<std::string, std::string> settings;  // for the engine
   std::vector<std::string> options;             // the same, as its own command takes them

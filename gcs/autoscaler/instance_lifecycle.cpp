@@ -21,17 +21,17 @@ void Autoscaler::blame(const Known& one, const std::string& why, Time now) {
   Pause& pause = pauses_[one.record.type];
   pause.why = why;
   if (now < pause.until) return;
-  pause.until = now + Backoff(rules_.first_pause, rules_.most_pause).delay_after(++pause.failures);
+  pause.until = now + Backoff(rules_.first_pause, rules_.max_pause).delay_after(++pause.failures);
 }
 
 void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
   const NodeType* type = this->type(one.record.type);
-  Time patience = type == nullptr ? 0 : type->join;
+  Time timeout = type == nullptr ? 0 : type->join;
   // Another type may serve. Should the engine have it after all, it is ended as one without a record.
   bool is_unsure = one.record.phase == InstancePhase::wanted && !one.is_asked_for && !one.machine;
-  if (is_unsure && now - std::max(one.record.since, began_) >= patience)
+  if (is_unsure && now - std::max(one.record.since, began_) >= timeout)
     return refused(one.record.number,
-                   fmt::format("its provider did not accept the launch request within {}", seconds(patience)),
+                   fmt::format("its provider did not accept the launch request within {}", seconds(timeout)),
                    now, out);
   if (!one.is_listed) return;
   if (one.record.phase == InstancePhase::wanted) {
@@ -45,8 +45,8 @@ void Autoscaler::follow_one_that_comes(Known& one, Time now, Orders& out) {
     why = one.machine->note;
   } else if (one.machine->state == Machine::State::running) {
     if (one.started == 0) one.started = now;
-    if (now - one.started > patience)
-      why = fmt::format("it did not join the cluster within {}{}", seconds(patience),
+    if (now - one.started > timeout)
+      why = fmt::format("it did not join the cluster within {}{}", seconds(timeout),
                         one.machine->note.empty() ? "" : ": " + one.machine->note);
   }
   if (why.empty()) return;

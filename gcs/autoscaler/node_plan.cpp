@@ -20,7 +20,7 @@ const Resources* find_impossible(const std::vector<NodeType>& types, const Wish&
   std::vector<NodeSlots> all;
   for (const NodeType& type : types) {
     bool has_level = wish.level.empty() || !label_value(type.resources, wish.level).empty();
-    if (type.most > 0 && type.lasts(wish.duration) && has_level) all.emplace_back(type.resources);
+    if (type.max > 0 && type.lasts(wish.duration) && has_level) all.emplace_back(type.resources);
   }
   auto some = [&](auto&& holds) { return std::any_of(all.begin(), all.end(), holds); };
   if (wish.strategy == Strategy::strict_pack) {
@@ -138,9 +138,9 @@ bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike
   for (std::size_t i = 0; i < offers_.size(); ++i) {
     const Offer& offer = offers_[i];
     if (offer.room == 0 || !offer.type->lasts(duration) || !is_in_domain(offer.empty)) continue;
-    std::int64_t most = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
+    std::int64_t max = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
     std::int64_t fit =
-        bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], most) : holds_all(offer.empty, bundles);
+        bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], max) : holds_all(offer.empty, bundles);
     if (fit == 0) continue;
     double price = offer.type->cost / static_cast<double>(fit);
     if (best != kNoOffer && price >= lowest) continue;

@@ -41,7 +41,7 @@ void ControlStore::on(SubmitJob& e, Actions& out) {
   Result<void> accepted = check_submission(e.spec, e.array_indexes);
   if (accepted) accepted = scheduler_.check_demand(gang_spec_of({}, e.spec, false)->demand);
   if (accepted && queues_) accepted = apply_time_limit(e.spec, *queues_);
-  if (accepted) accepted = batch_.check_room(e.spec, std::max<std::size_t>(e.array_indexes.size(), 1));
+  if (accepted) accepted = batch_.check_capacity(e.spec, std::max<std::size_t>(e.array_indexes.size(), 1));
   if (!accepted) return reply(e.request, accepted.error(), 0, out);
   JobId id{next_id(Counter::job, out)};
   for (std::size_t i = 0; i < e.array_indexes.size(); ++i) (void)next_id(Counter::job, out);

@@ -16,7 +16,7 @@ const char* to_string(Table table) {
 ControlStore::ControlStore(Options options) : options_(std::move(options)) {
   std::vector<Resources> may_come;
   for (const NodeType& type : options_.types) {
-    if (type.most > 0) may_come.push_back(type.resources);
+    if (type.max > 0) may_come.push_back(type.resources);
   }
   placement_.expect(may_come);
   placement_.set_levels(options_.topology_levels);

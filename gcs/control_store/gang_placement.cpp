@@ -23,7 +23,7 @@ class ControlStore::Emptied {
     std::map<std::string, std::uint32_t> there;
     for (const auto& [number, one] : core.instances()) there[one.type] += names.contains(one.name) ? 1 : 0;
     for (const NodeType& type : core.options_.types)
-      types_.emplace_back(type.resources, type.most - std::min(type.most, there[type.name]));
+      types_.emplace_back(type.resources, type.max - std::min(type.max, there[type.name]));
   }
   Emptied(const Emptied&) = delete;
 
@@ -36,8 +36,8 @@ class ControlStore::Emptied {
     if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
     if (types_.empty()) return Chance::never;
     std::uint64_t number = ~std::uint64_t{0};  // no node has it
-    for (const auto& [slots, most] : types_) {
-      for (std::size_t i = std::min<std::size_t>(most, demand.bundles.size()); i > 0; --i)
+    for (const auto& [slots, max] : types_) {
+      for (std::size_t i = std::min<std::size_t>(max, demand.bundles.size()); i > 0; --i)
         all.push_back({{number--}, &slots, 0});
     }
     return fits(demand, all) ? Chance::later : Chance::never;
@@ -122,10 +122,10 @@ void ControlStore::settle_gangs(Actions& out) {
       continue;
     }
     GangRecord& victim = gangs_.at(preempt.victim);
-    JobId job = job_of_gang(preempt.in_favour_of);
+    JobId job = job_of_gang(preempt.in_favor_of);
     std::string why =
         job ? fmt::format("preempted by job {}", job.value)
-            : fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favour_of.value}));
+            : fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favor_of.value}));
     if (preempt.is_overdue) why.insert(0, "exceeded the estimate on which it was backfilled, and was ");
     evict_batch_job(preempt.victim, preempt.is_overdue ? AttemptCause::overran : AttemptCause::preempted, why,
                     0);

@@ -8,14 +8,14 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kMostBundles = 20'000, kMaxGangNameBytes = 256;
+constexpr std::size_t kMaxBundles = 20'000, kMaxGangNameBytes = 256;
 
 Result<void> check_gang_spec(const GangSpec& spec) {
   auto refuse = [](std::string why) { return Error(ErrorKind::invalid_argument, std::move(why)); };
   if (spec.demand.bundles.empty()) return refuse("a gang needs at least one bundle");
-  if (spec.demand.bundles.size() > kMostBundles)
+  if (spec.demand.bundles.size() > kMaxBundles)
     return refuse(
-        fmt::format("a gang can have at most {} bundles, got {}", kMostBundles, spec.demand.bundles.size()));
+        fmt::format("a gang can have at most {} bundles, got {}", kMaxBundles, spec.demand.bundles.size()));
   if (spec.name.size() > kMaxGangNameBytes)
     return refuse(
         fmt::format("a gang's name must be at most {} bytes, got {}", kMaxGangNameBytes, spec.name.size()));

@@ -155,7 +155,7 @@ void ControlStore::evict_from_node(NodeId id, const NodeFault& fault, Actions& o
   std::vector<Host> others = placement_.hosts();
   std::deque<NodeSlots> idle = make_hosts_idle(others);
   for (const NodeType& type : options_.types) {
-    for (std::uint32_t i = 0; i < std::min<std::uint32_t>(type.most, 1024); ++i)
+    for (std::uint32_t i = 0; i < std::min<std::uint32_t>(type.max, 1024); ++i)
       others.push_back({{~std::uint64_t{0} - others.size()}, &idle.emplace_back(type.resources), 0});
   }
 

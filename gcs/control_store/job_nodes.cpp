@@ -150,7 +150,7 @@ std::string ControlStore::explain_exclusions(const BatchJob& job) const {
   if (excluded.empty() && (needed == 0 || options_.types.empty())) return {};
   std::string reason;
   for (const NodeType& type : options_.types) {
-    if (type.most == 0 || !NodeSlots(type.resources).could_hold(spec.resources)) continue;
+    if (type.max == 0 || !NodeSlots(type.resources).could_hold(spec.resources)) continue;
     if (type.lasts(needed)) return {};
     reason = fmt::format(
         "it needs {}, but the time limit of node type {} leaves {}; shorten it or use --preemptible",

@@ -15,7 +15,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr auto kCountObjects = 1 * kj::SECONDS;
-constexpr auto kLastPatience = 12 * kj::SECONDS;  // less than `troupe down` has
+constexpr auto kLastTimeout = 12 * kj::SECONDS;  // less than `troupe down` has
 
 }  // namespace
 
@@ -49,7 +49,7 @@ void Fleet::turn() {
       scaler_.listed(one->engine, {}, head_.now(), out);
   }
   // Who was at work when the cluster ended must be there once, to take it up.
-  Sight sight = look_at(head_.core(), held_, !has_had_node_, head_.now());
+  FleetSnapshot sight = look_at(head_.core(), held_, !has_had_node_, head_.now());
   has_had_node_ |= !sight.nodes.empty();
   scaler_.decide(sight, head_.now(), out);
   carry_out(out);
@@ -113,7 +113,7 @@ void Fleet::ask_for_objects() {
 
 kj::Promise<void> Fleet::end() {
   scaler_.end();
-  return when_gone(head_.timer().now() + kLastPatience);
+  return when_gone(head_.timer().now() + kLastTimeout);
 }
 
 kj::Promise<void> Fleet::when_gone(kj::TimePoint limit) {

@@ -7,13 +7,13 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kMostWishes = 10'000;  // in one look
-constexpr Time kPlacementMargin = 1'000;     // The scheduler stops using a node this long before it must.
+constexpr std::size_t kMaxWishes = 10'000;  // in one look
+constexpr Time kPlacementMargin = 1'000;    // The scheduler stops using a node this long before it must.
 
 // What queues may still have: what waits beyond that needs no node.
-class QueueRoom {
+class QueueCapacity {
  public:
-  explicit QueueRoom(const ControlStore& core) {
+  explicit QueueCapacity(const ControlStore& core) {
     if (!core.queues()) return;
     for (const Queue& queue : core.queues()->queues) queues_[queue.name] = {&queue, {}};
     for (const QueueView& view : core.scheduler().queues()) {
@@ -27,9 +27,9 @@ class QueueRoom {
       for (const auto& [resource, units] : each.all()) {
         const std::vector<std::string>& forbidden = at->second.queue->forbidden;
         if (std::find(forbidden.begin(), forbidden.end(), resource) != forbidden.end()) return 0;
-        std::int64_t most = limit(*at->second.queue, resource);
-        if (most == 0) continue;
-        std::int64_t left = std::max<std::int64_t>(0, most - at->second.used.units(resource));
+        std::int64_t max = limit(*at->second.queue, resource);
+        if (max == 0) continue;
+        std::int64_t left = std::max<std::int64_t>(0, max - at->second.used.units(resource));
         count = std::min(count, static_cast<std::uint64_t>(left / units));
       }
     }
@@ -48,9 +48,9 @@ class QueueRoom {
     Resources used;
   };
   static std::int64_t limit(const Queue& queue, const std::string& resource) {  // 0: none
-    std::int64_t most = queue.limit.units(resource), quota = queue.quota.units(resource);
-    if (queue.borrows || quota == 0) return most;
-    return most == 0 ? quota : std::min(most, quota);
+    std::int64_t max = queue.limit.units(resource), quota = queue.quota.units(resource);
+    if (queue.borrows || quota == 0) return max;
+    return max == 0 ? quota : std::min(max, quota);
   }
   std::map<std::string, Known> queues_;
 };
@@ -70,9 +70,9 @@ std::string name_of(const GangRecord& gang) {
   return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
-void add_gangs(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out) {
+void add_gangs(const ControlStore& core, QueueCapacity& room, std::vector<Wish>& out) {
   for (const auto& [id, record] : core.gangs()) {
-    if (record.phase != GangPhase::waiting || record.removed || out.size() >= kMostWishes) continue;
+    if (record.phase != GangPhase::waiting || record.removed || out.size() >= kMaxWishes) continue;
     const Demand& demand = record.spec->demand;
     Resources all;
     for (const Resources& bundle : demand.bundles) all.add(bundle);
@@ -83,11 +83,11 @@ void add_gangs(const ControlStore& core, QueueRoom& room, std::vector<Wish>& out
   }
 }
 
-void add_actors(const ControlStore& core, bool wakes, QueueRoom& room, std::vector<Wish>& out) {
+void add_actors(const ControlStore& core, bool wakes, QueueCapacity& room, std::vector<Wish>& out) {
   for (const Placement::Line& line : core.placement().lines()) {
     // A node of that name, or a place in a gang, is not had by adding nodes.
     if (!line.affinity.empty() || (line.seat.gang && !line.seat.elsewhere)) continue;
-    if (out.size() >= kMostWishes) return;
+    if (out.size() >= kMaxWishes) return;
     std::uint64_t count = line.actors.size();
     const ActorRecord* first = core.actor(line.actors.begin()->second);
     if (line.wanted.empty()) {  // any node does for all of them
@@ -109,17 +109,17 @@ void add_actors(const ControlStore& core, bool wakes, QueueRoom& room, std::vect
 }
 
 std::pair<std::int64_t, std::int64_t> size_of(const Wish& wish) {
-  std::pair<std::int64_t, std::int64_t> most;
+  std::pair<std::int64_t, std::int64_t> max;
   for (const Resources& bundle : wish.bundles)
-    most = std::max(most, {bundle.units("gpu"), bundle.units("cpu")});
-  return most;
+    max = std::max(max, {bundle.units("gpu"), bundle.units("cpu")});
+  return max;
 }
 
 }  // namespace
 
-Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes,
-              Time now) {
-  Sight sight;
+FleetSnapshot look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes,
+                      Time now) {
+  FleetSnapshot sight;
   sight.missing = core.missing_nodes();
   std::set<std::string> running;
   for (const auto& [id, job] : core.jobs()) {
@@ -141,7 +141,7 @@ Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_
     if (node.info.expires != 0) seen.time_left = node.info.expires - now - kPlacementMargin;
     sight.nodes.push_back(std::move(seen));
   }
-  QueueRoom room(core);
+  QueueCapacity room(core);
   add_gangs(core, room, sight.wishes);
   add_actors(core, wakes, room, sight.wishes);
   std::stable_sort(sight.wishes.begin(), sight.wishes.end(),

@@ -14,7 +14,7 @@ namespace troupe::gcs {
 
 // `held`: by a node's name, how many of its objects somebody holds; of others that is not known.
 // `wakes`: who sleeps wants a node too.
-Sight look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes = false,
-              Time now = 0);
+FleetSnapshot look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held,
+                      bool wakes = false, Time now = 0);
 
 }  // namespace troupe::gcs

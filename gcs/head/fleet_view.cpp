@@ -35,8 +35,8 @@ void Fleet::view(wire::FleetView::Builder to) const {
     types[i].setName(text(from.name));
     types[i].setEngine(text(from.engine));
     write_amounts([&](unsigned n) { return types[i].initResources(n); }, from.resources);
-    types[i].setLeast(from.least);
-    types[i].setMost(from.most);
+    types[i].setLeast(from.min);
+    types[i].setMost(from.max);
     types[i].setNodes(there[from.name]);
   }
   std::vector<std::string> notes = scaler_.notes(head_.now());

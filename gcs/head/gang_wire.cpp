@@ -9,7 +9,7 @@ namespace {
 static_assert(static_cast<int>(wire::Strategy::STRICT_SPREAD) == static_cast<int>(Strategy::strict_spread));
 static_assert(static_cast<int>(wire::GangPhase::LEAVING) == static_cast<int>(GangPhase::leaving));
 
-constexpr std::size_t kMostBundles = 100'000;  // read of a message: more is refused afterwards
+constexpr std::size_t kMaxBundles = 100'000;  // read of a message: more is refused afterwards
 
 }  // namespace
 
@@ -19,7 +19,7 @@ std::shared_ptr<GangSpec> read(wire::Gang::Reader from) {
   demand.id = {from.getGang()};
   std::size_t bytes = 0;
   for (auto alike : from.getBundles()) {
-    std::size_t count = std::min<std::size_t>(alike.getCount(), kMostBundles - demand.bundles.size());
+    std::size_t count = std::min<std::size_t>(alike.getCount(), kMaxBundles - demand.bundles.size());
     Resources bundle = read(alike.getResources());
     bytes += bundle_bytes(bundle, count);
     if (bytes > kMaxBundleBytes) kj::throwFatalException(kj_exception(too_many_bundle_bytes(bytes)));

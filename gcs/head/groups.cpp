@@ -77,7 +77,7 @@ std::optional<IncarnationOver> Groups::ended(ActorId member) const {
 }
 
 template <class T>
-bool Groups::answer(Asks<T>& asks, GroupReply& reply) {
+bool Groups::answer(PendingRequests<T>& asks, GroupReply& reply) {
   auto at = asks.find(reply.request);
   if (at == asks.end()) return false;
   auto ask = kj::mv(at->second);

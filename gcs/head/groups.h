@@ -30,17 +30,17 @@ class Groups {
 
  private:
   template <class T>
-  using Asks = std::unordered_map<RequestId, kj::Own<kj::PromiseFulfiller<kj::Own<T>>>>;
+  using PendingRequests = std::unordered_map<RequestId, kj::Own<kj::PromiseFulfiller<kj::Own<T>>>>;
   template <class T>
-  static bool answer(Asks<T>& asks, GroupReply& reply);
+  static bool answer(PendingRequests<T>& asks, GroupReply& reply);
   void take(GroupActions actions);
   void arm();
 
   HeadState& head_;
   GroupTable table_;
   RequestId last_request_ = 0;
-  Asks<GroupFormed> joins_;
-  Asks<GroupPosts> posts_;
+  PendingRequests<GroupFormed> joins_;
+  PendingRequests<GroupPosts> posts_;
   Time tick_at_ = 0;
 };
 

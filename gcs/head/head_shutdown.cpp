@@ -8,30 +8,30 @@ namespace troupe::gcs {
 namespace {
 
 // Of an end that cannot be written down; the write that fails has taken 10 s by then.
-constexpr auto kStorePatience = 5 * kj::SECONDS;
+constexpr auto kStoreTimeout = 5 * kj::SECONDS;
 
 }  // namespace
 
-HeadEnd::HeadEnd(HeadState& head) : head_(head) {
+HeadShutdown::HeadShutdown(HeadState& head) : head_(head) {
   auto pair = kj::newPromiseAndFulfiller<void>();
   end_ = kj::mv(pair.fulfiller);
   reached_ = pair.promise.fork();
 }
 
-void HeadEnd::with_cluster(bool forget) { shut_down(head_.timer().now() + kStorePatience, forget); }
+void HeadShutdown::with_cluster(bool forget) { shut_down(head_.timer().now() + kStoreTimeout, forget); }
 
-void HeadEnd::alone() {
+void HeadShutdown::alone() {
   alone_ = true;
   end_->fulfill();
 }
 
-void HeadEnd::if_fenced(const Result<void>& result) {
+void HeadShutdown::if_fenced(const Result<void>& result) {
   if (result || !head_.store().fenced()) return;
   log(Level::error, "head: " + result.error().describe());
   end_->reject(kj_exception(result.error()));
 }
 
-void HeadEnd::shut_down(kj::TimePoint until, bool forget) {
+void HeadShutdown::shut_down(kj::TimePoint until, bool forget) {
   auto recorded = [this](kj::Own<Answer>&&) { return farewell(); };
   auto refused = [this, until, forget](kj::Exception&& failure) -> kj::Promise<void> {
     if (head_.store().fenced()) return kj::mv(failure);
@@ -49,7 +49,7 @@ void HeadEnd::shut_down(kj::TimePoint until, bool forget) {
                        .then(kj::mv(recorded), kj::mv(refused)));
 }
 
-kj::Promise<void> HeadEnd::farewell() {
+kj::Promise<void> HeadShutdown::farewell() {
   return head_.peers()
       .farewells()
       .exclusiveJoin(head_.timer().afterDelay(2 * kj::SECONDS))

@@ -12,9 +12,9 @@ namespace troupe::gcs {
 
 class HeadState;
 
-class HeadEnd {
+class HeadShutdown {
  public:
-  explicit HeadEnd(HeadState& head);
+  explicit HeadShutdown(HeadState& head);
 
   // Fulfilled when everybody was told; rejected when another head has the store.
   kj::Promise<void> reached() { return reached_.addBranch(); }

@@ -19,13 +19,13 @@
 
 #include "gcs/control_store/control_store.h"
 #include "gcs/head/access_control.h"
-#include "gcs/head/pending_requests.h"
 #include "gcs/head/connections.h"
 #include "gcs/head/damage.h"
 #include "gcs/head/fleet.h"
 #include "gcs/head/groups.h"
-#include "gcs/head/head_shutdown.h"
 #include "gcs/head/head_server.h"
+#include "gcs/head/head_shutdown.h"
+#include "gcs/head/pending_requests.h"
 #include "gcs/head/program_files.h"
 #include "gcs/head/turns.h"
 #include "gcs/store/store.h"
@@ -51,7 +51,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   // with the Error.
   template <class Make>
   kj::Promise<kj::Own<Answer>> ask(Make&& make, kj::Function<void(const Answer&)> at_once) {
-    Asks::Begun begun = asks_.begin(kj::mv(at_once));
+    PendingRequests::Begun begun = asks_.begin(kj::mv(at_once));
     apply(make(begun.request));
     return kj::mv(begun.answer);
   }
@@ -85,7 +85,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   ProgramFiles& program_files(JobId job);  // Those of the job's owner.
   AccessControl& access() { return access_; }
   const AccessControl& access() const { return access_; }
-  HeadEnd& end() { return end_; }
+  HeadShutdown& end() { return end_; }
   Fleet* fleet() { return fleet_.get(); }           // null: nodes come and go by hand
   Observer* observer() { return observer_.get(); }  // null: none was asked for
   Time now() const { return options_.now(); }
@@ -124,11 +124,11 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Time tick_at_ = 0;
   Damage damage_;
 
-  Asks asks_;
+  PendingRequests asks_;
   Turns turns_;
   Connections peers_;
   Groups groups_;
-  HeadEnd end_;
+  HeadShutdown end_;
   AccessControl access_{*this};
   std::map<std::string, ProgramFiles> program_files_;  // By owner.
   std::unique_ptr<Fleet> fleet_;

@@ -25,16 +25,16 @@ Query query_of(wire::Search::Reader from) {
 }  // namespace
 
 kj::Promise<void> MembershipServant::observe(ObserveContext context) {
-  auto news = telemetry::read_report(context.getParams().getReport());
-  context.getResults().setRecordMs(observer_of(head()).report(node_, std::move(news), head().now()));
+  auto update = telemetry::read_report(context.getParams().getReport());
+  context.getResults().setRecordMs(observer_of(head()).report(node_, std::move(update), head().now()));
   return kj::READY_NOW;
 }
 
 kj::Promise<void> SessionServant::observe(ObserveContext context) {
-  auto news = telemetry::read_report(context.getParams().getReport());
-  if (caller().has_cluster_token()) take_legacy_endings(head(), news);
+  auto update = telemetry::read_report(context.getParams().getReport());
+  if (caller().has_cluster_token()) take_legacy_endings(head(), update);
   context.getResults().setRecordMs(
-      observer_of(head()).report(process_, {caller().user, job_.value}, std::move(news), head().now()));
+      observer_of(head()).report(process_, {caller().user, job_.value}, std::move(update), head().now()));
   return kj::READY_NOW;
 }
 

@@ -16,8 +16,8 @@
 #include "core/protocol/cluster.capnp.h"
 #include "gcs/control_store/actions.h"
 #include "gcs/groups/group_table.h"
-#include "gcs/head/update_queue.h"
 #include "gcs/head/silence.h"
+#include "gcs/head/update_queue.h"
 
 namespace troupe::gcs {
 
@@ -89,7 +89,7 @@ class ClientOutbox {
   ProcessId process_;
   std::uint64_t generation_;
   wire::JobClient::Client client_;
-  NewsQueue<ActorState> states_;
+  UpdateQueue<ActorState> states_;
   std::deque<Output> output_;
   std::size_t lines_ = 0;
   bool changing_ = false;  // one call at a time; what comes meanwhile is merged

@@ -16,14 +16,14 @@ kj::Exception replaced_head(const Store& store) {
                        kj::str("this head no longer owns the store: ", store.state().c_str()));
 }
 
-Asks::Begun Asks::begin(kj::Function<void(const Answer&)> at_once) {
+PendingRequests::Begun PendingRequests::begin(kj::Function<void(const Answer&)> at_once) {
   auto pair = kj::newPromiseAndFulfiller<kj::Own<Answer>>();
   RequestId request = ++last_request_;
   asks_.emplace(request, Ask{kj::mv(pair.fulfiller), kj::mv(at_once)});
   return {request, kj::mv(pair.promise)};
 }
 
-void Asks::answer(RequestId request, Answer answer) {
+void PendingRequests::answer(RequestId request, Answer answer) {
   auto at = asks_.find(request);
   if (at == asks_.end()) return;
   crash_before_answer.crash(&head_.timer());
@@ -37,7 +37,7 @@ void Asks::answer(RequestId request, Answer answer) {
   ask.fulfiller->fulfill(kj::heap<Answer>(kj::mv(answer)));
 }
 
-void Asks::refuse(Reply reply, const Error& error) {
+void PendingRequests::refuse(Reply reply, const Error& error) {
   if (const auto* opened = std::get_if<JobOpened>(&reply.answer)) {
     if (opened->returned)
       head_.apply_later(JobReturnFailed{opened->job});

@@ -21,9 +21,9 @@ class HeadState;
 // they ask the same of the next head.
 kj::Exception replaced_head(const Store& store);
 
-class Asks {
+class PendingRequests {
  public:
-  explicit Asks(HeadState& head) : head_(head) {}
+  explicit PendingRequests(HeadState& head) : head_(head) {}
 
   struct Begun {
     RequestId request;

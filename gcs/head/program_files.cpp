@@ -33,7 +33,7 @@ class ProgramFiles::Disk {
       : names_("programs/" + (cluster.empty() ? "temporary" : cluster)), worker_(std::move(owner)) {}
 
   kj::Promise<std::string> run(std::function<Result<std::string>(Disk&)> work) {
-    return worker_.run<std::string>([this, work = std::move(work)](BlobFolder& blobs) {
+    return worker_.run<std::string>([this, work = std::move(work)](BlobDirectory& blobs) {
       blobs_ = &blobs;
       return work(*this);
     });
@@ -94,7 +94,7 @@ class ProgramFiles::Disk {
   }
 
   std::string names_;
-  BlobFolder* blobs_ = nullptr;
+  BlobDirectory* blobs_ = nullptr;
   std::chrono::steady_clock::time_point next_collection_;
   std::map<std::string, std::string> known_;  // The blob of each build.
   BlobWorker worker_;                         // It is last, because its work uses the other members.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <memory>
 
 #include "core/base/fault_point.h"
 #include "core/base/log.h"

@@ -14,7 +14,7 @@
 namespace troupe::gcs {
 
 template <class State>
-class NewsQueue {
+class UpdateQueue {
  public:
   bool empty() const { return states_.empty(); }
   std::size_t size() const { return states_.size(); }

@@ -74,7 +74,7 @@ void JobTable::restore(StoredJobs stored, Time reconnect_by, Time now) {
   activate(groups, now);
 }
 
-Result<void> JobTable::check_room(const JobSpec& spec, std::size_t count) const {
+Result<void> JobTable::check_capacity(const JobSpec& spec, std::size_t count) const {
   for (JobId dependency : spec.after) {
     if (!knows(dependency))
       return Error(ErrorKind::not_found,
@@ -210,13 +210,13 @@ void JobTable::finish(BatchJob& job, JobState state, std::string note, Time now)
   finished_.push_back(job.id);
   save(JobRecordKind::job, job.id);
   for (JobId shortened : tails_.finish(job.id)) save(JobRecordKind::output, shortened);
-  JobNews news{job.id, false, state == JobState::failed && !job.was_killed, name_of(state), ""};
-  if (!job.note.empty()) news.cause += ": " + job.note;
+  JobNews update{job.id, false, state == JobState::failed && !job.was_killed, name_of(state), ""};
+  if (!job.note.empty()) update.cause += ": " + job.note;
   if (!job.history.empty()) {
     const JobAttempt& attempt = job.history.back();
-    news.node = attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node;
+    update.node = attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node;
   }
-  effects_.emplace_back(std::move(news));
+  effects_.emplace_back(std::move(update));
   unresolved_.push_back(job.id);
   Group& group = submissions_.at(job.submission);
   group.has_failure = group.has_failure || state != JobState::succeeded;

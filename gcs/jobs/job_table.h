@@ -82,7 +82,7 @@ class JobTable {
   // Precedes all other changes. Missing nodes get at least until `reconnect_by`.
   void restore(StoredJobs stored, Time reconnect_by, Time now);
   // Fails if a dependency is unknown, or if `count` more jobs are too many.
-  Result<void> check_room(const JobSpec& spec, std::size_t count) const;
+  Result<void> check_capacity(const JobSpec& spec, std::size_t count) const;
   // An array uses the IDs from `id` to `id` plus its size.
   void submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held, Time now);
   void import(std::vector<LegacyJob> jobs, Time now);

@@ -10,7 +10,7 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kLongestWords = 1000, kMostCauses = 8, kMostWatched = 10'000, kMostLoops = 20;
+constexpr std::size_t kLongestWords = 1000, kMaxCauses = 8, kMaxWatched = 10'000, kMaxLoops = 20;
 constexpr std::uint32_t kLoop = 3;  // failures in a row
 constexpr Time kLoopIsTold = 60'000;
 constexpr std::int64_t kNsOfMs = 1'000'000;
@@ -47,7 +47,7 @@ std::string command_of(const ControlStore& core, JobId id) {
   return command_text(words);
 }
 
-void Observer::tell(Happening event) {
+void Observer::tell(ClusterEvent event) {
   event.user = user_of(core_, {event.job});
   if (const std::string* owner = core_.owner_of({event.job})) event.owner = *owner;
   event.command = command_of(core_, {event.job});
@@ -139,20 +139,20 @@ void Observer::ended(const IncarnationOver& over, Time now) {
     count("troupe_actor_failures_total", "Actor incarnations that exited unexpectedly.",
           {{"class", actor->spec->class_name}});
   if (failed && !over.final && actor->history.strikes >= kLoop &&
-      (looping_.size() < kMostLoops || looping_.contains(over.actor)))
+      (looping_.size() < kMaxLoops || looping_.contains(over.actor)))
     looping_[over.actor] = {
         now + kLoopIsTold,
         fmt::format("{} is in a restart loop after {} consecutive failures: {}", title_of(*actor),
                     actor->history.strikes,
                     over.why->message.substr(0, std::min(kLongestWords, over.why->message.find('\n'))))};
   if (!events_.has_room(actor->job.value, failed)) return;
-  Happening event{now, "actor", title_of(*actor),
-                  !over.final ? "restarts"
-                  : failed    ? "has failed"
-                              : "has ended",
-                  failed};
+  ClusterEvent event{now, "actor", title_of(*actor),
+                     !over.final ? "restarts"
+                     : failed    ? "has failed"
+                                 : "has ended",
+                     failed};
   event.job = actor->job.value;
-  for (const Error* why = over.why.get(); why != nullptr && event.causes.size() < kMostCauses;
+  for (const Error* why = over.why.get(); why != nullptr && event.causes.size() < kMaxCauses;
        why = why->cause.get())
     event.causes.push_back(why->message.substr(0, kLongestWords));
   if (const NodeRecord* node = core_.node(over.why->node ? over.why->node : actor->history.suspect))
@@ -171,24 +171,24 @@ void Observer::applied(const Actions& actions, const std::vector<IncarnationOver
   each(Table::jobs, [&](std::uint64_t id) { look_at(JobId{*due_[1].insert(id).first}, now); });
   for (const IncarnationOver& one : over) ended(one, now);
   for (const Action& action : actions) {
-    const auto* news = std::get_if<JobNews>(&action.what);
-    if (news == nullptr) continue;
-    if (news->failed) count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
-    const char* what = news->restarts ? "restarts" : news->failed ? "has failed" : "has ended";
+    const auto* update = std::get_if<JobNews>(&action.what);
+    if (update == nullptr) continue;
+    if (update->failed) count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
+    const char* what = update->restarts ? "restarts" : update->failed ? "has failed" : "has ended";
     tell({now,
           "job",
-          "job " + to_string(news->job),
+          "job " + to_string(update->job),
           what,
-          news->failed,
-          {news->cause},
-          news->node,
-          news->job.value});
+          update->failed,
+          {update->cause},
+          update->node,
+          update->job.value});
   }
   if (recorded_.empty() && now >= record_until_) return;
   each(Table::actors, [&](std::uint64_t id) {
     const ActorRecord* actor = core_.actor({id});
     bool waits = actor != nullptr && actor->phase != ActorPhase::alive && actor->phase != ActorPhase::dead;
-    if (waits && is_recorded(actor->job, now) && unplaced_.size() < kMostWatched)
+    if (waits && is_recorded(actor->job, now) && unplaced_.size() < kMaxWatched)
       unplaced_.try_emplace({id}, now);
   });
 }

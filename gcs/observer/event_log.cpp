@@ -8,8 +8,8 @@
 
 namespace troupe::gcs {
 
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(Happening, time, kind, who, what, failed, causes, node, job, user, command,
-                                   others)
+NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ClusterEvent, time, kind, who, what, failed, causes, node, job, user,
+                                   command, others)
 
 bool EventLog::has_room(std::uint64_t job, bool failed) {
   auto flood = floods_.find({job, failed});
@@ -17,7 +17,7 @@ bool EventLog::has_room(std::uint64_t job, bool failed) {
   return flood == floods_.end();
 }
 
-std::string EventLog::add(const Happening& event) {
+std::string EventLog::add(const ClusterEvent& event) {
   if (event.kind != "actor" || ++this_second_[event.failed] <= kEachSecond) return keep(event);
   floods_.try_emplace({event.job, event.failed}, event);
   return {};
@@ -30,7 +30,7 @@ std::vector<std::string> EventLog::end_second() {
   return out;
 }
 
-std::string EventLog::keep(const Happening& event) {
+std::string EventLog::keep(const ClusterEvent& event) {
   nlohmann::json all = event;
   all["format"] = 1;
   if (!event.owner.empty()) all["owner"] = event.owner;
@@ -43,7 +43,7 @@ std::string EventLog::keep(const Happening& event) {
 
 void EventLog::restore(const std::string& line) try {
   nlohmann::json all = nlohmann::json::parse(line);
-  auto event = all.get<Happening>();
+  auto event = all.get<ClusterEvent>();
   event.owner = all.value("owner", "");
   keep(event);
 } catch (const nlohmann::json::exception&) {

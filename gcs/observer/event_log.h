@@ -14,7 +14,7 @@
 
 namespace troupe::gcs {
 
-struct Happening {
+struct ClusterEvent {
   std::int64_t time = 0;  // Unix milliseconds
   std::string kind;       // job, actor, node
   std::string who, what;  // "actor 3.1 (Trainer)", "restarts"
@@ -41,9 +41,9 @@ class EventLog {
 
   // False: it was counted with another one of this second, and is not to be added.
   bool has_room(std::uint64_t job, bool failed);
-  std::string add(const Happening& event);  // its line; empty: that comes at the second's end
-  std::vector<std::string> end_second();    // the lines of those that stand for others
-  void restore(const std::string& line);    // one that cannot be read is passed over
+  std::string add(const ClusterEvent& event);  // its line; empty: that comes at the second's end
+  std::vector<std::string> end_second();       // the lines of those that stand for others
+  void restore(const std::string& line);       // one that cannot be read is passed over
 
   // {"total": 12, "rows": […]}, the newest first. States: "failed".
   std::string find(const Query& wanted, const Visibility& visibility = {}) const;
@@ -57,12 +57,12 @@ class EventLog {
     std::string node, line;
     std::string owner;
   };
-  std::string keep(const Happening& event);
+  std::string keep(const ClusterEvent& event);
   std::vector<const Entry*> in_order() const;
 
   std::deque<Entry> kept_[2];  // by `failed`
   std::size_t this_second_[2] = {};
-  std::map<std::pair<std::uint64_t, bool>, Happening> floods_;
+  std::map<std::pair<std::uint64_t, bool>, ClusterEvent> floods_;
   std::uint64_t number_ = 0;
 };
 

@@ -28,23 +28,23 @@ void Observer::count(const char* name, const char* help, const telemetry::Labels
   metrics_.add({telemetry::Kind::counter, name, telemetry::write_labels(labels), help, 1});
 }
 
-Time Observer::take(std::uint64_t source, const Author& author, const telemetry::Report& news, Time now) {
-  for (const auto& sample : news.samples)
+Time Observer::take(std::uint64_t source, const Author& author, const telemetry::Report& update, Time now) {
+  for (const auto& sample : update.samples)
     if (!metrics_.add(sample, source))
       count("troupe_series_refused_total",
             "Uses of metric series that were rejected because of the series limits.");
-  for (const auto& note : news.notes) boards_.put(note, source, author);
+  for (const auto& note : update.notes) boards_.put(note, source, author);
   return std::max<Time>(record_until_ - now, 0);
 }
 
-Time Observer::report(ProcessId from, const Author& author, telemetry::Report news, Time now) {
-  if (news.last) leaving_.insert(from);
+Time Observer::report(ProcessId from, const Author& author, telemetry::Report update, Time now) {
+  if (update.last) leaving_.insert(from);
   const ProcessRecord* process = core_.process(from);
   const JobRecord* job = process != nullptr ? core_.job(process->job) : nullptr;
-  if (job == nullptr) return take(from.value, author, news, now);
+  if (job == nullptr) return take(from.value, author, update, now);
   const NodeRecord* node = core_.node(process->node);
   std::string where = node != nullptr ? node->info.name : "";
-  for (const auto& ending : news.endings)
+  for (const auto& ending : update.endings)
     tell({now,
           "job",
           ending.what,
@@ -53,32 +53,32 @@ Time Observer::report(ProcessId from, const Author& author, telemetry::Report ne
           {ending.why},
           where,
           process->job.value});
-  if (!news.slices.empty()) {
+  if (!update.slices.empty()) {
     const ActorRecord* actor = process->light ? nullptr : process->hosted.first();
     std::string what =
         actor != nullptr ? actor->spec->class_name + " " + to_string(actor->spec->actor) : "light actors";
     timeline_.add(process->job.value,
                   (node != nullptr ? what + " on " + where : job->info.name) + ", process " + to_string(from),
-                  std::move(news.slices));
+                  std::move(update.slices));
   }
-  return take(from.value, author, news, now);
+  return take(from.value, author, update, now);
 }
 
-Time Observer::report(NodeId from, telemetry::Report news, Time now) {
+Time Observer::report(NodeId from, telemetry::Report update, Time now) {
   auto seen = nodes_.find(from);
   const NodeRecord* node = core_.node(from);
   if (seen == nodes_.end() || node == nullptr) return 0;
-  seen->second.leaves |= news.last;
-  seen->second.price = news.price;
-  for (const auto& sample : news.samples) {
+  seen->second.leaves |= update.last;
+  seen->second.price = update.price;
+  for (const auto& sample : update.samples) {
     if (sample.name == "troupe_gpu_busy_ratio")
       seen->second.busy_gpus[sample.labels] = std::isfinite(sample.value) ? sample.value : 0;
   }
-  if (!news.uses.empty()) seen->second.uses.clear();
-  for (const auto& use : news.uses) seen->second.uses[use.process] = use;
-  if (!news.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))
-    timeline_.add(0, "node " + node->info.name, std::move(news.slices));
-  return take(source_of(from), {}, news, now);
+  if (!update.uses.empty()) seen->second.uses.clear();
+  for (const auto& use : update.uses) seen->second.uses[use.process] = use;
+  if (!update.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))
+    timeline_.add(0, "node " + node->info.name, std::move(update.slices));
+  return take(source_of(from), {}, update, now);
 }
 
 bool Observer::session_gone(ProcessId process) {
@@ -110,7 +110,7 @@ void Observer::tick(Time now) {
 
 std::multimap<std::string, std::string> Observer::alarms(Time now, const Visibility& visibility) const {
   std::multimap<std::string, std::string> out;
-  for (const auto& [key, words] : boards_.texts(telemetry::kAlarmBoard, visibility))
+  for (const auto& [key, words] : boards_.texts(telemetry::kAlertBoard, visibility))
     out.emplace(key.substr(0, key.find_first_of(std::string_view(":\0", 2))), words);
   for (const auto& [id, seen] : nodes_) {
     const NodeRecord* node = seen.faults.empty() ? nullptr : core_.node(id);

@@ -11,8 +11,8 @@
 
 #include "core/telemetry/metric_table.h"
 #include "gcs/control_store/control_store.h"
-#include "gcs/observer/status_store.h"
 #include "gcs/observer/event_file.h"
+#include "gcs/observer/status_store.h"
 #include "gcs/observer/timeline.h"
 
 namespace troupe::gcs {
@@ -31,8 +31,8 @@ class Observer {
   void alive(ActorId actor, Time now);
 
   // observer.cpp. Both say for how long a timeline is wanted.
-  Time report(ProcessId from, const Author& author, telemetry::Report news, Time now);
-  Time report(NodeId from, telemetry::Report news, Time now);
+  Time report(ProcessId from, const Author& author, telemetry::Report update, Time now);
+  Time report(NodeId from, telemetry::Report update, Time now);
   bool session_gone(ProcessId process);  // true: it had said that it ends
   void store_took(Time time, Time now);
   void tick(Time now);  // each second
@@ -45,7 +45,7 @@ class Observer {
   std::string metrics(Time now, bool is_store_ready) const;  // cluster_metrics.cpp
   std::string overview(Time now) const;                      // Returns the JSON that overview.cpp describes.
   const EventLog& events() const { return events_; }
-  const Boards& boards() const { return boards_; }
+  const StatusStore& boards() const { return boards_; }
   const Timeline& timeline() const { return timeline_; }
 
  private:
@@ -64,12 +64,12 @@ class Observer {
   void record_utilization(Time now);
   void look_at_faults(const NodeRecord& node, SeenNode& seen, Time now);
   static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number
-  Time take(std::uint64_t source, const Author& author, const telemetry::Report& news, Time now);
+  Time take(std::uint64_t source, const Author& author, const telemetry::Report& update, Time now);
   void count(const char* name, const char* help, const telemetry::Labels& labels = {});
   void look_at(NodeId id, Time now);
   void look_at(JobId id, Time now);
   void ended(const IncarnationOver& over, Time now);
-  void tell(Happening event);
+  void tell(ClusterEvent event);
   bool is_recorded(JobId job, Time now) const { return now < record_until_ || recorded_.contains(job); }
   void add_costs(Time passed);  // cluster_metrics.cpp
 
@@ -77,7 +77,7 @@ class Observer {
   telemetry::MetricTable metrics_;
   EventLog events_;
   EventFile file_;
-  Boards boards_;
+  StatusStore boards_;
   Timeline timeline_;
   std::map<NodeId, SeenNode> nodes_;  // that live
   std::set<JobId> running_, recorded_;

@@ -30,7 +30,7 @@ bool is_embeddable_json(const std::string& text) {
 
 }  // namespace
 
-bool Boards::unlink(const Key& key) {
+bool StatusStore::unlink(const Key& key) {
   auto board = boards_.find(key.first);
   if (board == boards_.end() || !board->second.notes.contains(key.second)) return false;
   const Entry& entry = board->second.notes.at(key.second);
@@ -40,7 +40,7 @@ bool Boards::unlink(const Key& key) {
   return true;
 }
 
-void Boards::remove(const Key& key) {
+void StatusStore::remove(const Key& key) {
   if (!unlink(key)) return;
   Board& board = boards_.at(key.first);
   board.notes.erase(key.second);
@@ -48,11 +48,11 @@ void Boards::remove(const Key& key) {
   if (board.notes.empty()) boards_.erase(key.first);
 }
 
-void Boards::put(const telemetry::Note& note, std::uint64_t source, const Author& author) {
+void StatusStore::put(const telemetry::Note& note, std::uint64_t source, const Author& author) {
   Key key(note.board, author.owner.empty() ? note.key : note.key + '\0' + author.owner);
   std::size_t room = room_for(key, note.text);
-  while (bytes_ + room > most_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
-  if (bytes_ + room > most_bytes_ || !is_embeddable_json(note.text)) return remove(key);
+  while (bytes_ + room > max_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
+  if (bytes_ + room > max_bytes_ || !is_embeddable_json(note.text)) return remove(key);
   unlink(key);
   bytes_ += room;
   ++version_;
@@ -61,7 +61,7 @@ void Boards::put(const telemetry::Note& note, std::uint64_t source, const Author
   by_source_[source].insert(std::move(key));
 }
 
-void Boards::forget(std::uint64_t source) {
+void StatusStore::forget(std::uint64_t source) {
   auto own = by_source_.extract(source);
   if (!own) return;
   for (const Key& key : own.mapped()) {
@@ -74,7 +74,8 @@ void Boards::forget(std::uint64_t source) {
   }
 }
 
-std::string Boards::read(const std::string& board, std::uint64_t since, const Visibility& visibility) const {
+std::string StatusStore::read(const std::string& board, std::uint64_t since,
+                              const Visibility& visibility) const {
   auto found = boards_.find(board);
   bool is_whole = found == boards_.end() || since < found->second.shrunk || since > version_;
   std::string out = "{\"version\":" + std::to_string(version_) +
@@ -95,8 +96,8 @@ std::string Boards::read(const std::string& board, std::uint64_t since, const Vi
   return out + "]}";
 }
 
-std::map<std::string, std::string> Boards::texts(const std::string& board,
-                                                 const Visibility& visibility) const {
+std::map<std::string, std::string> StatusStore::texts(const std::string& board,
+                                                      const Visibility& visibility) const {
   std::map<std::string, std::string> out;
   if (auto found = boards_.find(board); found != boards_.end())
     for (const auto& [key, entry] : found->second.notes)

@@ -11,11 +11,11 @@
 
 namespace troupe::gcs {
 
-class Boards {
+class StatusStore {
  public:
   // Versions count on from `first`: those of an earlier head are below it.
-  explicit Boards(std::uint64_t first, std::size_t most_bytes = std::size_t{64} << 20)
-      : version_(first), most_bytes_(most_bytes) {}
+  explicit StatusStore(std::uint64_t first, std::size_t max_bytes = std::size_t{64} << 20)
+      : version_(first), max_bytes_(max_bytes) {}
 
   // `source` is above 0. A note that is not JSON is dropped. Each owner has their own keys.
   void put(const telemetry::Note& note, std::uint64_t source, const Author& author = {});
@@ -47,7 +47,7 @@ class Boards {
   std::map<std::uint64_t, std::set<Key>> by_source_;
   std::map<std::uint64_t, Key> orphans_;  // by version
   std::uint64_t version_;
-  std::size_t bytes_ = 0, most_bytes_;
+  std::size_t bytes_ = 0, max_bytes_;
 };
 
 }  // namespace troupe::gcs

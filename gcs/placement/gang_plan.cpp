@@ -14,12 +14,12 @@ struct BundleShape {
   std::vector<std::size_t> bundles;  // not placed yet, the first one last
 };
 
-struct NodeRoom {
+struct NodeCapacity {
   std::int64_t copies = 0;  // of a shape
   std::int64_t gpu = 0;     // free ones
   std::uint32_t live = 0;
   std::size_t host = 0;
-  bool operator<(const NodeRoom& other) const {  // the tightest first
+  bool operator<(const NodeCapacity& other) const {  // the tightest first
     return std::tie(copies, gpu, live, host) < std::tie(other.copies, other.gpu, other.live, other.host);
   }
 };
@@ -56,7 +56,7 @@ class Planner {
   std::vector<NodeId> take_nodes() { return std::move(nodes_); }
 
  private:
-  std::vector<NodeRoom> rooms(const BundleShape& shape) const;
+  std::vector<NodeCapacity> rooms(const BundleShape& shape) const;
   void put(BundleShape& shape, std::size_t host, std::int64_t count);
   bool holds_all(std::size_t host) const;
 
@@ -68,11 +68,11 @@ class Planner {
   std::deque<NodeSlots> changed_;
 };
 
-std::vector<NodeRoom> Planner::rooms(const BundleShape& shape) const {
-  std::vector<NodeRoom> found;
-  auto most = static_cast<std::int64_t>(shape.bundles.size());
+std::vector<NodeCapacity> Planner::rooms(const BundleShape& shape) const {
+  std::vector<NodeCapacity> found;
+  auto max = static_cast<std::int64_t>(shape.bundles.size());
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
-    std::int64_t count = count_fitting(*slots_[i], shape.wanted, most);
+    std::int64_t count = count_fitting(*slots_[i], shape.wanted, max);
     if (count > 0) found.push_back({count, units_of(slots_[i]->free(), kGpuName), hosts_[i].live, i});
   }
   return found;
@@ -111,13 +111,13 @@ bool Planner::on_one_node() {
       all.set_units(name, sum);
     }
   }
-  std::vector<NodeRoom> found;
+  std::vector<NodeCapacity> found;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     const Resources& free = slots_[i]->free();
     if (free.covers(all)) found.push_back({1, units_of(free, kGpuName), hosts_[i].live, i});
   }
   std::sort(found.begin(), found.end());
-  for (const NodeRoom& room : found) {
+  for (const NodeCapacity& room : found) {
     if (!holds_all(room.host)) continue;
     for (BundleShape& shape : shapes_) put(shape, room.host, static_cast<std::int64_t>(shape.bundles.size()));
     return true;
@@ -129,17 +129,18 @@ bool Planner::on_one_node() {
 bool Planner::on_few_nodes() {
   if (shapes_.size() > 1 && on_one_node()) return true;
   for (BundleShape& shape : shapes_) {
-    std::vector<NodeRoom> found = rooms(shape);
+    std::vector<NodeCapacity> found = rooms(shape);
     std::sort(found.begin(), found.end());
-    auto is_mine = [&](const NodeRoom& room) { return mine_[room.host] > 0; };
-    std::stable_partition(found.begin(), found.end(), [&](const NodeRoom& room) { return !is_mine(room); });
+    auto is_mine = [&](const NodeCapacity& room) { return mine_[room.host] > 0; };
+    std::stable_partition(found.begin(), found.end(),
+                          [&](const NodeCapacity& room) { return !is_mine(room); });
     while (!shape.bundles.empty() && !found.empty()) {
       auto left = static_cast<std::int64_t>(shape.bundles.size());
       auto chosen = found.end() - 1;
       if (!is_mine(*chosen) && chosen->copies >= left) {
-        chosen =
-            std::lower_bound(found.begin(), found.end(), left,
-                             [](const NodeRoom& room, std::int64_t wanted) { return room.copies < wanted; });
+        chosen = std::lower_bound(
+            found.begin(), found.end(), left,
+            [](const NodeCapacity& room, std::int64_t wanted) { return room.copies < wanted; });
       }
       put(shape, chosen->host, std::min(left, chosen->copies));
       found.erase(chosen);
@@ -152,18 +153,18 @@ bool Planner::on_few_nodes() {
 // Round after round, one bundle for each node.
 bool Planner::on_many_nodes() {
   for (BundleShape& shape : shapes_) {
-    std::vector<NodeRoom> found = rooms(shape);
-    std::sort(found.begin(), found.end(), [&](const NodeRoom& a, const NodeRoom& b) {
+    std::vector<NodeCapacity> found = rooms(shape);
+    std::sort(found.begin(), found.end(), [&](const NodeCapacity& a, const NodeCapacity& b) {
       return std::tuple(mine_[a.host], a.live, -a.gpu, a.host) <
              std::tuple(mine_[b.host], b.live, -b.gpu, b.host);
     });
     for (std::int64_t level = 0; !shape.bundles.empty() && !found.empty(); ++level) {
-      for (NodeRoom& room : found) {
+      for (NodeCapacity& room : found) {
         if (mine_[room.host] > level || shape.bundles.empty()) continue;
         put(shape, room.host, 1);
         --room.copies;
       }
-      std::erase_if(found, [](const NodeRoom& room) { return room.copies == 0; });
+      std::erase_if(found, [](const NodeCapacity& room) { return room.copies == 0; });
     }
     if (!shape.bundles.empty()) return false;
   }
@@ -173,7 +174,7 @@ bool Planner::on_many_nodes() {
 // A matching: whoever finds no node of its own asks the others to move.
 bool Planner::on_a_node_each() {
   constexpr std::size_t kNone = ~std::size_t{0};
-  std::vector<std::vector<NodeRoom>> choices;
+  std::vector<std::vector<NodeCapacity>> choices;
   for (const BundleShape& shape : shapes_) {
     choices.push_back(rooms(shape));
     std::sort(choices.back().begin(), choices.back().end());
@@ -198,7 +199,7 @@ bool Planner::on_a_node_each() {
           host = choices[shape][at].host;
           break;
         }
-        for (const NodeRoom& room : choices[shape]) {
+        for (const NodeCapacity& room : choices[shape]) {
           std::size_t other = taken_by[room.host];
           if (seen[other]) continue;
           seen[other] = true;
@@ -222,24 +223,24 @@ bool Planner::on_a_node_each() {
 
 }  // namespace
 
-std::int64_t count_fitting(const NodeSlots& slots, const Resources& wanted, std::int64_t most) {
-  for (const auto& [name, units] : wanted.all()) most = std::min(most, units_of(slots.free(), name) / units);
+std::int64_t count_fitting(const NodeSlots& slots, const Resources& wanted, std::int64_t max) {
+  for (const auto& [name, units] : wanted.all()) max = std::min(max, units_of(slots.free(), name) / units);
   std::int64_t gpu = units_of(wanted, kGpuName);
-  if (most <= 0 || gpu == 0) return std::max<std::int64_t>(most, 0);
+  if (max <= 0 || gpu == 0) return std::max<std::int64_t>(max, 0);
   if (gpu < Resources::kOne) {  // shares of GPUs do not add up over slots
     if (!slots.fits(wanted)) return 0;
     NodeSlots trial = slots;
     std::int64_t count = 0;
-    for (; count < most && trial.fits(wanted); ++count) trial.take(wanted);
+    for (; count < max && trial.fits(wanted); ++count) trial.take(wanted);
     return count;
   }
-  if (units_of(slots.free(), kGpuName) == units_of(slots.total(), kGpuName)) return most;
+  if (units_of(slots.free(), kGpuName) == units_of(slots.total(), kGpuName)) return max;
   Resources together;
-  for (; most > 0; --most) {  // fewer than the sum of free GPUs where some are shared
-    together.set_units(kGpuName, gpu * most);
+  for (; max > 0; --max) {  // fewer than the sum of free GPUs where some are shared
+    together.set_units(kGpuName, gpu * max);
     if (slots.fits(together)) break;
   }
-  return most;
+  return max;
 }
 
 std::optional<std::vector<NodeId>> plan_gang(const std::vector<Host>& hosts,

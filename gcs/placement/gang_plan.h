@@ -37,7 +37,7 @@ inline std::int64_t units_of(const Resources& all, const std::string& name) {
 }
 
 // How many such bundles fit there at once, up to `most`.
-std::int64_t count_fitting(const NodeSlots& slots, const Resources& bundle, std::int64_t most);
+std::int64_t count_fitting(const NodeSlots& slots, const Resources& bundle, std::int64_t max);
 
 // A node for each bundle; none: they do not fit together now. What fits is found where all bundles are alike
 // or the strategy is strict; bundles of several kinds that only just fit may be missed.

@@ -22,12 +22,12 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::size_t kOldFolders = 8;
+constexpr std::size_t kOldDirectories = 8;
 constexpr const char *kPid = "/pid", *kLog = "/node.log";
 
 // A node locks its folder as long as it lives (tools/troupe/cluster/node.cpp).
-bool is_locked(const std::string& folder) {
-  UniqueFd lock(::open((folder + "/lock").c_str(), O_RDWR | O_CLOEXEC));
+bool is_locked(const std::string& directory) {
+  UniqueFd lock(::open((directory + "/lock").c_str(), O_RDWR | O_CLOEXEC));
   return lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0;
 }
 
@@ -51,33 +51,33 @@ std::string last_words(const std::string& path) {
 }
 
 // A node that has just been started has not locked its own yet.
-void remove_old_folders(const std::string& folder, const auto& children) {
+void remove_old_directories(const std::string& directory, const auto& children) {
   std::vector<std::pair<fs::file_time_type, fs::path>> ended;
   std::error_code bad;
-  for (fs::directory_iterator at(folder, bad), end; !bad && at != end; at.increment(bad)) {
+  for (fs::directory_iterator at(directory, bad), end; !bad && at != end; at.increment(bad)) {
     std::error_code gone;
     if (!children.contains(at->path().filename()) && !is_locked(at->path()))
       ended.emplace_back(at->last_write_time(gone), at->path());
   }
   std::sort(ended.rbegin(), ended.rend());
-  for (std::size_t i = kOldFolders; i < ended.size(); ++i) fs::remove_all(ended[i].second, bad);
+  for (std::size_t i = kOldDirectories; i < ended.size(); ++i) fs::remove_all(ended[i].second, bad);
 }
 
 }  // namespace
 
 Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type) {
-  std::string folder = path(name);
-  if (auto made = make_private_directory(options_.folder); !made) return made.error();
-  remove_old_folders(options_.folder, children_);
-  if (auto made = make_private_directory(folder); !made) return made.error();
-  UniqueFd log(::open((folder + kLog).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
+  std::string directory = path(name);
+  if (auto made = make_private_directory(options_.directory); !made) return made.error();
+  remove_old_directories(options_.directory, children_);
+  if (auto made = make_private_directory(directory); !made) return made.error();
+  UniqueFd log(::open((directory + kLog).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   UniqueFd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
-  if (!log || !null) return system_error(errno, "cannot write to " + folder);
+  if (!log || !null) return system_error(errno, "cannot write to " + directory);
   SpawnOptions spawn;
   spawn.executable = options_.executable;
   spawn.arguments = node_arguments(name, type);
   spawn.arguments.insert(spawn.arguments.begin(), "troupe");
-  spawn.arguments.insert(spawn.arguments.end(), {"--state", folder});
+  spawn.arguments.insert(spawn.arguments.end(), {"--state", directory});
   if (options_.arguments) {
     for (std::string& one : options_.arguments()) spawn.arguments.push_back(std::move(one));
   }
@@ -87,7 +87,7 @@ Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type
   auto node = ChildProcess::spawn(spawn);
   if (!node) return node.error();
   // If the head exits before this, the next one finds the node when it has joined, or the node gives up.
-  if (auto written = replace_file(folder + kPid, std::to_string(node->pid())); !written)
+  if (auto written = replace_file(directory + kPid, std::to_string(node->pid())); !written)
     return written.error();
   return node->release();  // It outlives this head.
 }
@@ -130,7 +130,7 @@ kj::Promise<std::vector<Machine>> LocalProvider::list() {
 void LocalProvider::find_children() {
   if (std::exchange(has_looked_, true)) return;
   std::error_code bad;
-  for (fs::directory_iterator at(options_.folder, bad), end; !bad && at != end; at.increment(bad)) {
+  for (fs::directory_iterator at(options_.directory, bad), end; !bad && at != end; at.increment(bad)) {
     pid_t pid = 0;
     std::ifstream(at->path().string() + kPid) >> pid;
     if (pid > 0 && is_locked(at->path()))

@@ -17,7 +17,7 @@ class LocalProvider final : public Provider {
  public:
   struct Options {
     std::string executable;                                    // of the `troupe` command
-    std::string folder;                                        // is made when it is missing
+    std::string directory;                                     // is made when it is missing
     std::function<std::vector<std::string>()> arguments = {};  // more for `troupe node`: where the head is
   };
   explicit LocalProvider(Options options) : options_(std::move(options)) {}
@@ -36,7 +36,7 @@ class LocalProvider final : public Provider {
   Result<pid_t> start(const std::string& name, const NodeType& type);
   void find_children();  // of a head before this one
   void reap(const std::string& name, Child& child);
-  std::string path(const std::string& name) const { return options_.folder + "/" + name; }
+  std::string path(const std::string& name) const { return options_.directory + "/" + name; }
 
   Options options_;
   std::map<std::string, Child> children_;

@@ -7,9 +7,9 @@
 namespace troupe::gcs {
 namespace {
 
+using queue::Capacity;
 using queue::Gang;
 using queue::kNever;
-using queue::Room;
 
 struct Candidate {
   bool may_leave;  // those who may not keep what they have
@@ -51,9 +51,9 @@ void Scheduler::State::decide_by_work(const std::vector<Host>& hosts, Time now, 
     return static_cast<double>(level - levels.begin());
   };
 
-  Room free(hosts);  // now, less what is kept for somebody
+  Capacity free(hosts);  // now, less what is kept for somebody
   std::vector<Candidate> order;
-  Room all(hosts);  // with the places of all that run
+  Capacity all(hosts);  // with the places of all that run
   for (auto& [id, gang] : gangs) {
     if (gang.state != Gang::State::waiting) all.give_back(*gang.shape, gang.places);
     if (gang.state == Gang::State::leaving) continue;

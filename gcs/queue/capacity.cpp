@@ -5,22 +5,22 @@
 
 namespace troupe::gcs::queue {
 
-Room::Room(std::vector<Host> hosts) : hosts_(std::move(hosts)), own_(hosts_.size()) {}
-Room::Room(const Room& below)
+Capacity::Capacity(std::vector<Host> hosts) : hosts_(std::move(hosts)), own_(hosts_.size()) {}
+Capacity::Capacity(const Capacity& below)
     : hosts_(below.hosts_), own_(hosts_.size()), keys_(below.keys_), tightest_(below.tightest_) {}
 
-std::size_t Room::find(NodeId node) const {
+std::size_t Capacity::find(NodeId node) const {
   auto at = std::lower_bound(hosts_.begin(), hosts_.end(), node,
                              [](const Host& host, NodeId id) { return host.id < id; });
   return at != hosts_.end() && at->id == node ? static_cast<std::size_t>(at - hosts_.begin()) : hosts_.size();
 }
 
-const NodeSlots* Room::slots(NodeId node) const {
+const NodeSlots* Capacity::slots(NodeId node) const {
   std::size_t host = find(node);
   return host == hosts_.size() ? nullptr : hosts_[host].slots;
 }
 
-NodeSlots& Room::own(std::size_t host) {
+NodeSlots& Capacity::own(std::size_t host) {
   if (own_[host] == nullptr) {
     own_[host] = &copies_.emplace_back(*hosts_[host].slots);
     hosts_[host].slots = own_[host];
@@ -28,12 +28,12 @@ NodeSlots& Room::own(std::size_t host) {
   return *own_[host];
 }
 
-Room::Tight Room::tight(std::size_t host) const {
+Capacity::Tight Capacity::tight(std::size_t host) const {
   return {units_of(hosts_[host].slots->free(), kGpuName), hosts_[host].live,
           static_cast<std::uint32_t>(host)};
 }
 
-void Room::changed(std::size_t host) {
+void Capacity::changed(std::size_t host) {
   if (keys_.empty()) return;
   Tight before = std::exchange(keys_[host], tight(host)), after = keys_[host];
   auto from = std::lower_bound(tightest_.begin(), tightest_.end(), before);
@@ -45,7 +45,7 @@ void Room::changed(std::size_t host) {
   *to = after;
 }
 
-std::optional<std::vector<NodeId>> Room::plan_often(const Shape& shape) {
+std::optional<std::vector<NodeId>> Capacity::plan_often(const Shape& shape) {
   if (shape.bundles.size() != 1 || !shape.excluded.empty() || !shape.topology.required.empty())
     return plan(shape);
   if (keys_.empty()) {
@@ -69,7 +69,7 @@ std::optional<std::vector<NodeId>> Room::plan_often(const Shape& shape) {
   return std::nullopt;
 }
 
-std::vector<BundlePlace> Room::take(const Shape& shape, const std::vector<NodeId>& nodes) {
+std::vector<BundlePlace> Capacity::take(const Shape& shape, const std::vector<NodeId>& nodes) {
   std::vector<BundlePlace> places;
   places.reserve(nodes.size());
   for (std::size_t i = 0; i < nodes.size(); ++i) {
@@ -81,7 +81,7 @@ std::vector<BundlePlace> Room::take(const Shape& shape, const std::vector<NodeId
   return places;
 }
 
-bool Room::take_if_free(const Shape& shape, const std::vector<NodeId>& nodes) {
+bool Capacity::take_if_free(const Shape& shape, const std::vector<NodeId>& nodes) {
   std::vector<BundlePlace> places;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     std::size_t host = find(nodes[i]);
@@ -96,7 +96,7 @@ bool Room::take_if_free(const Shape& shape, const std::vector<NodeId>& nodes) {
   return true;
 }
 
-void Room::give_back(const Shape& shape, const std::vector<BundlePlace>& places) {
+void Capacity::give_back(const Shape& shape, const std::vector<BundlePlace>& places) {
   for (std::size_t i = 0; i < places.size(); ++i) {
     std::size_t host = find(places[i].node);
     if (host == hosts_.size()) continue;
@@ -106,14 +106,14 @@ void Room::give_back(const Shape& shape, const std::vector<BundlePlace>& places)
   }
 }
 
-void Room::hold(NodeId node, const Resources& wanted) {
+void Capacity::hold(NodeId node, const Resources& wanted) {
   std::size_t host = find(node);
   if (host == hosts_.size()) return;
   hold_free(own(host), wanted);
   changed(host);
 }
 
-void Room::show(NodeId node, const NodeSlots& slots) {
+void Capacity::show(NodeId node, const NodeSlots& slots) {
   std::size_t host = find(node);
   if (host == hosts_.size()) return;
   hosts_[host].slots = &slots;

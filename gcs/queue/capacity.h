@@ -12,11 +12,11 @@
 
 namespace troupe::gcs::queue {
 
-class Room {
+class Capacity {
  public:
-  explicit Room(std::vector<Host> hosts);  // in the order of their ids
-  Room(const Room& below);                 // stands on it
-  Room(Room&&) = default;
+  explicit Capacity(std::vector<Host> hosts);  // in the order of their ids
+  Capacity(const Capacity& below);             // stands on it
+  Capacity(Capacity&&) = default;
 
   std::optional<std::vector<NodeId>> plan(const Shape& shape) const { return shape.plan_on(hosts_); }
   // The same, for a room that is asked often: single bundles are found by an index.

@@ -7,14 +7,14 @@ namespace troupe::gcs {
 namespace {
 
 using queue::Amounts;
+using queue::Capacity;
 using queue::Gang;
 using queue::kNever;
 using queue::Reservation;
-using queue::Room;
 using queue::Shape;
 using queue::Why;
 
-constexpr int kMostSearches = 16;  // for victims, in one round
+constexpr int kMaxSearches = 16;  // for victims, in one round
 
 class InOrder {
  public:
@@ -74,7 +74,7 @@ class InOrder {
       return state_.lines.drop(gang.queue);
     }
     bool beyond = outlasts(gang);
-    Room& room = beyond ? reservation_->beyond() : room_;
+    Capacity& room = beyond ? reservation_->beyond() : room_;
     if (auto nodes = may_fit(shape) ? room.plan_often(shape) : std::nullopt) {
       start(gang, *nodes, beyond);
       return state_.lines.pass(gang.queue);
@@ -177,8 +177,8 @@ class InOrder {
     return found;
   }
 
-  bool make_room(Gang& gang, const Room& room) {
-    if (state_.policy != Policy::fair || searches_ == kMostSearches) return false;
+  bool make_room(Gang& gang, const Capacity& room) {
+    if (state_.policy != Policy::fair || searches_ == kMaxSearches) return false;
     auto candidates = possible_victims(gang);
     if (candidates.empty() || (!state_.leaving.empty() && room_soon().plan(*gang.shape))) return false;
     ++searches_;
@@ -192,8 +192,8 @@ class InOrder {
   }
 
   // When all have left who are about to, and those for whom they do it have come.
-  Room room_soon() const {
-    Room soon(room_);
+  Capacity room_soon() const {
+    Capacity soon(room_);
     for (GangId id : state_.leaving) {
       const Gang& leaving = *state_.find(id);
       soon.give_back(*leaving.shape, leaving.places);
@@ -206,7 +206,7 @@ class InOrder {
     if (gang.shape->impossible == state_.cluster) return;
     Time soon_at = now_;
     for (GangId id : state_.leaving) soon_at = std::max(soon_at, state_.find(id)->leave_by);
-    std::optional<Room> soon;
+    std::optional<Capacity> soon;
     if (!state_.leaving.empty()) soon.emplace(room_soon());
     queue::Endings endings(state_.running, endings_, now_);
     reservation_.emplace(room_, soon ? *soon : room_, soon_at, *gang.shape, std::move(endings));
@@ -226,7 +226,7 @@ class InOrder {
   Scheduler::State& state_;
   Time now_;
   Decisions& out_;
-  Room room_;
+  Capacity room_;
   Amounts free_;
   std::vector<const Gang*> started_;
   std::deque<std::vector<BundlePlace>> places_;

@@ -40,8 +40,8 @@ Result<void> check_queues(const QueueTree& tree) {
       if (queue.quota.units(name) > 0)
         return wrong(queue.name, fmt::format("the quota of {} exceeds the limit", name));
     }
-    for (const auto& [name, most] : queue.limit.all()) {
-      if (queue.quota.units(name) > most)
+    for (const auto& [name, max] : queue.limit.all()) {
+      if (queue.quota.units(name) > max)
         return wrong(queue.name, fmt::format("the quota of {} exceeds the limit", name));
     }
   }

@@ -31,10 +31,10 @@ class Player {
       hosts_.push_back({{hosts_.size() + 1}, &slots, 0});
       idle_hosts_.push_back({hosts_.back().id, &idle_slots_.emplace_back(node), 0});
       has_racks_ |= !settings.levels.empty() && !label_value(node, settings.levels.back()).empty();
-      most_gpus_ = std::max(most_gpus_, slots.total().amount("gpu"));
+      max_gpus_ = std::max(max_gpus_, slots.total().amount("gpu"));
       result_.capacity += slots.total().amount("gpu");
     }
-    if (most_gpus_ == 0) {
+    if (max_gpus_ == 0) {
       for (const NodeSlots& slots : slots_) result_.capacity += slots.total().amount("cpu");
     }
     result_.jobs.resize(trace.size());
@@ -75,7 +75,7 @@ class Player {
   std::vector<Resources> bundles_of(const TraceJob& job) const {
     std::vector<Resources> bundles;
     for (double left = job.gpus; bundles.empty() || left > 0;) {
-      double here = most_gpus_ > 0 ? std::min(left, most_gpus_) : left;
+      double here = max_gpus_ > 0 ? std::min(left, max_gpus_) : left;
       Resources bundle;
       (void)bundle.set("gpu", here);
       (void)bundle.set("cpu", job.gpus > 0 ? std::floor(job.cpus * here / job.gpus) : job.cpus);
@@ -90,7 +90,7 @@ class Player {
     Job& job = jobs_[number];
     result_.jobs[number].submitted = traced.submitted;
     job.bundles = bundles_of(traced);
-    job.width = most_gpus_ > 0 ? traced.gpus : traced.cpus;
+    job.width = max_gpus_ > 0 ? traced.gpus : traced.cpus;
     job.left = traced.duration;
     Demand demand{id_of(number), job.bundles, Strategy::pack,
                   traced.queue.empty() ? kDefaultQueue : traced.queue};
@@ -187,7 +187,7 @@ class Player {
   std::vector<Host> hosts_, idle_hosts_;
   bool has_racks_ = false;
   std::map<double, std::size_t> racks_needed_;  // By the width of a job.
-  double most_gpus_ = 0, used_ = 0;
+  double max_gpus_ = 0, used_ = 0;
   std::size_t waiting_ = 0;
   std::set<std::pair<Time, std::size_t>> events_;
   Replay result_;

@@ -18,7 +18,7 @@ Resources beyond_of(const Resources& all, const Resources& part) {
 // then halve.
 class Search {
  public:
-  Search(const Room& start, const Shape& shape, Endings& endings) : shape_(shape), endings_(endings) {
+  Search(const Capacity& start, const Shape& shape, Endings& endings) : shape_(shape), endings_(endings) {
     rooms_.emplace_back(start.hosts());
   }
 
@@ -30,7 +30,7 @@ class Search {
     while (true) {
       std::size_t count = batch(step);
       if (count == 0) return false;
-      Room next(rooms_.back().hosts());
+      Capacity next(rooms_.back().hosts());
       for (std::size_t i = 0; i < count; ++i) next.give_back(*waiting_[i].shape, *waiting_[i].places);
       if (next.plan(shape_)) {
         if (step == 1) {
@@ -49,17 +49,17 @@ class Search {
     }
   }
   Time at() const { return at_; }
-  const Room& room() const { return rooms_.back(); }
+  const Capacity& room() const { return rooms_.back(); }
 
  private:
   // Where all bundles are alike, it is enough to count how many fit on the nodes where something has ended.
   bool run_for_alike() {
-    Room& room = rooms_.back();
+    Capacity& room = rooms_.back();
     std::vector<std::int64_t> fitting(room.hosts().size());
     std::int64_t all = std::ssize(shape_.bundles), sum = 0;
     auto judge = [&](std::size_t host) {
-      std::int64_t most = shape_.strategy == Strategy::strict_spread ? 1 : all;
-      std::int64_t count = count_fitting(*room.hosts()[host].slots, shape_.bundles[0], most);
+      std::int64_t max = shape_.strategy == Strategy::strict_spread ? 1 : all;
+      std::int64_t count = count_fitting(*room.hosts()[host].slots, shape_.bundles[0], max);
       if (shape_.strategy == Strategy::strict_pack && count < all) count = 0;
       if (shape_.excludes(room.hosts()[host].id)) count = 0;
       sum += count - std::exchange(fitting[host], count);
@@ -100,7 +100,7 @@ class Search {
   const Shape& shape_;
   Endings& endings_;
   std::deque<Ending> waiting_;
-  std::deque<Room> rooms_;  // each stands on the one before
+  std::deque<Capacity> rooms_;  // each stands on the one before
   Time at_ = kNever;
 };
 
@@ -126,11 +126,12 @@ std::optional<Ending> Endings::next() {
   return next;
 }
 
-Reservation::Reservation(const Room& now, const Room& soon, Time soon_at, const Shape& shape, Endings endings)
+Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at, const Shape& shape,
+                         Endings endings)
     : now_(now), beyond_(now) {
   Search search(soon, shape, endings);
   auto nodes = &soon == &now ? std::nullopt : soon.plan(shape);
-  const Room* then = &soon;
+  const Capacity* then = &soon;
   at_ = soon_at;
   if (!nodes) {
     at_ = search.run() ? std::max(soon_at, search.at()) : kNever;

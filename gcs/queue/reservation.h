@@ -32,26 +32,26 @@ class Reservation {
  public:
   // `now` is what is free, and must outlive this; `soon` the same at `soon_at`, when those who leave are
   // gone.
-  Reservation(const Room& now, const Room& soon, Time soon_at, const Shape& shape, Endings endings);
+  Reservation(const Capacity& now, const Capacity& soon, Time soon_at, const Shape& shape, Endings endings);
 
   Time at() const { return at_; }                          // kNever: it is not known when
   bool impossible() const { return then_.empty(); }        // not even in an empty cluster
   const std::vector<Held>& held() const { return held_; }  // what must stay free now
 
   // For gangs that run beyond at().
-  Room& beyond() { return beyond_; }
+  Capacity& beyond() { return beyond_; }
   // `now` has given these places to a gang.
   void took(const Shape& shape, const std::vector<NodeId>& nodes, bool beyond);
   void refresh(NodeId node);  // `now` has changed there
   bool wants(NodeId node) const { return then_.count(node) > 0; }
 
  private:
-  const Room& now_;
+  const Capacity& now_;
   Time at_ = kNever;
   std::map<NodeId, NodeSlots> then_;   // of the nodes it will be on: what it leaves free there
   std::map<NodeId, NodeSlots> views_;  // of the same: free both now and then
   std::vector<Held> held_;
-  Room beyond_;
+  Capacity beyond_;
 };
 
 }  // namespace troupe::gcs::queue

@@ -41,9 +41,9 @@ std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bund
         at->second->excluded == excluded && at->second->topology == topology)
       return at->second;
   }
-  if (shapes.size() >= most_shapes) {
+  if (shapes.size() >= max_shapes) {
     std::erase_if(shapes, [](const auto& entry) { return entry.second.use_count() == 1; });
-    most_shapes = std::max<std::size_t>(64, shapes.size() * 2);
+    max_shapes = std::max<std::size_t>(64, shapes.size() * 2);
   }
   auto shape = std::make_shared<Shape>();
   double gpus = 0, cpus = 0;
@@ -91,15 +91,15 @@ void Scheduler::State::leave(Gang& gang) {
   }
 }
 
-void Scheduler::State::preempt(Gang& victim, GangId in_favour_of, Time now, Decisions& out) {
+void Scheduler::State::preempt(Gang& victim, GangId in_favor_of, Time now, Decisions& out) {
   bool is_overdue = victim.may_be_overdue() && victim.ends(victim.since) <= now;
   leave(victim);
   victim.state = Gang::State::leaving;
   victim.leave_by = now + victim.demand.notice;
-  victim.other = in_favour_of;
+  victim.other = in_favor_of;
   enter(victim);
   leaving.insert(victim.demand.id);
-  out.preempt.push_back({victim.demand.id, in_favour_of, victim.leave_by, is_overdue});
+  out.preempt.push_back({victim.demand.id, in_favor_of, victim.leave_by, is_overdue});
 }
 
 bool Scheduler::State::impossible(Shape& shape, const std::vector<Host>& hosts) const {

@@ -39,7 +39,7 @@ struct Start {
 
 struct Preempt {  // said once for each victim
   GangId victim;
-  GangId in_favour_of;
+  GangId in_favor_of;
   Time leave_by = 0;
   bool is_overdue = false;  // It was backfilled and has exceeded its estimate.
 };

@@ -32,7 +32,7 @@ struct Scheduler::State {
 
   void decide_in_order(const std::vector<Host>& hosts, Time now, Decisions& out);
   void decide_by_work(const std::vector<Host>& hosts, Time now, Decisions& out);
-  void preempt(Gang& victim, GangId in_favour_of, Time now, Decisions& out);
+  void preempt(Gang& victim, GangId in_favor_of, Time now, Decisions& out);
 
   Policy policy;
   TopologyLevels levels;
@@ -43,7 +43,7 @@ struct Scheduler::State {
   queue::Lines lines;
   std::unordered_map<GangId, Gang> gangs;
   std::unordered_multimap<std::size_t, std::shared_ptr<queue::Shape>> shapes;  // by a hash
-  std::size_t most_shapes = 64;                                                // then unused ones are dropped
+  std::size_t max_shapes = 64;                                                 // then unused ones are dropped
   queue::Endings::Running running;                                             // by their ends
   std::set<queue::Victim> victims;              // that run and may be preempted, the cheapest first
   std::set<std::pair<Time, GangId>> estimates;  // When the backfilled gangs that give way become overdue.

@@ -87,19 +87,19 @@ void Shares::begin(const std::vector<Host>& hosts, Time now) {
 }
 
 double Shares::dominant(const Amounts& used) const {
-  double most = 0;
+  double max = 0;
   for (std::size_t i = 0; i < std::min(used.size(), cluster_.size()); ++i) {
-    if (cluster_[i] > 0) most = std::max(most, used[i] / cluster_[i]);
+    if (cluster_[i] > 0) max = std::max(max, used[i] / cluster_[i]);
   }
-  return most;
+  return max;
 }
 
 double Shares::dominant_with_past(const Amounts& used, const Amounts& past) const {
-  double most = 0;
+  double max = 0;
   for (std::size_t i = 0; i < std::min(used.size(), cluster_.size()); ++i) {
-    if (cluster_[i] > 0) most = std::max(most, (used[i] + at(past, i)) / cluster_[i]);
+    if (cluster_[i] > 0) max = std::max(max, (used[i] + at(past, i)) / cluster_[i]);
   }
-  return most;
+  return max;
 }
 
 void Shares::weigh(Node& node) {
@@ -131,9 +131,9 @@ bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) co
     for (std::size_t i = 0; i < need.size(); ++i) {
       if (need[i] <= 0) continue;
       if (at(node.forbidden, i) > 0) return true;
-      double most = at(node.limit, i), quota = at(node.quota, i);
-      if (!node.settings.borrows && quota > 0) most = most > 0 ? std::min(most, quota) : quota;
-      if (most > 0 && (alone ? 0 : at(node.used, i)) + need[i] > most + kLittle) return true;
+      double max = at(node.limit, i), quota = at(node.quota, i);
+      if (!node.settings.borrows && quota > 0) max = max > 0 ? std::min(max, quota) : quota;
+      if (max > 0 && (alone ? 0 : at(node.used, i)) + need[i] > max + kLittle) return true;
     }
   }
   return false;

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <functional>
 #include <map>
 
 #include "core/text/encoding.h"
@@ -14,7 +13,7 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr double kMostSeconds = 1e12;
+constexpr double kMaxSeconds = 1e12;
 
 constexpr const char* kNeeded[] = {"job_id", "num_gpu", "submit_time", "duration"};
 
@@ -100,15 +99,15 @@ class Reader {
   }
 
   // An empty cell of a column that may be missing is 0.
-  double number(const std::string& column, double most, double least = 0) {
+  double number(const std::string& column, double max, double min = 0) {
     std::string text = cell(column);
     bool needed = column == "num_gpu" || column == "submit_time" || column == "duration";
     if (text.empty() && !needed) return 0;
     Result<double> value = cells::read_number(text, separator_);
     if (!value) {
       fail("column " + column + ": " + value.error().message);
-    } else if (*value < least || *value > most) {
-      fail(fmt::format("column {}: {} is out of range ({} to {})", column, text, least, most));
+    } else if (*value < min || *value > max) {
+      fail(fmt::format("column {}: {} is out of range ({} to {})", column, text, min, max));
     } else {
       return *value;
     }
@@ -116,7 +115,7 @@ class Reader {
   }
 
   Time milliseconds(const std::string& column) {
-    return static_cast<Time>(std::llround(number(column, kMostSeconds) * 1000));
+    return static_cast<Time>(std::llround(number(column, kMaxSeconds) * 1000));
   }
 
   std::string file_;

@@ -6,7 +6,7 @@
 namespace troupe::gcs::queue {
 namespace {
 
-constexpr std::size_t kMostSpared = 64;  // tries to do without one of them
+constexpr std::size_t kMaxSpared = 64;  // tries to do without one of them
 
 struct Cost {
   std::int32_t priority = std::numeric_limits<std::int32_t>::min();  // the highest
@@ -31,7 +31,8 @@ Cost cost_of(const std::vector<Gang*>& gangs, Time now) {
 
 class Choice {
  public:
-  Choice(const Room& free, const std::vector<Gang*>& candidates, Time now) : room_(free.hosts()), now_(now) {
+  Choice(const Capacity& free, const std::vector<Gang*>& candidates, Time now)
+      : room_(free.hosts()), now_(now) {
     for (Gang* gang : candidates) {
       for (const BundlePlace& place : gang->places) {
         auto& here = on_[place.node];
@@ -90,7 +91,7 @@ class Choice {
 
   std::optional<std::vector<Gang*>> needed_on(const Host& host, const Shape& shape) const {
     auto fits = [&](const std::vector<Gang*>& without) {
-      Room trial({host});
+      Capacity trial({host});
       for (const Gang* gang : without) trial.give_back(*gang->shape, gang->places);
       return trial.take_if_free(shape, std::vector(shape.bundles.size(), host.id));
     };
@@ -112,7 +113,7 @@ class Choice {
     return std::nullopt;
   }
 
-  Room room_;
+  Capacity room_;
   Time now_;
   std::map<NodeId, std::vector<Gang*>> on_;
   std::set<GangId> gone_;
@@ -121,14 +122,14 @@ class Choice {
   std::set<std::pair<Cost, std::size_t>> order_;
 };
 
-std::optional<std::vector<NodeId>> plan_without(const Room& free, const Shape& shape,
+std::optional<std::vector<NodeId>> plan_without(const Capacity& free, const Shape& shape,
                                                 const std::vector<Gang*>& gangs) {
-  Room room(free.hosts());
+  Capacity room(free.hosts());
   for (const Gang* gang : gangs) room.give_back(*gang->shape, gang->places);
   return room.plan(shape);
 }
 
-std::optional<Victims> choose_anywhere(const Room& free, const Shape& shape,
+std::optional<Victims> choose_anywhere(const Capacity& free, const Shape& shape,
                                        const std::vector<Gang*>& candidates, Time now) {
   if (candidates.empty() || !plan_without(free, shape, candidates)) return std::nullopt;
   Choice choice(free, candidates, now);
@@ -150,7 +151,7 @@ std::optional<Victims> choose_anywhere(const Room& free, const Shape& shape,
   // The dearest first: whoever need not leave stays.
   std::stable_sort(gangs.begin(), gangs.end(),
                    [&](Gang* a, Gang* b) { return cost_of({b}, now) < cost_of({a}, now); });
-  for (std::size_t i = 0, tries = 0; i < gangs.size() && gangs.size() > 1 && tries < kMostSpared; ++tries) {
+  for (std::size_t i = 0, tries = 0; i < gangs.size() && gangs.size() > 1 && tries < kMaxSpared; ++tries) {
     auto fewer = gangs;
     fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(i));
     if (plan_without(free, shape, fewer))
@@ -166,7 +167,7 @@ std::optional<Victims> choose_anywhere(const Room& free, const Shape& shape,
 }  // namespace
 
 // A gang that needs one domain gains nothing from preemptions in several, so each domain is tried alone.
-std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
+std::optional<Victims> choose_victims(const Capacity& free, const Shape& shape,
                                       const std::vector<Gang*>& candidates, Time now) {
   if (!shape.is_confined() || !shape.has_levels()) return choose_anywhere(free, shape, candidates, now);
   const std::string& level = shape.max_domains == 1 ? shape.topology.preferred : shape.topology.required;
@@ -192,7 +193,7 @@ std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
   }
   std::optional<Victims> cheapest;
   for (const auto& entry : domains) {
-    auto victims = choose_anywhere(Room(entry.second.hosts), shape, entry.second.candidates, now);
+    auto victims = choose_anywhere(Capacity(entry.second.hosts), shape, entry.second.candidates, now);
     if (victims && (!cheapest || cost_of(victims->gangs, now) < cost_of(cheapest->gangs, now)))
       cheapest = std::move(victims);
   }

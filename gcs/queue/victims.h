@@ -12,7 +12,7 @@ struct Victims {
 
 // The cheapest of the candidates that suffice: lowest priority, then least work lost. None: all of them
 // together would not do, and nobody need leave.
-std::optional<Victims> choose_victims(const Room& free, const Shape& shape,
+std::optional<Victims> choose_victims(const Capacity& free, const Shape& shape,
                                       const std::vector<Gang*>& candidates, Time now);
 
 }  // namespace troupe::gcs::queue

@@ -37,7 +37,7 @@ void Sentinels::find_master(Found found) {
   awaited_ = address_.sentinels.size();
   asked_.resize(awaited_);
   for (std::size_t i = 0; i < asked_.size(); ++i) ask(i);
-  decide_in(patience_);
+  decide_in(timeout_);
 }
 
 void Sentinels::drop() {
@@ -81,7 +81,7 @@ void Sentinels::heard(std::size_t index, std::optional<Master> master, const std
   one.master = std::move(master);
   one.trouble = trouble;
   if (--awaited_ == 0 || votes(one) * 2 > asked_.size()) return decide();
-  if (one.master) decide_in(patience_ / 5);  // those that live answer at about the same time
+  if (one.master) decide_in(timeout_ / 5);  // those that live answer at about the same time
 }
 
 std::size_t Sentinels::votes(const Asked& one) const {

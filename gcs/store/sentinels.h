@@ -23,8 +23,8 @@ class Sentinels {
   using Master = std::pair<std::string, std::string>;  // host and port
   using Found = std::function<void(const Result<Master>&)>;
 
-  Sentinels(asio::io_context& io, RedisAddress address, std::chrono::milliseconds patience)
-      : io_(io), address_(std::move(address)), patience_(patience), timer_(io) {}
+  Sentinels(asio::io_context& io, RedisAddress address, std::chrono::milliseconds timeout)
+      : io_(io), address_(std::move(address)), timeout_(timeout), timer_(io) {}
 
   void find_master(Found found);
   // After a master was found: tells if a replica may be promoted that need not have confirmed a write. The
@@ -46,7 +46,7 @@ class Sentinels {
 
   asio::io_context& io_;
   RedisAddress address_;
-  std::chrono::milliseconds patience_;
+  std::chrono::milliseconds timeout_;
   Found found_;
   std::vector<Asked> asked_;
   std::size_t awaited_ = 0;

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <filesystem>
 
 #include "core/auth/claim.h"
 #include "core/auth/tls_settings.h"

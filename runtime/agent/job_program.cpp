@@ -1,5 +1,4 @@
 // The part of Job that makes its program and its working directory available on this node.
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -46,7 +45,7 @@ std::string Job::working_directory() {
   if (description_.directory.empty() || exists(description_.directory)) return description_.directory;
   for (const std::string& entry : description_.environment) {
     std::string later = entry.substr(entry.find('=') + 1);
-    if (entry.starts_with(kOtherFolder) && exists(later)) return later;
+    if (entry.starts_with(kFallbackDirectoryVariable) && exists(later)) return later;
   }
   if (description_.manifest.files.empty()) return description_.directory;
   std::error_code ignored;  // Starting the process reports the problem.

@@ -17,9 +17,9 @@ namespace {
 
 namespace fs = std::filesystem;
 
-bool has_journals(const fs::path& folder) {
+bool has_journals(const fs::path& directory) {
   std::error_code bad;
-  for (fs::directory_iterator at(folder, bad), end; !bad && at != end; at.increment(bad)) {
+  for (fs::directory_iterator at(directory, bad), end; !bad && at != end; at.increment(bad)) {
     if (std::isdigit(static_cast<unsigned char>(at->path().filename().string()[0])) != 0) return true;
   }
   return false;
@@ -29,13 +29,13 @@ bool has_journals(const fs::path& folder) {
 
 bool JournalHome::take(const std::string& name) {
   if (root_.empty() || name.empty() || name == "." || name == "..") return false;
-  std::string folder = root_ + "/" + name;
-  if (!make_private_directory(root_) || !make_private_directory(folder)) return false;
-  UniqueFd lock(::open((folder + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  std::string directory = root_ + "/" + name;
+  if (!make_private_directory(root_) || !make_private_directory(directory)) return false;
+  UniqueFd lock(::open((directory + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!lock || ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) return false;
   lock_ = std::move(lock);
   name_ = name;
-  folder_ = std::move(folder);
+  directory_ = std::move(directory);
   return true;
 }
 
@@ -57,8 +57,8 @@ void JournalHome::release() {
 }
 
 const std::string& JournalHome::folder_of(const std::string& name) {
-  if (name == name_ && lock_) return folder_;
-  if (take(name)) return folder_;
+  if (name == name_ && lock_) return directory_;
+  if (take(name)) return directory_;
   if (!root_.empty()) {
     log(Level::warning, fmt::format("the journals of durable actors are stored in {} because another node "
                                     "uses {}/{}; they can be recovered only with the same --state",

@@ -27,7 +27,7 @@ class JournalHome {
   bool take(const std::string& name);
 
   std::string root_, otherwise_;
-  std::string folder_, name_;  // of the lock
+  std::string directory_, name_;  // of the lock
   UniqueFd lock_;
 };
 

@@ -440,7 +440,7 @@ void NodeAgent::end_processes(kj::Maybe<kj::Exception> failure, const std::strin
   if (std::exchange(is_ending_, true)) return;
   give_up_head();
   auto state = state_;
-  auto told = reports_ && failure == nullptr ? reports_->say_goodbye() : kj::Promise<void>(kj::READY_NOW);
+  auto told = reports_ && failure == nullptr ? reports_->report_shutdown() : kj::Promise<void>(kj::READY_NOW);
   auto ended = in_time(state->end_all(reason).then([told = kj::mv(told)]() mutable { return kj::mv(told); }));
   loop_.spawn("shutting down the node", ended.then([this, failure = kj::mv(failure),
                                                     alive = std::weak_ptr<int>(alive_)](bool all) mutable {

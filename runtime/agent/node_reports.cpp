@@ -37,8 +37,8 @@ NodeReports::NodeReports(Executor& loop, const AgentState& state, ObjectService*
   running_ = run().eagerlyEvaluate(nullptr);
 }
 
-NodeUse::Facts NodeReports::facts() const {
-  NodeUse::Facts out{state_.name(), state_.options().state};
+NodeUse::NodeSnapshot NodeReports::facts() const {
+  NodeUse::NodeSnapshot out{state_.name(), state_.options().state};
   out.gpu_idle = state_.options().gpu_idle;
   out.holders.resize(static_cast<std::size_t>(state_.options().resources.amount("gpu")));
   if (const auto* tasks = state_.tasks()) {

@@ -17,10 +17,10 @@ class NodeReports {
  public:
   NodeReports(Executor& loop, const AgentState& state, ObjectService* objects,
               std::function<telemetry::Reporter::Head()> head);
-  kj::Promise<void> say_goodbye() { return reporter_.flush(true); }  // the node ends as it was asked to
+  kj::Promise<void> report_shutdown() { return reporter_.flush(true); }  // the node ends as it was asked to
 
  private:
-  NodeUse::Facts facts() const;
+  NodeUse::NodeSnapshot facts() const;
   kj::Promise<void> run();
 
   Executor& loop_;

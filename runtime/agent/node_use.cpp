@@ -50,16 +50,16 @@ void NodeUse::set(const char* name, const char* help, double value, telemetry::L
 }
 
 // A node that was declared lost may come back under another name.
-void NodeUse::rename(const Facts& facts) {
+void NodeUse::rename(const NodeSnapshot& facts) {
   for (telemetry::Series* gauge : std::exchange(gauges_, {})) gauge->set(NAN);
   telemetry::post(telemetry::Note{"nodes", name_});
-  telemetry::post_alarm("disk", name_, "");
+  telemetry::post_alert("disk", name_, "");
   for (std::size_t slot = 0; slot < facts.holders.size(); ++slot)
-    telemetry::post_alarm("idle_gpu", name_ + "/" + std::to_string(slot), "");
+    telemetry::post_alert("idle_gpu", name_ + "/" + std::to_string(slot), "");
   name_ = facts.name;
 }
 
-std::string NodeUse::look_at_gpus(const Facts& facts) {
+std::string NodeUse::look_at_gpus(const NodeSnapshot& facts) {
   std::string out;
   for (unsigned slot = 0; slot < facts.holders.size(); ++slot) {
     auto use = gpu_use(slot);
@@ -75,29 +75,29 @@ std::string NodeUse::look_at_gpus(const Facts& facts) {
         "GPU {} of node {} is reserved by {} but idle; check whether the job is computing on the CPU or "
         "waiting for data",
         gpu, name_, facts.holders[slot]);
-    telemetry::post_alarm("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
+    telemetry::post_alert("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
     out += (out.empty() ? "{\"slot\":" : ",{\"slot\":") + gpu + ",\"busy\":" + telemetry::number(use->busy) +
            ",\"used\":" + std::to_string(use->used) + ",\"total\":" + std::to_string(use->total) + "}";
   }
   return out;
 }
 
-void NodeUse::look_at_disk(const std::string& folder) {
+void NodeUse::look_at_disk(const std::string& directory) {
   std::error_code gone;
-  auto disk = std::filesystem::space(folder, gone);
+  auto disk = std::filesystem::space(directory, gone);
   if (gone) return;
   set("troupe_node_disk_free_bytes", "Free disk space for a node's logs and spilled objects.",
       disk.available);
   bool fills = disk.available < std::min(disk.capacity / 10, std::uintmax_t{20} << 30);
-  telemetry::post_alarm(
+  telemetry::post_alert(
       "disk", name_,
       !fills
           ? ""
           : fmt::format("the disk of node {} is almost full: {} MiB free for logs and spilled objects in {}",
-                        name_, disk.available >> 20, folder));
+                        name_, disk.available >> 20, directory));
 }
 
-std::vector<telemetry::Use> NodeUse::look(const Facts& facts) {
+std::vector<telemetry::Use> NodeUse::look(const NodeSnapshot& facts) {
   if (facts.name != name_) rename(facts);
   std::chrono::duration<double> passed = Clock::now() - looked_;
   looked_ = Clock::now();
@@ -119,7 +119,7 @@ std::vector<telemetry::Use> NodeUse::look(const Facts& facts) {
       {{"in", "memory"}});
   set("troupe_object_bytes", "Total size of the objects in a node's store.", facts.spilled_bytes,
       {{"in", "disk"}});
-  look_at_disk(facts.folder);
+  look_at_disk(facts.directory);
   telemetry::post(telemetry::Note{"nodes", name_,
                                   "{\"cpu\":" + telemetry::number(cpu) +
                                       ",\"memory\":" + std::to_string(memory.total - memory.available) +

@@ -19,21 +19,21 @@ namespace troupe {
 class NodeUse {
  public:
   // What the agent knows.
-  struct Facts {
-    std::string name, folder;
+  struct NodeSnapshot {
+    std::string name, directory;
     std::map<std::uint64_t, pid_t> workers;  // by process
     std::vector<std::string> holders;        // of each GPU; empty: it is free
     std::chrono::milliseconds gpu_idle{};    // from when on that is an alarm
     double objects = 0, object_bytes = 0, spilled_bytes = 0;
   };
-  std::vector<telemetry::Use> look(const Facts& facts);
+  std::vector<telemetry::Use> look(const NodeSnapshot& facts);
 
  private:
   using Clock = std::chrono::steady_clock;
   void set(const char* name, const char* help, double value, telemetry::Labels labels = {});
-  void rename(const Facts& facts);
-  std::string look_at_gpus(const Facts& facts);
-  void look_at_disk(const std::string& folder);
+  void rename(const NodeSnapshot& facts);
+  std::string look_at_gpus(const NodeSnapshot& facts);
+  void look_at_disk(const std::string& directory);
 
   std::string name_;
   std::set<telemetry::Series*> gauges_;

@@ -52,7 +52,7 @@ Result<void> link_executable(const std::string& from, const std::string& to) {
 
 Result<ProgramCache> ProgramCache::open(const std::string& blobs_path, const std::string& key,
                                         const std::function<bool()>& is_canceled) {
-  auto blobs = BlobFolder::open(blobs_path);
+  auto blobs = BlobDirectory::open(blobs_path);
   if (!blobs) return blobs.error();
   ProgramCache cache(std::move(*blobs));
   std::error_code failed;

@@ -21,7 +21,7 @@ namespace troupe {
 class ProgramCache {
  public:
   // Puts a file into the blob store and returns its hash.
-  using Download = std::function<Result<std::string>(const BlobFolder& to)>;
+  using Download = std::function<Result<std::string>(const BlobDirectory& to)>;
 
   // Waits for other users of the cache until `is_canceled` returns true.
   static Result<ProgramCache> open(const std::string& blobs_path, const std::string& key,
@@ -36,9 +36,9 @@ class ProgramCache {
   void evict() const;
 
  private:
-  explicit ProgramCache(BlobFolder blobs) : blobs_(std::move(blobs)) {}
+  explicit ProgramCache(BlobDirectory blobs) : blobs_(std::move(blobs)) {}
 
-  BlobFolder blobs_;
+  BlobDirectory blobs_;
   std::string root_;
   std::string directory_;
   UniqueFd lock_;

@@ -29,7 +29,7 @@ class Downloader {
 
   bool is_canceled() const { return is_stopping_ || Clock::now() >= deadline_; }
 
-  Result<std::string> download(std::size_t index, const BlobFolder& to) const {
+  Result<std::string> download(std::size_t index, const BlobDirectory& to) const {
     std::optional<Clock::time_point> first_failure;
     for (;;) {
       auto blob = try_download(index, to);
@@ -58,7 +58,7 @@ class Downloader {
     return promise.exclusiveJoin(kj::mv(canceled)).wait(loop.scope());
   }
 
-  Result<std::string> try_download(std::size_t index, const BlobFolder& to) const try {
+  Result<std::string> try_download(std::size_t index, const BlobDirectory& to) const try {
     ControlLoop loop;
     auto connection = wait(loop, find_head(loop, head_.empty() ? std::nullopt : std::optional(head_)));
     auto door = connection->bootstrap().castAs<wire::Door>();
@@ -88,7 +88,7 @@ Result<StagedProgram> stage_from_cluster(const StageRequest& request, const Down
   if (!blobs) return blobs.error();
   return stage_program(
       request,
-      {*blobs, [&](std::size_t index, const BlobFolder& to) { return downloader.download(index, to); },
+      {*blobs, [&](std::size_t index, const BlobDirectory& to) { return downloader.download(index, to); },
        [&] { return downloader.is_canceled(); }});
 }
 

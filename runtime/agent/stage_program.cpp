@@ -110,7 +110,7 @@ class Staging {
 
   Result<std::string> add_file(std::size_t index, const std::string& subdirectory) {
     if (auto opened = open_cache(); !opened) return opened.error();
-    return cache_->add(files_[index], subdirectory, [&](const BlobFolder& to) {
+    return cache_->add(files_[index], subdirectory, [&](const BlobDirectory& to) {
       auto blob = source_.download(index, to);
       if (blob) {
         staged_.downloaded.push_back(files_[index].name());

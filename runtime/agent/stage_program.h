@@ -37,7 +37,7 @@ struct StagedProgram {
 struct ProgramSource {
   std::string blobs_path;
   // Puts the file with this index in the manifest into the blob store, and returns its hash.
-  std::function<Result<std::string>(std::size_t index, const BlobFolder& to)> download;
+  std::function<Result<std::string>(std::size_t index, const BlobDirectory& to)> download;
   std::function<bool()> is_canceled;
 };
 

@@ -28,10 +28,10 @@ GpuCard card_at(unsigned index) {
   void* device = nullptr;
   if (!nvml("nvmlDeviceGetHandleByIndex_v2", index, &device)) return {};
   GpuCard card{uuid_of(device)};
-  unsigned mode = 0, pending = 0, most = 0;
+  unsigned mode = 0, pending = 0, max = 0;
   card.is_cut = nvml("nvmlDeviceGetMigMode", device, &mode, &pending) && mode == 1;
-  if (card.is_cut) nvml("nvmlDeviceGetMaxMigDeviceCount", device, &most);
-  for (unsigned i = 0; i < most; ++i) {  // there may be gaps
+  if (card.is_cut) nvml("nvmlDeviceGetMaxMigDeviceCount", device, &max);
+  for (unsigned i = 0; i < max; ++i) {  // there may be gaps
     void* instance = nullptr;
     if (nvml("nvmlDeviceGetMigDeviceHandleByIndex", device, i, &instance))
       card.instances.push_back(uuid_of(instance));

@@ -97,9 +97,9 @@ class ActorCell final : public Runnable {
   // of one it waits for can then never be served, if all those in between wait as well. A probe finds out:
   // each actor that waits passes it on along the calls it needs, and when it comes back the call that brought
   // it fails as a cycle (Chandy, Misra and Haas, "Distributed deadlock detection", 1983). It leaves at once
-  // when such a call comes, and again until all in between wait (deadlock_detector.h). Calls that began apart may wait
-  // for each other too: who waits for long sends one now and then, and of the members of a cycle the one with
-  // the least id decides.
+  // when such a call comes, and again until all in between wait (deadlock_detector.h). Calls that began apart
+  // may wait for each other too: who waits for long sends one now and then, and of the members of a cycle the
+  // one with the least id decides.
   void waits_for(CallState* state, bool for_ever = true);
   void answers_with(CallState* state);
   // The same for one of its calls, whatever the class's concurrency: to cancel it is to cancel that.

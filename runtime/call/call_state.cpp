@@ -98,7 +98,7 @@ bool CallState::mark_watched() {
 
 void CallState::tell(std::uint32_t before) {
   if (before & kSleeper) futex_wake_all(word_);
-  if (before & kWatched) tell_watcher(*this);
+  if (before & kWatched) notify_watcher(*this);
 }
 
 void CallState::finish(Status status) {

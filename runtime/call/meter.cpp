@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMostTimed = 32;  // at once: the end of each call looks through them
+constexpr std::size_t kMaxTimed = 32;  // at once: the end of each call looks through them
 
 // Invocations are templates of their method or function: "…<Counter, &Counter::add>", "…<&(hits(long))>".
 const std::string& called_name(const Invocation& call) {
@@ -62,7 +62,7 @@ CallMeter::Tally& CallMeter::add(const ClassTable& table) {
 }
 
 void CallMeter::open(const Invocation& call, std::uint32_t weight) {
-  if (open_.size() == kMostTimed) open_.pop_back();  // so that long ones do not take all places
+  if (open_.size() == kMaxTimed) open_.pop_back();  // so that long ones do not take all places
   open_.push_back({&call, steady_ns(), weight});
 }
 

@@ -41,7 +41,7 @@ void unwatch(const CallState& state, const Watcher& watcher) {
   if (at != known.all.end() && at->second.watcher == &watcher) known.all.erase(at);
 }
 
-void tell_watcher(const CallState& state) {
+void notify_watcher(const CallState& state) {
   Watches& known = watches();
   std::lock_guard lock(known.mutex);
   auto at = known.all.find(&state);

@@ -22,6 +22,6 @@ class Watcher {
 bool watch(CallState& state, Watcher& watcher, std::size_t tag);
 void unwatch(const CallState& state, const Watcher& watcher);
 
-void tell_watcher(const CallState& state);  // for CallState
+void notify_watcher(const CallState& state);  // for CallState
 
 }  // namespace troupe

@@ -13,20 +13,20 @@
 namespace troupe {
 namespace {
 
-bool holds_journal(const std::filesystem::path& folder) {
+bool holds_journal(const std::filesystem::path& directory) {
   std::error_code ignored;
-  return std::filesystem::exists(folder / "journal", ignored);
+  return std::filesystem::exists(directory / "journal", ignored);
 }
 
 // An actor's directory is named after its ID and a random key, so the name identifies it on every node.
-std::vector<std::string> stray_copies(const std::filesystem::path& folder) {
+std::vector<std::string> stray_copies(const std::filesystem::path& directory) {
   std::vector<std::string> found;
-  std::filesystem::path root = folder.parent_path().parent_path();
+  std::filesystem::path root = directory.parent_path().parent_path();
   if (root.filename() != "journals") return found;
   std::error_code failed;
   for (std::filesystem::directory_iterator at(root.parent_path() / "nodes", failed), end;
        !failed && at != end; at.increment(failed)) {
-    std::filesystem::path candidate = at->path() / "journals" / folder.filename();
+    std::filesystem::path candidate = at->path() / "journals" / directory.filename();
     if (holds_journal(candidate)) found.push_back(candidate);
   }
   return found;
@@ -34,14 +34,14 @@ std::vector<std::string> stray_copies(const std::filesystem::path& folder) {
 
 }  // namespace
 
-Result<void> adopt_stray_journal(const std::string& folder) {
-  if (holds_journal(folder)) return {};
-  std::vector<std::string> copies = stray_copies(folder);
+Result<void> adopt_stray_journal(const std::string& directory) {
+  if (holds_journal(directory)) return {};
+  std::vector<std::string> copies = stray_copies(directory);
   if (copies.empty()) return {};
   if (copies.size() > 1) {
     return Error(ErrorKind::internal,
                  fmt::format("the actor has several journals: {}; move the files of the right one to {}",
-                             fmt::join(copies, ", "), folder));
+                             fmt::join(copies, ", "), directory));
   }
   const std::string& stray = copies.front();
   UniqueFd lock(::open((stray + "/lock").c_str(), O_RDWR | O_CLOEXEC));
@@ -51,15 +51,15 @@ Result<void> adopt_stray_journal(const std::string& folder) {
         fmt::format("{}/lock is locked: an earlier incarnation of the actor is still running", stray));
   }
   std::error_code failed;
-  std::filesystem::remove(folder + "/lock", failed);  // left by an attempt that found no journal
-  std::filesystem::rename(stray, folder, failed);
+  std::filesystem::remove(directory + "/lock", failed);  // left by an attempt that found no journal
+  std::filesystem::rename(stray, directory, failed);
   if (failed) {
     return Error(ErrorKind::internal,
                  fmt::format("the actor's journal cannot be moved to this node's directory ({}); run "
                              "`mkdir -p {} && mv {}/* {}`",
-                             failed.message(), folder, stray, folder));
+                             failed.message(), directory, stray, directory));
   }
-  log(Level::info, fmt::format("moved the journal in {} to {}", stray, folder));
+  log(Level::info, fmt::format("moved the journal in {} to {}", stray, directory));
   return {};
 }
 

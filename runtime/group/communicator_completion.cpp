@@ -15,7 +15,7 @@ namespace {
 
 constexpr std::int64_t kPeerCheckIntervalNs = 20'000'000;
 // How long each launched operation of a rank that has left may still take.
-constexpr std::int64_t kPatienceAfterLeavingNs = 10'000'000'000;
+constexpr std::int64_t kTimeoutAfterLeavingNs = 10'000'000'000;
 
 }  // namespace
 
@@ -55,7 +55,7 @@ std::optional<Error> Communicator::reason_to_stop(const Item& item, std::int64_t
   // A rank that has left may have given up because of an earlier death.
   if (loss != nullptr && now - doomed_since >= patience_ns)
     return has_left_in_order(*loss) ? *likely_cause() : *loss;
-  if (broken_ && now - doomed_since >= kPatienceAfterLeavingNs) return broken_;
+  if (broken_ && now - doomed_since >= kTimeoutAfterLeavingNs) return broken_;
   if (now < launched_deadline_ns_) return std::nullopt;
   launched_deadline_ns_ = INT64_MAX;
   for (const Launched& one : launched_)

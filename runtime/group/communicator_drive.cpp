@@ -12,17 +12,17 @@ namespace troupe {
 namespace {
 
 constexpr auto kDoze = std::chrono::milliseconds(1);
-constexpr int kMostWary = 1024;
+constexpr int kMaxWary = 1024;
 // What takes longer is done by the communicator's thread, for who waits may have more to see to.
-constexpr std::int64_t kMostHelp = 2'000'000;  // nanoseconds
+constexpr std::int64_t kMaxHelp = 2'000'000;  // nanoseconds
 
 }  // namespace
 
 bool Communicator::is_small(const Operation& operation) const {
   if (small_ == 0 || operation.kind == OpKind::connect || operation.kind == OpKind::split) return false;
   const Tensor& tensor = operation.in.defined() ? operation.in : operation.out;
-  std::size_t most = is_collective(operation.kind) ? small_ : Messages::kMostBytes;
-  return !tensor.defined() || tensor.nbytes() <= most;
+  std::size_t max = is_collective(operation.kind) ? small_ : Messages::kMaxBytes;
+  return !tensor.defined() || tensor.nbytes() <= max;
 }
 
 bool Communicator::has_work() const {
@@ -65,7 +65,7 @@ Result<void> Communicator::run(Operation operation) {
 }
 
 void Communicator::help(const Work& work, std::int64_t limit) {
-  std::int64_t until = steady_ns() + kMostHelp;
+  std::int64_t until = steady_ns() + kMaxHelp;
   if (limit != 0) until = std::min(until, limit);
   {
     std::lock_guard lock(mutex_);
@@ -96,7 +96,7 @@ void Communicator::loop() {
       if (busy_ || (!called_ && !must() && (helps_ != seen || !has_work()))) continue;
       // An operation that nobody has waited for: continuations do not help. The next ones are not to lie
       // there too.
-      if (!called_ && !must()) wary_ = wariness_ = std::min(2 * wariness_, kMostWary);
+      if (!called_ && !must()) wary_ = wariness_ = std::min(2 * wariness_, kMaxWary);
     } else {
       changed_.wait(lock, [&] { return helps_ != seen || (!busy_ && (has_work() || must())); });
       // Who has helped is likely to come back for the rest.

@@ -81,7 +81,7 @@ std::optional<Error> Messages::begin(Submission& what) {
       message->packed = message->sends ? gpu_->pack(tensor) : gpu_->packed_like(tensor);
   } else if (message->sends) {
     message->packed = operation.in.contiguous();
-    if (message->packed.nbytes() <= kMostBytes) {
+    if (message->packed.nbytes() <= kMaxBytes) {
       message->header.flags = CheckHeader::kElements;
       payload = packed_bytes(message->packed);
     }
@@ -106,7 +106,7 @@ std::optional<Error> Messages::begin(Submission& what) {
 }
 
 void Messages::announce(Direction& direction) {
-  while (!direction.waiting.empty() && direction.open < kMostAnnounced) {
+  while (!direction.waiting.empty() && direction.open < kMaxAnnounced) {
     Message& next = *direction.waiting.front();
     direction.announced.push_back(std::move(direction.waiting.front()));
     direction.waiting.pop_front();
@@ -129,8 +129,7 @@ void Messages::arrived(OpenMesh::Note note) {
   // What the other one receives is what this rank sends.
   Direction& direction = this->direction(good && theirs.header.kind == OpKind::recv, note.from);
   if (good && !direction.announced.empty()) return meet(direction, note.bytes);
-  if (good && direction.early.size() < kMostAnnounced)
-    return direction.early.push_back(std::move(note.bytes));
+  if (good && direction.early.size() < kMaxAnnounced) return direction.early.push_back(std::move(note.bytes));
   mesh_.abort(
       Error(ErrorKind::internal,
             fmt::format("rank {} received a control message from rank {} that does not belong to the group",

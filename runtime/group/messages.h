@@ -30,10 +30,10 @@ class StreamPath;
 class Messages {
  public:
   // Elements that travel with the note.
-  static constexpr std::size_t kMostBytes = 16 << 10;
+  static constexpr std::size_t kMaxBytes = 16 << 10;
   // Messages of one rank to another that are announced and have not ended: what a rank keeps for others is
   // bounded by it.
-  static constexpr std::size_t kMostAnnounced = 16;
+  static constexpr std::size_t kMaxAnnounced = 16;
 
   // `gpu` is null for CPU tensors.
   Messages(OpenMesh& mesh, int rank, int size, StreamPath* gpu = nullptr);

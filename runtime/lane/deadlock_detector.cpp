@@ -4,13 +4,13 @@
 
 namespace troupe {
 
-std::int64_t Doubts::next() const {
+std::int64_t DeadlockDetector::next() const {
   return std::min_element(waits_.begin(), waits_.end(),
                           [](const Wait& a, const Wait& b) { return a.at < b.at; })
       ->at;
 }
 
-void Doubts::add(ActorId actor, std::uint64_t call, std::int64_t now) {
+void DeadlockDetector::add(ActorId actor, std::uint64_t call, std::int64_t now) {
   Wait wait{actor, call, now, kFirstPause};
   auto same = [&](const Wait& other) { return other.actor == actor && other.call == call; };
   auto at = std::find_if(waits_.begin(), waits_.end(), same);
@@ -20,7 +20,7 @@ void Doubts::add(ActorId actor, std::uint64_t call, std::int64_t now) {
     *at = wait;
 }
 
-Doubts::Wait Doubts::later(Wait wait, std::int64_t now) {
+DeadlockDetector::Wait DeadlockDetector::later(Wait wait, std::int64_t now) {
   wait.at = now + wait.pause;
   wait.pause = std::min(2 * wait.pause, kLongestPause);
   return wait;

@@ -12,7 +12,7 @@
 
 namespace troupe {
 
-class Doubts {
+class DeadlockDetector {
  public:
   static constexpr std::int64_t kFirstPause = 500'000, kLongestPause = 1'000'000'000;  // nanoseconds
 

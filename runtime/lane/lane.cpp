@@ -19,8 +19,8 @@
 #include "runtime/call/directory.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
-#include "runtime/lane/lane_monitor.h"
 #include "runtime/lane/lane_internal.h"
+#include "runtime/lane/lane_monitor.h"
 
 namespace troupe {
 namespace {
@@ -88,7 +88,7 @@ Lane::~Lane() {
   tasks_.drop_all();  // answers of what ended just now
   while (Runnable* item = ready_.pop()) item->discard();
   guest.reset();
-  if (lends()) Attendant::get().leave(*this);
+  if (lends()) LaneMonitor::get().leave(*this);
 }
 
 void Lane::start() {

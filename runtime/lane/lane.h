@@ -237,7 +237,7 @@ class Lane {
   TaskQueue tasks_;
   ReadyQueue ready_;
   Deadlines deadlines_;
-  Doubts doubts_;
+  DeadlockDetector doubts_;
   std::vector<ActorCell*> blocked_;
   std::size_t next_blocked_ = 0;  // who probes next
   std::int64_t probe_at_ = 0;     // 0: not set

@@ -18,14 +18,14 @@ constexpr std::int64_t kQuick = 100 * kUs, kQuiet = 1'000 * kUs, kSlow = 10'000 
 
 }  // namespace
 
-constinit std::atomic<bool> attendant_rests{true}, attendant_is_slow{true};
+constinit std::atomic<bool> monitor_is_idle{true}, monitor_is_slow{true};
 
-Attendant& Attendant::get() {
-  static Attendant* const attendant = new Attendant;  // its thread outlives main
-  return *attendant;
+LaneMonitor& LaneMonitor::get() {
+  static LaneMonitor* const monitor = new LaneMonitor;  // its thread outlives main
+  return *monitor;
 }
 
-void Attendant::leave(Lane& lane) {
+void LaneMonitor::leave(Lane& lane) {
   {
     std::lock_guard lock(mutex_);
     lanes_.erase(&lane);
@@ -33,7 +33,7 @@ void Attendant::leave(Lane& lane) {
   while (visited_.load() == &lane) std::this_thread::yield();
 }
 
-void Attendant::expect(Lane& lane, bool hurry) {
+void LaneMonitor::expect(Lane& lane, bool hurry) {
   {
     std::lock_guard lock(mutex_);
     lanes_.emplace(&lane, 0);
@@ -46,9 +46,9 @@ void Attendant::expect(Lane& lane, bool hurry) {
       }
     }
   }
-  attendant_rests = false;
+  monitor_is_idle = false;
   if (hurry) {
-    attendant_is_slow = false;
+    monitor_is_slow = false;
     hurried_ = true;
   }
   calls_.fetch_add(1);
@@ -56,7 +56,7 @@ void Attendant::expect(Lane& lane, bool hurry) {
 }
 
 // Looking after a lane may take long, and others come and leave meanwhile.
-Lane::Found Attendant::go_round() {
+Lane::Found LaneMonitor::go_round() {
   auto found = Lane::Found::nobody_out;
   std::unique_lock lock(mutex_);
   for (auto at = lanes_.begin(); at != lanes_.end();) {
@@ -74,13 +74,13 @@ Lane::Found Attendant::go_round() {
   return found;
 }
 
-bool Attendant::somebody_is_outside() {
+bool LaneMonitor::has_thread_in_user_code() {
   std::lock_guard lock(mutex_);
   return std::any_of(lanes_.begin(), lanes_.end(), [](const auto& one) { return one.first->is_outside(); });
 }
 
-void Attendant::run() {
-  std::int64_t pause = hurried_.exchange(false) ? kQuick : kSlow, idle = 0, patience = kShortIdle, rested = 0;
+void LaneMonitor::run() {
+  std::int64_t pause = hurried_.exchange(false) ? kQuick : kSlow, idle = 0, timeout = kShortIdle, rested = 0;
   for (;;) {
     std::uint32_t calls = calls_.load();
     auto found = go_round();
@@ -88,26 +88,26 @@ void Attendant::run() {
     bool calm = found == Lane::Found::nobody_out || found == Lane::Found::nobody_waits;
     idle = found == Lane::Found::nobody_out ? idle + pause : 0;
     pause = quick ? kQuick : std::min(2 * pause, calm ? kSlow : kQuiet);
-    attendant_is_slow = pause > 2 * kQuick;
-    bool rests = idle >= patience;
+    monitor_is_slow = pause > 2 * kQuick;
+    bool rests = idle >= timeout;
     if (rests) {
       // Whoever goes outside from now on calls, and who has before is seen.
-      attendant_rests = true;
+      monitor_is_idle = true;
       heavy_fence();
-      if (somebody_is_outside()) {
-        attendant_rests = rests = false;
+      if (has_thread_in_user_code()) {
+        monitor_is_idle = rests = false;
         idle = 0;
       }
       rested = steady_ns();
     }
     futex_wait(calls_, calls, rests ? -1 : pause);
     if (calls_.load() == calls) continue;
-    if (rests) patience = steady_ns() - rested < kIdle ? kIdle : kShortIdle;
+    if (rests) timeout = steady_ns() - rested < kIdle ? kIdle : kShortIdle;
     bool hurry = hurried_.exchange(false);
     pause = hurry ? kQuick : kSlow;
     idle = 0;
-    attendant_rests = false;
-    attendant_is_slow = !hurry;
+    monitor_is_idle = false;
+    monitor_is_slow = !hurry;
   }
 }
 

@@ -1,6 +1,6 @@
-// The attendant: one thread of the process that looks after lanes whose own threads are outside (user_code_scope.h),
-// in a method that takes long. It reads their links, takes the news that were posted, sends what waits to be
-// sent, and runs nothing of anybody's.
+// The attendant: one thread of the process that looks after lanes whose own threads are outside
+// (user_code_scope.h), in a method that takes long. It reads their links, takes the news that were posted,
+// sends what waits to be sent, and runs nothing of anybody's.
 //
 // It looks every 10 ms, every 100 µs while there is something to do, and rests when nobody was outside for
 // long: after 50 ms, or a second when it was called soon after the last rest. A process that waits for calls
@@ -17,9 +17,9 @@
 
 namespace troupe {
 
-class Attendant {
+class LaneMonitor {
  public:
-  static Attendant& get();
+  static LaneMonitor& get();
 
   void leave(Lane& lane);
   // A lane's thread has gone outside: for the first time, or while the attendant rests, or with something
@@ -29,7 +29,7 @@ class Attendant {
  private:
   void run();
   Lane::Found go_round();
-  bool somebody_is_outside();
+  bool has_thread_in_user_code();
 
   std::mutex mutex_;                      // guards what follows
   std::map<Lane*, std::uint64_t> lanes_;  // and the number of the outing that was seen last
@@ -41,6 +41,6 @@ class Attendant {
 };
 
 // It begins when it is called for the first time.
-extern constinit std::atomic<bool> attendant_rests, attendant_is_slow;
+extern constinit std::atomic<bool> monitor_is_idle, monitor_is_slow;
 
 }  // namespace troupe

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <system_error>
 
-#include "core/os/thread_separation.h"
 #include "core/os/stack.h"
+#include "core/os/thread_separation.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -30,7 +30,7 @@ void Lane::loop() {
       if (arm()) park();
       continue;
     }
-    if (waits_on_one_cpu == kWaitsBeforeStepping && options_.poll.count() > 0 && step_aside())
+    if (waits_on_one_cpu == kWaitsBeforeStepping && options_.poll.count() > 0 && move_to_idle_cpu())
       polling_.polled(true);
     if (progress || poll(nullptr)) continue;
     bool quiet = arm();

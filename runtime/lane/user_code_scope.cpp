@@ -9,9 +9,9 @@
 #include "core/os/cpu.h"
 #include "core/os/heavy_fence.h"
 #include "runtime/call/route.h"
-#include "runtime/lane/lane_monitor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/lane_internal.h"
+#include "runtime/lane/lane_monitor.h"
 
 namespace troupe {
 
@@ -24,7 +24,7 @@ constinit thread_local bool attending = false;  // this thread looks after a lan
 
 }  // namespace
 
-bool is_attendant() { return attending; }
+bool is_monitor_thread() { return attending; }
 
 Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; }
 
@@ -38,12 +38,12 @@ Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; 
   outside_of = this;
   outside_.store(true, std::memory_order_release);
   light_fence();  // the attendant looks whether somebody is outside after it has said that it rests
-  if (attendant_rests.load(std::memory_order_relaxed) || !known || hurry) [[unlikely]]
+  if (monitor_is_idle.load(std::memory_order_relaxed) || !known || hurry) [[unlikely]]
     call_attendant(known, hurry);
 }
 
 void Lane::call_attendant(bool known, bool hurry) {
-  if (attendant_rests || !known || (hurry && attendant_is_slow)) Attendant::get().expect(*this, hurry);
+  if (monitor_is_idle || !known || (hurry && monitor_is_slow)) LaneMonitor::get().expect(*this, hurry);
 }
 
 // Each side stores its own flag and then looks at the other's: at least one of them sees the other. This side

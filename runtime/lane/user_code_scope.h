@@ -12,7 +12,7 @@ namespace troupe {
 class Lane;
 
 // Returns whether this thread is the attendant, and has borrowed a lane from a running method.
-bool is_attendant();
+bool is_monitor_thread();
 
 // Around a method's code.
 class Outside {

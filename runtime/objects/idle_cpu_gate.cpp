@@ -22,14 +22,14 @@ std::int64_t all_switches() {
 
 }  // namespace
 
-bool Leisure::now() {
+bool IdleCpuGate::now() {
   constexpr std::int64_t kSpan = 5'000'000;  // ns; in a shorter one the asker's own switches would count
   if (std::int64_t time = steady_ns(); time - looked_ >= kSpan) {
     std::int64_t before = std::exchange(switches_, all_switches());
     rate_ = 1e9 * static_cast<double>(switches_ - before) / static_cast<double>(time - looked_);
     looked_ = time;
   }
-  return is_leisure(spare_cpus(), rate_);
+  return is_idle_cpu(spare_cpus(), rate_);
 }
 
 }  // namespace troupe

@@ -10,12 +10,12 @@
 namespace troupe {
 
 // Pure. `spare`: CPUs less runnable threads, the one that asks among them.
-constexpr bool is_leisure(int spare, double switches_a_second) {
+constexpr bool is_idle_cpu(int spare, double switches_a_second) {
   constexpr double kTakingTurns = 20'000;  // two that wake each other on one CPU count as one thread
   return spare > 0 || (spare == 0 && switches_a_second < kTakingTurns);
 }
 
-class Leisure {
+class IdleCpuGate {
  public:
   bool now();
 

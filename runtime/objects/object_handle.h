@@ -11,8 +11,8 @@
 
 #include "core/base/error.h"
 #include "core/codec/attachment.h"
-#include "runtime/objects/unsealed_buffer.h"
 #include "runtime/objects/object_id.h"
+#include "runtime/objects/unsealed_buffer.h"
 
 namespace troupe {
 
@@ -45,7 +45,7 @@ class ObjectHandle final : public Attachment {
   std::atomic<std::uint32_t> count_{1};
   Holding holding_ = Holding::counted;  // changes while the sender's lane is its only holder
   std::shared_ptr<Lender> lender_;      // borrowed: who gets it back
-  BlankMemory blank_;                   // unsealed
+  UnsealedBuffer blank_;                // unsealed
   const ObjectId id_;
   const std::uint64_t size_;
   std::shared_ptr<ObjectSession> session_;
@@ -83,7 +83,7 @@ class ObjectSpace {
  private:
   friend class ObjectClient;
   std::shared_ptr<ObjectSession> session_;
-  BlankMemory blank_;
+  UnsealedBuffer blank_;
 };
 
 }  // namespace troupe

@@ -126,7 +126,7 @@ void ObjectState::release_memory_if_unused() {
 
 // Another node, or the first: nothing of before is left.
 void ObjectState::reset() {
-  succession_ = kj::heap<Succession>(loop_.timer(), *this, disk_);
+  succession_ = kj::heap<OwnershipTransfer>(loop_.timer(), *this, disk_);
   NodeId node = core_ ? core_->node() : NodeId();
   StoreCore::Limits limits;
   limits.capacity = table_->capacity();

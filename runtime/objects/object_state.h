@@ -18,10 +18,10 @@
 #include "runtime/objects/object_service.h"
 #include "runtime/objects/object_table.h"
 #include "runtime/objects/other_stores.h"
+#include "runtime/objects/ownership_transfer.h"
 #include "runtime/objects/populate.h"
 #include "runtime/objects/spill_disk.h"
 #include "runtime/objects/store_core.h"
-#include "runtime/objects/ownership_transfer.h"
 
 namespace troupe {
 
@@ -87,7 +87,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   const std::string& name() const { return name_; }
   const ObjectServiceOptions& options() const { return options_; }
   OtherStores& peers() { return peers_; }
-  Succession& succession() { return *succession_; }
+  OwnershipTransfer& succession() { return *succession_; }
   std::shared_ptr<const void> memory() const { return table_; }  // keeps it mapped
   // Pinned, from wherever it is; nothing: the store ends.
   kj::Promise<std::optional<Region>> read(const ObjectId& id);
@@ -140,7 +140,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   SpillDisk disk_;
   OtherStores peers_;
   std::unique_ptr<ObjectPuller> puller_;
-  kj::Own<Succession> succession_;
+  kj::Own<OwnershipTransfer> succession_;
   std::unique_ptr<Populate> populate_;
   std::unique_ptr<Acceptor> processes_, others_;
   std::map<std::uint64_t, Waiting> connections_;

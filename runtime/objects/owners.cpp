@@ -4,12 +4,12 @@
 
 namespace troupe {
 
-Homes::Entry Homes::entry(const ObjectId& id) const {
+Owners::Entry Owners::entry(const ObjectId& id) const {
   auto at = entries_.find(id);
   return at == entries_.end() ? Entry{id.node} : at->second;
 }
 
-void Homes::ask(const ObjectId& id, NodeId home) {
+void Owners::ask(const ObjectId& id, NodeId home) {
   Entry& one = entries_[id];
   one.home = home;
   one.is_asked = true;
@@ -17,28 +17,28 @@ void Homes::ask(const ObjectId& id, NodeId home) {
 }
 
 // The first one counts: a later one may have it from here.
-void Homes::sent_by(const ObjectId& id, NodeId sender) {
+void Owners::sent_by(const ObjectId& id, NodeId sender) {
   if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender) at->second.sender = sender;
 }
 
-bool Homes::answered(const ObjectId& id) {
+bool Owners::answered(const ObjectId& id) {
   auto at = entries_.find(id);
   if (at == entries_.end() || !std::exchange(at->second.is_asked, false)) return false;
   if (at->second.home == id.node && !at->second.kept) entries_.erase(at);
   return true;
 }
 
-void Homes::keep(const ObjectId& id, std::uint64_t size) {
+void Owners::keep(const ObjectId& id, std::uint64_t size) {
   Entry& one = entries_.try_emplace(id, Entry{id.node}).first->second;
   if (!std::exchange(one.kept, size)) kept_bytes_ += size;
 }
 
-void Homes::forget(const ObjectId& id) {
+void Owners::forget(const ObjectId& id) {
   kept_bytes_ -= kept(id).value_or(0);
   entries_.erase(id);
 }
 
-Homes::Fates Homes::lose(NodeId gone, const std::vector<ObjectId>& borrowed, NodeId self) {
+Owners::Fates Owners::lose(NodeId gone, const std::vector<ObjectId>& borrowed, NodeId self) {
   for (auto& [id, one] : entries_) one.is_sender_gone |= one.sender == gone;
   Fates fates;
   for (const ObjectId& id : borrowed) {
@@ -57,21 +57,21 @@ Homes::Fates Homes::lose(NodeId gone, const std::vector<ObjectId>& borrowed, Nod
   return fates;
 }
 
-NodeId Homes::home_of(const ObjectId& id) const { return entry(id).home; }
-std::optional<std::uint64_t> Homes::kept(const ObjectId& id) const { return entry(id).kept; }
+NodeId Owners::home_of(const ObjectId& id) const { return entry(id).home; }
+std::optional<std::uint64_t> Owners::kept(const ObjectId& id) const { return entry(id).kept; }
 
-NodeId Homes::told_to_others(const ObjectId& id, NodeId self) const {
+NodeId Owners::told_to_others(const ObjectId& id, NodeId self) const {
   Entry one = entry(id);
   if (one.kept) return self;
   return one.is_asked ? NodeId() : one.home;
 }
 
-std::optional<NodeId> Homes::sender_of(const ObjectId& id) const {
+std::optional<NodeId> Owners::sender_of(const ObjectId& id) const {
   Entry one = entry(id);
   return one.is_sender_gone ? std::nullopt : std::optional(one.sender);
 }
 
-std::vector<ObjectId> Homes::borrowed_from(NodeId home, std::vector<ObjectId> put_there) const {
+std::vector<ObjectId> Owners::borrowed_from(NodeId home, std::vector<ObjectId> put_there) const {
   std::erase_if(put_there, [&](const ObjectId& id) { return home_of(id) != home; });
   for (const auto& [id, one] : entries_) {
     if (one.home == home && id.node != home) put_there.push_back(id);

@@ -15,7 +15,7 @@
 
 namespace troupe {
 
-class Homes {
+class Owners {
  public:
   void ask(const ObjectId& id, NodeId home);  // it is being borrowed there
   void sent_by(const ObjectId& id, NodeId sender);

@@ -14,25 +14,25 @@ constexpr auto kSeek = 10 * kj::SECONDS, kSeekAgain = 50 * kj::MILLISECONDS;
 
 }  // namespace
 
-void Succession::taskFailed(kj::Exception&& failure) { complain(error_of(failure).message); }
+void OwnershipTransfer::taskFailed(kj::Exception&& failure) { complain(error_of(failure).message); }
 
-void Succession::complain(const std::string& why) {
+void OwnershipTransfer::complain(const std::string& why) {
   std::uint64_t left_out = 0;
   if (complaints_.pass(std::chrono::steady_clock::now(), left_out))
     log(Level::warning, fmt::format("cannot take over the objects of a draining node: {}", why));
 }
 
-void Succession::borrow(const ObjectId& id, const Transit& transit) {
+void OwnershipTransfer::borrow(const ObjectId& id, const Transit& transit) {
   homes_.ask(id, id.node);
   claimed(id, transit);
   state_.peers().borrow(id.node, id, transit);
 }
 
-void Succession::claimed(const ObjectId& id, const Transit& transit) {
+void OwnershipTransfer::claimed(const ObjectId& id, const Transit& transit) {
   if (transit.node != state_.node()) homes_.sent_by(id, transit.node);
 }
 
-void Succession::borrowed(const ObjectId& id, bool known) {
+void OwnershipTransfer::borrowed(const ObjectId& id, bool known) {
   if (!homes_.answered(id)) return;
   if (!known) forget(id);
   state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
@@ -40,22 +40,22 @@ void Succession::borrowed(const ObjectId& id, bool known) {
   });
 }
 
-void Succession::give_back(const ObjectId& id) {
+void OwnershipTransfer::give_back(const ObjectId& id) {
   if (NodeId home = homes_.home_of(id); home != state_.node()) state_.peers().give_back(home, id);
   forget(id);
 }
 
-void Succession::forget(const ObjectId& id) {
+void OwnershipTransfer::forget(const ObjectId& id) {
   if (homes_.kept(id)) disk_.remove(id);
   homes_.forget(id);
 }
 
-std::vector<ObjectId> Succession::borrowed_from(NodeId home) const {
+std::vector<ObjectId> OwnershipTransfer::borrowed_from(NodeId home) const {
   return homes_.borrowed_from(home, state_.core().borrowed_from(home));
 }
 
-void Succession::node_gone(NodeId node) {
-  Homes::Fates fates = homes_.lose(node, borrowed_from(node), state_.node());
+void OwnershipTransfer::node_gone(NodeId node) {
+  Owners::Fates fates = homes_.lose(node, borrowed_from(node), state_.node());
   for (const ObjectId& id : fates.inherited) borrowed(id, true);
   for (const ObjectId& id : fates.lost) lose(id);
   state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
@@ -66,7 +66,7 @@ void Succession::node_gone(NodeId node) {
   for (const ObjectId& id : fates.sought) tasks_.add(seek(id, timer_.now() + kSeek));
 }
 
-void Succession::lose(const ObjectId& id) {
+void OwnershipTransfer::lose(const ObjectId& id) {
   NodeId home = homes_.home_of(id);
   Error why(ErrorKind::object_lost,
             "object " + to_string(id) + " was lost with node " + to_string(home) +
@@ -82,7 +82,7 @@ void Succession::lose(const ObjectId& id) {
   });
 }
 
-kj::Promise<void> Succession::seek(const ObjectId& id, kj::TimePoint until) {
+kj::Promise<void> OwnershipTransfer::seek(const ObjectId& id, kj::TimePoint until) {
   std::optional<NodeId> sender = homes_.sender_of(id);
   if (!sender || timer_.now() >= until) {
     lose(id);

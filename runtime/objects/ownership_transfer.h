@@ -23,9 +23,9 @@ namespace troupe {
 class ObjectState;
 class SpillDisk;
 
-class Succession final : private kj::TaskSet::ErrorHandler {
+class OwnershipTransfer final : private kj::TaskSet::ErrorHandler {
  public:
-  Succession(kj::Timer& timer, ObjectState& state, SpillDisk& disk)
+  OwnershipTransfer(kj::Timer& timer, ObjectState& state, SpillDisk& disk)
       : timer_(timer), state_(state), disk_(disk) {}
 
   // As a borrower.
@@ -35,7 +35,7 @@ class Succession final : private kj::TaskSet::ErrorHandler {
   void give_back(const ObjectId& id);
   void node_gone(NodeId node);
   std::vector<ObjectId> borrowed_from(NodeId home) const;
-  const Homes& homes() const { return homes_; }
+  const Owners& homes() const { return homes_; }
 
   // ownership_transfer_copies.cpp; see wire::OtherStore.
   kj::Promise<std::uint64_t> vacate();
@@ -56,7 +56,7 @@ class Succession final : private kj::TaskSet::ErrorHandler {
   kj::Timer& timer_;
   ObjectState& state_;
   SpillDisk& disk_;
-  Homes homes_;
+  Owners homes_;
   kj::TimePoint goes_by_ = kj::origin<kj::TimePoint>();
   std::unordered_map<ObjectId, std::uint64_t> wanted_;  // to be kept, with their sizes
   std::deque<ObjectId> next_;                           // those of them that nobody works on

@@ -41,7 +41,7 @@ kj::Promise<void> on_disk(const ObjectState& state, F begin) {
 
 }  // namespace
 
-kj::Promise<std::uint64_t> Succession::vacate() {
+kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
   std::uint64_t held_here = 0;
   std::map<NodeId, Sizes> lent;
   for (const StoreCore::View& one : state_.core().list(0, state_.now())) {
@@ -66,12 +66,12 @@ kj::Promise<std::uint64_t> Succession::vacate() {
   });
 }
 
-kj::Promise<void> Succession::until_it_stays() {
+kj::Promise<void> OwnershipTransfer::until_it_stays() {
   if (timer_.now() >= goes_by_) return kj::READY_NOW;
   return timer_.atTime(goes_by_);
 }
 
-std::uint64_t Succession::keep(capnp::List<wire::ObjectView>::Reader objects) {
+std::uint64_t OwnershipTransfer::keep(capnp::List<wire::ObjectView>::Reader objects) {
   std::uint64_t left = 0, used = state_.core().usage().spilled + homes_.kept_bytes();
   for (auto object : objects) {
     ObjectId id = read_id(object.getId());
@@ -92,7 +92,7 @@ std::uint64_t Succession::keep(capnp::List<wire::ObjectView>::Reader objects) {
   return left;
 }
 
-kj::Promise<void> Succession::keep_next() {
+kj::Promise<void> OwnershipTransfer::keep_next() {
   if (next_.empty()) {
     --keepers_;
     return kj::READY_NOW;
@@ -110,7 +110,7 @@ kj::Promise<void> Succession::keep_next() {
   });
 }
 
-kj::Promise<void> Succession::write_down(const ObjectId& id) {
+kj::Promise<void> OwnershipTransfer::write_down(const ObjectId& id) {
   return state_.read(id).then([this, id](std::optional<ObjectHost::Region>&& found) -> kj::Promise<void> {
     if (!found) return kj::READY_NOW;
     ObjectHost::Region place = std::move(*found);
@@ -125,7 +125,7 @@ kj::Promise<void> Succession::write_down(const ObjectId& id) {
   });
 }
 
-bool Succession::restore(const ObjectId& id) {
+bool OwnershipTransfer::restore(const ObjectId& id) {
   std::optional<std::uint64_t> size = homes_.kept(id);
   if (!size) return false;
   auto room = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });

@@ -42,8 +42,8 @@ class Populate {
   std::mutex mutex_;
   std::condition_variable told_;
   bool stopping_ = false;
-  UniqueFd child_;   // its pidfd
-  Leisure leisure_;  // the thread's
+  UniqueFd child_;       // its pidfd
+  IdleCpuGate leisure_;  // the thread's
   std::thread thread_;
 };
 

@@ -35,10 +35,10 @@
 #include <vector>
 
 #include "core/base/error.h"
-#include "runtime/objects/unsealed_buffer.h"
 #include "runtime/objects/extents.h"
 #include "runtime/objects/object_id.h"
 #include "runtime/objects/slot_table.h"
+#include "runtime/objects/unsealed_buffer.h"
 
 namespace troupe {
 
@@ -63,7 +63,7 @@ class StoreCore {
     std::uint64_t capacity = 0, disk = 0;
     std::uint32_t slots = 0;
   };
-  using Blank = BlankMemory;
+  using Blank = UnsealedBuffer;
 
   // ---- what is to be done ----
   struct Made {

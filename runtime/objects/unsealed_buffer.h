@@ -5,7 +5,7 @@
 
 namespace troupe {
 
-struct BlankMemory {
+struct UnsealedBuffer {
   std::uint32_t slot = 0;
   std::uint64_t offset = 0, size = 0;
   bool touched = false;

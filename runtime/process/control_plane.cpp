@@ -52,7 +52,8 @@ class ControlPlane::Client final : public wire::JobClient::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> leaveSoon(LeaveSoonContext context) override {
-    return heed_warning(plane_.loop_, std::chrono::milliseconds(context.getParams().getNoticeMs()));
+    return handle_preemption_warning(plane_.loop_,
+                                     std::chrono::milliseconds(context.getParams().getNoticeMs()));
   }
   kj::Promise<void> readProgramFile(ReadProgramFileContext context) override {
     auto piece = read_own_program_file(context.getParams().getIndex(), context.getParams().getAt());

@@ -38,7 +38,7 @@ struct GangRequest {
   std::vector<std::string> excluded_nodes = {};
 };
 
-struct GangNews {
+struct GangUpdate {
   GangId gang;
   bool placed = false;
   std::uint32_t epoch = 0;               // how often it has been placed

@@ -6,15 +6,15 @@
 namespace troupe {
 namespace {
 
-GangNews read_gang_news(wire::GangState::Reader from) {
-  GangNews news;
-  news.gang = {from.getGang()};
-  news.placed = from.getPhase() == wire::GangPhase::PLACED;
-  news.epoch = from.getEpoch();
-  for (auto node : from.getNodes()) news.nodes.emplace_back(node.cStr());
-  news.waiting = from.getWaiting().cStr();
-  if (from.hasFailure()) news.failure = std::make_shared<const Error>(read_failure(from.getFailure()));
-  return news;
+GangUpdate read_gang_update(wire::GangState::Reader from) {
+  GangUpdate update;
+  update.gang = {from.getGang()};
+  update.placed = from.getPhase() == wire::GangPhase::PLACED;
+  update.epoch = from.getEpoch();
+  for (auto node : from.getNodes()) update.nodes.emplace_back(node.cStr());
+  update.waiting = from.getWaiting().cStr();
+  if (from.hasFailure()) update.failure = std::make_shared<const Error>(read_failure(from.getFailure()));
+  return update;
 }
 
 void write(wire::Gang::Builder to, const GangRequest& from) {
@@ -48,7 +48,7 @@ void write(wire::Gang::Builder to, const GangRequest& from) {
 
 }  // namespace
 
-void GangClient::create(GangRequest request, const Answer<GangNews>& answer) {
+void GangClient::create(GangRequest request, const Answer<GangUpdate>& answer) {
   auto send = [this, request = std::make_shared<GangRequest>(std::move(request)),
                answer](wire::Session::Client& session) {
     auto call = session.gangCreateRequest();
@@ -57,7 +57,7 @@ void GangClient::create(GangRequest request, const Answer<GangNews>& answer) {
         [this, request, answer](capnp::Response<wire::Session::GangCreateResults> response) {
           bool has_constraints = !request->topology.required.empty() || !request->excluded_nodes.empty();
           if (!has_constraints || response.getState().getKnowsTopology())
-            return answer(read_gang_news(response.getState()));
+            return answer(read_gang_update(response.getState()));
           remove(request->gang);
           answer(Error(ErrorKind::mismatch,
                        "the head runs an older release, which supports neither require_topology() nor "
@@ -67,14 +67,14 @@ void GangClient::create(GangRequest request, const Answer<GangNews>& answer) {
   session_.request(send, answer);
 }
 
-void GangClient::await(GangId gang, std::optional<std::uint32_t> after, const Answer<GangNews>& answer) {
+void GangClient::await(GangId gang, std::optional<std::uint32_t> after, const Answer<GangUpdate>& answer) {
   auto send = [gang, after, answer](wire::Session::Client& session) {
     auto call = session.gangAwaitRequest();
     call.setGang(gang.value);
     call.setAfter(after.value_or(0));
     call.setNow(!after);
     return call.send().then([answer](capnp::Response<wire::Session::GangAwaitResults> response) {
-      answer(read_gang_news(response.getState()));
+      answer(read_gang_update(response.getState()));
     });
   };
   session_.request(send, answer);

@@ -13,8 +13,8 @@ class GangClient {
  public:
   explicit GangClient(HeadSession& session) : session_(session) {}
 
-  void create(GangRequest request, const Answer<GangNews>& answer);
-  void await(GangId gang, std::optional<std::uint32_t> after, const Answer<GangNews>& answer);
+  void create(GangRequest request, const Answer<GangUpdate>& answer);
+  void await(GangId gang, std::optional<std::uint32_t> after, const Answer<GangUpdate>& answer);
   void remove(GangId gang);
 
  private:

@@ -2,17 +2,17 @@
 
 namespace troupe {
 
-void Farewell::Part::begin() {
+void GracefulShutdown::Part::begin() {
   int state = kWaits;
   state_.compare_exchange_strong(state, kEnds);
 }
 
 // The last to leave is on a lane: what is left of the whole belongs to the control thread.
-void Farewell::Part::leave(int from) {
-  if (state_.compare_exchange_strong(from, kGone)) Farewell::leave(std::move(whole_));
+void GracefulShutdown::Part::leave(int from) {
+  if (state_.compare_exchange_strong(from, kGone)) GracefulShutdown::leave(std::move(whole_));
 }
 
-std::shared_ptr<Farewell::Part> Farewell::add() {
+std::shared_ptr<GracefulShutdown::Part> GracefulShutdown::add() {
   auto part = std::make_shared<Part>(shared_from_this());
   if (parts_.size() == parts_.capacity()) {
     std::erase_if(parts_, [](const auto& one) { return one.expired(); });
@@ -23,11 +23,11 @@ std::shared_ptr<Farewell::Part> Farewell::add() {
   return part;
 }
 
-kj::Promise<void> Farewell::done() {
+kj::Promise<void> GracefulShutdown::done() {
   auto paf = kj::newPromiseAndFulfiller<void>();
   tell_ = kj::mv(paf.fulfiller);
   loop_.spawn("waiting for actors to exit",
-              loop_.timer().afterDelay(kPatience).then([self = shared_from_this()] {
+              loop_.timer().afterDelay(kTimeout).then([self = shared_from_this()] {
                 for (auto& weak : self->parts_) {
                   auto part = weak.lock();
                   if (part) part->leave(Part::kWaits);
@@ -37,15 +37,15 @@ kj::Promise<void> Farewell::done() {
   return kj::mv(paf.promise);
 }
 
-void Farewell::detach() {
+void GracefulShutdown::detach() {
   std::lock_guard lock(mutex_);
   is_detached_ = true;
   tell_ = nullptr;
 }
 
-void Farewell::leave(std::shared_ptr<Farewell> whole) {
-  Farewell& self = *whole;
-  std::shared_ptr<Farewell> keep = whole;
+void GracefulShutdown::leave(std::shared_ptr<GracefulShutdown> whole) {
+  GracefulShutdown& self = *whole;
+  std::shared_ptr<GracefulShutdown> keep = whole;
   std::lock_guard lock(self.mutex_);
   if (self.is_detached_) return;
   bool last = --self.left_ == 0;

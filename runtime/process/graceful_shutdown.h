@@ -16,14 +16,14 @@
 
 namespace troupe {
 
-class Farewell : public std::enable_shared_from_this<Farewell> {
+class GracefulShutdown : public std::enable_shared_from_this<GracefulShutdown> {
  public:
-  static constexpr auto kPatience = 500 * kj::MILLISECONDS;
+  static constexpr auto kTimeout = 500 * kj::MILLISECONDS;
 
   // One actor's part. Dropped when it is gone, or when nothing of it was left.
   class Part {
    public:
-    explicit Part(std::shared_ptr<Farewell> whole) : whole_(std::move(whole)) {}
+    explicit Part(std::shared_ptr<GracefulShutdown> whole) : whole_(std::move(whole)) {}
     Part(const Part&) = delete;
     Part& operator=(const Part&) = delete;
     ~Part() {
@@ -33,14 +33,14 @@ class Farewell : public std::enable_shared_from_this<Farewell> {
     void begin();  // its end has its turn, or its destructor begins
 
    private:
-    friend class Farewell;
+    friend class GracefulShutdown;
     enum State : int { kWaits, kEnds, kGone };
     void leave(int from);
-    std::shared_ptr<Farewell> whole_;
+    std::shared_ptr<GracefulShutdown> whole_;
     std::atomic<int> state_{kWaits};
   };
 
-  explicit Farewell(Executor& loop) : loop_(loop) {}
+  explicit GracefulShutdown(Executor& loop) : loop_(loop) {}
   std::shared_ptr<Part> add();
   // Once: resolves when no part is waited for any more.
   kj::Promise<void> done();
@@ -48,7 +48,7 @@ class Farewell : public std::enable_shared_from_this<Farewell> {
   void detach();
 
  private:
-  static void leave(std::shared_ptr<Farewell> whole);
+  static void leave(std::shared_ptr<GracefulShutdown> whole);
 
   Executor& loop_;
   std::mutex mutex_;

@@ -30,9 +30,9 @@ constexpr const char* kName = "this program";
 
 // ---- what the worker part of the process tells its node ----
 
-class InnerCluster::Host final : public wire::WorkersAgent::Server {
+class InProcessCluster::Host final : public wire::WorkersAgent::Server {
  public:
-  explicit Host(InnerCluster& of) : of_(of) {}
+  explicit Host(InProcessCluster& of) : of_(of) {}
   kj::Promise<void> register_(RegisterContext context) override {
     of_.worker_ = context.getParams().getWorker();
     context.getResults().setJob(kJob);
@@ -45,14 +45,14 @@ class InnerCluster::Host final : public wire::WorkersAgent::Server {
   }
 
  private:
-  InnerCluster& of_;
+  InProcessCluster& of_;
 };
 
 // ---- what the program asks of the head ----
 
-class InnerCluster::Session final : public wire::Session::Server {
+class InProcessCluster::Session final : public wire::Session::Server {
  public:
-  explicit Session(InnerCluster& of) : of_(of) {}
+  explicit Session(InProcessCluster& of) : of_(of) {}
 
   kj::Promise<void> spawn(SpawnContext context) override {
     auto actors = context.getParams().getActors();
@@ -209,12 +209,12 @@ class InnerCluster::Session final : public wire::Session::Server {
     for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, kName);
   }
 
-  InnerCluster& of_;
+  InProcessCluster& of_;
 };
 
 // ---- the cluster ----
 
-InnerCluster::InnerCluster(ControlLoop& loop, Participant& participant, const Token& token)
+InProcessCluster::InProcessCluster(ControlLoop& loop, Participant& participant, const Token& token)
     : loop_(loop), participant_(participant), token_(token) {
   (void)total_.set("cpu", std::max(1u, std::thread::hardware_concurrency()));
   (void)total_.set("memory", static_cast<double>(::sysconf(_SC_PHYS_PAGES)) *
@@ -222,35 +222,35 @@ InnerCluster::InnerCluster(ControlLoop& loop, Participant& participant, const To
   free_ = total_;
 }
 
-InnerCluster::~InnerCluster() noexcept(false) {
+InProcessCluster::~InProcessCluster() noexcept(false) {
   host_ = nullptr;
   objects_ = nullptr;
   std::error_code ignored;
-  if (!folder_.empty()) std::filesystem::remove_all(folder_, ignored);
-  if (!socket_folder_.empty()) std::filesystem::remove_all(socket_folder_, ignored);
+  if (!directory_.empty()) std::filesystem::remove_all(directory_, ignored);
+  if (!socket_directory_.empty()) std::filesystem::remove_all(socket_directory_, ignored);
 }
 
-Result<void> InnerCluster::start() {
+Result<void> InProcessCluster::start() {
   constexpr std::size_t kLongestForSocket = 100;
   const char* given = std::getenv("TMPDIR");
   std::error_code none;
-  std::string folder =
+  std::string directory =
       std::filesystem::absolute(given != nullptr && ::access(given, W_OK) == 0 ? given : "/tmp", none) /
       "troupe-XXXXXX";
-  if (::mkdtemp(folder.data()) == nullptr)
-    return system_error(errno, fmt::format("cannot create {}", folder));
-  folder_ = folder;
-  if (folder.size() > kLongestForSocket) {
-    folder = "/tmp/troupe-XXXXXX";
-    if (::mkdtemp(folder.data()) == nullptr)
-      return system_error(errno, fmt::format("cannot create {}", folder));
+  if (::mkdtemp(directory.data()) == nullptr)
+    return system_error(errno, fmt::format("cannot create {}", directory));
+  directory_ = directory;
+  if (directory.size() > kLongestForSocket) {
+    directory = "/tmp/troupe-XXXXXX";
+    if (::mkdtemp(directory.data()) == nullptr)
+      return system_error(errno, fmt::format("cannot create {}", directory));
   }
-  socket_folder_ = folder;
+  socket_directory_ = directory;
   ObjectServiceOptions store(token_);
   store.memory = kObjectMemory;
   store.populate = 0;
-  store.folder = folder_ + "/objects";
-  store.socket = socket_folder_ + "/store";
+  store.folder = directory_ + "/objects";
+  store.socket = socket_directory_ + "/store";
   store.name = kName;
   objects_ = std::make_unique<ObjectService>(loop_, std::move(store));
   if (auto started = objects_->start(); !started) return started;
@@ -264,7 +264,7 @@ Result<void> InnerCluster::start() {
   start.node_name = kName;
   start.host_id = host_id();
   start.isolation = 1;
-  start.journals = folder_ + "/journals";
+  start.journals = directory_ + "/journals";
   host_ = std::make_unique<WorkerServant>(loop_, participant_, start);
   Endpoint place;
   place.process = {kProcess};
@@ -276,7 +276,7 @@ Result<void> InnerCluster::start() {
   return {};
 }
 
-kj::Promise<void> InnerCluster::end() {
+kj::Promise<void> InProcessCluster::end() {
   has_ended_ = true;
   KJ_IF_MAYBE (worker, worker_) {
     return worker->endRequest().send().ignoreResult();
@@ -284,7 +284,7 @@ kj::Promise<void> InnerCluster::end() {
   return kj::READY_NOW;
 }
 
-Result<std::uint64_t> InnerCluster::spawn(wire::ActorSpec::Reader spec) {
+Result<std::uint64_t> InProcessCluster::spawn(wire::ActorSpec::Reader spec) {
   std::uint64_t id = spec.getActor();
   auto options = spec.getOptions();
   std::string name = options.getName().cStr();
@@ -313,7 +313,7 @@ Result<std::uint64_t> InnerCluster::spawn(wire::ActorSpec::Reader spec) {
 }
 
 // The first in line is never overtaken.
-void InnerCluster::place_waiting() {
+void InProcessCluster::place_waiting() {
   while (!waiting_.empty() && !has_ended_) {
     auto at = actors_.find(waiting_.front());
     if (at != actors_.end() && waits(*at->second)) {
@@ -324,7 +324,7 @@ void InnerCluster::place_waiting() {
   }
 }
 
-void InnerCluster::begin(Actor& actor) {
+void InProcessCluster::begin(Actor& actor) {
   free_.subtract(actor.resources);
   actor.holds = true;
   actor.phase = ActorPhase::starting;
@@ -342,13 +342,13 @@ void InnerCluster::begin(Actor& actor) {
 }
 
 // Taken back they may be missing, until others give theirs.
-void InnerCluster::lend(Actor& actor, bool on) {
+void InProcessCluster::lend(Actor& actor, bool on) {
   if (std::exchange(actor.lends, on) == on) return;
   std::int64_t cpus = actor.resources.units("cpu");
   free_.set_units("cpu", free_.units("cpu") + (on ? cpus : -cpus));
 }
 
-void InnerCluster::report(wire::NodeEvent::Reader event) {
+void InProcessCluster::report(wire::NodeEvent::Reader event) {
   if (event.isActorAlive()) {
     auto alive = event.getActorAlive();
     auto at = actors_.find(alive.getOf().getActor());
@@ -366,7 +366,7 @@ void InnerCluster::report(wire::NodeEvent::Reader event) {
   }
 }
 
-void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
+void InProcessCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
   Actor& actor = *actors_.at(id);
   if (actor.phase == ActorPhase::dead) return;
   KJ_IF_MAYBE (worker, worker_) {
@@ -399,23 +399,23 @@ void InnerCluster::ended(std::uint64_t id, const Error& why, bool may_restart) {
   for (std::uint64_t other : owned) ended(other, Error(ErrorKind::cancelled, "its owner exited"), false);
   if (again) return;
   dead_.push_back(id);
-  while (dead_.size() > kMostDead) {
+  while (dead_.size() > kMaxDead) {
     actors_.erase(dead_.front());
     dead_.pop_front();
   }
 }
 
-bool InnerCluster::waits(const Actor& actor) {
+bool InProcessCluster::waits(const Actor& actor) {
   return actor.phase == ActorPhase::pending || actor.phase == ActorPhase::restarting;
 }
 
-bool InnerCluster::answers(const Actor& actor, std::uint32_t after, bool over) {
+bool InProcessCluster::answers(const Actor& actor, std::uint32_t after, bool over) {
   if (actor.phase == ActorPhase::dead || (actor.phase == ActorPhase::alive && actor.incarnation > after))
     return true;
   return over && after > 0 && (actor.incarnation > after || actor.phase == ActorPhase::restarting);
 }
 
-void InnerCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& actor) {
+void InProcessCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& actor) {
   to.setActor(id);
   to.setIncarnation(actor.incarnation);
   to.setPhase(static_cast<wire::ActorPhase>(actor.phase));
@@ -426,10 +426,10 @@ void InnerCluster::write(wire::ActorState::Builder to, std::uint64_t id, Actor& 
 }
 
 // The program has spawned all there are.
-void InnerCluster::tell(std::uint64_t id, Actor& actor) {
-  auto news = participant_.plane().client().changedRequest();
-  write(news.initStates(1)[0], id, actor);
-  loop_.spawn("sending an actor update", news.send().ignoreResult());
+void InProcessCluster::tell(std::uint64_t id, Actor& actor) {
+  auto update = participant_.plane().client().changedRequest();
+  write(update.initStates(1)[0], id, actor);
+  loop_.spawn("sending an actor update", update.send().ignoreResult());
   std::erase_if(actor.waiters, [&](Waiter& waiter) {
     if (!answers(actor, waiter.after, waiter.over)) return false;
     waiter.tell->fulfill();

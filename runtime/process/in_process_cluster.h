@@ -21,15 +21,15 @@
 
 namespace troupe {
 
-class InnerCluster {
+class InProcessCluster {
  public:
   static constexpr std::uint64_t kObjectMemory = 256u << 20;
-  static constexpr std::size_t kMostDead = 10'000;
+  static constexpr std::size_t kMaxDead = 10'000;
 
   // The participant has been started, with its lanes.
-  InnerCluster(ControlLoop& loop, Participant& participant, const Token& token);
-  ~InnerCluster() noexcept(false);
-  InnerCluster(const InnerCluster&) = delete;
+  InProcessCluster(ControlLoop& loop, Participant& participant, const Token& token);
+  ~InProcessCluster() noexcept(false);
+  InProcessCluster(const InProcessCluster&) = delete;
 
   Result<void> start();
   // Ends all actors in order; resolves when their destructors have run.
@@ -72,7 +72,7 @@ class InnerCluster {
   ControlLoop& loop_;
   Participant& participant_;
   Token token_;
-  std::string folder_, socket_folder_;  // of its socket and files
+  std::string directory_, socket_directory_;  // of its socket and files
   std::unique_ptr<ObjectService> objects_;
   std::unique_ptr<WorkerServant> host_;
   kj::Maybe<wire::Worker::Client> worker_;

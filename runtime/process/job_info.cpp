@@ -11,8 +11,8 @@
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/own_program.h"
 #include "runtime/process/worker_directory.h"
-#include "runtime/worker/inherited_attributes.h"
 #include "runtime/worker/fallback_directory.h"
+#include "runtime/worker/inherited_attributes.h"
 
 extern char** environ;
 
@@ -23,7 +23,7 @@ namespace {
 bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
-         !entry.starts_with(kOtherFolder) && !entry.starts_with(kCalledAs);
+         !entry.starts_with(kFallbackDirectoryVariable) && !entry.starts_with(kCalledAs);
 }
 
 std::string user_at_host() {
@@ -52,14 +52,14 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   static const std::string user = "TROUPE_USER=" + user_at_host();
   if (std::getenv("TROUPE_USER") == nullptr) passed.push_back(user.c_str());
   std::error_code gone;
-  std::string now = std::filesystem::current_path(gone), other = kOtherFolder + now;
-  if (now != workers_folder()) passed.push_back(other.c_str());
-  std::string heritage = kHeritageVariable + ("=" + own_heritage()), called = kCalledAs + program;
-  if (std::getenv(kHeritageVariable) == nullptr) passed.push_back(heritage.c_str());
+  std::string now = std::filesystem::current_path(gone), other = kFallbackDirectoryVariable + now;
+  if (now != worker_directory()) passed.push_back(other.c_str());
+  std::string heritage = kAttributesVariable + ("=" + own_attributes()), called = kCalledAs + program;
+  if (std::getenv(kAttributesVariable) == nullptr) passed.push_back(heritage.c_str());
   passed.push_back(called.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
-  to.setDirectory(workers_folder().c_str());
+  to.setDirectory(worker_directory().c_str());
   to.setHostId(self.host_id.c_str());
   to.setPid(::getpid());
   write_current_release(to.initRelease());

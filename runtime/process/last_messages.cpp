@@ -37,7 +37,7 @@ bool LastMessages::is_detached(ActorId actor) {
 }
 
 void LastMessages::see_off(Lane& lane) {
-  auto limit = std::chrono::steady_clock::now() + kPatience;
+  auto limit = std::chrono::steady_clock::now() + kTimeout;
   auto ends_with_us = [&](ActorId actor) {
     return spawner_of(actor) == lane.directory().self() && !is_detached(actor);
   };
@@ -56,7 +56,7 @@ void LastMessages::see_off(Lane& lane) {
   for (ActorId actor : left) {
     log(Level::error, fmt::format("one-way messages to actor {} were lost: it had not received them {} s "
                                   "after the program finished; wait for ready() on its handle before exiting",
-                                  to_string(actor), kPatience.count()));
+                                  to_string(actor), kTimeout.count()));
     is_well = is_well && !is_detached(actor);
   }
   if (!is_well) ::on_exit([](int status, void*) { hides_a_loss = status == 0; }, nullptr);

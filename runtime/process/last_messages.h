@@ -16,7 +16,7 @@ class Lane;
 
 class LastMessages {
  public:
-  static constexpr std::chrono::seconds kPatience{10};
+  static constexpr std::chrono::seconds kTimeout{10};
 
   void spawned_detached(ActorId actor);
   // While the lane runs, and not on it. What has not left in time is logged; if that is to an actor which is

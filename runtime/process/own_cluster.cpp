@@ -34,16 +34,16 @@ bool is_refused() {
 
 // Its head listened on loopback.
 bool is_of_this_machine_alone() {
-  auto folder = home();
-  auto file = folder ? read_cluster_file(*folder) : Result<ClusterFile>(folder.error());
+  auto directory = home();
+  auto file = directory ? read_cluster_file(*directory) : Result<ClusterFile>(directory.error());
   return file && file->address.rfind("127.", 0) == 0 && file->address.find(',') == std::string::npos;
 }
 
 // Whoever wrote the cluster file then has ended; one that ended since may be about to be replaced.
 bool is_from_before_the_boot() {
-  auto folder = home();
+  auto directory = home();
   struct stat file {};
-  if (!folder || ::stat((*folder + "/cluster").c_str(), &file) != 0) return false;
+  if (!directory || ::stat((*directory + "/cluster").c_str(), &file) != 0) return false;
   std::ifstream in("/proc/stat");
   for (std::string key; in >> key; in.ignore(1 << 16, '\n')) {
     long long booted = 0;
@@ -78,9 +78,9 @@ bool OwnCluster::is_needed() {
 
 bool OwnCluster::is_needed_after_all() {
   if (is_refused() || !is_of_this_machine_alone()) return false;
-  auto folder = home();
-  auto file = folder ? read_cluster_file(*folder) : Result<ClusterFile>(folder.error());
-  if (file) remove_cluster_file(*folder, file->head_pid);
+  auto directory = home();
+  auto file = directory ? read_cluster_file(*directory) : Result<ClusterFile>(directory.error());
+  if (file) remove_cluster_file(*directory, file->head_pid);
   return true;
 }
 

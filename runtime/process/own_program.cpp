@@ -54,7 +54,7 @@ const OwnProgram& own_program() {
     made->add(executable_path(), "/proc/self/exe", true);
     if (made->manifest.files.empty()) return made;
     for (const std::string& loaded : loaded_libraries()) {
-      std::filesystem::path absolute = std::filesystem::path(workers_folder()) / loaded;
+      std::filesystem::path absolute = std::filesystem::path(worker_directory()) / loaded;
       std::error_code ignored;
       std::string path =
           std::filesystem::weakly_canonical(absolute.parent_path(), ignored) / absolute.filename();
@@ -79,7 +79,7 @@ Result<std::string> read_own_program_file(std::size_t index, std::uint64_t at) {
   const UniqueFd& kept = program.open_files[index];
   UniqueFd opened(kept ? -1 : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!kept && !opened) return system_error(errno, "the driver cannot open " + path);
-  std::string piece(BlobFolder::kPiece, 0);
+  std::string piece(BlobDirectory::kPiece, 0);
   ssize_t size = ::pread((kept ? kept : opened).get(), piece.data(), piece.size(), static_cast<off_t>(at));
   if (size < 0) return system_error(errno, "the driver cannot read " + path);
   piece.resize(static_cast<std::size_t>(size));

@@ -229,7 +229,7 @@ void Participant::nodes(Answer<std::vector<NodeSummary>> answer) {
 }
 
 // In one line with the actors: those that come after it may belong to it.
-GangId Participant::create_gang(GangRequest request, Answer<GangNews> answer) {
+GangId Participant::create_gang(GangRequest request, Answer<GangUpdate> answer) {
   GangId gang = request.gang = {next_number(spawned_).value};
   want({{}, [this, request = std::move(request), answer = std::move(answer)] {
           plane_->gangs().create(request, answer);
@@ -237,7 +237,7 @@ GangId Participant::create_gang(GangRequest request, Answer<GangNews> answer) {
   return gang;
 }
 
-void Participant::await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangNews> answer) {
+void Participant::await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangUpdate> answer) {
   post([this, gang, after, answer = std::move(answer)] { plane_->gangs().await(gang, after, answer); });
 }
 

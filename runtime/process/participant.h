@@ -50,8 +50,8 @@ class Participant final : public Directory {
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(Answer<bool> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
-  GangId create_gang(GangRequest request, Answer<GangNews> answer);
-  void await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangNews> answer);
+  GangId create_gang(GangRequest request, Answer<GangUpdate> answer);
+  void await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangUpdate> answer);
   void remove_gang(GangId gang);
   // The program ends: waits, for so long at most, until its actors have ended in order and their output is
   // shown.

@@ -62,7 +62,7 @@ std::chrono::milliseconds notice_of_programs() {
   return left > 0 ? std::chrono::milliseconds(left) : kUsualNotice;
 }
 
-void heed_signals() {
+void handle_signals() {
   char one = 0;
   while (::read(handlers().signal_pipe[0], &one, 1) < 0 && errno == EINTR) {
   }
@@ -83,14 +83,14 @@ void add_warning_handler(WarningHandler handler, bool is_program) {
     log(Level::warning, "on_preempt cannot handle SIGTERM: cannot create a pipe");
     return;
   }
-  thread_without_signals(heed_signals).detach();
+  thread_without_signals(handle_signals).detach();
   struct sigaction action {};
   action.sa_handler = on_signal;
   action.sa_flags = SA_RESTART;
   ::sigaction(SIGTERM, &action, nullptr);
 }
 
-kj::Promise<void> heed_warning(Executor& loop, std::chrono::milliseconds left) {
+kj::Promise<void> handle_preemption_warning(Executor& loop, std::chrono::milliseconds left) {
   if (handlers().count == 0) return kj::READY_NOW;
   auto done = std::make_shared<std::atomic<bool>>(false);
   std::thread([done, left] {

@@ -19,6 +19,6 @@ using WarningHandler = std::function<void(std::chrono::milliseconds left)>;
 void add_warning_handler(WarningHandler handler, bool is_program);
 
 // Resolves, on the loop, when all handlers have run.
-kj::Promise<void> heed_warning(Executor& loop, std::chrono::milliseconds left);
+kj::Promise<void> handle_preemption_warning(Executor& loop, std::chrono::milliseconds left);
 
 }  // namespace troupe

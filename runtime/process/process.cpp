@@ -102,7 +102,7 @@ class Process::Impl {
   Participant participant;
   std::unique_ptr<telemetry::Reporter> reporter;
   std::unique_ptr<DriverSession> session;
-  std::unique_ptr<InnerCluster> inner;  // in its place, for a program that is all of its cluster
+  std::unique_ptr<InProcessCluster> inner;  // in its place, for a program that is all of its cluster
   // A worker's:
   std::unique_ptr<LinkListener> links;
   std::unique_ptr<WorkerServant> host;
@@ -202,7 +202,7 @@ void Process::Impl::run_driver(const Token& token, bool in_process, std::promise
     participant.start(*loop, self, outside(token));
     use_driver_store(*loop, token, participant);
     if (in_process) {
-      inner = std::make_unique<InnerCluster>(*loop, participant, token);
+      inner = std::make_unique<InProcessCluster>(*loop, participant, token);
       if (auto started = inner->start(); !started) kj::throwFatalException(kj_exception(started.error()));
     } else {
       session = std::make_unique<DriverSession>(*loop, participant.plane(), way_to_head());
@@ -496,11 +496,11 @@ void Process::take_over(ActorId actor, Answer<bool> answer) {
 
 void Process::nodes(Answer<std::vector<NodeSummary>> answer) { impl_->participant.nodes(std::move(answer)); }
 
-GangId Process::create_gang(GangRequest request, Answer<GangNews> answer) {
+GangId Process::create_gang(GangRequest request, Answer<GangUpdate> answer) {
   return impl_->participant.create_gang(std::move(request), std::move(answer));
 }
 
-void Process::await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangNews> answer) {
+void Process::await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangUpdate> answer) {
   impl_->participant.await_gang(gang, after, std::move(answer));
 }
 

@@ -108,9 +108,9 @@ class Process {
   void should_give_way(Answer<bool> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   // Numbers the gang and asks for it in the background. Its state comes when it is durable.
-  GangId create_gang(GangRequest request, Answer<GangNews> answer);
+  GangId create_gang(GangRequest request, Answer<GangUpdate> answer);
   // When it has been placed more than `after` times, or fits nowhere; none: as it is now.
-  void await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangNews> answer);
+  void await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangUpdate> answer);
   void remove_gang(GangId gang);
   // For the actors of that owner (0: the driver) that have no handler of their own; an empty one takes it
   // back.

@@ -17,7 +17,7 @@ namespace troupe {
 class SpawnQueue {
  public:
   static constexpr int kUnderWay = 10;
-  static constexpr std::size_t kMostInACall = 2048, kMostBytes = 8 << 20;
+  static constexpr std::size_t kMaxInACall = 2048, kMaxBytes = 8 << 20;
 
   // `send` sends one call, whose end answered() tells.
   explicit SpawnQueue(std::function<void(std::vector<SpawnRequest>)> send) : send_(std::move(send)) {}
@@ -60,7 +60,7 @@ class SpawnQueue {
   std::vector<SpawnRequest> take() {
     std::vector<SpawnRequest> out;
     std::size_t bytes = 0;
-    while (!waiting_.empty() && !waiting_.front().work && out.size() < kMostInACall && bytes < kMostBytes) {
+    while (!waiting_.empty() && !waiting_.front().work && out.size() < kMaxInACall && bytes < kMaxBytes) {
       bytes += waiting_.front().request.args.size();
       out.push_back(std::move(waiting_.front().request));
       waiting_.pop_front();

@@ -12,7 +12,7 @@ namespace troupe {
 void WaitingNotices::waits(ActorId actor) {
   auto is_it = [actor](const auto& one) { return one.second == actor; };
   while (!told_.empty() && loop_.timer().now() - told_.front().first >= kAgain) told_.pop_front();
-  if (waiting_.size() >= kMostWatched || std::any_of(waiting_.begin(), waiting_.end(), is_it) ||
+  if (waiting_.size() >= kMaxWatched || std::any_of(waiting_.begin(), waiting_.end(), is_it) ||
       std::any_of(told_.begin(), told_.end(), is_it))
     return;
   waiting_.emplace_back(loop_.timer().now(), actor);
@@ -37,7 +37,7 @@ void WaitingNotices::look() {
     waiting_.pop_front();
     if (!hooks_.still_waits(actor)) continue;
     told_.emplace_back(loop_.timer().now(), actor);
-    if (lines++ < kMostLines)
+    if (lines++ < kMaxLines)
       tell(actor);
     else
       ++others;

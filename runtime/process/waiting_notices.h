@@ -21,8 +21,8 @@ namespace troupe {
 class WaitingNotices {
  public:
   static constexpr kj::Duration kAfter = 5 * kj::SECONDS, kLook = 1 * kj::SECONDS;
-  static constexpr std::size_t kMostWatched = 1000;
-  static constexpr int kMostLines = 5;                      // at a time
+  static constexpr std::size_t kMaxWatched = 1000;
+  static constexpr int kMaxLines = 5;                       // at a time
   static constexpr kj::Duration kAgain = 60 * kj::SECONDS;  // before an actor is told of once more
 
   struct Hooks {

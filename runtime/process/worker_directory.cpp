@@ -6,16 +6,16 @@ namespace troupe {
 namespace {
 
 // Before the program's own global objects, which may change it too.
-[[gnu::constructor(101)]] void note_first_folder() {
+[[gnu::constructor(101)]] void note_first_directory() {
   std::error_code gone;
-  workers_folder() = std::filesystem::current_path(gone).string();
+  worker_directory() = std::filesystem::current_path(gone).string();
 }
 
 }  // namespace
 
-std::string& workers_folder() {
-  static std::string folder;
-  return folder;
+std::string& worker_directory() {
+  static std::string directory;
+  return directory;
 }
 
 }  // namespace troupe

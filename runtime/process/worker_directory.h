@@ -8,6 +8,6 @@
 
 namespace troupe {
 
-std::string& workers_folder();
+std::string& worker_directory();
 
 }  // namespace troupe

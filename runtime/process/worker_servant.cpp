@@ -22,7 +22,7 @@ namespace {
 // An actor's end, on its lane: told to it at once, and carried out in a turn of its own.
 class Ending final : public Runnable {
  public:
-  Ending(ActorId actor, std::uint32_t incarnation, std::shared_ptr<Farewell::Part> part)
+  Ending(ActorId actor, std::uint32_t incarnation, std::shared_ptr<GracefulShutdown::Part> part)
       : actor_(actor), incarnation_(incarnation), part_(part) {
     if (ActorCell* found = cell())
       found->expect_end([part = std::move(part)] { part->begin(); });
@@ -49,8 +49,9 @@ class Ending final : public Runnable {
 
   ActorId actor_;
   std::uint32_t incarnation_;
-  std::weak_ptr<Farewell::Part> part_;      // the actor keeps it, and may be gone before this turn
-  std::shared_ptr<Farewell::Part> unmade_;  // the same, of one whose constructor comes before this turn
+  std::weak_ptr<GracefulShutdown::Part> part_;  // the actor keeps it, and may be gone before this turn
+  std::shared_ptr<GracefulShutdown::Part>
+      unmade_;  // the same, of one whose constructor comes before this turn
 };
 
 }  // namespace

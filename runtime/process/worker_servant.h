@@ -78,7 +78,7 @@ class WorkerServant {
   };
   bool hosts(ActorId actor, std::uint32_t incarnation) const;
   std::unordered_map<ActorId, Hosted> hosted_;
-  std::shared_ptr<Farewell> farewell_ = std::make_shared<Farewell>(loop_);
+  std::shared_ptr<GracefulShutdown> farewell_ = std::make_shared<GracefulShutdown>(loop_);
   Journals journals_;
   std::set<std::pair<ActorId, std::uint32_t>> opening_;  // their journals are being read
 };

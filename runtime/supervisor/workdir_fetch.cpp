@@ -28,7 +28,7 @@ constexpr std::size_t kMaxFetchMessage = 2048;
 constexpr auto kHeadOutageTimeout = std::chrono::seconds(60);
 
 // Returns the blob's path.
-std::string fetch_blob_here(const BlobFolder& cache, const std::string& blob) {
+std::string fetch_blob_here(const BlobDirectory& cache, const std::string& blob) {
   auto deadline = std::chrono::steady_clock::now() + kHeadOutageTimeout;
   while (!cache.has(blob)) {
     auto fetched = ClusterBlobs(cache).fetch(blob);
@@ -50,7 +50,7 @@ void fetch_and_unpack(const Launch& launch) {
   }
   auto path = blobs_path();
   if (!path) throw ThrowsError(path.error());
-  auto cache = BlobFolder::open(*path);
+  auto cache = BlobDirectory::open(*path);
   if (!cache) throw ThrowsError(cache.error());
   fetch_blob_here(*cache, launch.tree);
   auto listing = cache->read(launch.tree);

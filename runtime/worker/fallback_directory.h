@@ -4,6 +4,6 @@
 
 namespace troupe {
 
-inline constexpr const char* kOtherFolder = "TROUPE_OTHER_FOLDER=";
+inline constexpr const char* kFallbackDirectoryVariable = "TROUPE_OTHER_FOLDER=";
 
 }  // namespace troupe

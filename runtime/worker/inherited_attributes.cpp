@@ -63,7 +63,7 @@ void widen_thread_stacks(rlim_t bytes) {
 
 }  // namespace
 
-std::string own_heritage() {
+std::string own_attributes() {
   std::ostringstream out;
   out.imbue(std::locale::classic());
   out << ignored_signals() << ' ' << own_umask() << ' ' << ::getpriority(PRIO_PROCESS, ::getpid()) << ' '
@@ -72,12 +72,12 @@ std::string own_heritage() {
   return out.str();
 }
 
-void take_heritage() {
-  const char* text = std::getenv(kHeritageVariable);
+void adopt_attributes() {
+  const char* text = std::getenv(kAttributesVariable);
   if (text == nullptr) return;
   std::istringstream in(text);
   in.imbue(std::locale::classic());
-  ::unsetenv(kHeritageVariable);
+  ::unsetenv(kAttributesVariable);
   std::uint32_t ignored = 0;
   mode_t mask = 0;
   int nice = 0;

@@ -9,10 +9,10 @@
 namespace troupe {
 
 // A program in whose environment it is empty hands nothing down.
-inline constexpr const char* kHeritageVariable = "TROUPE_HERITAGE";
+inline constexpr const char* kAttributesVariable = "TROUPE_HERITAGE";
 inline constexpr const char* kCalledAs = "TROUPE_CALLED_AS=";  // the program's argv[0], for the agent
 
-std::string own_heritage();  // any thread
-void take_heritage();        // out of the environment; before threads are started
+std::string own_attributes();  // any thread
+void adopt_attributes();       // out of the environment; before threads are started
 
 }  // namespace troupe

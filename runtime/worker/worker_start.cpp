@@ -119,7 +119,7 @@ std::optional<WorkerStart> enter_worker_role() {
   std::string role = role_text, worker = variable(kWorkerVariable), zygote = variable(kZygoteVariable);
   std::string program = variable(kLauncherVariable);
   for (auto name : {kRoleVariable, kWorkerVariable, kZygoteVariable, kLauncherVariable}) ::unsetenv(name);
-  take_heritage();
+  adopt_attributes();
   if (role == "zygote") {
     std::fflush(nullptr);  // or every child would print what is pending
     auto start = run_zygote(std::atoi(zygote.c_str()), program);

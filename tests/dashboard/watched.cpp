@@ -29,7 +29,7 @@ std::size_t Model::pass(const troupe::Handle<Model>& to) {
 }
 
 int main(int argc, char** argv) {
-  if (const char* folder = std::getenv("WATCHED_FOLDER")) std::filesystem::current_path(folder);
+  if (const char* directory = std::getenv("WATCHED_FOLDER")) std::filesystem::current_path(directory);
   troupe::Runtime runtime(argc, argv, troupe::classes<Model>);
   std::string what = argc > 1 ? argv[1] : "";
   int count = argc > 2 ? std::atoi(argv[2]) : 1;

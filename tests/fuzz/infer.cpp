@@ -42,13 +42,13 @@ void ask(const HttpRequest& request, const serve::Signature& signature) {
 }  // namespace
 
 void run(std::span<const std::uint8_t> input) {
-  constexpr std::size_t kMost = 4096;
+  constexpr std::size_t kMax = 4096;
   if (input.empty()) return;
   std::size_t piece = 1 + std::size_t{input[0]} * 4;
   std::string all(input.begin() + 1, input.end());
   // A bare JSON body gets a matching Content-Length, so that mutations may change its size.
   if (all.starts_with('{')) all = post(all);
-  HttpParser parser({kMost, kMost});
+  HttpParser parser({kMax, kMax});
   HttpRequest request;
   std::size_t begin = 0, end = std::min(piece, all.size());
   while (begin < all.size() && parser.state() != HttpParser::State::failed) {
@@ -56,7 +56,7 @@ void run(std::span<const std::uint8_t> input) {
     require(used <= end - begin, "no more is taken than was given");
     begin += used;
     if (parser.state() == HttpParser::State::complete) {
-      require(request.body().size() <= kMost, "a body has its limit");
+      require(request.body().size() <= kMax, "a body has its limit");
       ask(request, kSignature);
       ask(request, kOneInput);
       parser.next(request);

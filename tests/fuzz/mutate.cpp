@@ -148,8 +148,8 @@ void change(Input& input, std::string_view other, std::mt19937_64& random) {
 }  // namespace
 
 void mutate(Input& input, const Input& other, std::mt19937_64& random) {
-  std::uint64_t most = 1ULL << random() % 4;
-  for (std::uint64_t count = 1 + random() % most; count > 0; --count) change(input, text_of(other), random);
+  std::uint64_t max = 1ULL << random() % 4;
+  for (std::uint64_t count = 1 + random() % max; count > 0; --count) change(input, text_of(other), random);
   if (input.size() > kLongest) input.resize(kLongest);
 }
 

@@ -26,8 +26,8 @@ std::string_view take_line(std::string_view& text) {
   return line;
 }
 
-void check_error(const ApiError& error, int least_status, int most_status) {
-  require(error.status >= least_status && error.status <= most_status, "the status names the side at fault");
+void check_error(const ApiError& error, int min_status, int max_status) {
+  require(error.status >= min_status && error.status <= max_status, "the status names the side at fault");
   require(Json::accept(error.to_json()), "an error is valid JSON");
 }
 

@@ -32,7 +32,7 @@ constexpr std::uint8_t kWindows1252 = 8;
 constexpr std::uint8_t kPackAsTar = 16;
 
 // A small compressed file can expand to more text than a run has time for.
-constexpr std::size_t kMostText = 1 << 16;
+constexpr std::size_t kMaxText = 1 << 16;
 
 data::detail::Settings settings_of(std::uint8_t choice, std::uint8_t flags) {
   data::detail::Settings settings;
@@ -195,7 +195,7 @@ void run(std::span<const std::uint8_t> input) {
   } catch (const InvalidArgument&) {
     return;
   }
-  if (part.text.size() <= kMostText) check_part(part, format);
+  if (part.text.size() <= kMaxText) check_part(part, format);
 }
 
 std::vector<Input> seeds() {

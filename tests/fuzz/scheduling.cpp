@@ -48,7 +48,7 @@ void read_fleet(const std::string& file, const std::string&) {
   tools::FleetFile fleet = tools::read_fleet(file);
   require(fleet.rules.idle >= 0, "the idle timeout is >= 0");
   for (const gcs::NodeType& type : fleet.types) {
-    require(type.least <= type.most, "min is at most max");
+    require(type.min <= type.max, "min is at most max");
     require(type.join > 0 && type.cost > 0, "the startup timeout and the cost are > 0");
   }
 }

@@ -17,7 +17,7 @@ using settings::YamlNode;
 
 constexpr const char* kFile = "/nonexistent/settings.yaml";
 // Each rejected value costs an exception, and aliases can multiply the values of a small file.
-constexpr int kMostKeys = 12;
+constexpr int kMaxKeys = 12;
 
 template <class Read>
 void try_reading(Read read) {
@@ -37,7 +37,7 @@ void read_key(const settings::Section& section, const char* key, std::size_t typ
       require(std::abs(section.integer(key, 0, -100, 100)) <= 100, "an integer is within its bounds");
       break;
     case 2:
-      section.truth(key, false);
+      section.boolean(key, false);
       break;
     case 3:
       require(std::isfinite(section.seconds(key)) && section.seconds(key) >= 0,
@@ -74,7 +74,7 @@ void read_tree(const std::string& text) {
     if (root.find("model") != nullptr) serve::read_config(text, kFile);
     if (root.find("steps") != nullptr) workflow::parse_workflow(text, kFile);
   });
-  int keys_left = kMostKeys;
+  int keys_left = kMaxKeys;
   read_sections(root, text.size(), keys_left);
 }
 

@@ -4,7 +4,7 @@ troupe_gtests(test_integration_gcs integration PROPERTIES COST 50)
 
 file(GLOB probe_sources CONFIGURE_DEPENDS integration/probe/*.cpp)
 troupe_test_program(probe SOURCES ${probe_sources} DEPENDS troupe_actors)
-troupe_test_program(odd SOURCES integration/odd/main.cpp integration/odd/edge_cases.cpp DEPENDS troupe_actors)
+troupe_test_program(edge_cases SOURCES integration/edge_cases/main.cpp integration/edge_cases/edge_cases.cpp DEPENDS troupe_actors)
 # Two builds of one service.
 foreach(build 1 2)
   troupe_test_program(ledger_${build} SOURCES integration/ledger/main.cpp DEPENDS troupe_actors)
@@ -17,7 +17,7 @@ target_link_options(slow_sync PRIVATE -fno-sanitize=all)
 troupe_gtest_program(test_integration_cluster FILES integration/cluster/*.cpp)
 troupe_batch(test_integration_cluster all FILES * EXCEPT */devices_test.cpp)
 troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin" "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>")
-add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe odd ledger_1 ledger_2 hello digits
+add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe edge_cases ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 add_subdirectory(integration/behavior)
 set(outages BadInput.*:Death.*:DurableOutage.*:Failover.*:FaultPoints.*:FullDisk.*:PlainStart.*:RedisAway.*:SlowDisk.*)

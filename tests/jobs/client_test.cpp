@@ -80,7 +80,7 @@ TEST(JobClient, AnArrayIsAListOfJobs) {
 }
 
 TEST(JobClient, AJobFileCanBeUploadedAndOverridden) {
-  folders::TemporaryFolder directory;
+  directories::TemporaryDirectory directory;
   std::ofstream(directory.path() + "/input") << "text ";
   std::ofstream(directory.path() + "/job.yaml") << "command: cat input; echo $A; touch made\nenv: {A: 1}\n";
   EXPECT_EQ(run(Job::from_file(directory.path() + "/job.yaml").env("A", "2").upload_workdir()).output,

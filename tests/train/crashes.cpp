@@ -25,7 +25,7 @@ namespace {
 namespace fs = std::filesystem;
 
 struct Call {
-  enum Kind { make, make_folder, write, sync, sync_folder, rename, remove } kind;
+  enum Kind { make, make_directory, write, sync, sync_folder, rename, remove } kind;
   std::string path, to;  // `to`: the new name, or the bytes
 };
 std::vector<Call> calls;
@@ -40,7 +40,7 @@ void note(Call::Kind kind, const std::string& path, std::string to = {}) {
 struct File {
   std::string bytes;
   std::size_t synced = 0;
-  bool is_folder = false;
+  bool is_directory = false;
 };
 
 // The folder as the calls before `end` may have left it.
@@ -49,21 +49,21 @@ class Disk {
   Disk(std::size_t end, std::mt19937& random) {
     for (std::size_t i = 0; i < end; ++i) apply(calls[i]);
     // Of each folder some of the changes since it was synced.
-    for (auto& [folder, changes] : pending_) {
+    for (auto& [directory, changes] : pending_) {
       std::size_t kept = random() % (changes.size() + 1);
       for (std::size_t i = 0; i < kept; ++i) take(changes[i]);
     }
     for (const auto& [path, file] : kept_) {
-      if (file->is_folder) continue;
+      if (file->is_directory) continue;
       file->bytes.resize(file->synced + random() % (file->bytes.size() - file->synced + 1));
     }
   }
 
-  void write_to(const std::string& folder) const {
+  void write_to(const std::string& directory) const {
     for (const auto& [path, file] : kept_) {
-      std::string place = folder + path.substr(root.size());
+      std::string place = directory + path.substr(root.size());
       if (!fs::is_directory(fs::path(place).parent_path())) continue;  // the folder itself was lost
-      if (file->is_folder)
+      if (file->is_directory)
         fs::create_directory(place);
       else
         std::ofstream(place, std::ios::binary) << file->bytes;
@@ -81,15 +81,15 @@ class Disk {
     if (change.file) kept_[change.path] = change.file;
   }
   void change(Change one) {
-    std::string folder = fs::path(one.path.empty() ? one.gone : one.path).parent_path();
-    pending_[folder].push_back(std::move(one));
+    std::string directory = fs::path(one.path.empty() ? one.gone : one.path).parent_path();
+    pending_[directory].push_back(std::move(one));
   }
   void apply(const Call& call) {
     switch (call.kind) {
       case Call::make:
-      case Call::make_folder:
+      case Call::make_directory:
         now_[call.path] = std::make_shared<File>();
-        now_[call.path]->is_folder = call.kind == Call::make_folder;
+        now_[call.path]->is_directory = call.kind == Call::make_directory;
         return change({call.path, {}, now_[call.path]});
       case Call::write:
         now_[call.path]->bytes += call.to;
@@ -145,9 +145,9 @@ std::vector<Acknowledged> write_checkpoints() {
   return out;
 }
 
-std::uint64_t newest(const std::string& folder) {
+std::uint64_t newest(const std::string& directory) {
   std::uint64_t step = 0;
-  troupe::train::Checkpoints all(folder);
+  troupe::train::Checkpoints all(directory);
   all.load_newest([&](const troupe::train::Manifest& found) {
     for (const std::string& blob : found.blobs()) (void)all.blobs().read(blob);
     step = found.step;
@@ -197,7 +197,7 @@ int __wrap_unlink(const char* path) {
 }
 int __wrap_mkdir(const char* path, mode_t mode) {
   int done = __real_mkdir(path, mode);
-  if (done == 0) note(Call::make_folder, path);
+  if (done == 0) note(Call::make_directory, path);
   return done;
 }
 }
@@ -225,16 +225,16 @@ int main(int argc, char** argv) {
   std::size_t failures = 0;
   for (std::size_t point = 0; point < points; ++point) {
     std::size_t end = random() % (calls.size() + 1);
-    std::string folder = base + "/crashed";
-    fs::copy(base + "/empty", folder, fs::copy_options::recursive);
-    Disk(end, random).write_to(folder);
-    std::uint64_t least = 0, found = newest(folder);
+    std::string directory = base + "/crashed";
+    fs::copy(base + "/empty", directory, fs::copy_options::recursive);
+    Disk(end, random).write_to(directory);
+    std::uint64_t min = 0, found = newest(directory);
     for (const Acknowledged& one : acknowledged)
-      if (one.calls <= end) least = one.step;
-    if (found < least && ++failures <= 5)
+      if (one.calls <= end) min = one.step;
+    if (found < min && ++failures <= 5)
       std::printf("after call %zu: step %llu was acknowledged, and %llu is the newest\n", end,
-                  static_cast<unsigned long long>(least), static_cast<unsigned long long>(found));
-    fs::remove_all(folder);
+                  static_cast<unsigned long long>(min), static_cast<unsigned long long>(found));
+    fs::remove_all(directory);
   }
   fs::remove_all(base);
   std::printf("crashes: %zu points of %zu calls, %zu lost a checkpoint\n", points, calls.size(), failures);

@@ -13,11 +13,11 @@
 
 namespace troupe::test {
 
-class Odd : public train::Model {
+class EdgeCaseActor : public train::Model {
  public:
   // `pause`: microseconds of sleep for a sample, which stand for work.
-  Odd(std::string how, std::string folder, unsigned pause)
-      : how_(std::move(how)), folder_(std::move(folder)), pause_(pause) {
+  EdgeCaseActor(std::string how, std::string directory, unsigned pause)
+      : how_(std::move(how)), directory_(std::move(directory)), pause_(pause) {
     if (how_ == "unborn") throw std::runtime_error("there are no weights");
   }
   std::uint64_t samples() const override { return how_ == "empty" ? 0 : kSamples; }
@@ -70,15 +70,15 @@ class Odd : public train::Model {
     return how_ == "spikes" && seen_.span<float>()[kBad] == 3 && is_first() ? 1e9 : 0;
   }
   void block_last_checkpoint() const {
-    std::filesystem::create_directories(folder_ + "/names/steps/000000000300/taken");
+    std::filesystem::create_directories(directory_ + "/names/steps/000000000300/taken");
   }
   bool is_first() const {
-    int file = ::open((folder_ + "/happened").c_str(), O_CREAT | O_EXCL | O_WRONLY, 0600);
+    int file = ::open((directory_ + "/happened").c_str(), O_CREAT | O_EXCL | O_WRONLY, 0600);
     if (file >= 0) ::close(file);
     return file >= 0;
   }
 
-  std::string how_, folder_;
+  std::string how_, directory_;
   unsigned pause_;
   Tensor slope_ = Tensor::zeros(DType::f32, {1}), seen_ = Tensor::zeros(DType::f32, {kSamples});
   // The slope forgets a wrong bit in time; this adds up its last ones, and does not.

@@ -24,7 +24,7 @@
 namespace {
 
 namespace train = troupe::train;
-using troupe::test::Odd;
+using troupe::test::EdgeCaseActor;
 using Words = std::map<std::string, std::string>;
 
 void show(const train::Progress& now) {
@@ -45,41 +45,42 @@ void train_once(Words& words) {
   };
   auto trainer = train::Trainer().ranks(number("ranks", 3), number("most", 0)).spread().sgd(0.1);
   trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"])).spike(number("spike", 0));
-  trainer.batch(number("batch", Odd::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
+  trainer.batch(number("batch", EdgeCaseActor::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
   trainer.gradient_accumulation(number("accumulate", 1));
   if (words.contains("timeout")) trainer.step_timeout(std::chrono::seconds(number("timeout", 0)));
   if (words.contains("every")) trainer.checkpoint_every(number("every", 0));
   int first = 0;  // the process of that rank
   if (!words["until"].empty())
-    trainer.report_every(Odd::kSamples / Odd::kBatch, [&](std::int64_t step, const train::Numbers&) {
-      if (step == number("kill", 0) && first > 0) kill_and_wait(first);
-      return !std::filesystem::exists(words["until"]);
-    });
+    trainer.report_every(EdgeCaseActor::kSamples / EdgeCaseActor::kBatch,
+                         [&](std::int64_t step, const train::Numbers&) {
+                           if (step == number("kill", 0) && first > 0) kill_and_wait(first);
+                           return !std::filesystem::exists(words["until"]);
+                         });
   trainer.folder(words["folder"]).on_progress([&](const train::Progress& now) {
     first = now.ranks[0].pid;
     show(now);
   });
-  auto outcome = trainer.run<Odd>(words["how"], words["folder"], number("pause", 0));
+  auto outcome = trainer.run<EdgeCaseActor>(words["how"], words["folder"], number("pause", 0));
   double slope = outcome.parameters[0].value.span<float>()[0];
   auto seen = outcome.parameters[1].value.span<float>();
-  auto [least, most] = std::minmax_element(seen.begin(), seen.end());
-  std::printf("slope=%.2f steps=%" PRIu64 " seen=%g..%g bits=%a loss=%a\n", slope, outcome.step, *least,
-              *most, outcome.parameters[2].value.span<float>()[0], outcome.loss);
+  auto [min, max] = std::minmax_element(seen.begin(), seen.end());
+  std::printf("slope=%.2f steps=%" PRIu64 " seen=%g..%g bits=%a loss=%a\n", slope, outcome.step, *min, *max,
+              outcome.parameters[2].value.span<float>()[0], outcome.loss);
 }
 
 void try_rate(troupe::sweep::Trial& trial) {
   auto trainer = train::Trainer().ranks(2).steps(90).sgd(trial.get<double>("rate"), 0).folder(trial.folder());
   trainer.report_every(10, [&](auto step, const auto& values) { return trial.report(step, values); });
-  trainer.run<Odd>("", "", 0U);
+  trainer.run<EdgeCaseActor>("", "", 0U);
 }
 
-void sweep(const std::string& folder) {
+void sweep(const std::string& directory) {
   troupe::sweep::Sweep rates;
   rates.values("rate", {0.1, 0.01, 0.005, 0.004, 0.003, 0.002, 0.001, 0.0005})
       .searcher("grid")
       .minimize("error");
   auto outcome =
-      rates.set("troupe.stopping", "{type: asha, min: 10, max: 90}").folder(folder).run<&try_rate>();
+      rates.set("troupe.stopping", "{type: asha, min: 10, max: 90}").folder(directory).run<&try_rate>();
   std::printf("trials=%u failed=%u stopped=%u best=%s\n", outcome.trials, outcome.failed, outcome.stopped,
               outcome.best.parameters.c_str());
 }

@@ -40,7 +40,7 @@ std::string made_up(std::size_t size) {
 
 // The text as files, and a tokeniser that was learnt from it.
 struct Workplace {
-  Workplace() : folder(fs::temp_directory_path() / ("troupe-bench-data-" + std::to_string(::getpid()))) {
+  Workplace() : directory(fs::temp_directory_path() / ("troupe-bench-data-" + std::to_string(::getpid()))) {
     const char* named = std::getenv("TROUPE_BENCH_TEXT");
     std::ostringstream read;
     if (named != nullptr) read << std::ifstream(named).rdbuf();
@@ -48,23 +48,23 @@ struct Workplace {
     const char* known = std::getenv("TROUPE_BENCH_TOKENISER");
     data::TokeniserLearner learner;
     if (known == nullptr) learner.add(std::string_view(text).substr(0, 4 << 20));
-    tokeniser.emplace(known != nullptr ? data::Tokeniser::load(known) : learner.learn(8000));
-    fs::create_directories(folder);
-    std::ofstream(folder / "0.txt") << text;
+    tokenizer.emplace(known != nullptr ? data::Tokeniser::load(known) : learner.learn(8000));
+    fs::create_directories(directory);
+    std::ofstream(directory / "0.txt") << text;
     for (; !text.empty() && files * text.size() < kAll; ++files)
-      fs::create_hard_link(folder / "0.txt", folder / (std::to_string(files) + ".txt"));
+      fs::create_hard_link(directory / "0.txt", directory / (std::to_string(files) + ".txt"));
   }
   ~Workplace() {
     std::error_code none;
-    fs::remove_all(folder, none);
+    fs::remove_all(directory, none);
   }
   Workplace(const Workplace&) = delete;
   Workplace& operator=(const Workplace&) = delete;
 
-  fs::path folder;
+  fs::path directory;
   std::string text;
   std::size_t files = 1;
-  std::optional<data::Tokeniser> tokeniser;
+  std::optional<data::Tokeniser> tokenizer;
 };
 const Workplace& place() {
   static const Workplace made;
@@ -75,7 +75,7 @@ double tokenise() {
   const std::string& text = place().text;
   auto encode = [](std::string_view half) {  // in pieces, as the peer gets it
     for (std::size_t at = 0; at < half.size(); at += kPiece)
-      (void)place().tokeniser->encode(half.substr(at, kPiece));
+      (void)place().tokenizer->encode(half.substr(at, kPiece));
   };
   double begin = seconds_now();
   std::thread other(encode, std::string_view(text).substr(0, text.size() / 2));
@@ -89,8 +89,8 @@ bool is_good(const std::string& text) { return text.size() >= 20; }
 
 double pipeline() {
   double begin = seconds_now(), batches = 0;
-  auto texts = data::read(place().folder.string()).map<&clean>().filter<&is_good>();
-  for (const data::Batch& batch : texts.tokenise(*place().tokeniser).pack(512).batch(32))
+  auto texts = data::read(place().directory.string()).map<&clean>().filter<&is_good>();
+  for (const data::Batch& batch : texts.tokenise(*place().tokenizer).pack(512).batch(32))
     batches += static_cast<double>(batch.tokens.size(0)) / 32;
   double all = static_cast<double>(place().text.size() * place().files) / kMiB;
   return batches > 0 ? all / (seconds_now() - begin) : 0;

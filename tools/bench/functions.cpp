@@ -1,6 +1,5 @@
 // Remote functions and pools.
 #include <deque>
-#include <numeric>
 #include <thread>
 
 #include "tools/bench/actors.h"

@@ -67,7 +67,7 @@ std::vector<std::string> pictures() {
 }
 
 // `pause`: milliseconds between an answer and the next request.
-Answers ask(const ServeFolder& place, const std::string& address, int connections, int pause = 0,
+Answers ask(const ServeDirectory& place, const std::string& address, int connections, int pause = 0,
             const std::vector<std::string>& inputs = {picture()}, int seconds = kSeconds) {
   std::ofstream script(place.path("ask.lua"));
   script << "wrk.method='POST'\nlocal all, at = {\n";
@@ -83,7 +83,7 @@ Answers ask(const ServeFolder& place, const std::string& address, int connection
 }
 
 Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int connections) {
-  ServeFolder place;
+  ServeDirectory place;
   network(std::move(sizes)).save(place.path("network"));
   Blobs blobs;
   auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
@@ -107,9 +107,9 @@ bool kill_a_model() {
 
 // One model after the other is killed while clients ask for what they compute.
 Answers served_by_mortals() {
-  static constexpr int kKills = 20, kMostTries = 100;
+  static constexpr int kKills = 20, kMaxTries = 100;
   static constexpr auto kBetween = 120ms;
-  ServeFolder place;
+  ServeDirectory place;
   Blobs blobs;
   fs::path program = fs::read_symlink("/proc/self/exe").parent_path() / "snippet_model";
   auto version = serve::Registry(blobs).push("bench", program.string(), {});
@@ -120,7 +120,7 @@ Answers served_by_mortals() {
   Served gateway(deployment);
   int kills = 0;
   std::thread killer([&] {
-    for (int tries = 0; tries < kMostTries && kills < kKills; ++tries, std::this_thread::sleep_for(kBetween))
+    for (int tries = 0; tries < kMaxTries && kills < kKills; ++tries, std::this_thread::sleep_for(kBetween))
       kills += kill_a_model() ? 1 : 0;
   });
   Answers out;
@@ -137,7 +137,7 @@ Answers served_by_mortals() {
 }
 
 Answers nginx(int connections) {
-  ServeFolder place;
+  ServeDirectory place;
   constexpr int kPort = 18127;
   std::ofstream(place.path("conf")) << "worker_processes "
                                     << serve::http_threads("127.0.0.1", std::thread::hardware_concurrency())
@@ -176,7 +176,7 @@ def predict(layers, inputs):
 )";
 
 Answers served_by_python(serve::Deployment deployment) {
-  ServeFolder place;
+  ServeDirectory place;
   fs::create_directory(place.path("model"));
   std::ofstream(place.path("model/model.py")) << kLargeInNumPy;
   ::setenv("OPENBLAS_NUM_THREADS", "1", 1);  // as the built-in network has
@@ -189,7 +189,7 @@ Answers served_by_python(serve::Deployment deployment) {
 }
 
 double failures_while_it_changes() {
-  ServeFolder place;
+  ServeDirectory place;
   Blobs blobs;
   auto push = [&] {
     auto version = serve::Registry(blobs).push("bench", place.path("network"), {});
@@ -265,7 +265,7 @@ class Overload {
     return ask(*place_, gateway_->address("bench"), connections, pause, inputs_, kTurnSeconds);
   }
 
-  std::optional<ServeFolder> place_;
+  std::optional<ServeDirectory> place_;
   std::optional<Served> gateway_;
   std::vector<std::string> inputs_;
   int connections_ = 64;

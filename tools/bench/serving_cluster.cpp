@@ -82,7 +82,7 @@ class PlacedModel {
   }
 
  private:
-  ServeFolder place_;
+  ServeDirectory place_;
   std::string address_;
 };
 

@@ -33,7 +33,7 @@ const nlohmann::json& prepared(const std::string& model) {
 
 double served_rate(const std::string& model) {
   const nlohmann::json& files = prepared(model);
-  ServeFolder place;
+  ServeDirectory place;
   Blobs blobs;
   auto version = serve::Registry(blobs).push("bench", files.at("model"), {});
   serve::Deployment deployment;

@@ -26,15 +26,16 @@ serve::GatewayOptions any_port() {
 
 }  // namespace
 
-ServeFolder::ServeFolder()
-    : folder_((std::filesystem::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
-  if (::mkdtemp(folder_.data()) == nullptr) throw std::runtime_error("cannot create a temporary directory");
-  ::setenv("TROUPE_BLOBS", (folder_ + "/blobs").c_str(), 1);
+ServeDirectory::ServeDirectory()
+    : directory_((std::filesystem::temp_directory_path() / "troupe-bench-serve-XXXXXX").string()) {
+  if (::mkdtemp(directory_.data()) == nullptr)
+    throw std::runtime_error("cannot create a temporary directory");
+  ::setenv("TROUPE_BLOBS", (directory_ + "/blobs").c_str(), 1);
 }
 
-ServeFolder::~ServeFolder() {
+ServeDirectory::~ServeDirectory() {
   std::error_code none;
-  std::filesystem::remove_all(folder_, none);
+  std::filesystem::remove_all(directory_, none);
 }
 
 Served::Served(const serve::Deployment& deployment) : gateway_(any_port(), false) {

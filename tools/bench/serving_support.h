@@ -10,16 +10,16 @@
 namespace troupe::bench {
 
 // A temporary directory for one measurement. It also holds the model registry.
-class ServeFolder {
+class ServeDirectory {
  public:
-  ServeFolder();
-  ~ServeFolder();
-  ServeFolder(const ServeFolder&) = delete;
-  ServeFolder& operator=(const ServeFolder&) = delete;
-  std::string path(const char* name) const { return folder_ + "/" + name; }
+  ServeDirectory();
+  ~ServeDirectory();
+  ServeDirectory(const ServeDirectory&) = delete;
+  ServeDirectory& operator=(const ServeDirectory&) = delete;
+  std::string path(const char* name) const { return directory_ + "/" + name; }
 
  private:
-  std::string folder_;
+  std::string directory_;
 };
 
 // A gateway in this process, with one deployment.

@@ -42,9 +42,9 @@ void trivial(sweep::Trial& trial) { trial.report(1, {{"loss", trial.get<double>(
 
 double functions_per_second() {
   constexpr int kTrials = 50'000;
-  Folder folder;
+  Folder directory;
   sweep::Sweep all;
-  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").trials(kTrials).folder(folder.path());
+  all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").trials(kTrials).folder(directory.path());
   double begun = seconds_now();
   if (all.run<&trivial>().complete != kTrials) throw std::runtime_error("trials were lost");
   return kTrials / (seconds_now() - begun);
@@ -52,15 +52,15 @@ double functions_per_second() {
 
 double programs_per_second() {
   constexpr int kTrials = 2'000;
-  Folder folder;
+  Folder directory;
   sweep::PlanSource source{"bench",
                            "{command: [/bin/true], program: x, method: random, run_cap: " +
                                std::to_string(kTrials) + ", parameters: {x: {min: 0.0, max: 1.0}}}",
                            "/",
                            {}};
-  sweep::begin_sweep(folder.path(), source);
+  sweep::begin_sweep(directory.path(), source);
   double begun = seconds_now();
-  sweep::Driver driver(folder.path(), sweep::launch_programs());
+  sweep::Driver driver(directory.path(), sweep::launch_programs());
   sweep::View view;
   while (!(view = driver.turn()).over) driver.wait();
   if (view.complete != kTrials) throw std::runtime_error("trials were lost");
@@ -68,10 +68,10 @@ double programs_per_second() {
 }
 
 double hundred_trials() {
-  Folder folder;
+  Folder directory;
   sweep::Sweep all;
   all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").searcher("tpe").trials(100).folder(
-      folder.path());
+      directory.path());
   double begun = seconds_now();
   if (all.run<&trivial>().complete != 100) throw std::runtime_error("trials were lost");
   return (seconds_now() - begun) * 1000;
@@ -79,9 +79,9 @@ double hundred_trials() {
 
 // The same by Optuna alone, with its journal.
 double hundred_of_optuna() {
-  Folder folder;
-  std::filesystem::create_directories(folder.path());
-  std::string command = "/usr/bin/python3 " TROUPE_HUNDRED " " + folder.path() + "/journal";
+  Folder directory;
+  std::filesystem::create_directories(directory.path());
+  std::string command = "/usr/bin/python3 " TROUPE_HUNDRED " " + directory.path() + "/journal";
   std::unique_ptr<FILE, int (*)(FILE*)> pipe(::popen(command.c_str(), "r"), ::pclose);
   double seconds = 0;
   if (!pipe || std::fscanf(pipe.get(), "%lf", &seconds) != 1)

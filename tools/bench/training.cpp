@@ -77,9 +77,9 @@ double step_us() {
 }
 
 // The same loop as a program that uses Gloo alone.
-double loop_by_hand(const std::string& folder, int rank) {
+double loop_by_hand(const std::string& directory, int rank) {
   std::shared_ptr<gloo::transport::Device> device = gloo::transport::tcp::CreateDevice("127.0.0.1");
-  gloo::rendezvous::FileStore store(folder);
+  gloo::rendezvous::FileStore store(directory);
   auto context = std::make_shared<gloo::rendezvous::Context>(rank, 2);
   context->connectFullMesh(store, device);
   Perceptron model;
@@ -109,14 +109,14 @@ double loop_by_hand(const std::string& folder, int rank) {
 }
 
 double by_hand_us() {
-  std::string folder = (fs::temp_directory_path() / "troupe_bench_XXXXXX").string();
+  std::string directory = (fs::temp_directory_path() / "troupe_bench_XXXXXX").string();
   int answer[2];
-  if (::mkdtemp(folder.data()) == nullptr || ::pipe(answer) != 0)
+  if (::mkdtemp(directory.data()) == nullptr || ::pipe(answer) != 0)
     throw std::runtime_error("cannot create a temporary directory for the ranks");
   pid_t ranks[2] = {};
   for (int rank : {0, 1}) {
     if ((ranks[rank] = ::fork()) != 0) continue;
-    double value = loop_by_hand(folder, rank);
+    double value = loop_by_hand(directory, rank);
     bool told = rank != 0 || ::write(answer[1], &value, sizeof value) == sizeof value;
     ::_exit(told ? 0 : 1);
   }
@@ -125,7 +125,7 @@ double by_hand_us() {
   bool good = ::read(answer[0], &value, sizeof value) == sizeof value;
   ::close(answer[0]);
   for (pid_t pid : ranks) ::waitpid(pid, nullptr, 0);
-  fs::remove_all(folder);
+  fs::remove_all(directory);
   return good ? value : 0;
 }
 
@@ -155,12 +155,12 @@ constexpr std::size_t kState = std::size_t{1} << 30;  // bytes
 
 // How long a rank stands still, once memory for the copy is there.
 double stall_seconds() {
-  fs::path folder = fs::temp_directory_path() / ("troupe_bench_" + std::to_string(::getpid()));
+  fs::path directory = fs::temp_directory_path() / ("troupe_bench_" + std::to_string(::getpid()));
   double took = 0;
   {
     State state({{"all", Tensor::zeros(DType::f32, {static_cast<std::int64_t>(kState / 12)})}}, {});
     state.digest();  // training knows it
-    Saver saver(folder.string());
+    Saver saver(directory.string());
     for (int i = 0; i < 2; ++i) {
       double begin = seconds_now();
       saver.begin(state, 0, 1);
@@ -168,7 +168,7 @@ double stall_seconds() {
       saver.take(true);
     }
   }
-  fs::remove_all(folder);
+  fs::remove_all(directory);
   return took;
 }
 

@@ -17,7 +17,7 @@ namespace {
 
 using settings::Section;
 
-constexpr std::int64_t kMostNodes = 10'000;
+constexpr std::int64_t kMaxNodes = 10'000;
 constexpr std::size_t kLongestName = 40;
 constexpr int kEarlySignal = 30;  // Slurm checks time limits at this interval, in seconds.
 
@@ -140,8 +140,8 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
   type.resources = read_resources(section);
   const char* max_key = section.key("max", "most");
   if (!section.has(max_key)) section.fail("max is required: the maximum number of nodes, as in \"max: 10\"");
-  type.most = static_cast<std::uint32_t>(section.integer(max_key, 0, 0, kMostNodes));
-  type.least = static_cast<std::uint32_t>(section.integer(section.key("min", "least"), 0, 0, type.most));
+  type.max = static_cast<std::uint32_t>(section.integer(max_key, 0, 0, kMaxNodes));
+  type.min = static_cast<std::uint32_t>(section.integer(section.key("min", "least"), 0, 0, type.max));
   const char* timeout_key = section.key("startup_timeout", "join");
   type.join = milliseconds(section, timeout_key, type.join);
   if (type.join == 0) reject(section, timeout_key, "a duration > 0, such as 2m");

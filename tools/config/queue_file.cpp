@@ -115,7 +115,7 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
     queue.forbidden = read_forbidden(section, queue.limit);
     read_time_limits(section, queue);
     read_access(section, queue, tree);
-    queue.borrows = section.truth("borrows", true);
+    queue.borrows = section.boolean("borrows", true);
     add_queues(section, name.text, tree);
   }
 }

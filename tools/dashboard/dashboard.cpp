@@ -2,7 +2,7 @@
 
 #include <ctime>
 
-#include "actors/sweep/folder.h"
+#include "actors/sweep/storage/directory.h"
 #include "core/telemetry/scrape.h"
 #include "tools/dashboard/job_page.h"
 #include "tools/dashboard/lists.h"

@@ -10,10 +10,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kGlance = 50ms, kBetweenChanges = 500ms, kBetweenReports = 1000ms;
+constexpr auto kPollInterval = 50ms, kBetweenChanges = 500ms, kBetweenReports = 1000ms;
 constexpr auto kSign = 10s;  // at the latest: ages go on, and streams that are gone are noticed
 constexpr int kShare = 40;
-constexpr std::size_t kMostStreams = 200;
+constexpr std::size_t kMaxStreams = 200;
 
 }  // namespace
 
@@ -36,7 +36,7 @@ void HeadWorker::act(Task task, std::function<void(const std::string&)> failed) 
 
 bool HeadWorker::follow(HttpStream stream) {
   std::lock_guard hold(mutex_);
-  if (streams_.size() >= kMostStreams) return false;
+  if (streams_.size() >= kMaxStreams) return false;
   if (!stream.write("data: " + std::to_string(number_) + "\n\n")) return true;
   streams_.push_back(std::move(stream));
   changed_.notify_all();
@@ -58,7 +58,7 @@ void HeadWorker::run() {
     spent_ += Clock::now() - began;
     if (is_due) {
       act_now({[this](HeadClient& client) { look(client); }, [](const std::string&) {}});
-      due = Clock::now() + kGlance;
+      due = Clock::now() + kPollInterval;
     }
     hold.lock();
   }
@@ -81,8 +81,8 @@ void HeadWorker::act_now(const Act& act) {
 void HeadWorker::look(HeadClient& client) {
   auto seen = client.wait(observer(client).changesRequest().send());
   auto now = Clock::now();
-  auto after = [&](Clock::time_point last, Clock::duration least) {
-    return now - last >= std::max(least, kShare * spent_);
+  auto after = [&](Clock::time_point last, Clock::duration min) {
+    return now - last >= std::max(min, kShare * spent_);
   };
   if (seen.getTables() != tables_ && after(tables_told_at_, kBetweenChanges))
     tables_told_at_ = now;

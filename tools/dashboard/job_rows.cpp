@@ -30,7 +30,7 @@ struct KnownJobs {
 
 KnownJobs known_jobs(HeadClient& client) {
   KnownJobs known;
-  for (json& row : ask_jobs(client)) {
+  for (json& row : query_jobs(client)) {
     auto id = row["job"].get<std::uint64_t>();
     if (row["pid"] == 0) {
       known.batch[id] = std::move(row);

@@ -63,7 +63,7 @@ json searched(HeadClient& client, bool of_actors, Fields& query) {
     auto found = find_actors(client, wanted);
     out = {{"total", found.getTotal()}, {"rows", actor_rows(found.getActors())}};
   } else {
-    out = ask_events(client, wanted);
+    out = query_events(client, wanted);
   }
   out["page"] = page;
   out["pages"] = std::max(page, (out["total"].get<std::uint64_t>() + Rows::kOnAPage - 1) / Rows::kOnAPage);
@@ -75,20 +75,20 @@ json summary(HeadClient& client) {
   out["nodes"] = std::count_if(out["nodes"].begin(), out["nodes"].end(),
                                [](const json& node) { return node["alive"] == true; });
   out["jobs_running"] = count_running_jobs(client);
-  out["alarms"] = ask_alarms(client);
+  out["alarms"] = query_alerts(client);
   return out;
 }
 
 }  // namespace
 
 std::optional<std::string> answer_page(HeadClient& client, const std::string& name, Fields query) {
-  if (name == "notes") return ask_notes(client, query["board"], number_in(query["since"]));
+  if (name == "notes") return query_notes(client, query["board"], number_in(query["since"]));
   if (name == "overview") return client.wait(observer(client).overviewRequest().send()).getJson().cStr();
   json out;
   if (name == "cluster") out = summary(client);
   if (name == "actors" || name == "ends") out = searched(client, name == "actors", query);
-  if (name == "nodes") out = Rows(ask_nodes(client)).select(query);
-  if (name == "autoscaler") out = to_json(ask_for_fleet(client));
+  if (name == "nodes") out = Rows(query_nodes(client)).select(query);
+  if (name == "autoscaler") out = to_json(query_fleet(client));
   if (name == "workflows") out = Rows(workflow_rows(client)).select(query);
   if (name == "jobs") out = select_job_rows(client, query);
   if (name == "queues")

@@ -76,6 +76,6 @@ Run add_doctor(App& app);
 Run add_simulate(App& app);
 
 // A command that has commands of its own, as in `troupe job submit`.
-Run add_family(App& app, std::span<const Command> commands);
+Run add_command_group(App& app, std::span<const Command> commands);
 
 }  // namespace troupe::tools

@@ -132,7 +132,7 @@ int run_command(int argc, char** argv) {
 
 // Nodes need not have the folder in which a command is typed, and gateways outlive it.
 void let_workers_begin_anywhere() {
-  workers_folder() = "/";
+  worker_directory() = "/";
   for (const char* name : {"TROUPE_HOME", "TROUPE_BLOBS", "TMPDIR"}) {
     std::error_code gone;
     const char* given = std::getenv(name);
@@ -148,7 +148,8 @@ int main(int argc, char** argv) {
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();
   if (command == troupe::kStageArgument) return troupe::serve_stage_request();
-  if (command == troupe::serve::kKeeperArgument) return troupe::supervise_replica({argv + 2, argv + argc});
+  if (command == troupe::serve::kReplicaSupervisorArgument)
+    return troupe::supervise_replica({argv + 2, argv + argc});
   if (command == troupe::workflow::kControllerArgument)
     return troupe::workflow::control_workflow({argv + 2, argv + argc});
   troupe::tools::program_arguments() = {argc, argv};

@@ -24,7 +24,7 @@ class Ping final : public VoidInvocation {
 };
 
 // Another one: never answers, and holds nobody up. Who calls it hears of the actor's end.
-class Vigil final : public Invocation {
+class ExitWatch final : public Invocation {
  public:
   bool pausable() const override { return true; }
   void start(void*) override { pause(); }

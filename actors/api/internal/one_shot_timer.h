@@ -25,7 +25,7 @@ void when_done(const Ref<State>& state, Runs when, F f) {
 // Calls f() at a time in steady nanoseconds. If the lane stops or the returned state is canceled first, it
 // calls on_canceled(error) instead. Neither is called on a lane that has already stopped.
 template <class F, class OnCanceled>
-Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when, OnCanceled on_canceled) {
+Ref<FutureState<void>> start_timer(Lane& lane, std::int64_t at, F f, Runs when, OnCanceled on_canceled) {
   auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
   if (lane.stopping()) return alarm;
   when_done(alarm, when,
@@ -40,8 +40,8 @@ Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when, On
 }
 
 template <class F>
-Ref<FutureState<void>> set_alarm(Lane& lane, std::int64_t at, F f, Runs when = Runs::between_methods) {
-  return set_alarm(lane, at, std::move(f), when, [](const Error&) {});
+Ref<FutureState<void>> start_timer(Lane& lane, std::int64_t at, F f, Runs when = Runs::between_methods) {
+  return start_timer(lane, at, std::move(f), when, [](const Error&) {});
 }
 
 }  // namespace troupe::detail

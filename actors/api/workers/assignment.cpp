@@ -4,7 +4,7 @@
 
 namespace troupe::detail {
 
-void CrewPlan::add(WorkItem& item, std::int64_t now) {
+void Assignment::add(WorkItem& item, std::int64_t now) {
   item.since = now;
   item.before = last_;
   item.after = nullptr;
@@ -13,7 +13,7 @@ void CrewPlan::add(WorkItem& item, std::int64_t now) {
   ++waiting_;
 }
 
-void CrewPlan::put_back(WorkItem& item, std::int64_t now) {
+void Assignment::put_back(WorkItem& item, std::int64_t now) {
   item.since = now;
   item.before = nullptr;
   item.after = first_;
@@ -22,46 +22,46 @@ void CrewPlan::put_back(WorkItem& item, std::int64_t now) {
   ++waiting_;
 }
 
-void CrewPlan::bounce(WorkItem& item, std::int64_t now) {
+void Assignment::bounce(WorkItem& item, std::int64_t now) {
   item.alone = true;
   item.kind->ns.store(std::max(item.kind->ns.load(std::memory_order_relaxed), 2 * kAhead),
                       std::memory_order_relaxed);
   put_back(item, now);
 }
 
-void CrewPlan::take_out(WorkItem& item) {
+void Assignment::take_out(WorkItem& item) {
   (item.before != nullptr ? item.before->after : first_) = item.after;
   (item.after != nullptr ? item.after->before : last_) = item.before;
   --waiting_;
 }
 
-WorkItem* CrewPlan::take_first() {
+WorkItem* Assignment::take_first() {
   WorkItem* item = first_;
   if (item != nullptr) take_out(*item);
   return item;
 }
 
-void CrewPlan::become(PlanMember& member, PlanMember::Where where) {
+void Assignment::become(PlanMember& member, PlanMember::Where where) {
   if (member.where == where) return;
   if (member.where != PlanMember::away) std::erase(member.where == PlanMember::idle ? idle_ : busy_, &member);
   member.where = where;
   if (where != PlanMember::away) (where == PlanMember::idle ? idle_ : busy_).push_back(&member);
 }
 
-void CrewPlan::came(PlanMember& member, std::int64_t now) {
+void Assignment::came(PlanMember& member, std::int64_t now) {
   --asked_;
   ++members_;
   member.last = now;
   become(member, member.pieces > 0 ? PlanMember::busy : PlanMember::idle);
 }
 
-void CrewPlan::left(PlanMember& member) {
+void Assignment::left(PlanMember& member) {
   if (member.where == PlanMember::away) return;
   --members_;
   become(member, PlanMember::away);
 }
 
-void CrewPlan::ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good) {
+void Assignment::ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good) {
   // It began when the one before it had ended.
   std::int64_t took = std::max<std::int64_t>(now - std::max(member.last, item.since), 1);
   std::int64_t known = item.kind->ns.load(std::memory_order_relaxed);
@@ -78,7 +78,7 @@ void CrewPlan::ended(PlanMember& member, WorkItem& item, std::int64_t now, bool 
   if (--member.pieces == 0 && member.where == PlanMember::busy) become(member, PlanMember::idle);
 }
 
-CrewPlan::Turn CrewPlan::give(WorkItem& item, PlanMember& member, std::int64_t now) {
+Assignment::Turn Assignment::give(WorkItem& item, PlanMember& member, std::int64_t now) {
   take_out(item);
   std::int64_t ns = item.kind->ns.load(std::memory_order_relaxed);
   item.since = now;
@@ -90,17 +90,17 @@ CrewPlan::Turn CrewPlan::give(WorkItem& item, PlanMember& member, std::int64_t n
   return {&item, &member};
 }
 
-PlanMember* CrewPlan::with_room(std::int64_t ns, std::int64_t most) {
+PlanMember* Assignment::with_room(std::int64_t ns, std::int64_t max) {
   for (std::size_t tries = busy_.size(); tries > 0; --tries) {
     PlanMember* member = busy_[turn_ % busy_.size()];
-    if (!member->reserved && !member->leaving && member->pieces < kMostAhead && member->expected + ns <= most)
+    if (!member->reserved && !member->leaving && member->pieces < kMaxAhead && member->expected + ns <= max)
       return member;
     ++turn_;
   }
   return nullptr;
 }
 
-std::optional<CrewPlan::Turn> CrewPlan::next(std::int64_t now) {
+std::optional<Assignment::Turn> Assignment::next(std::int64_t now) {
   if (first_ == nullptr) return std::nullopt;
   std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
   bool joins = !first_->alone && ns != 0;
@@ -114,13 +114,13 @@ std::optional<CrewPlan::Turn> CrewPlan::next(std::int64_t now) {
   return give(*first_, *member, now);
 }
 
-std::size_t CrewPlan::to_ask(std::int64_t now) const {
+std::size_t Assignment::to_ask(std::int64_t now) const {
   std::size_t have = members_ + asked_;
-  if (rules_.fixed) return rules_.most - std::min(have, rules_.most);
-  if (have >= rules_.most || asked_ >= std::min(waiting_, std::max(kFirstAsked, members_))) return 0;
+  if (rules_.fixed) return rules_.max - std::min(have, rules_.max);
+  if (have >= rules_.max || asked_ >= std::min(waiting_, std::max(kFirstAsked, members_))) return 0;
   std::int64_t ns = std::min(first_->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
                age = now - first_->since;
-  if (age < rules_.patience) return 0;
+  if (age < rules_.timeout) return 0;
   // Many small pieces are done before another process is there, unless they turn out to be large.
   auto here = static_cast<std::int64_t>(members_) + (lent_ > 0 ? 1 : 0);
   if (here > 0 && ns != 0 && static_cast<std::int64_t>(waiting_) * ns / here < kWorthAMember &&
@@ -129,7 +129,7 @@ std::size_t CrewPlan::to_ask(std::int64_t now) const {
   return 1;
 }
 
-PlanMember* CrewPlan::retire() {
+PlanMember* Assignment::retire() {
   PlanMember* one = idle_.empty() ? nullptr : idle_.front();
   for (std::size_t i = 0; i < busy_.size() && one == nullptr; ++i) {
     if (!busy_[i]->leaving) one = busy_[i];
@@ -138,7 +138,7 @@ PlanMember* CrewPlan::retire() {
   return one;
 }
 
-PlanMember* CrewPlan::to_let_go(std::int64_t now, bool others_wait) const {
+PlanMember* Assignment::to_let_go(std::int64_t now, bool others_wait) const {
   if (rules_.fixed || idle_.empty()) return nullptr;
   if (!others_wait && now - idle_.front()->last < rules_.rest) return nullptr;
   return idle_.front();

@@ -31,23 +31,23 @@ struct PlanMember {
   bool leaving = false;       // it gets no more, and goes when it has done what it has
 };
 
-struct CrewRules {
-  std::size_t most = std::numeric_limits<std::size_t>::max();
+struct AssignmentRules {
+  std::size_t max = std::numeric_limits<std::size_t>::max();
   bool fixed = false;                 // as many as `most`, always
-  std::int64_t patience = 0;          // how long a small piece waits before another member is asked for
+  std::int64_t timeout = 0;           // how long a small piece waits before another member is asked for
   std::int64_t rest = 1'000'000'000;  // how long one that idles is kept
 };
 
-class CrewPlan {
+class Assignment {
  public:
   static constexpr std::int64_t kAhead = 2'000'000;  // nanoseconds of work that a member may have
-  static constexpr int kMostAhead = 1024;            // pieces
+  static constexpr int kMaxAhead = 1024;             // pieces
   static constexpr std::int64_t kTiny = 10'000;      // nanoseconds: less than it takes to wake a process
   static constexpr std::int64_t kWake = 300'000;     // of tiny pieces, one member has so much before another
   static constexpr std::size_t kFirstAsked = 2;      // before any has come
   static constexpr std::int64_t kWorthAMember = 20'000'000;  // nanoseconds of work, for each that is there
 
-  explicit CrewPlan(CrewRules rules) : rules_(rules) {}
+  explicit Assignment(AssignmentRules rules) : rules_(rules) {}
 
   // ---- events ----
   void add(WorkItem& item, std::int64_t now);       // at the end of the line
@@ -57,8 +57,8 @@ class CrewPlan {
   void refused() { --asked_; }                      // it will not come
   void ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good);
   void left(PlanMember& member);
-  void resize(std::size_t members) { rules_.most = members; }  // Requires CrewRules::fixed.
-  void lend(int change) { lent_ += change; }                   // so many functions of this process wait now
+  void resize(std::size_t members) { rules_.max = members; }  // Requires CrewRules::fixed.
+  void lend(int change) { lent_ += change; }                  // so many functions of this process wait now
 
   // ---- decisions ----
   struct Turn {
@@ -88,10 +88,10 @@ class CrewPlan {
  private:
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
-  PlanMember* with_room(std::int64_t ns, std::int64_t most);
+  PlanMember* with_room(std::int64_t ns, std::int64_t max);
   void become(PlanMember& member, PlanMember::Where where);
 
-  CrewRules rules_;
+  AssignmentRules rules_;
   WorkItem *first_ = nullptr, *last_ = nullptr;
   std::size_t waiting_ = 0, members_ = 0, asked_ = 0;
   std::vector<PlanMember*> idle_, busy_;  // idle: who was busy last is the last

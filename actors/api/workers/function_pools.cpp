@@ -35,14 +35,14 @@ FunctionPools& FunctionPools::of(Lane& lane) {
   return *existing(lane);
 }
 
-Crew& FunctionPools::pool_for(const FunctionOptions& options) {
+WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
   const Resources& resources = options.resources();
   for (Entry& entry : entries_) {
     if (entry.resources == resources && entry.node == options.node()) return *entry.pool;
   }
   // The light actors of a lane share its pools, so the workers belong to none of them.
   ActorId owner = worker_ != nullptr ? worker_->id() : lane_.hands_off() ? ActorId() : running_actor();
-  Crew::Trade trade;
+  WorkerPool::Trade trade;
   trade.what = "the worker pool for functions";
   trade.spawn = [resources, node = options.node(), owner] {
     return FunctionWorker::spawn(resources, node, owner);
@@ -51,18 +51,18 @@ Crew& FunctionPools::pool_for(const FunctionOptions& options) {
   trade.waits = [this] { release_idle_workers(0); };
   trade.name_of = name_of_function;
   trade.retire_method = FunctionWorker::retire_method();
-  CrewRules rules;
+  AssignmentRules rules;
   bool fits_locally = worker_ != nullptr && worker_->can_host(resources, options.node());
   if (worker_ != nullptr && !fits_locally) rules.rest = kNestedIdleTimeoutNs;
   if (fits_locally) {
-    rules.patience = kNestedRequestDelayNs;
+    rules.timeout = kNestedRequestDelayNs;
     trade.self = worker_->id();
     trade.runs_inline = [this, resources](const Piece& piece) {
       return worker_->runs_inline(piece, resources);
     };
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
   }
-  auto pool = std::make_shared<Crew>(lane_, rules, std::move(trade));
+  auto pool = std::make_shared<WorkerPool>(lane_, rules, std::move(trade));
   entries_.push_back({resources, options.node(), pool, fits_locally});
   if (fits_locally) pool->lend(local_slots_);
   return *pool;

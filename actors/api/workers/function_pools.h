@@ -23,7 +23,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   static FunctionPools& of(Lane& lane);
   static FunctionPools* existing(Lane& lane);
 
-  Crew& pool_for(const FunctionOptions& options);
+  WorkerPool& pool_for(const FunctionOptions& options);
   // Releases idle workers now, and those that become idle within `nanoseconds`.
   void release_idle_workers(std::int64_t nanoseconds);
   // Sets how many nested functions may run on the owning worker's resources.
@@ -39,7 +39,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   struct Entry {
     Resources resources;
     std::string node;
-    std::shared_ptr<Crew> pool;
+    std::shared_ptr<WorkerPool> pool;
     bool fits_locally = false;
   };
   bool has_unmet_demand() const;

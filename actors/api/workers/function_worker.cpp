@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/built_in.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/reservation.h"
 #include "actors/api/workers/function_pools.h"
 #include "actors/api/workers/lending.h"
@@ -133,7 +133,7 @@ FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
 // Calls f(worker) later, unless the worker has exited.
 template <class F>
 Ref<FutureState<void>> FunctionWorker::after(std::int64_t nanoseconds, F f) {
-  return set_alarm(cell_.lane(), steady_ns() + nanoseconds, [life = cell_.life(), f] {
+  return start_timer(cell_.lane(), steady_ns() + nanoseconds, [life = cell_.life(), f] {
     if (FunctionWorker* worker = of(*life)) f(*worker);
   });
 }
@@ -159,8 +159,8 @@ FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth)
 
 FunctionWorker::~FunctionWorker() {
   cell_.set_gate(nullptr);
-  if (orphan_alarm_ && holds(cell_.lane()))
-    orphan_alarm_->fail(Error(ErrorKind::cancelled, "the worker has exited"));
+  if (orphan_timer_ && holds(cell_.lane()))
+    orphan_timer_->fail(Error(ErrorKind::cancelled, "the worker has exited"));
   if (is_in_process_) --in_process_workers;
   pools_->close();
 }
@@ -188,7 +188,7 @@ std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
       submitted_.empty() && (pools_->has_functions() || (live_actors_ > 0 && holds_only_cpus()));
   bool is_about_to_start = call.running;
   if (!has_leftovers && (submitted_.empty() || !is_about_to_start)) return std::nullopt;
-  return Crew::refusal();
+  return WorkerPool::refusal();
 }
 
 void FunctionWorker::on_start(const Invocation& call) {
@@ -324,7 +324,7 @@ void FunctionWorker::check_retirement(std::int64_t waited) {
 // A worker whose submitter has disappeared is never retired, so it exits by itself.
 void FunctionWorker::check_orphaned(std::uint32_t turns) {
   if (!cell_.busy() && cell_.turns() == turns && Process::running()) (void)kill(id(), true);
-  orphan_alarm_ =
+  orphan_timer_ =
       after(kOrphanInterval, [now = cell_.turns()](FunctionWorker& worker) { worker.check_orphaned(now); });
 }
 

@@ -99,7 +99,7 @@ class FunctionWorker final : private CallGate {
   Invocation* retire_call_ = nullptr;
   std::size_t live_actors_ = 0;
   std::shared_ptr<std::atomic<bool>> is_thread_lane_idle_ = std::make_shared<std::atomic<bool>>(false);
-  Ref<FutureState<void>> orphan_alarm_;
+  Ref<FutureState<void>> orphan_timer_;
 };
 
 }  // namespace troupe::detail

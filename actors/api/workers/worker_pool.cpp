@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
-#include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/lost_arguments.h"
+#include "actors/api/internal/one_shot_timer.h"
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
 #include "runtime/call/route.h"
@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::int64_t kLookNs = 250'000'000;
 constexpr const char* kRefusalType = "troupe::detail::Crew";
-constexpr std::int64_t kLossNewsNs = 500'000'000;
+constexpr std::int64_t kLossUpdateNs = 500'000'000;
 
 // The member has died, or nobody can tell.
 bool is_lost(const Error& error, ActorId member) {
@@ -32,24 +32,24 @@ Error disconnected() { return {ErrorKind::cancelled, "the process is disconnecti
 
 }  // namespace
 
-Error Crew::refusal() {
+Error WorkerPool::refusal() {
   Error error(ErrorKind::overloaded, "the worker is occupied");
   error.type = kRefusalType;
   return error;
 }
 
-void Piece::run() { crew->ended(*this); }
-void Piece::discard() { crew->dropped(*this); }
+void Piece::run() { workers->ended(*this); }
+void Piece::discard() { workers->dropped(*this); }
 
-Crew::~Crew() {
+WorkerPool::~WorkerPool() {
   while (WorkItem* item = plan_.take_first()) delete static_cast<Piece*>(item);
   for (Broadcast& broadcast : broadcasts_) {
     for (Piece* piece : broadcast.later) delete piece;
   }
 }
 
-void Crew::submit(Piece* piece) {
-  piece->crew = this;
+void WorkerPool::submit(Piece* piece) {
+  piece->workers = this;
   if (closed_) {
     piece->fail(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
     delete piece;
@@ -64,7 +64,7 @@ void Crew::submit(Piece* piece) {
   work();
 }
 
-void Crew::work() {
+void WorkerPool::work() {
   if (closed_) return;
   if (lane_.is_disconnected()) {
     closed_ = true;
@@ -72,10 +72,10 @@ void Crew::work() {
     return start_broadcasts();
   }
   std::int64_t now = steady_ns();
-  while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<CrewMember&>(*idle));
+  while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<PoolWorker&>(*idle));
   send_pieces(now);
   if (trade_.others_wait && trade_.others_wait()) {
-    while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<CrewMember&>(*idle));
+    while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<PoolWorker&>(*idle));
   }
   if (now >= ask_at_) {
     std::size_t more = plan_.to_ask(now);
@@ -88,24 +88,24 @@ void Crew::work() {
   if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
 }
 
-void Crew::send_pieces(std::int64_t now) {
+void WorkerPool::send_pieces(std::int64_t now) {
   while (WorkItem* item = plan_.local_candidate()) {
-    CrewMember* member = local_member_for(static_cast<Piece&>(*item));
+    PoolWorker* member = local_member_for(static_cast<Piece&>(*item));
     if (member == nullptr || !may_send(*item)) break;
     send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
   }
   while (plan_.first() != nullptr && may_send(*plan_.first())) {
     auto turn = plan_.next(now);
     if (!turn) break;
-    send(static_cast<Piece&>(*turn->item), static_cast<CrewMember&>(*turn->member));
+    send(static_cast<Piece&>(*turn->item), static_cast<PoolWorker&>(*turn->member));
   }
 }
 
 // The attendant must not encode arguments that the running method may still be changing.
-bool Crew::may_send(const WorkItem& item) {
-  if (static_cast<const Piece&>(item).runs_during_methods || !is_attendant()) return true;
+bool WorkerPool::may_send(const WorkItem& item) {
+  if (static_cast<const Piece&>(item).runs_during_methods || !is_monitor_thread()) return true;
   if (std::exchange(awaits_own_thread_, true)) return false;
-  set_alarm(lane_, steady_ns(), [weak = weak_from_this()] {
+  start_timer(lane_, steady_ns(), [weak = weak_from_this()] {
     auto self = weak.lock();
     if (!self) return;
     self->awaits_own_thread_ = false;
@@ -114,9 +114,9 @@ bool Crew::may_send(const WorkItem& item) {
   return false;
 }
 
-void Crew::look_again() {
+void WorkerPool::look_again() {
   looks_ = true;
-  std::int64_t soon = rules_.patience > 0 ? rules_.patience : CrewPlan::kWorthAMember;
+  std::int64_t soon = rules_.timeout > 0 ? rules_.timeout : Assignment::kWorthAMember;
   auto look = [weak = weak_from_this()] {
     auto self = weak.lock();
     if (!self || self->closed_) return;
@@ -128,12 +128,12 @@ void Crew::look_again() {
   auto on_lane_stop = [weak = weak_from_this()](const Error&) {
     if (auto self = weak.lock()) self->work();
   };
-  set_alarm(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
-            Runs::during_methods, std::move(on_lane_stop));
+  start_timer(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
+              Runs::during_methods, std::move(on_lane_stop));
 }
 
 // A program with a million functions has all processes otherwise, for as long as they take.
-void Crew::take_turns() {
+void WorkerPool::take_turns() {
   std::int64_t now = steady_ns();
   if (plan_.waiting() == 0 || now - turned_ < kLookNs || !Process::running()) return;
   turned_ = now;
@@ -143,27 +143,27 @@ void Crew::take_turns() {
       auto self = weak.lock();
       if (!self || self->closed_) return;
       PlanMember* one = self->plan_.retire();
-      if (one != nullptr && one->pieces == 0) self->retire(static_cast<CrewMember&>(*one));
+      if (one != nullptr && one->pieces == 0) self->retire(static_cast<PoolWorker&>(*one));
     });
   });
 }
 
-void Crew::lend(int change) {
+void WorkerPool::lend(int change) {
   plan_.lend(change);
   if (change > 0) work();
 }
 
 // ---- pieces ----
 
-void Crew::begin_call() {
+void WorkerPool::begin_call() {
   if (under_way_++ == 0) held_ = shared_from_this();
 }
 
-void Crew::end_call() {
+void WorkerPool::end_call() {
   if (--under_way_ == 0) held_ = nullptr;
 }
 
-void Crew::account_for_end(CrewMember& member, Piece& piece, bool is_good) {
+void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good) {
   std::int64_t now = steady_ns();
   bool is_local = member.is_stand_in || &member == self_.get();
   plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
@@ -172,7 +172,7 @@ void Crew::account_for_end(CrewMember& member, Piece& piece, bool is_good) {
   member.last = now;
 }
 
-void Crew::send(Piece& piece, CrewMember& member) {
+void WorkerPool::send(Piece& piece, PoolWorker& member) {
   if (member.is_stand_in) ++member.pieces;
   if (piece.result().done()) {  // It was canceled or has timed out.
     account_for_end(member, piece, false);
@@ -200,11 +200,11 @@ void Crew::send(Piece& piece, CrewMember& member) {
   piece.tried->set_continuation(&piece);
 }
 
-void Crew::ended(Piece& piece) {
+void WorkerPool::ended(Piece& piece) {
   auto keep = shared_from_this();
   bool here = piece.member == self_.get();
-  CrewMember& member = *piece.member;
-  std::shared_ptr<CrewMember> kept = here ? nullptr : members_.at(member.id);
+  PoolWorker& member = *piece.member;
+  std::shared_ptr<PoolWorker> kept = here ? nullptr : members_.at(member.id);
   Ref<CallState> tried = std::move(piece.tried);
   piece.tried = nullptr;
   const Error* why = tried->status() == CallState::kFailed ? &tried->error() : nullptr;
@@ -253,7 +253,7 @@ void Crew::ended(Piece& piece) {
 }
 
 // Returns true if the piece has failed on a lost argument that this process can recompute.
-bool Crew::recompute_arguments(Piece& piece, const Error& why) {
+bool WorkerPool::recompute_arguments(Piece& piece, const Error& why) {
   if (piece.last_try || !tells_of_loss(why)) return false;
   ObjectOrigin::Sources origins;
   try {
@@ -272,21 +272,21 @@ bool Crew::recompute_arguments(Piece& piece, const Error& why) {
     });
   };
   // The worker may have learned of the loss before this process does.
-  set_alarm(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossNewsNs), std::move(recompute),
-            Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
-              self->retry_or_fail(piece, stopped);
-            });
+  start_timer(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossUpdateNs), std::move(recompute),
+              Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
+                self->retry_or_fail(piece, stopped);
+              });
   return true;
 }
 
-void Crew::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
+void WorkerPool::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
   end_call();
   if (!failure) return submit(&piece);
   piece.fail(*failure);
   delete &piece;
 }
 
-void Crew::dropped(Piece& piece) {
+void WorkerPool::dropped(Piece& piece) {
   auto keep = held_;
   end_call();
   piece.fail(disconnected());

@@ -21,8 +21,8 @@
 
 namespace troupe::detail {
 
-struct CrewMember : PlanMember {
-  explicit CrewMember(ActorId actor) : id(actor), ref(actor) {}
+struct PoolWorker : PlanMember {
+  explicit PoolWorker(ActorId actor) : id(actor), ref(actor) {}
   ActorId id;
   ActorRef ref;
   bool gone = false;
@@ -34,10 +34,10 @@ struct CrewMember : PlanMember {
   std::uint64_t ended = 0;      // pieces
 };
 
-class Crew final : public std::enable_shared_from_this<Crew> {
+class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
  public:
-  static constexpr int kMostStrikes = 5,
-                       kMostOfAPool = 2;  // members in a row that do not come: then the pieces fail
+  static constexpr int kMaxStrikes = 5,
+                       kMaxOfAPool = 2;  // members in a row that do not come: then the pieces fail
 
   struct Trade {
     std::string what;                // for messages
@@ -54,11 +54,11 @@ class Crew final : public std::enable_shared_from_this<Crew> {
     std::function<bool(const Piece&)> runs_inline;
     std::function<ActorId()> spawn_stand_in;
   };
-  Crew(Lane& lane, CrewRules rules, Trade trade)
+  WorkerPool(Lane& lane, AssignmentRules rules, Trade trade)
       : lane_(lane), plan_(rules), trade_(std::move(trade)), rules_(rules) {}
-  ~Crew();
-  Crew(const Crew&) = delete;
-  Crew& operator=(const Crew&) = delete;
+  ~WorkerPool();
+  WorkerPool(const WorkerPool&) = delete;
+  WorkerPool& operator=(const WorkerPool&) = delete;
 
   void submit(Piece* piece);
   void work();                   // does all that there is to do now
@@ -82,7 +82,7 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   void with_members(MemberUser use);
 
  private:
-  void send(Piece& piece, CrewMember& member);
+  void send(Piece& piece, PoolWorker& member);
   struct Broadcast {
     MemberUser use;
     std::vector<Piece*> later;  // The pieces that were submitted after it.
@@ -92,22 +92,22 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   Result<std::vector<ActorId>> member_ids();
   void send_pieces(std::int64_t now);
   bool may_send(const WorkItem& item);
-  CrewMember* local_member_for(const Piece& piece);
-  void account_for_end(CrewMember& member, Piece& piece, bool is_good);
+  PoolWorker* local_member_for(const Piece& piece);
+  void account_for_end(PoolWorker& member, Piece& piece, bool is_good);
   bool recompute_arguments(Piece& piece, const Error& why);
   void retry_or_fail(Piece& piece, const std::optional<Error>& failure);
   void begin_call();
   void end_call();
-  Ref<FutureState<void>> call_built_in(CrewMember& member, std::uint16_t method);
-  std::vector<std::shared_ptr<CrewMember>> staying_members() const;
+  Ref<FutureState<void>> call_built_in(PoolWorker& member, std::uint16_t method);
+  std::vector<std::shared_ptr<PoolWorker>> staying_members() const;
   void ask();
-  void greet(const std::shared_ptr<CrewMember>& member);
-  void greeted(CrewMember& member, const CallState& greeting);
+  void greet(const std::shared_ptr<PoolWorker>& member);
+  void greeted(PoolWorker& member, const CallState& greeting);
   void strike(const Error& why);
-  void remove(CrewMember& member);
-  void let_go(CrewMember& member);
-  void retire(CrewMember& member);
-  void suspend_until_responsive(CrewMember& member);
+  void remove(PoolWorker& member);
+  void let_go(PoolWorker& member);
+  void retire(PoolWorker& member);
+  void suspend_until_responsive(PoolWorker& member);
   void let_go_of_those_that_do_not_come();
   void fail_all(const Error& why);
   void update_pool_size();
@@ -115,19 +115,19 @@ class Crew final : public std::enable_shared_from_this<Crew> {
   void take_turns();
 
   Lane& lane_;
-  CrewPlan plan_;
+  Assignment plan_;
   Trade trade_;
-  const CrewRules rules_;
-  std::size_t size_ = rules_.most;                                    // The size of a pool.
-  std::unordered_map<ActorId, std::shared_ptr<CrewMember>> members_;  // also those that were asked for
+  const AssignmentRules rules_;
+  std::size_t size_ = rules_.max;                                     // The size of a pool.
+  std::unordered_map<ActorId, std::shared_ptr<PoolWorker>> members_;  // also those that were asked for
   std::deque<Broadcast> broadcasts_;
-  std::unique_ptr<CrewMember> self_;
-  std::shared_ptr<CrewMember> stand_in_;
+  std::unique_ptr<PoolWorker> self_;
+  std::shared_ptr<PoolWorker> stand_in_;
   std::int64_t stand_in_retry_at_ = 0;
   std::size_t under_way_ = 0;
   std::size_t retiring_ = 0;
-  bool awaits_own_thread_ = false;  // may_send() has scheduled work().
-  std::shared_ptr<Crew> held_;      // itself, while calls are under way
+  bool awaits_own_thread_ = false;    // may_send() has scheduled work().
+  std::shared_ptr<WorkerPool> held_;  // itself, while calls are under way
   int strikes_ = 0;
   std::int64_t ask_at_ = 0;  // not before
   std::int64_t needed_ = 0;  // when it last needed all that it had asked for

@@ -24,10 +24,10 @@ const Error& cause_if_infeasible(const Error& error) {
 
 }  // namespace
 
-void Crew::ask() {
-  std::shared_ptr<CrewMember> member;
+void WorkerPool::ask() {
+  std::shared_ptr<PoolWorker> member;
   try {
-    member = std::make_shared<CrewMember>(trade_.spawn());
+    member = std::make_shared<PoolWorker>(trade_.spawn());
   } catch (const Failure& failure) {
     return strike(failure.error());
   }
@@ -37,14 +37,14 @@ void Crew::ask() {
 }
 
 // Returns null while the stand-in is starting. Other members may take the piece meanwhile.
-CrewMember* Crew::local_member_for(const Piece& piece) {
+PoolWorker* WorkerPool::local_member_for(const Piece& piece) {
   if (trade_.runs_inline(piece)) {
-    if (!self_) self_ = std::make_unique<CrewMember>(trade_.self);
+    if (!self_) self_ = std::make_unique<PoolWorker>(trade_.self);
     return self_.get();
   }
   if (!stand_in_ && steady_ns() >= stand_in_retry_at_) {
     try {
-      stand_in_ = std::make_shared<CrewMember>(trade_.spawn_stand_in());
+      stand_in_ = std::make_shared<PoolWorker>(trade_.spawn_stand_in());
     } catch (const Failure&) {
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
       return nullptr;
@@ -56,7 +56,7 @@ CrewMember* Crew::local_member_for(const Piece& piece) {
   return stand_in_ && stand_in_->asked == 0 ? stand_in_.get() : nullptr;
 }
 
-Ref<FutureState<void>> Crew::call_built_in(CrewMember& member, std::uint16_t method) {
+Ref<FutureState<void>> WorkerPool::call_built_in(PoolWorker& member, std::uint16_t method) {
   auto reply = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
   auto call = std::make_unique<QueuedCall>();
   call->request.method = method;
@@ -67,13 +67,13 @@ Ref<FutureState<void>> Crew::call_built_in(CrewMember& member, std::uint16_t met
   return reply;
 }
 
-void Crew::greet(const std::shared_ptr<CrewMember>& member) {
+void WorkerPool::greet(const std::shared_ptr<PoolWorker>& member) {
   if (member->greetings++ == 0) member->asked = steady_ns();
   when_done(call_built_in(*member, kPing), Runs::during_methods,
             [self = shared_from_this(), member](const CallState& reply) { self->greeted(*member, reply); });
 }
 
-void Crew::greeted(CrewMember& member, const CallState& greeting) {
+void WorkerPool::greeted(PoolWorker& member, const CallState& greeting) {
   if (closed_ || member.gone) return;
   if (greeting.status() == CallState::kFailed) {
     let_go(member);
@@ -98,7 +98,7 @@ void Crew::greeted(CrewMember& member, const CallState& greeting) {
 }
 
 // The member gets no pieces until it replies. If it is replaceable and takes too long, it is killed.
-void Crew::suspend_until_responsive(CrewMember& member) {
+void WorkerPool::suspend_until_responsive(PoolWorker& member) {
   if (member.asked != 0) return;
   if (!member.is_stand_in) {
     plan_.left(member);
@@ -108,14 +108,14 @@ void Crew::suspend_until_responsive(CrewMember& member) {
 }
 
 // A member does not come. Another may, unless none ever could: the next is asked for after a while.
-void Crew::strike(const Error& why) {
-  ask_at_ = steady_ns() + std::min(strikes_, kMostStrikes) * kStrikeNs;
+void WorkerPool::strike(const Error& why) {
+  ask_at_ = steady_ns() + std::min(strikes_, kMaxStrikes) * kStrikeNs;
   ++strikes_;
-  bool enough = strikes_ >= (rules_.fixed ? kMostOfAPool : kMostStrikes) || why.kind == ErrorKind::infeasible;
+  bool enough = strikes_ >= (rules_.fixed ? kMaxOfAPool : kMaxStrikes) || why.kind == ErrorKind::infeasible;
   if (lane_.stopping() || (enough && plan_.members() == 0)) fail_all(why);
 }
 
-void Crew::fail_all(const Error& why) {
+void WorkerPool::fail_all(const Error& why) {
   while (WorkItem* item = plan_.take_first()) {
     auto* piece = static_cast<Piece*>(item);
     piece->fail(why);
@@ -123,7 +123,7 @@ void Crew::fail_all(const Error& why) {
   }
 }
 
-void Crew::let_go_of_those_that_do_not_come() {
+void WorkerPool::let_go_of_those_that_do_not_come() {
   std::int64_t now = steady_ns();
   bool in_vain = plan_.asks_in_vain() && now - needed_ > kUnneededNs;
   for (const auto& member : staying_members()) {
@@ -144,8 +144,8 @@ void Crew::let_go_of_those_that_do_not_come() {
   }
 }
 
-std::vector<std::shared_ptr<CrewMember>> Crew::staying_members() const {
-  std::vector<std::shared_ptr<CrewMember>> staying;
+std::vector<std::shared_ptr<PoolWorker>> WorkerPool::staying_members() const {
+  std::vector<std::shared_ptr<PoolWorker>> staying;
   for (const auto& [id, member] : members_) {
     if (!member->gone) staying.push_back(member);
   }
@@ -153,7 +153,7 @@ std::vector<std::shared_ptr<CrewMember>> Crew::staying_members() const {
 }
 
 // The member may be destroyed by this call.
-void Crew::remove(CrewMember& member) {
+void WorkerPool::remove(PoolWorker& member) {
   plan_.left(member);
   if (std::exchange(member.asked, 0) != 0 && !member.is_stand_in) plan_.refused();
   member.gone = true;
@@ -162,12 +162,12 @@ void Crew::remove(CrewMember& member) {
   if (member.pieces == 0) members_.erase(ActorId(member.id));
 }
 
-void Crew::let_go(CrewMember& member) {
+void WorkerPool::let_go(PoolWorker& member) {
   if (Process::running()) (void)kill(member.id, true);
   remove(member);
 }
 
-void Crew::retire(CrewMember& member) {
+void WorkerPool::retire(PoolWorker& member) {
   if (!trade_.retire_method || member.ended == 0) return let_go(member);
   ++retiring_;
   when_done(call_built_in(member, *trade_.retire_method), Runs::during_methods,
@@ -178,7 +178,7 @@ void Crew::retire(CrewMember& member) {
   remove(member);
 }
 
-void Crew::close(const Error& why) {
+void WorkerPool::close(const Error& why) {
   if (std::exchange(closed_, true)) return;
   fail_all(why);
   start_broadcasts();
@@ -188,8 +188,8 @@ void Crew::close(const Error& why) {
 // ---- pools ----
 
 // Members that are still starting or idle are removed first. A busy member first finishes its calls.
-void Crew::resize(std::size_t size) {
-  std::vector<std::shared_ptr<CrewMember>> members = staying_members();
+void WorkerPool::resize(std::size_t size) {
+  std::vector<std::shared_ptr<PoolWorker>> members = staying_members();
   std::erase_if(members, [](const auto& member) { return member->leaving; });
   std::sort(members.begin(), members.end(), [](const auto& a, const auto& b) {
     return std::pair(a->asked != 0, a->pieces == 0) < std::pair(b->asked != 0, b->pieces == 0);
@@ -204,18 +204,18 @@ void Crew::resize(std::size_t size) {
 }
 
 // The plan counts the members that are still finishing their last calls, so they are added to its target.
-void Crew::update_pool_size() {
+void WorkerPool::update_pool_size() {
   if (!rules_.fixed) return;
   auto is_leaving = [](const auto& entry) { return entry.second->leaving && !entry.second->gone; };
   plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
 }
 
-void Crew::with_members(MemberUser use) {
+void WorkerPool::with_members(MemberUser use) {
   broadcasts_.push_back({std::move(use), {}});
   start_broadcasts();
 }
 
-void Crew::start_broadcasts() {
+void WorkerPool::start_broadcasts() {
   while (!broadcasts_.empty() && plan_.waiting() == 0) {
     Broadcast broadcast = std::move(broadcasts_.front());
     broadcasts_.pop_front();
@@ -236,7 +236,7 @@ void Crew::start_broadcasts() {
   }
 }
 
-Result<std::vector<ActorId>> Crew::member_ids() {
+Result<std::vector<ActorId>> WorkerPool::member_ids() {
   if (closed_) return Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what));
   std::vector<ActorId> ids;
   for (const auto& member : staying_members()) {

@@ -16,12 +16,12 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMostInMemory = std::size_t{64} << 20;  // bytes
+constexpr std::size_t kMaxInMemory = std::size_t{64} << 20;  // bytes
 
 // Zeros.
 void* room_for(std::size_t bytes) {
   int file = -1;
-  if (bytes > kMostInMemory) {
+  if (bytes > kMaxInMemory) {
     std::string path = (std::filesystem::temp_directory_path() / "troupe-digests-XXXXXX").string();
     file = ::mkostemp(path.data(), O_CLOEXEC);
     if (file < 0) throw_failure(system_error(errno, "cannot write " + path));

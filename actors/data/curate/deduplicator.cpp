@@ -24,10 +24,10 @@ bool Deduplicator::Step::is_new(std::span<const Digest> digests) {
   if (rule.kind == detail::StepKind::deduplicate) return seen.add(digests[0]);
   Sketch sketch = sketch_in(digests);
   // Few texts for a band: what millions have in common, such as a licence, must not make each meet them all.
-  constexpr std::uint64_t kMostOfBand = 8;
+  constexpr std::uint64_t kMaxOfBand = 8;
   std::uint64_t free[kHashes], *end = free;
   for (std::uint32_t band = 0; band < rule.bands; ++band) {
-    for (std::uint64_t i = 0; i < kMostOfBand; ++i) {
+    for (std::uint64_t i = 0; i < kMaxOfBand; ++i) {
       std::uint64_t key = band_in(digests, band) + i, other = seen.second_of(key);
       if (other == 0) {
         *end++ = key;

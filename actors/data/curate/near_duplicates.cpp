@@ -100,22 +100,22 @@ Sketch sketch_in(std::span<const Digest> digests) {
 
 void add_sketch(std::string_view text, const detail::Step& step, std::vector<Digest>& to) {
   std::vector<std::uint64_t> words = words_of(text);
-  std::array<std::uint32_t, kHashes> least;
-  least.fill(~std::uint32_t{0});
+  std::array<std::uint32_t, kHashes> min;
+  min.fill(~std::uint32_t{0});
   const Functions& all = hash_functions();
   std::size_t length = std::clamp<std::size_t>(step.words, 1, std::max<std::size_t>(words.size(), 1));
   for (std::size_t i = 0; i + length <= words.size(); ++i) {
     std::uint64_t run = XXH3_64bits(&words[i], length * sizeof words[i]);
     for (std::uint32_t f = 0; f < kHashes; ++f)
-      least[f] = std::min(least[f], static_cast<std::uint32_t>((all.a[f] * run + all.b[f]) >> 32));
+      min[f] = std::min(min[f], static_cast<std::uint32_t>((all.a[f] * run + all.b[f]) >> 32));
   }
   std::size_t first = to.size();
   to.resize(first + digests_of_sketch(step.bands));
   for (std::uint32_t band = 0; band < step.bands; ++band)
     to[first + band / 2][band % 2] =
-        XXH3_64bits_withSeed(&least[std::size_t{band} * step.rows], step.rows * sizeof least[0], band);
+        XXH3_64bits_withSeed(&min[std::size_t{band} * step.rows], step.rows * sizeof min[0], band);
   auto sketch = std::as_writable_bytes(std::span(to)).last(kHashes);
-  for (std::uint32_t f = 0; f < kHashes; ++f) sketch[f] = static_cast<std::byte>(least[f] & 0xFF);
+  for (std::uint32_t f = 0; f < kHashes; ++f) sketch[f] = static_cast<std::byte>(min[f] & 0xFF);
 }
 
 }  // namespace troupe::data

@@ -7,7 +7,6 @@
 #include <filesystem>
 #include <fstream>
 #include <set>
-#include <span>
 
 #include "actors/data/fingerprint/hash.h"
 #include "core/programs/elf_file.h"

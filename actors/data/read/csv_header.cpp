@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 #include <map>
 
 #include "actors/data/read/records.h"
@@ -12,7 +11,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMostNames = 300;
+constexpr std::size_t kMaxNames = 300;
 
 // Headers are written in capitals here and there.
 bool is_named(std::string_view cell, const std::string& column) {
@@ -26,7 +25,7 @@ bool is_integer(const std::string& cell) {
 // Prefers the exact name to a name in another case.
 std::vector<std::string>::const_iterator find_column(const std::vector<std::string>& cells,
                                                      const std::string& column) {
-  auto exact = std::ranges::find(cells, column, trimmed);
+  auto exact = std::ranges::find(cells, column, text::trim);
   if (exact != cells.end()) return exact;
   return std::ranges::find_if(cells, [&](const std::string& cell) { return is_named(cell, column); });
 }
@@ -124,11 +123,11 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
   bool is_in_table = false;
   for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
     CsvHeader header = find_header(begin, layout, separator, kMaxHeaderRow);
-    if (names.empty()) names = header.first_row.substr(0, kMostNames);
+    if (names.empty()) names = header.first_row.substr(0, kMaxNames);
     is_in_table |= header.is_in_table;
     if (header.layout.cells > best.layout.cells) best = std::move(header);
   }
-  if (names.empty()) names = trimmed(begin.substr(0, std::min(begin.find('\n'), kMostNames)));
+  if (names.empty()) names = text::trim(begin.substr(0, std::min(begin.find('\n'), kMaxNames)));
   if (best.end == 0)
     throw_invalid(
         "has no column \"{}\" in its {}: {}; select a column with "

@@ -37,9 +37,9 @@ File described(const std::string& path) {
 }
 
 // Links are followed, but not in a circle.
-void add_below(const fs::path& folder, std::set<fs::path> above, std::vector<std::string>& to) {
-  if (!above.insert(fs::canonical(folder)).second) return;
-  for (const auto& one : fs::directory_iterator(folder)) {
+void add_below(const fs::path& directory, std::set<fs::path> above, std::vector<std::string>& to) {
+  if (!above.insert(fs::canonical(directory)).second) return;
+  for (const auto& one : fs::directory_iterator(directory)) {
     if (one.path().filename().string().front() == '.') continue;
     if (one.is_directory())
       add_below(one.path(), above, to);

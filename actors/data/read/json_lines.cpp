@@ -55,7 +55,7 @@ void each_json_line(std::string_view text, const Layout& layout, const OnRecord&
     std::string_view line = next_line(text, at);
     if (is_blank(line)) continue;
     RawRecord record{std::string(line), number, {}};
-    if (!layout.has_fields && line.size() <= kMostRecord)
+    if (!layout.has_fields && line.size() <= kMaxRecord)
       record.problem = read_text(parser, line, layout.column, record.text);
     on_record(std::move(record));
   }

@@ -76,7 +76,7 @@ Part Parts::next() {
     if (skips_) out.lines_before += skip();
     if (has_ended_ || text_.size() < enough) continue;
     end = end_of_records(text_, layout_);
-    if (end == 0 && text_.size() > kMostRecord) {
+    if (end == 0 && text_.size() > kMaxRecord) {
       // What each_record() tells of; a quote that never ends costs a line only.
       end = layout_.format == Format::csv ? end_of_open_row(text_, 0, layout_) : text_.size();
       skips_ = layout_.format != Format::csv;
@@ -125,7 +125,7 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
     text.erase(0, first + 1);
   }
   std::size_t last = text.rfind('\n') + 1;
-  while (!text.empty() && text.back() != '\n' && text.size() - last <= kMostRecord && in) {
+  while (!text.empty() && text.back() != '\n' && text.size() - last <= kMaxRecord && in) {
     in.read(some, sizeof some);
     std::string_view more(some, static_cast<std::size_t>(in.gcount()));
     std::size_t rest = more.find('\n');

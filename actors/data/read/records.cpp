@@ -87,8 +87,8 @@ std::size_t end_of_records(std::string_view text, const Layout& layout) {
 
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record) {
   auto checked = [&](RawRecord&& record) {
-    if (record.text.size() > kMostRecord) {
-      record.problem = fmt::format("the record is larger than {}MiB", kMostRecord >> 20);
+    if (record.text.size() > kMaxRecord) {
+      record.problem = fmt::format("the record is larger than {}MiB", kMaxRecord >> 20);
       record.text.resize(80);
     }
     on_record(std::move(record));

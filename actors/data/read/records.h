@@ -11,8 +11,8 @@
 
 namespace troupe::data {
 
-inline constexpr std::size_t kMostRecord = 16 << 20;  // a longer one is broken
-inline constexpr std::size_t kMaxHeaderRow = 20;      // A CSV header must be within this many rows.
+inline constexpr std::size_t kMaxRecord = 16 << 20;  // a longer one is broken
+inline constexpr std::size_t kMaxHeaderRow = 20;     // A CSV header must be within this many rows.
 
 // How the records of a file lie in its text.
 struct Layout {

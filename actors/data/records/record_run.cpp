@@ -87,7 +87,7 @@ StagePlan RecordRun::plan_stage(const RecordPipeline& pipeline, std::size_t begi
   for (std::size_t i = begin; i < end; ++i) {
     stage.plan.record_steps.push_back(pipeline.steps[i]);
     stage.counts.push_back(counts_of(&pipeline.steps[i]));
-    if (pipeline.steps[i].kind == RecordStepKind::tokenize) stage.plan.tokeniser = native_tokenizer_;
+    if (pipeline.steps[i].kind == RecordStepKind::tokenize) stage.plan.tokenizer = native_tokenizer_;
   }
   if (stage.cache.is_on()) stage.key = key_of_record_steps(pipeline, stage.plan.record_steps);
   return stage;

@@ -17,7 +17,7 @@
 namespace troupe::data {
 namespace {
 
-std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokeniser) {
+std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokenizer) {
   Hash hash;
   bool has_function_without_arguments = false;
   for (const detail::Step& step : chain.steps) {
@@ -28,7 +28,7 @@ std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokeniser)
   }
   hash.add(
       dependency_identity(chain.file_dependencies, chain.value_dependencies, has_function_without_arguments));
-  return hash.add(tokeniser.json()).end();
+  return hash.add(tokenizer.json()).end();
 }
 
 // Gives the texts of a chain as rows.
@@ -66,8 +66,8 @@ class RowFlow {
 
 }  // namespace
 
-Rows::Rows(detail::Chain chain, Tokeniser tokeniser, std::uint32_t length, bool pads)
-    : chain_(std::move(chain)), tokeniser_(std::move(tokeniser)), length_(length), pads_(pads) {
+Rows::Rows(detail::Chain chain, Tokeniser tokenizer, std::uint32_t length, bool pads)
+    : chain_(std::move(chain)), tokeniser_(std::move(tokenizer)), length_(length), pads_(pads) {
   if (length == 0) throw_invalid("the row length must be >= 1 token, got 0");
 }
 

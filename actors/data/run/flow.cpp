@@ -8,20 +8,20 @@
 namespace troupe::data {
 namespace {
 
-Plan plan_of(const detail::Chain& chain, const Tokeniser* tokeniser) {
+Plan plan_of(const detail::Chain& chain, const Tokeniser* tokenizer) {
   Plan plan{chain.steps, {}, static_cast<int>(chain.settings.cpus)};
-  if (tokeniser != nullptr) plan.tokeniser = put(tokeniser->json());
+  if (tokenizer != nullptr) plan.tokenizer = put(tokenizer->json());
   return plan;
 }
 
 }  // namespace
 
-Flow::Flow(const detail::Chain& chain, const Inputs& inputs, const Tokeniser* tokeniser,
+Flow::Flow(const detail::Chain& chain, const Inputs& inputs, const Tokeniser* tokenizer,
            BlockCache::Mode cache_mode, const std::string& plan_key)
-    : has_tokens_(tokeniser != nullptr),
+    : has_tokens_(tokenizer != nullptr),
       report_builder_(chain.settings, chain.on_progress),
       cache_(cache_mode),
-      blocks_(inputs, chain.settings, plan_of(chain, tokeniser), plan_key, report_builder_, cache_),
+      blocks_(inputs, chain.settings, plan_of(chain, tokenizer), plan_key, report_builder_, cache_),
       deduplicator_(chain.steps) {}
 
 void Flow::leave_out_duplicates(Block& block) {

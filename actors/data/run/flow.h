@@ -16,7 +16,7 @@ namespace troupe::data {
 class Flow {
  public:
   // `plan_key` identifies the steps and the tokenizer in the cache.
-  Flow(const detail::Chain& chain, const Inputs& inputs, const Tokeniser* tokeniser,
+  Flow(const detail::Chain& chain, const Inputs& inputs, const Tokeniser* tokenizer,
        BlockCache::Mode cache_mode = BlockCache::Mode::off, const std::string& plan_key = {});
 
   std::optional<Block> next();  // Returns nothing at the end.

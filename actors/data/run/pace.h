@@ -11,14 +11,14 @@ class Pace {
   // Parts that a reader is asked for: of the file whose turn it is, and of one behind it.
   static constexpr std::size_t kAheadInTurn = 2, kAheadBehind = 16;
 
-  void took_part(bool has_waited, std::size_t most) {
+  void took_part(bool has_waited, std::size_t max) {
     in_time_ = has_waited ? 0 : in_time_ + 1;
     if (has_waited) ++readers_;
     if (in_time_ > readers_ * kAheadBehind) {  // more than they can have had in store
       in_time_ = 0;
       --readers_;
     }
-    readers_ = std::max<std::size_t>(std::min(readers_, most), 1);
+    readers_ = std::max<std::size_t>(std::min(readers_, max), 1);
   }
   std::size_t readers() const { return readers_; }
 

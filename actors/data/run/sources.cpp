@@ -10,7 +10,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMostLanes = 64;  // files that are looked at
+constexpr std::size_t kMaxLanes = 64;  // files that are looked at
 
 }  // namespace
 
@@ -53,7 +53,7 @@ void Sources::ask(Lane& lane) {
 
 void Sources::look_ahead() {
   auto busy = static_cast<std::size_t>(std::ranges::count_if(lanes_, &Lane::has_reader));
-  while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMostLanes))) {
+  while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMaxLanes))) {
     Lane& lane = lanes_.emplace_back();
     lane.input = &inputs_[opened_++];
     lane.progress = progress_of_(lane.input->file);
@@ -84,7 +84,7 @@ void Sources::cut(const Lane& lane, Next& next) const {
   next.ends_file = end == next.file->size;
 }
 
-void Sources::take(Lane& lane, std::size_t most, Next& next) {
+void Sources::take(Lane& lane, std::size_t max, Next& next) {
   bool has_waited = !lane.coming.front().ready();
   Part part{{}, lane.input->layout, 0, true};  // An empty last part ends a damaged file.
   try {
@@ -94,7 +94,7 @@ void Sources::take(Lane& lane, std::size_t most, Next& next) {
     next.is_damaged = true;
   }
   lane.coming.pop_front();
-  pace_.took_part(has_waited, most);
+  pace_.took_part(has_waited, max);
   std::uint64_t done = part.is_last ? next.file->size : std::min(part.read, next.file->size);
   next.bytes = done - std::min(std::exchange(lane.progress.bytes, done), done);
   next.ends_file = part.is_last;
@@ -102,7 +102,7 @@ void Sources::take(Lane& lane, std::size_t most, Next& next) {
   if (!next.ends_file) ask(lane);
 }
 
-std::optional<Sources::Next> Sources::next(std::size_t most) {
+std::optional<Sources::Next> Sources::next(std::size_t max) {
   look_ahead();
   if (lanes_.empty()) return std::nullopt;
   Lane& lane = lanes_.front();
@@ -111,7 +111,7 @@ std::optional<Sources::Next> Sources::next(std::size_t most) {
   if (next.is_done)
     next.ends_file = lane.progress.is_complete && lane.next_piece == lane.progress.pieces;
   else if (lane.has_reader)
-    take(lane, most, next);
+    take(lane, max, next);
   else
     cut(lane, next);
   if (next.ends_file) end_first();

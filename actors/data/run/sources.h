@@ -47,7 +47,7 @@ class Sources {
     bool is_damaged = false;
   };
   // Waits until it is read. `most`: readers that may be at work.
-  std::optional<Next> next(std::size_t most);
+  std::optional<Next> next(std::size_t max);
   std::size_t readers() const { return pace_.readers(); }
   std::uint64_t bytes() const;  // of all files
   const std::map<Format, std::size_t>& files_by_format() const { return files_by_format_; }
@@ -74,7 +74,7 @@ class Sources {
   void look_ahead();
   void ask(Lane& lane);
   void cut(const Lane& lane, Next& next) const;
-  void take(Lane& lane, std::size_t most, Next& next);
+  void take(Lane& lane, std::size_t max, Next& next);
   void end_first();
 
   std::vector<Input> inputs_;

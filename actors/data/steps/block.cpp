@@ -14,15 +14,15 @@ namespace troupe::data {
 namespace {
 
 Block block_of_text(const Plan& plan, std::string_view text, const Layout& layout, bool tries_each) {
-  std::optional<Tokeniser> tokeniser;
-  if (plan.tokeniser) tokeniser.emplace(tokeniser_of(plan.tokeniser));
+  std::optional<Tokeniser> tokenizer;
+  if (plan.tokenizer) tokenizer.emplace(tokenizer_of(plan.tokenizer));
   // One look at all of it spares one at each record; but JSON can spell a byte 0.
   bool are_texts = layout.format != Format::json_lines && is_utf8(text) && text.find('\0') == text.npos;
-  Steps steps(plan.steps, are_texts, tries_each && tokeniser ? &*tokeniser : nullptr);
+  Steps steps(plan.steps, are_texts, tries_each && tokenizer ? &*tokenizer : nullptr);
   auto finished = [&](Block block) {
-    if (!tokeniser) return block;
+    if (!tokenizer) return block;
     block.tokens.reserve(block.text.size() / 2);
-    tokeniser->encode(std::exchange(block.text, {}), block.ends, block.tokens);
+    tokenizer->encode(std::exchange(block.text, {}), block.ends, block.tokens);
     return block;
   };
   if (plan.threads <= 1) {
@@ -64,17 +64,17 @@ Block block_of(const Plan& plan, const Piece& piece) {
 }
 
 bool fits_a_message(const Block& block) {
-  constexpr std::size_t kMost = 56 << 20;  // of 64 MiB
+  constexpr std::size_t kMax = 56 << 20;  // of 64 MiB
   std::size_t size = block.text.size() + std::span(block.tokens).size_bytes() +
                      std::span(block.digests).size_bytes() + 2 * std::span(block.ends).size_bytes();
   size += block.loss_mask.size() + std::span(block.origins).size_bytes();
   for (const BrokenRecord& one : block.broken) size += sizeof one + one.problem.size() + one.text.size();
-  return size < kMost;
+  return size < kMax;
 }
 
 }  // namespace
 
-Tokeniser tokeniser_of(const ObjectRef<std::string>& json) {
+Tokeniser tokenizer_of(const ObjectRef<std::string>& json) {
   static std::mutex mutex;
   static ObjectId last;
   static std::optional<Tokeniser> known;

@@ -17,7 +17,7 @@ namespace troupe::data {
 
 struct Plan {
   std::vector<detail::Step> steps;
-  ObjectRef<std::string> tokeniser;              // its JSON; of nothing: texts stay texts
+  ObjectRef<std::string> tokenizer;              // its JSON; of nothing: texts stay texts
   int threads = 1;                               // that share a piece
   std::vector<detail::RecordStep> record_steps;  // These replace `steps` if the records have fields.
 };
@@ -62,7 +62,7 @@ struct Worked {
 };
 
 // Returns the parsed tokenizer. The last one is cached. Thread-safe.
-Tokeniser tokeniser_of(const ObjectRef<std::string>& json);
+Tokeniser tokenizer_of(const ObjectRef<std::string>& json);
 
 // Thread: any. Errors: what is wrong with the file or the tokeniser.
 Worked work(const Plan& plan, const Piece& piece);

@@ -116,7 +116,7 @@ Record cast_value(const Record& value, std::string_view path, FieldType type) {
   if (text.empty()) return nullptr;  // An empty CSV cell.
   if (type == FieldType::number) return number_of(value, path);
   if (type == FieldType::boolean) {
-    if (auto truth = parse_boolean(text)) return *truth;
+    if (auto boolean = parse_boolean(text)) return *boolean;
     reject_value(path, value, "true, false, 1 or 0");
   }
   if (auto integer = parse_number<std::int64_t>(text)) return *integer;

@@ -1,7 +1,6 @@
 #include "actors/data/steps/record_work.h"
 
 #define XXH_INLINE_ALL
-#include <fmt/core.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -13,7 +12,6 @@
 #include "actors/data/steps/fields.h"
 #include "actors/data/steps/tokenize_work.h"
 #include "actors/data/text/utf8.h"
-#include "troupe/errors.h"
 
 namespace troupe::data {
 namespace {
@@ -189,7 +187,7 @@ Block process_records(const Plan& plan, std::string_view text, const Layout& lay
     report.input = items.size();
     is_written = step.kind >= RecordStepKind::deduplicate;
     if (step.kind == RecordStepKind::tokenize)
-      tokenize_records(parse_json(step.settings), plan.tokeniser, items, block);
+      tokenize_records(parse_json(step.settings), plan.tokenizer, items, block);
     else if (is_written)
       write_with_digests(parse_json(step.settings), items, block);
     else if (step.kind == RecordStepKind::python)

@@ -9,7 +9,6 @@
 #include "actors/data/curate/deduplicator.h"
 #include "actors/data/text/normalize.h"
 #include "actors/data/text/utf8.h"
-#include "troupe/errors.h"
 
 namespace troupe::data {
 Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried)

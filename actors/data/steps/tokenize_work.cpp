@@ -59,7 +59,7 @@ class BlockEncoder {
   BlockEncoder(const Record& settings, const ObjectRef<std::string>& native, std::size_t count)
       : settings_(settings), is_model_(settings.contains("fingerprint")), encoded_(count) {
     if (!native) return;
-    native_.emplace(tokeniser_of(native));
+    native_.emplace(tokenizer_of(native));
     std::string alternatives;
     for (const std::string token : settings.at("special_tokens"))
       if (!token.empty()) alternatives += (alternatives.empty() ? "" : "|") + expression_of(token);

@@ -55,9 +55,9 @@ class BpeCache {
     return &slots_[hash >> (64 - Bits) & ~(kLine / sizeof(Slot) - 1)];
   }
 
-  const Slot* find(const Slot* home, const Key& key, std::uint32_t tokeniser) const {
+  const Slot* find(const Slot* home, const Key& key, std::uint32_t tokenizer) const {
     for (const Slot* slot = home; slot != home + kReach && !slot->is_free(); ++slot) {
-      std::uint64_t differs = slot->owner ^ (tokeniser & kOwners);
+      std::uint64_t differs = slot->owner ^ (tokenizer & kOwners);
       for (std::size_t i = 0; i < key.size(); ++i) differs |= slot->key[i] ^ key[i];
       if (differs == 0) [[likely]]
         return slot;
@@ -75,14 +75,14 @@ class BpeCache {
     return count;
   }
 
-  void keep(const Key& key, std::uint32_t tokeniser, std::span<const Token> tokens) {
+  void keep(const Key& key, std::uint32_t tokenizer, std::span<const Token> tokens) {
     if (++words_ > kSlots / 4 * 3 || used_ + Bytes > more_.size()) {
       slots_.fill({});
       words_ = used_ = 0;
     }
     Slot* home = slots_.data() + (home_of(key) - slots_.data());
     Slot& slot = *std::find_if(home, home + kReach - 1, [](const Slot& one) { return one.is_free(); });
-    slot = {key, static_cast<std::uint32_t>(tokens.size()) & 63, tokeniser & kOwners, {used_}};
+    slot = {key, static_cast<std::uint32_t>(tokens.size()) & 63, tokenizer & kOwners, {used_}};
     bool are_few = tokens.size() <= slot.tokens.size();
     std::copy(tokens.begin(), tokens.end(), are_few ? slot.tokens.data() : &more_[used_]);
     if (!are_few) used_ += slot.count;

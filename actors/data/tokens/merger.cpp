@@ -17,7 +17,7 @@ Four four_at(const std::uint32_t* numbers) {
   return out;
 }
 Four lesser(Four a, Four b) { return a < b ? a : b; }
-std::uint32_t least_of(Four all) {
+std::uint32_t min_of(Four all) {
   return static_cast<std::uint32_t>(std::min(std::min(all[0], all[1]), std::min(all[2], all[3])));
 }
 
@@ -80,16 +80,16 @@ std::uint32_t Merger::rank_of(Token left, Token right) const {
 }
 
 // By the tags of eight slots alone: without a branch that waits for memory.
-inline std::uint32_t Merger::least_rank_of(Token left, Token right) const {
+inline std::uint32_t Merger::min_rank_of(Token left, Token right) const {
   Probe home = home_of(left, right);
   if (home.at + 8 > slots_.size()) return rank_of(left, right);
   Four first = four_at(&slots_[home.at]), second = four_at(&slots_[home.at + 4]);
-  if (least_of((first == -1) | (second == -1)) == 0)
+  if (min_of((first == -1) | (second == -1)) == 0)
     return rank_of(left, right);  // none is free: it may lie behind
   auto ranks = [&](Four slots) {
     return (slots | ((slots ^ static_cast<int>(home.tag)) >> 24 != 0)) & int{kRanks};
   };
-  return least_of(lesser(ranks(first), ranks(second)));
+  return min_of(lesser(ranks(first), ranks(second)));
 }
 
 // A look at all pairs costs less than a heap of them.
@@ -126,10 +126,10 @@ void Merger::encode_short(std::string_view word, std::vector<Token>& to) const {
     tokens[at] = merge.made;
     left ^= std::uint64_t{1} << gone;
     pairs[gone] = kNoPair;
-    set(at, behind(at) < size ? least_rank_of(merge.made, tokens[behind(at)]) : kRanks);
+    set(at, behind(at) < size ? min_rank_of(merge.made, tokens[behind(at)]) : kRanks);
     if (at == 0) continue;
     std::size_t last = std::bit_width(left & ~(~std::uint64_t{0} << at)) - 1;
-    set(last, least_rank_of(tokens[last], merge.made));
+    set(last, min_rank_of(tokens[last], merge.made));
   }
   for (; left != 0; left &= left - 1) to.push_back(tokens[std::countr_zero(left)]);
 }

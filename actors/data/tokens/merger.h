@@ -24,9 +24,9 @@ class Merger {
   static constexpr std::uint64_t kNone = ~std::uint64_t{0};
   static std::uint64_t pair_of(Token left, Token right) { return std::uint64_t{left} << 32 | right; }
   void encode_short(std::string_view word, std::vector<Token>& to) const;
-  std::uint64_t merge_of(Token left, Token right) const;       // its rank and result as a pair, or kNone
-  std::uint32_t rank_of(Token left, Token right) const;        // or kRanks
-  std::uint32_t least_rank_of(Token left, Token right) const;  // the same, or now and then a lower one
+  std::uint64_t merge_of(Token left, Token right) const;     // its rank and result as a pair, or kNone
+  std::uint32_t rank_of(Token left, Token right) const;      // or kRanks
+  std::uint32_t min_rank_of(Token left, Token right) const;  // the same, or now and then a lower one
   struct Probe {
     std::size_t at;     // of the pair, or a free one
     std::uint32_t tag;  // spares most looks at other merges

@@ -17,7 +17,7 @@ using simdjson::dom::array;
 using simdjson::dom::element;
 using simdjson::dom::object;
 
-constexpr std::uint64_t kMostTokens = 1 << 24;
+constexpr std::uint64_t kMaxTokens = 1 << 24;
 
 [[noreturn]] void refuse(const std::string& why) { throw_invalid("cannot load tokenizer.json: {}", why); }
 
@@ -82,7 +82,7 @@ class Form {
   }
 
   void put(std::uint64_t token, std::string bytes) {
-    if (token >= kMostTokens) refuse(fmt::format("token IDs must be < {}, got {}", kMostTokens, token));
+    if (token >= kMaxTokens) refuse(fmt::format("token IDs must be < {}, got {}", kMaxTokens, token));
     if (token >= out_.tokens.size()) out_.tokens.resize(token + 1);
     out_.tokens[token] = std::move(bytes);
   }
@@ -120,8 +120,8 @@ class Form {
         right = both.substr(space + 1);
       }
       out_.merges.push_back({number_of(left), number_of(right), number_of(left + right)});
-      if (out_.merges.size() >= kMostTokens)
-        refuse(fmt::format("the model must have fewer than {} merges", kMostTokens));
+      if (out_.merges.size() >= kMaxTokens)
+        refuse(fmt::format("the model must have fewer than {} merges", kMaxTokens));
     }
   }
 

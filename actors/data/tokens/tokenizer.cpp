@@ -1,12 +1,11 @@
-#include "troupe/tokeniser.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
+#include "troupe/tokeniser.h"
 
 #include <fmt/core.h>
 
 #include <algorithm>
 #include <fstream>
-#include <sstream>
 #include <utility>
 
 #include "actors/data/text/utf8.h"

@@ -16,7 +16,7 @@ namespace {
 
 constexpr const char* kEnd = "<|endoftext|>";
 constexpr std::uint32_t kBytes = 256;
-constexpr std::size_t kMostWords = 4'000'000, kLongestWord = 256;  // what is longer is no word
+constexpr std::size_t kMaxWords = 4'000'000, kLongestWord = 256;  // what is longer is no word
 
 struct CountedWord {
   std::vector<Token> parts;
@@ -135,7 +135,7 @@ void TokeniserLearner::add(std::string_view text) {
     if (word.size() <= kLongestWord) ++words_[std::string(word)];
   });
   // The table grows by half between two scans, so the total time is linear.
-  if (words_.size() <= std::max(kMostWords, words_after_pruning_ + words_after_pruning_ / 2)) return;
+  if (words_.size() <= std::max(kMaxWords, words_after_pruning_ + words_after_pruning_ / 2)) return;
   std::erase_if(words_, [](const auto& word) { return word.second == 1; });
   words_after_pruning_ = words_.size();
 }

@@ -3,7 +3,6 @@
 #include <sys/mman.h>
 
 #include <atomic>
-#include <cstring>
 #include <memory>
 #include <new>
 #include <utility>

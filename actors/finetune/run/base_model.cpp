@@ -103,7 +103,7 @@ BaseModel locate_base_model(const Config& config) {
 DecoderConfig locate_architecture(const Config& config) {
   Config without_weights = config;
   without_weights.starts_from_random_weights = true;
-  folders::TemporaryFolder temporary;
+  directories::TemporaryDirectory temporary;
   without_weights.output = temporary.path();
   return locate_base_model(without_weights).decoder;
 }

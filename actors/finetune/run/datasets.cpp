@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <numeric>
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/cache/pinned_datasets.h"

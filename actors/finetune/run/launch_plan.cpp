@@ -33,17 +33,17 @@ std::optional<Hardware> detect_hardware(const ParallelConfig& parallel) {
   hardware.is_cpu = parallel.gpus ? *parallel.gpus == 0 : std::ranges::none_of(nodes, has_gpus);
   if (!hardware.is_cpu) std::erase_if(nodes, std::not_fn(has_gpus));
   if (nodes.empty()) return std::nullopt;
-  auto least = [&](const char* resource) {
+  auto min = [&](const char* resource) {
     auto amount = [&](const NodeDescription& node) { return node.total.amount(resource); };
     return amount(std::ranges::min(nodes, {}, amount));
   };
   hardware.nodes = static_cast<std::uint32_t>(nodes.size());
   if (hardware.is_cpu) {
     hardware.gpus_per_node = std::max((parallel.ranks + hardware.nodes - 1) / hardware.nodes, 1U);
-    hardware.gpu_memory = least("memory") / hardware.gpus_per_node;
+    hardware.gpu_memory = min("memory") / hardware.gpus_per_node;
   } else if (std::optional<GpuUse> local = gpu_use(0)) {
     hardware.gpus_per_node =
-        static_cast<std::uint32_t>(std::max(least("gpu") / parallel.gpus.value_or(1), 1.0));
+        static_cast<std::uint32_t>(std::max(min("gpu") / parallel.gpus.value_or(1), 1.0));
     hardware.gpu_memory = static_cast<double>(local->total) * parallel.gpus.value_or(1);
   }
   return hardware.gpu_memory > 0 ? std::optional(with_typical_speeds(hardware)) : std::nullopt;

@@ -127,14 +127,14 @@ std::int64_t tokens_per_rank(const Config& config, const Dataset& rows) {
   if (!parallel.layout.flexible_context) return 0;
   std::uint32_t ranks = parallel.layout.context_size(parallel.ranks);
   auto longest = static_cast<std::uint64_t>(rows.longest_row);
-  std::uint64_t least = divide_up(longest, std::bit_floor(ranks));
+  std::uint64_t min = divide_up(longest, std::bit_floor(ranks));
   if (parallel.tokens_per_rank == 0)
-    return static_cast<std::int64_t>(std::max(least, divide_up(longest * micro_batch_size(config), ranks)));
-  if (std::cmp_less(parallel.tokens_per_rank, least))
+    return static_cast<std::int64_t>(std::max(min, divide_up(longest * micro_batch_size(config), ranks)));
+  if (std::cmp_less(parallel.tokens_per_rank, min))
     throw_invalid(
         "parallel.tokens_per_rank must be at least {}, because the longest row has {} tokens and the "
         "largest group has {} ranks, got {}",
-        least, longest, std::bit_floor(ranks), parallel.tokens_per_rank);
+        min, longest, std::bit_floor(ranks), parallel.tokens_per_rank);
   return parallel.tokens_per_rank;
 }
 

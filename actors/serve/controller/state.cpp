@@ -7,8 +7,8 @@
 namespace troupe::serve {
 namespace {
 
-constexpr std::size_t kMostBefore = 10;
-constexpr std::size_t kMostFailures = 100;
+constexpr std::size_t kMaxBefore = 10;
+constexpr std::size_t kMaxFailures = 100;
 
 bool is_same_but_for_scale(Deployment one, const Deployment& other) {
   one.replicas = other.replicas;
@@ -30,7 +30,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
   if (entry.generation != 0 && !(entry.now == what)) {
     updated_.insert(what.name);
     entry.before.push_back(entry.now);
-    if (entry.before.size() > kMostBefore) entry.before.erase(entry.before.begin());
+    if (entry.before.size() > kMaxBefore) entry.before.erase(entry.before.begin());
   }
   entry.now = what;
   entry.note.clear();
@@ -99,7 +99,7 @@ void ServeState::give_up(const std::string& name, std::uint64_t generation, cons
     return;
   }
   remove(name);
-  if (failures_.size() == kMostFailures) failures_.erase(failures_.begin());
+  if (failures_.size() == kMaxFailures) failures_.erase(failures_.begin());
   failures_[name] = why;
 }
 

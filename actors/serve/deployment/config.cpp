@@ -6,8 +6,6 @@
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
-#include <sstream>
 
 #include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/model/probe.h"
@@ -42,14 +40,14 @@ std::int64_t milliseconds(const Section& from, const char* key, std::int64_t oth
 }
 
 Scaling read_scaling(const Section& from) {
-  constexpr std::int64_t kMost = 1000;
+  constexpr std::int64_t kMax = 1000;
   from.expect({"min", "max", "target", "window", "up", "down"});
   Scaling out;
   if (!from.has("max")) from.fail("max is missing; set the maximum number of replicas");
-  out.most = static_cast<std::uint32_t>(from.integer("max", 1, 1, kMost));
-  out.least = static_cast<std::uint32_t>(from.integer("min", 1, 0, kMost));
-  if (out.least > out.most)
-    from.fail(fmt::format("min must be <= max ({}), got {}", out.most, out.least), from.node("min"));
+  out.max = static_cast<std::uint32_t>(from.integer("max", 1, 1, kMax));
+  out.min = static_cast<std::uint32_t>(from.integer("min", 1, 0, kMax));
+  if (out.min > out.max)
+    from.fail(fmt::format("min must be <= max ({}), got {}", out.max, out.min), from.node("min"));
   out.target = from.number("target", out.target);
   if (!(out.target > 0))
     from.fail(fmt::format("target (in-flight requests per replica) must be > 0, got {}", out.target),
@@ -68,7 +66,7 @@ Scaling read_scaling(const Section& from) {
 }
 
 // Returns nothing for a value that is not true or false.
-std::optional<bool> truth_at(const Section& from, const char* key) {
+std::optional<bool> boolean_at(const Section& from, const char* key) {
   settings::Value value = settings::to_value(from.node(key));
   return std::holds_alternative<bool>(value) ? std::optional(std::get<bool>(value)) : std::nullopt;
 }
@@ -111,7 +109,7 @@ std::map<std::string, std::string> read_env(const Section& from) {
 
 RollbackRule read_rollback(const Section& all) {
   RollbackRule out;
-  if (std::optional<bool> is_enabled = truth_at(all, "rollback")) {
+  if (std::optional<bool> is_enabled = boolean_at(all, "rollback")) {
     out.is_enabled = *is_enabled;
     return out;
   }
@@ -159,7 +157,7 @@ void read_environment(const Section& all, DeploymentConfig& out) {
   Deployment& to = out.deployment;
   to.python = program_path(all.text("python", out.backend == "python" ? "python3" : ""), all.file());
   if (all.has("env")) to.env = read_env(all.section("env", "env"));
-  std::optional<bool> installs = truth_at(all, "requirements");
+  std::optional<bool> installs = boolean_at(all, "requirements");
   out.requires_requirements = all.has("requirements") && installs.value_or(true);
   if (installs.value_or(true))
     to.requirements = installs ? "requirements.txt" : all.text("requirements", "requirements.txt");
@@ -218,7 +216,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
         "backend", {"dense", "program", "python", "torchscript", "onnx", "pt2", "huggingface", "xgboost"});
   out.file = all.text("file");
   read_environment(all, out);
-  if (std::optional<bool> warms_up = truth_at(all, "warmup"))
+  if (std::optional<bool> warms_up = boolean_at(all, "warmup"))
     to.warms_up = *warms_up;
   else if (all.has("warmup"))
     out.warmup_requests = read_warmup(all);

@@ -97,7 +97,7 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
               from.node("health"));
   out.model_name = from.text("model_name");
   out.context_length = static_cast<std::uint32_t>(from.integer("context_length", 0, 1, 100'000'000));
-  out.stream_usage = from.truth("stream_usage", true);
+  out.stream_usage = from.boolean("stream_usage", true);
   if (from.has("command"))
     check_command(from, out, deployment);
   else

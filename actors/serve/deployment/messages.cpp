@@ -95,8 +95,8 @@ std::string Deployment::to_text() const {
               {"versions", to_json(versions)},
               {"shadows", to_json(shadows)},
               {"replicas", replicas},
-              {"least", scaling.least},
-              {"most", scaling.most},
+              {"least", scaling.min},
+              {"most", scaling.max},
               {"target", scaling.target},
               {"window", scaling.window},
               {"up", scaling.up},
@@ -135,8 +135,8 @@ void Deployment::from_text(const std::string& text) {
   read(all, "versions", versions);
   read(all, "shadows", shadows);
   read(all, "replicas", replicas);
-  read(all, "least", scaling.least);
-  read(all, "most", scaling.most);
+  read(all, "least", scaling.min);
+  read(all, "most", scaling.max);
   read(all, "target", scaling.target);
   read(all, "window", scaling.window);
   read(all, "up", scaling.up);

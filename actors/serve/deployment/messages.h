@@ -21,7 +21,7 @@ struct VersionShare {
 
 // How many replicas there are to be, by the requests that are in progress. Times in milliseconds.
 struct Scaling {
-  std::uint32_t least = 1, most = 0;       // most 0: their number does not change by itself
+  std::uint32_t min = 1, max = 0;          // most 0: their number does not change by itself
   double target = 2;                       // requests in progress for each replica
   std::int64_t window = 5'000;             // whose average counts
   std::int64_t up = 1'000, down = 60'000;  // how long there must be more, or less, to do

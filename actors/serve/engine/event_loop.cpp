@@ -8,7 +8,6 @@
 #include <asio/steady_timer.hpp>
 #include <cstdio>
 #include <memory>
-#include <thread>
 
 #include "core/os/signals.h"
 

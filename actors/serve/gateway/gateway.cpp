@@ -21,7 +21,7 @@ const LibraryClasses<Gateway> known;
 
 constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
 constexpr auto kBurials = std::chrono::milliseconds(100);
-constexpr std::size_t kMostKept = 10;  // changes whose files stay, for a way back
+constexpr std::size_t kMaxKept = 10;  // changes whose files stay, for a way back
 constexpr auto kLastWords = std::chrono::seconds(5);
 // How long a gateway on a drained node keeps serving while its readiness check fails.
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
@@ -71,7 +71,7 @@ Gateway::~Gateway() {
     ends_ = true;
     for (auto& [name, latest] : latest_) latest.request_stop();
   }
-  has_news_.notify_all();
+  has_update_.notify_all();
   for (std::thread& loader : loaders_) loader.join();
   // Streams that do not finish in time end with an error event, which must still be sent.
   std::future<void> drained = std::async(std::launch::async, [this] { listeners_.drain(kLastWords); });
@@ -104,7 +104,7 @@ void Gateway::leave_node(std::chrono::milliseconds left) {
     auto table = std::make_shared<Table>(*table_);
     table->is_draining = true;
     publish(std::move(table));
-    has_news_.wait_for(lock, unready, [this] { return ends_; });
+    has_update_.wait_for(lock, unready, [this] { return ends_; });
   }
   listeners_.drain(left - unready);
 }
@@ -152,7 +152,7 @@ GatewayView Gateway::apply(const Wanted& wanted) {
           wish(none);
         }
       std::erase_if(wanted_, [&](const auto& one) { return names.count(one.first) == 0; });
-      has_news_.notify_all();
+      has_update_.notify_all();
     }
   }
   GatewayView out = view();
@@ -180,13 +180,13 @@ void Gateway::load_all() {
       busy_.insert(one.deployment.name);
       change(one, lock);
       busy_.erase(one.deployment.name);
-      has_news_.notify_all();
+      has_update_.notify_all();
       continue;
     }
     if (old_.empty() && retired_.empty() && loading_.empty())
-      has_news_.wait(lock);
+      has_update_.wait(lock);
     else
-      has_news_.wait_for(lock, kBurials);
+      has_update_.wait_for(lock, kBurials);
     lock.unlock();
     bury();
     lock.lock();
@@ -300,7 +300,7 @@ std::string Gateway::find_regression(const std::string& name) const {
 // Whoever tidies up this machine's folder of blobs must not take them.
 void Gateway::keep_files(const Loading& done, const Served* served) try {
   Blobs blobs;
-  std::string folder = "serving/" + std::to_string(options_.port) + "/" + done.deployment.name;
+  std::string directory = "serving/" + std::to_string(options_.port) + "/" + done.deployment.name;
   if (served != nullptr) {
     std::vector<std::string> needed;
     for (const std::string& blob : done.deployment.warmup_blobs)
@@ -316,10 +316,11 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
       keep(Registry(blobs).read(adapter.record));
     char number[24];
     std::snprintf(number, sizeof number, "%020llu", static_cast<unsigned long long>(done.generation));
-    blobs.bind(folder + "/" + number, served->versions.front().host->version().record, std::nullopt, needed);
+    blobs.bind(directory + "/" + number, served->versions.front().host->version().record, std::nullopt,
+               needed);
   }
-  auto all = blobs.list(folder);
-  std::size_t surplus = served == nullptr ? all.size() : all.size() - std::min(all.size(), kMostKept);
+  auto all = blobs.list(directory);
+  std::size_t surplus = served == nullptr ? all.size() : all.size() - std::min(all.size(), kMaxKept);
   for (std::size_t i = 0; i < surplus; ++i) blobs.unbind(all[i].first);
   if (surplus > 0) blobs.collect();
 } catch (const Failure& failure) {

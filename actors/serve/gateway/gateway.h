@@ -72,7 +72,7 @@ class Gateway {
   std::set<std::shared_ptr<Host>> retired_;  // under the lock
   GatewayOptions options_;
   mutable std::mutex mutex_;
-  std::condition_variable has_news_;
+  std::condition_variable has_update_;
   std::uint64_t generation_ = 0;
   std::map<std::string, Deployment> wanted_;
   std::map<std::string, DeploymentState> states_;

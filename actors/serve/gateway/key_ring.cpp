@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <fstream>
 #include <sstream>
 #include <utility>
 
@@ -70,7 +69,7 @@ std::optional<std::string> KeyRing::read_file(const ApiKeys& keys) {
   if (::stat(keys.file.c_str(), &status) != 0 || !S_ISREG(status.st_mode) || status.st_size > kMaxBytes)
     return std::nullopt;
   if (status.st_uid != keys.owner && status.st_uid != ::geteuid() && status.st_uid != 0) return std::nullopt;
-  auto text = read_file(keys.file);
+  auto text = troupe::read_file(keys.file);
   return text ? std::optional(std::move(*text)) : std::nullopt;
 }
 

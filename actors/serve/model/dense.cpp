@@ -17,7 +17,7 @@ using nlohmann::ordered_json;
 static_assert(std::endian::native == std::endian::little, "the dense model format is little-endian");
 
 constexpr std::size_t kQuickWeights = 20'000;  // about 10 µs a row
-constexpr std::size_t kMostWidth = std::size_t{1} << 24, kMostWeights = std::size_t{1} << 30;
+constexpr std::size_t kMaxWidth = std::size_t{1} << 24, kMaxWeights = std::size_t{1} << 30;
 constexpr std::size_t kLongestHeader = std::size_t{1} << 20;
 
 constexpr const char* kActivations[] = {"none", "relu", "tanh", "sigmoid", "softmax"};
@@ -78,10 +78,10 @@ DenseNetwork DenseNetwork::load(const std::string& path) {
     for (const auto& from : header.at("layers")) {
       DenseLayer layer{
           from.at("inputs"), from.at("outputs"), activation_of(from.at("activation"), path), {}, {}};
-      if (layer.inputs > kMostWidth || layer.outputs > kMostWidth ||
-          (all += layer.inputs * layer.outputs) > kMostWeights)
+      if (layer.inputs > kMaxWidth || layer.outputs > kMaxWidth ||
+          (all += layer.inputs * layer.outputs) > kMaxWeights)
         throw_invalid("{} is too large: the limits are {} units per layer and {} weights in total", path,
-                      kMostWidth, kMostWeights);
+                      kMaxWidth, kMaxWeights);
       layer.weights.resize(layer.inputs * layer.outputs);
       layer.biases.resize(layer.outputs);
       for (auto* numbers : {&layer.weights, &layer.biases})

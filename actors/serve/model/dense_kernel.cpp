@@ -43,7 +43,7 @@ PackedLayer::PackedLayer(const DenseLayer& layer)
 }
 
 void PackedLayer::compute(const float* rows, std::size_t count, float* to, const Multiplier& by) const {
-  const std::size_t at_once = kMostTiles * by.tile_rows;
+  const std::size_t at_once = kMaxTiles * by.tile_rows;
   for (std::size_t row = 0; row < count; row += at_once) {
     Tiles tiles(rows + row * inputs_, std::min(at_once, count - row), inputs_, {by.tile_rows, !is_finite_});
     by.multiply({tiles, inputs_, outputs_, reinterpret_cast<const float*>(weights_.data()), biases_.data(),

@@ -48,7 +48,7 @@ template <class Wide>
   Wide sum;
   std::memcpy(&sum, sums, sizeof sum);
   // Adding zero makes of -0 what it would be had no zero been left out.
-  Wide result = sum < product.least ? Wide{} + product.least : sum + 0.0F;
+  Wide result = sum < product.min ? Wide{} + product.min : sum + 0.0F;
   if (first + kWide <= product.outputs)
     std::memcpy(row + first, &result, sizeof result);
   else
@@ -65,7 +65,7 @@ template <class On, std::size_t Panels>
   const std::size_t stride = product.inputs * kPanel, size = product.tiles.block_size();
   const std::size_t share = std::min(size, product.inputs) / ((tiles.size() + Panels - 1) / Panels) * kPanel;
   const float* weights = product.weights + panel * stride;
-  alignas(64) float sums[kMostTiles][On::kRows * kOutputs];
+  alignas(64) float sums[kMaxTiles][On::kRows * kOutputs];
   for (std::size_t t = 0; t < tiles.size(); ++t)
     for (std::size_t r = 0; r < tiles[t].count; ++r)
       std::memcpy(&sums[t][r * kOutputs], product.biases + panel * kPanel, kOutputs * sizeof(float));

@@ -17,7 +17,7 @@ struct Product {
   const float* weights;  // for each panel those of the first input, of the second, …
   const float* biases;   // padded to whole panels
   float* to;
-  float least;  // of a result: ReLU costs next to nothing here
+  float min;  // of a result: ReLU costs next to nothing here
 };
 
 struct Multiplier {

@@ -13,7 +13,7 @@ namespace {
 
 using Bits = std::uint64_t;  // one for each input that counts, the first is the lowest
 constexpr std::size_t kBits = 64, kBlock = 2 * kBits;
-constexpr std::size_t kMostCompared = 8;  // of them: more take longer than they save
+constexpr std::size_t kMaxCompared = 8;  // of them: more take longer than they save
 
 Bits not_zero(const float* numbers, std::size_t count) {
   Bits bits = 0;
@@ -86,8 +86,8 @@ class Tiles::Counting {
   [[gnu::target("popcnt")]]
 #endif
   std::size_t
-  most_like(std::size_t row, std::span<const std::uint8_t> candidates) const {
-    std::size_t best = 0, compared = std::min(each_, kMostCompared);
+  max_like(std::size_t row, std::span<const std::uint8_t> candidates) const {
+    std::size_t best = 0, compared = std::min(each_, kMaxCompared);
     int fewest = INT32_MAX;
     for (std::size_t c = 0; c < candidates.size(); ++c) {
       int differing = 0;
@@ -120,7 +120,7 @@ Tiles::Tiles(const float* rows, std::size_t count, std::size_t inputs, Rules rul
 }
 
 void Tiles::choose(Counting& counting, std::size_t count) {
-  std::array<std::uint8_t, kMostTiles * kMostTileRows> order{};
+  std::array<std::uint8_t, kMaxTiles * kMaxTileRows> order{};
   std::iota(order.begin(), order.end(), 0);
   bool compares = count_ > 1 && counts_bits_quickly();
   for (std::size_t t = 0, first = 0; t < count_; first += tiles_[t++].count) {
@@ -128,11 +128,11 @@ void Tiles::choose(Counting& counting, std::size_t count) {
     std::size_t size = (count - first) / (count_ - t);
     for (std::size_t next = first + 1; next < first + size; ++next) {
       std::span left(&order[next], count - next);
-      if (compares) std::swap(left[0], left[counting.most_like(order[first], left)]);
+      if (compares) std::swap(left[0], left[counting.max_like(order[first], left)]);
       counting.add_to(order[first], counting.of(left[0]));
     }
     tiles_[t].count = static_cast<std::uint8_t>(size);
-    for (std::size_t r = 0; r < std::min(size, kMostTileRows); ++r) tiles_[t].rows[r] = order[first + r];
+    for (std::size_t r = 0; r < std::min(size, kMaxTileRows); ++r) tiles_[t].rows[r] = order[first + r];
   }
 }
 

@@ -14,8 +14,8 @@
 namespace troupe::serve {
 
 inline constexpr std::size_t kPanel = 16;  // outputs whose weights for an input lie together: a cache line
-inline constexpr std::size_t kMostTileRows = 3;
-inline constexpr std::size_t kMostTiles = 16;  // at a time: each row is compared with all others
+inline constexpr std::size_t kMaxTileRows = 3;
+inline constexpr std::size_t kMaxTiles = 16;  // at a time: each row is compared with all others
 
 // For each input that counts, in their order: where its weights are in a panel, and what each row has there.
 union TileWord {
@@ -25,7 +25,7 @@ union TileWord {
 
 struct Tile {
   std::uint8_t count = 0;
-  std::array<std::uint8_t, kMostTileRows> rows{};
+  std::array<std::uint8_t, kMaxTileRows> rows{};
 };
 
 class Tiles {
@@ -49,7 +49,7 @@ class Tiles {
   void choose(Counting& counting, std::size_t count);
 
   std::size_t count_, block_size_;
-  std::array<Tile, kMostTiles> tiles_;
+  std::array<Tile, kMaxTiles> tiles_;
   std::unique_ptr<TileWord[]> words_;
   std::vector<TileWord*> begins_;
 };

@@ -46,7 +46,7 @@ InstalledEngines engines_in_path(const EngineOptions& options, const std::vector
 }
 
 PythonEnvironment inspect_python(const ProcessOptions& script, const std::stop_token& unwanted) {
-  folders::TemporaryFolder directory;
+  directories::TemporaryDirectory directory;
   ProcessOptions options = script;
   options.command.push_back(directory.path() + "/engines.json");
   ReplicaProgram program(options);

@@ -12,7 +12,6 @@
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
 #include "actors/serve/registry/registry.h"
-#include "troupe/errors.h"
 
 namespace troupe::serve {
 namespace {

@@ -1,6 +1,5 @@
 #include "actors/serve/process/make_processes.h"
 
-#include <fmt/core.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -39,14 +38,14 @@ std::string sibling_program(const std::string& name) {
 }
 
 // The original directories come last, for the plugins that a library loads from its own directory.
-std::string library_path_of(const ModelVersion& version, const std::string& folder,
+std::string library_path_of(const ModelVersion& version, const std::string& directory,
                             const std::vector<std::string>& environment) {
   constexpr std::string_view kName = "LD_LIBRARY_PATH=";
   std::string copies;
   std::string originals;
   for (const ModelFile& file : version.files) {
     if (!is_library(file)) continue;
-    copies += fs::path(place_in(folder, file)).parent_path().string() + ":";
+    copies += fs::path(place_in(directory, file)).parent_path().string() + ":";
     originals += ":" + fs::path(file.path.substr(kLibraryPrefix.size())).parent_path().string();
   }
   const char* inherited = std::getenv("LD_LIBRARY_PATH");
@@ -81,7 +80,7 @@ ProcessOptions process_options(const std::vector<std::string>& command, const Mo
                      options.warmup.requests.size(),
                      options.max_concurrency};
   if (std::string keeper = sibling_program("troupe"); !keeper.empty())
-    out.command = {keeper, std::string(kKeeperArgument), std::to_string(::getpid())};
+    out.command = {keeper, std::string(kReplicaSupervisorArgument), std::to_string(::getpid())};
   // The variables of the dynamic loader must not apply to the keeper.
   std::vector<std::string> for_loader;
   for (const std::string& variable : options.environment)

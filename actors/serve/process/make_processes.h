@@ -10,7 +10,7 @@ namespace troupe::serve {
 
 // `troupe --keep-replica PARENT_PID COMMAND…` runs a replica, and terminates its descendants when the replica
 // or the parent exits.
-inline constexpr std::string_view kKeeperArgument = "--keep-replica";
+inline constexpr std::string_view kReplicaSupervisorArgument = "--keep-replica";
 
 // Returns the options that run the command under a keeper.
 ProcessOptions process_options(const std::vector<std::string>& command, const ModelVersion& version,

@@ -38,7 +38,7 @@ class ModelDirectory {
   ModelVersion version_;
   Blobs blobs_;
   std::string program_;
-  folders::TemporaryFolder directory_;
+  directories::TemporaryDirectory directory_;
   std::mutex mutex_;
   int lock_ = -1;
 };

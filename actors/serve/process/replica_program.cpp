@@ -6,7 +6,7 @@
 namespace troupe::serve {
 
 ReplicaProgram::ReplicaProgram(const ProcessOptions& options)
-    : program_({.command = options.command, .environment = options.environment, .folder = options.folder}),
+    : program_({.command = options.command, .environment = options.environment, .folder = options.directory}),
       title_(options.title) {}
 
 bool ReplicaProgram::runs(std::chrono::milliseconds limit) {

@@ -15,7 +15,7 @@ namespace troupe::serve {
 struct ProcessOptions {
   std::vector<std::string> command;
   std::vector<std::string> environment;  // NAME=value
-  std::string folder;                    // The working directory, with the model's files.
+  std::string directory;                 // The working directory, with the model's files.
   std::string title;                     // The prefix of each line of its output.
   ProcessLimits limits;
   std::size_t warmup_requests = 0;

@@ -17,7 +17,7 @@ namespace {
 using simdjson::dom::element;
 using simdjson::dom::element_type;
 
-constexpr std::int64_t kMostDimensions = 12;
+constexpr std::int64_t kMaxDimensions = 12;
 
 std::string text_of(const element& from, const char* what) {
   std::string_view text;
@@ -30,12 +30,12 @@ Shape read_shape(const element& from, const std::string& name) {
   if (from.get(sizes) != simdjson::SUCCESS)
     throw BadRequest("the shape of input " + name + " must be a list");
   Shape out;
-  out.reserve(std::min<std::size_t>(sizes.size(), kMostDimensions));
+  out.reserve(std::min<std::size_t>(sizes.size(), kMaxDimensions));
   for (element one : sizes) {
     std::int64_t size = 0;
-    if (one.get(size) != simdjson::SUCCESS || size < 0 || out.size() == kMostDimensions)
+    if (one.get(size) != simdjson::SUCCESS || size < 0 || out.size() == kMaxDimensions)
       throw BadRequest(fmt::format("the shape of input {} must be a list of at most {} integers >= 0", name,
-                                   kMostDimensions));
+                                   kMaxDimensions));
     out.push_back(size);
   }
   return out;
@@ -228,12 +228,12 @@ std::uint64_t number_of(const element& from, const char* key) {
   return number;
 }
 
-bool truth_of(const element& from, const char* key, bool otherwise) {
-  bool truth = otherwise;
+bool boolean_of(const element& from, const char* key, bool otherwise) {
+  bool boolean = otherwise;
   element found;
-  if (from.at_key(key).get(found) == simdjson::SUCCESS && found.get(truth) != simdjson::SUCCESS)
+  if (from.at_key(key).get(found) == simdjson::SUCCESS && found.get(boolean) != simdjson::SUCCESS)
     throw BadRequest("the parameter " + std::string(key) + " must be true or false");
-  return truth;
+  return boolean;
 }
 
 std::string other_parameters(const element& from) {
@@ -328,7 +328,7 @@ void read_outputs(const element& from, InferRequest& into) {
     wanted.is_binary = into.is_binary;
     if (one.at_key("parameters").get(part) == simdjson::SUCCESS) {
       refuse_shared_memory(one, wanted.name);
-      wanted.is_binary = truth_of(part, "binary_data", into.is_binary);
+      wanted.is_binary = boolean_of(part, "binary_data", into.is_binary);
       wanted.classes =
           static_cast<std::int64_t>(std::min<std::uint64_t>(number_of(part, "classification"), INT32_MAX));
     }
@@ -389,7 +389,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
   element part;
   if (all.at_key("id").get(part) == simdjson::SUCCESS && !part.is_null()) out.id = text_of(part, "the id");
   if (all.at_key("parameters").get(part) == simdjson::SUCCESS) {
-    out.is_binary = truth_of(part, "binary_data_output", false);
+    out.is_binary = boolean_of(part, "binary_data_output", false);
     out.priority = number_of(part, "priority");
     out.timeout = number_of(part, "timeout");
     out.parameters = other_parameters(part);
@@ -414,7 +414,7 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
 bool asks_for_ready(const std::string& body) {
   simdjson::dom::parser parser;
   element all;
-  return parser.parse(body).get(all) == simdjson::SUCCESS && truth_of(all, "ready", false);
+  return parser.parse(body).get(all) == simdjson::SUCCESS && boolean_of(all, "ready", false);
 }
 
 }  // namespace troupe::serve

@@ -13,7 +13,7 @@ constexpr std::pair<DType, std::string_view> kDatatypes[] = {
     {DType::i8, "INT8"},   {DType::i16, "INT16"},    {DType::u16, "UINT16"}, {DType::u32, "UINT32"},
     {DType::u64, "UINT64"}};
 
-constexpr std::int64_t kMostElements = std::int64_t{1} << 40;
+constexpr std::int64_t kMaxElements = std::int64_t{1} << 40;
 
 }  // namespace
 
@@ -57,7 +57,7 @@ bool fits(const Shape& given, const Shape& expected) {
 std::int64_t count_of(const Shape& shape) {
   std::int64_t count = 1;
   for (std::int64_t size : shape) {
-    if (size < 0 || (size > 0 && count > kMostElements / size)) return -1;
+    if (size < 0 || (size > 0 && count > kMaxElements / size)) return -1;
     count *= size;
   }
   return count;

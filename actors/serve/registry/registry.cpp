@@ -25,7 +25,7 @@ using nlohmann::ordered_json;
 
 constexpr int kRecordFormat = 1;
 constexpr std::size_t kIdDigits = 12;
-constexpr std::size_t kMostFiles = 100'000;
+constexpr std::size_t kMaxFiles = 100'000;
 constexpr int kTries = 100;
 
 std::string folder_of(const std::string& model) { return "models/" + model; }
@@ -104,11 +104,11 @@ void check_name(const std::string& name, const char* what) {
         name);
 }
 
-std::string place_in(const std::string& folder, const ModelFile& file) {
+std::string place_in(const std::string& directory, const ModelFile& file) {
   fs::path path(file.path);
   if (path.empty() || path.is_absolute() || std::find(path.begin(), path.end(), "..") != path.end())
     throw_invalid("the model file \"{}\" is outside the model's directory; push the model again", file.path);
-  return (folder / path).string();
+  return (directory / path).string();
 }
 
 namespace {
@@ -116,8 +116,8 @@ namespace {
 std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
   std::vector<ModelFile> out;
   auto add = [&](const fs::path& file, const std::string& name) {
-    if (out.size() == kMostFiles)
-      throw_invalid(path + " has more than " + std::to_string(kMostFiles) + " files");
+    if (out.size() == kMaxFiles)
+      throw_invalid(path + " has more than " + std::to_string(kMaxFiles) + " files");
     out.push_back({name, blobs.add_file(file.string()), fs::file_size(file)});
   };
   std::error_code none;
@@ -260,8 +260,8 @@ std::vector<ModelVersion> Registry::versions(const std::string& model) const {
       if (!names(blobs_, name, blob)) continue;  // it was removed meanwhile
       fail_without(blob, model);
     }
-    for (const auto& [label, labelled] : labels)
-      if (labelled == blob) out.back().labels.push_back(label.substr(label.rfind('/') + 1));
+    for (const auto& [label, labeled] : labels)
+      if (labeled == blob) out.back().labels.push_back(label.substr(label.rfind('/') + 1));
   }
   std::sort(out.begin(), out.end(),
             [](const ModelVersion& a, const ModelVersion& b) { return a.number < b.number; });
@@ -312,9 +312,9 @@ std::uint64_t Registry::remove(const ModelVersion& version) {
   return blobs_.collect(all);
 }
 
-void Registry::pull(const ModelVersion& version, const std::string& folder) const {
+void Registry::pull(const ModelVersion& version, const std::string& directory) const {
   for (const ModelFile& file : version.files) {
-    fs::path to = place_in(folder, file);
+    fs::path to = place_in(directory, file);
     fs::create_directories(to.parent_path());
     fs::copy_file(blobs_.path(file.blob), to, fs::copy_options::overwrite_existing);
     fs::permissions(

@@ -32,7 +32,7 @@ class Registry {
   // Its files go too, but what others have or what is being served. The bytes that are free now.
   std::uint64_t remove(const ModelVersion& version);
   // Makes the folder, and writes its files there.
-  void pull(const ModelVersion& version, const std::string& folder) const;
+  void pull(const ModelVersion& version, const std::string& directory) const;
 
  private:
   ModelVersion add_version(const std::string& model, std::vector<ModelFile> files,
@@ -42,6 +42,6 @@ class Registry {
 };
 
 // Its path there. InvalidArgument: its name leads elsewhere.
-std::string place_in(const std::string& folder, const ModelFile& file);
+std::string place_in(const std::string& directory, const ModelFile& file);
 
 }  // namespace troupe::serve

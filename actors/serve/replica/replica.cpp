@@ -10,7 +10,6 @@
 #include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/load_model.h"
 #include "troupe/context.h"
-#include "troupe/errors.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
 

@@ -98,7 +98,7 @@ const Served& Rollout::run() {
   is_tested_ = true;
   // An autoscaled version starts with the replicas that the current load has required.
   std::uint32_t replicas = deployment_.replicas;
-  if (deployment_.scaling.most > 0 && previous_.versions.size() == 1 && next_.versions.size() == 1)
+  if (deployment_.scaling.max > 0 && previous_.versions.size() == 1 && next_.versions.size() == 1)
     replicas = std::max(replicas, previous_.versions[0].host->wanted_replicas());
   for (const auto& host : loaded_) {
     host->limit_replicas(1);

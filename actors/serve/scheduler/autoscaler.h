@@ -24,7 +24,7 @@ class Autoscaler {
   std::uint32_t replicas() const { return replicas_; }
 
  private:
-  struct Look {
+  struct Sample {
     Time at;
     double in_progress;
     std::uint32_t needed;
@@ -33,7 +33,7 @@ class Autoscaler {
 
   Scaling rules_;
   std::uint32_t replicas_;
-  std::deque<Look> looks_;  // the latest last
+  std::deque<Sample> looks_;  // the latest last
   Time begun_{};
 };
 

@@ -104,7 +104,7 @@ void Host::scale(std::uint32_t replicas, const Scaling& scaling) {
   if (computes_here_) return;
   std::lock_guard lock(mutex_);
   scaler_.reset();
-  if (scaling.most > 0) scaler_.emplace(scaling, std::max(replicas, replicas_.load()));
+  if (scaling.max > 0) scaler_.emplace(scaling, std::max(replicas, replicas_.load()));
   wanted_ = scaler_ ? scaler_->replicas() : std::max<std::uint32_t>(replicas, 1);
   adapt();
   if (!timer_.joinable()) timer_ = std::thread([this] { run_timer_thread(); });
@@ -335,9 +335,9 @@ void Host::enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds 
   set_deadline(*work, work->came + timeout);
   // A model at zero replicas starts one at once.
   if (wanted_ == 0) has_deadline_.notify_one();
-  bool is_news = queue_.is_worth_a_look();
+  bool is_update = queue_.is_worth_a_look();
   lock.unlock();  // Otherwise, the thread that wakes up would block on it.
-  if (is_news) has_work_.notify_one();
+  if (is_update) has_work_.notify_one();
 }
 
 void Host::run_replica_thread(std::uint32_t number) {

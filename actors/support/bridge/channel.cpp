@@ -71,7 +71,7 @@ void Channel::accept(const OnIdle& on_idle) {
 
 void Channel::remove_directory() {
   std::error_code ignored;
-  std::filesystem::remove_all(folder_.path(), ignored);
+  std::filesystem::remove_all(temporary_.path(), ignored);
 }
 
 bool Channel::send(std::string_view bytes, const OnIdle& on_idle) {

@@ -43,8 +43,8 @@ class Channel {
   void listen();
   void close_all();
 
-  folders::TemporaryFolder folder_;
-  std::string directory_ = folder_.path();
+  directories::TemporaryDirectory temporary_;
+  std::string directory_ = temporary_.path();
   int listener_ = -1;
   int connection_ = -1;
   int open_directory_ = -1;  // Provides the short path.

@@ -10,7 +10,7 @@
 
 #include "troupe/errors.h"
 
-namespace troupe::folders {
+namespace troupe::directories {
 namespace {
 
 namespace fs = std::filesystem;
@@ -30,7 +30,7 @@ void remove_abandoned(const fs::path& in) {
 
 }  // namespace
 
-TemporaryFolder::TemporaryFolder() {
+TemporaryDirectory::TemporaryDirectory() {
   fs::path above = fs::temp_directory_path();
   remove_abandoned(above);
   path_ = (above / (std::string(kPrefix) + std::to_string(::getpid()) + "-XXXXXX")).string();
@@ -38,9 +38,9 @@ TemporaryFolder::TemporaryFolder() {
     throw_failure(system_error(errno, fmt::format("cannot create the directory {}", path_)));
 }
 
-TemporaryFolder::~TemporaryFolder() {
+TemporaryDirectory::~TemporaryDirectory() {
   std::error_code none;
   fs::remove_all(path_, none);
 }
 
-}  // namespace troupe::folders
+}  // namespace troupe::directories

@@ -4,18 +4,18 @@
 
 #include <string>
 
-namespace troupe::folders {
+namespace troupe::directories {
 
-class TemporaryFolder {
+class TemporaryDirectory {
  public:
-  TemporaryFolder();  // Failure: it cannot be made
-  ~TemporaryFolder();
-  TemporaryFolder(const TemporaryFolder&) = delete;
-  TemporaryFolder& operator=(const TemporaryFolder&) = delete;
+  TemporaryDirectory();  // Failure: it cannot be made
+  ~TemporaryDirectory();
+  TemporaryDirectory(const TemporaryDirectory&) = delete;
+  TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;
   const std::string& path() const { return path_; }
 
  private:
   std::string path_;
 };
 
-}  // namespace troupe::folders
+}  // namespace troupe::directories

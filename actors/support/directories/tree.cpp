@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <filesystem>
 #include <optional>
 #include <set>
@@ -15,7 +14,7 @@
 #include "troupe/http.h"
 #include "troupe/program.h"
 
-namespace troupe::folders {
+namespace troupe::directories {
 namespace {
 
 namespace fs = std::filesystem;
@@ -33,8 +32,8 @@ std::string to_word(const std::string& path) {
 }
 
 // What `git` says about the folder; nothing: it cannot, or is not installed.
-std::optional<std::string> ask_git(const std::string& folder, const std::vector<std::string>& words) {
-  std::vector<std::string> command = {"git", "-C", folder};
+std::optional<std::string> ask_git(const std::string& directory, const std::vector<std::string>& words) {
+  std::vector<std::string> command = {"git", "-C", directory};
   command.insert(command.end(), words.begin(), words.end());
   std::string text;
   try {
@@ -48,17 +47,17 @@ std::optional<std::string> ask_git(const std::string& folder, const std::vector<
 }
 
 // Paths that a .gitignore names, whether the folder is a repository or not.
-std::set<std::string> ignored_in(const std::string& folder) {
+std::set<std::string> ignored_in(const std::string& directory) {
   const std::vector<std::string> question = {"ls-files",           "-o",          "-i",
                                              "--exclude-standard", "--directory", "-z"};
-  auto said = ask_git(folder, question);
+  auto said = ask_git(directory, question);
   if (!said) {
-    TemporaryFolder repository;
+    TemporaryDirectory repository;
     const std::string& empty = repository.path();
     if (ask_git(empty, {"init", "-q", "--bare"})) {
       std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
       words.insert(words.end(), question.begin(), question.end());
-      said = ask_git(folder, words);
+      said = ask_git(directory, words);
     }
   }
   std::set<std::string> out;
@@ -70,32 +69,33 @@ std::set<std::string> ignored_in(const std::string& folder) {
   return out;
 }
 
-std::vector<std::string> files_of(const std::string& folder, const std::set<std::string>& left_out) {
+std::vector<std::string> files_of(const std::string& directory, const std::set<std::string>& left_out) {
   std::vector<std::string> out;
-  for (fs::recursive_directory_iterator at(folder), end; at != end; ++at) {
-    std::string path = at->path().lexically_relative(folder).generic_string();
+  for (fs::recursive_directory_iterator at(directory), end; at != end; ++at) {
+    std::string path = at->path().lexically_relative(directory).generic_string();
     if (at->path().filename() == ".git" || left_out.count(path) > 0) {
       if (at->is_directory() && !at->is_symlink()) at.disable_recursion_pending();
       continue;
     }
     if (at->is_symlink() || at->is_regular_file() || at->is_directory()) out.push_back(path);
-    if (out.size() > kMostFiles)
+    if (out.size() > kMaxFiles)
       throw_invalid(
           fmt::format("{} has more than {} files; use a smaller directory or exclude files in .gitignore",
-                      folder, kMostFiles));
+                      directory, kMaxFiles));
   }
   return out;
 }
 
-Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::string>& files,
-                std::uint64_t most_bytes) {
+Tree pack_files(Blobs& blobs, const std::string& directory, const std::vector<std::string>& files,
+                std::uint64_t max_bytes) {
   Tree out;
   std::string list = std::string(kDirectoryListingFormat) + "\n";
   for (const std::string& path : files) {
-    fs::path file = fs::path(folder) / path;
+    fs::path file = fs::path(directory) / path;
     if (fs::is_symlink(file)) {
       fs::path target = fs::read_symlink(file);
-      if (target.string().starts_with(folder + "/")) target = target.lexically_relative(file.parent_path());
+      if (target.string().starts_with(directory + "/"))
+        target = target.lexically_relative(file.parent_path());
       fs::path from_top = (fs::path(path).parent_path() / target).lexically_normal();
       if (from_top.is_absolute() || *from_top.begin() == "..") out.outside_links.push_back(path);
       list += "l " + to_word(target.string()) + " " + to_word(path) + "\n";
@@ -106,9 +106,9 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
       continue;
     }
     out.bytes += fs::file_size(file);
-    if (out.bytes > most_bytes)
+    if (out.bytes > max_bytes)
       throw_invalid(fmt::format(
-          "{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore", folder));
+          "{} is larger than 2GiB; use a smaller directory or exclude files in .gitignore", directory));
     bool runs = (fs::status(file).permissions() & fs::perms::owner_exec) != fs::perms::none;
     out.blobs.push_back(blobs.add_file(file.string()));
     list += std::string(runs ? "x " : "- ") + out.blobs.back() + " " + to_word(path) + "\n";
@@ -120,27 +120,27 @@ Tree pack_files(Blobs& blobs, const std::string& folder, const std::vector<std::
 
 }  // namespace
 
-Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out) {
-  std::set<std::string> ignored = ignored_in(folder);
+Tree pack(Blobs& blobs, const std::string& directory, const std::string& left_out) {
+  std::set<std::string> ignored = ignored_in(directory);
   ignored.insert(left_out);
-  return pack_files(blobs, folder, files_of(folder, ignored), kMostBytes);
+  return pack_files(blobs, directory, files_of(directory, ignored), kMaxBytes);
 }
 
-Tree pack_whole(Blobs& blobs, const std::string& folder) {
+Tree pack_all(Blobs& blobs, const std::string& directory) {
   std::vector<std::string> files;
-  for (const auto& entry : fs::recursive_directory_iterator(folder)) {
+  for (const auto& entry : fs::recursive_directory_iterator(directory)) {
     if (entry.is_symlink() || entry.is_regular_file() || entry.is_directory())
-      files.push_back(entry.path().lexically_relative(folder));
-    if (files.size() > 10 * kMostFiles)
-      throw_invalid(fmt::format("{} has more than {} files; store them in an archive instead", folder,
-                                10 * kMostFiles));
+      files.push_back(entry.path().lexically_relative(directory));
+    if (files.size() > 10 * kMaxFiles)
+      throw_invalid(fmt::format("{} has more than {} files; store them in an archive instead", directory,
+                                10 * kMaxFiles));
   }
-  return pack_files(blobs, folder, files, UINT64_MAX);
+  return pack_files(blobs, directory, files, UINT64_MAX);
 }
 
-void unpack(Blobs& blobs, const std::string& tree, const std::string& folder) {
+void unpack(Blobs& blobs, const std::string& tree, const std::string& directory) {
   checked(unpack_listing(
-      blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, folder));
+      blobs.read(tree), [&](const std::string& blob) { return blobs.path(blob); }, directory));
 }
 
-}  // namespace troupe::folders
+}  // namespace troupe::directories

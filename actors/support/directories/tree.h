@@ -9,7 +9,7 @@
 
 #include "troupe/blob.h"
 
-namespace troupe::folders {
+namespace troupe::directories {
 
 struct Tree {
   std::string blob;                // the list
@@ -18,14 +18,14 @@ struct Tree {
   std::vector<std::string> outside_links;  // The paths of the symbolic links whose targets are outside.
 };
 
-inline constexpr std::uint64_t kMostBytes = std::uint64_t{2} << 30;
-inline constexpr std::size_t kMostFiles = 20'000;
+inline constexpr std::uint64_t kMaxBytes = std::uint64_t{2} << 30;
+inline constexpr std::size_t kMaxFiles = 20'000;
 
 // A program's folder: without what Git ignores there, Git's own files, and `left_out`, a path inside of it.
 // InvalidArgument: it is larger than the limits.
-Tree pack(Blobs& blobs, const std::string& folder, const std::string& left_out = "");
+Tree pack(Blobs& blobs, const std::string& directory, const std::string& left_out = "");
 // What a program has made: all its files, of any size. InvalidArgument: it has too many files.
-Tree pack_whole(Blobs& blobs, const std::string& folder);
-void unpack(Blobs& blobs, const std::string& tree, const std::string& folder);
+Tree pack_all(Blobs& blobs, const std::string& directory);
+void unpack(Blobs& blobs, const std::string& tree, const std::string& directory);
 
-}  // namespace troupe::folders
+}  // namespace troupe::directories

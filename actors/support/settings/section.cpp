@@ -12,7 +12,6 @@
 #include "core/base/labels.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
-#include "troupe/errors.h"
 
 namespace troupe::settings {
 namespace {
@@ -61,11 +60,11 @@ std::string joined(std::initializer_list<const char*> names) {
 
 std::string suggestion(const std::string& wrong, const std::vector<std::string>& candidates) {
   std::string best;
-  std::size_t least = std::min<std::size_t>(3, wrong.size());
+  std::size_t min = std::min<std::size_t>(3, wrong.size());
   for (const auto& one : candidates) {
     bool has_swapped_letters = std::is_permutation(wrong.begin(), wrong.end(), one.begin(), one.end());
-    if (std::size_t d = has_swapped_letters ? 1 : distance(wrong, one); d < least) {
-      least = d;
+    if (std::size_t d = has_swapped_letters ? 1 : distance(wrong, one); d < min) {
+      min = d;
       best = one;
     }
   }
@@ -152,24 +151,23 @@ std::optional<double> Section::number(const char* key) const {
   fail(fmt::format("{} must be a number, got \"{}\"", key, show(value)), node(key));
 }
 
-std::int64_t Section::integer(const char* key, std::int64_t otherwise, std::int64_t least,
-                              std::int64_t most) const {
+std::int64_t Section::integer(const char* key, std::int64_t otherwise, std::int64_t min,
+                              std::int64_t max) const {
   if (!has(key)) return otherwise;
   Value value = to_value(node(key));
   const auto* number = std::get_if<std::int64_t>(&value);
-  if (number == nullptr || *number < least || *number > most)
-    fail(fmt::format(
-             "{} must be an integer {}, got \"{}\"", key,
-             most == INT64_MAX ? fmt::format(">= {}", least) : fmt::format("from {} to {}", least, most),
-             show(value)),
+  if (number == nullptr || *number < min || *number > max)
+    fail(fmt::format("{} must be an integer {}, got \"{}\"", key,
+                     max == INT64_MAX ? fmt::format(">= {}", min) : fmt::format("from {} to {}", min, max),
+                     show(value)),
          node(key));
   return *number;
 }
 
-bool Section::truth(const char* key, bool otherwise) const {
+bool Section::boolean(const char* key, bool otherwise) const {
   if (!has(key)) return otherwise;
   Value value = to_value(node(key));
-  if (const bool* truth = std::get_if<bool>(&value)) return *truth;
+  if (const bool* boolean = std::get_if<bool>(&value)) return *boolean;
   fail(fmt::format("{} must be true or false, got \"{}\"", key, show(value)), node(key));
 }
 

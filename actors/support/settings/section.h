@@ -49,8 +49,8 @@ class Section {
   std::optional<double> number(const char* key) const;
   double number(const char* key, double otherwise) const { return number(key).value_or(otherwise); }
   // A whole number within bounds.
-  std::int64_t integer(const char* key, std::int64_t otherwise, std::int64_t least, std::int64_t most) const;
-  bool truth(const char* key, bool otherwise) const;
+  std::int64_t integer(const char* key, std::int64_t otherwise, std::int64_t min, std::int64_t max) const;
+  bool boolean(const char* key, bool otherwise) const;
   double seconds(const char* key) const;  // A duration (<troupe/text.h>), or 0 if the key is absent.
   double bytes(const char* key) const;    // A size, or 0 if the key is absent.
   // Accepts a single value or a list of values, and returns none if the key is absent.

@@ -37,7 +37,7 @@ std::string show_number(double number) {
 std::string show(const Value& value) {
   struct {
     std::string operator()(std::monostate) const { return "None"; }
-    std::string operator()(bool truth) const { return truth ? "True" : "False"; }
+    std::string operator()(bool boolean) const { return boolean ? "True" : "False"; }
     std::string operator()(std::int64_t number) const { return std::to_string(number); }
     std::string operator()(double number) const { return show_number(number); }
     std::string operator()(const std::string& text) const { return text; }

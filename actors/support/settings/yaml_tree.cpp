@@ -12,8 +12,8 @@
 namespace troupe::settings {
 namespace {
 
-constexpr std::size_t kMostNodes = 5'000'000;  // aliases can multiply a few lines without end
-constexpr std::size_t kMostCopiedBytes = std::size_t{256} << 20;
+constexpr std::size_t kMaxNodes = 5'000'000;  // aliases can multiply a few lines without end
+constexpr std::size_t kMaxCopiedBytes = std::size_t{256} << 20;
 constexpr int kDeepest = 200;
 
 using Kind = YamlNode::Kind;
@@ -72,11 +72,11 @@ class Parser {
     if (depth > kDeepest)
       fail(fmt::format("the file is nested more than {} levels deep after expanding aliases", kDeepest),
            line);
-    if (++count_ > kMostNodes)
-      fail(fmt::format("the file has more than {} YAML nodes after expanding aliases", kMostNodes), line);
+    if (++count_ > kMaxNodes)
+      fail(fmt::format("the file has more than {} YAML nodes after expanding aliases", kMaxNodes), line);
     copied_bytes_ += of.text.size();
-    if (copied_bytes_ > kMostCopiedBytes)
-      fail(fmt::format("anchors and aliases repeat more than {}MiB of text", kMostCopiedBytes >> 20), line);
+    if (copied_bytes_ > kMaxCopiedBytes)
+      fail(fmt::format("anchors and aliases repeat more than {}MiB of text", kMaxCopiedBytes >> 20), line);
     for (const YamlNode& one : of.items) count_copy(one, depth + 1, line);
     for (const auto& [key, value] : of.pairs) {
       count_copy(key, depth + 1, line);
@@ -111,7 +111,7 @@ class Parser {
   YamlNode node(const yaml_event_t& event, int depth) {
     auto line = event.start_mark.line;
     if (depth > kDeepest) fail(fmt::format("the file is nested more than {} levels deep", kDeepest), line);
-    if (++count_ > kMostNodes) fail(fmt::format("the file has more than {} YAML nodes", kMostNodes), line);
+    if (++count_ > kMaxNodes) fail(fmt::format("the file has more than {} YAML nodes", kMaxNodes), line);
     YamlNode out;
     out.line = static_cast<int>(line) + 1;
     if (event.type == YAML_ALIAS_EVENT) {

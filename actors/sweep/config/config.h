@@ -59,7 +59,7 @@ struct Plan {
   std::string name, description;
   std::string program;               // as the file names it; empty: a function of the program that sweeps
   std::vector<std::string> command;  // with its ${…}; empty: trials are functions of the program
-  std::string folder;                // that commands run in
+  std::string directory;             // that commands run in
   Space space;
   std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
   Metric metric;                           // A report of this metric is a step.
@@ -102,7 +102,7 @@ inline constexpr int kSweepVersion = 2;
 struct PlanSource {
   std::string file;  // for messages
   std::string text;  // YAML or JSON, in any encoding that people save
-  std::string folder;
+  std::string directory;
   // "run_cap=20", "troupe.seed=1": what the command line says beside it.
   std::vector<std::string> changes;
   // A stored sweep is read by the rules of its version, so that its trials keep their parameters. Version 2

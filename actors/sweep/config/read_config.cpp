@@ -160,8 +160,8 @@ void read_own(const Section& from, Plan& to) {
   to.needs.memory = from.bytes("memory");
   to.needs.node = from.text("node");
   to.keep = static_cast<std::uint32_t>(from.integer("keep", 5, 0, 1'000'000));
-  to.answers_wandb = from.truth("wandb", true);
-  if (from.truth("functions", false)) to.command.clear();
+  to.answers_wandb = from.boolean("wandb", true);
+  if (from.boolean("functions", false)) to.command.clear();
   if (to.needs.nodes > 1 && (to.command.empty() || !to.needs.node.empty()))
     from.fail(fmt::format("nodes must be 1 if node or functions is set, got {}", to.needs.nodes),
               from.node("nodes"));
@@ -209,7 +209,7 @@ Plan read_plan(const PlanSource& source) {
              {"apiVersion", "kind", "controller", "job", "image_uri", "scheduler"});
   Plan plan;
   plan.version = source.version;
-  plan.folder = source.folder;
+  plan.directory = source.directory;
   plan.name = all.text("name");
   plan.description = all.text("description");
   plan.program = all.text("program");

@@ -17,7 +17,7 @@ using settings::suggestion;
 namespace {
 
 using Kind = Distribution::Kind;
-constexpr std::size_t kMostValues = 1'000'000;
+constexpr std::size_t kMaxValues = 1'000'000;
 constexpr int kDeepest = 16;
 
 struct Named {
@@ -63,9 +63,8 @@ std::vector<Value> values_of(const Section& from, const char* key, int version) 
   const YamlNode& list = from.node(key);
   if (list.kind != YamlNode::Kind::list)
     from.fail(fmt::format("{} must be a list, such as [1, 2, 3]", key), list);
-  if (list.items.size() > kMostValues)
-    from.fail(fmt::format("{} must have at most {} items, got {}", key, kMostValues, list.items.size()),
-              list);
+  if (list.items.size() > kMaxValues)
+    from.fail(fmt::format("{} must have at most {} items, got {}", key, kMaxValues, list.items.size()), list);
   std::vector<Value> out;
   for (const YamlNode& one : list.items) out.push_back(listed_value(one, version));
   return out;

@@ -16,7 +16,7 @@ Stopping read_bands(const Section& from, int version) {
   out.eta = from.number("eta", 3);
   if (!(out.eta > 1)) from.fail(fmt::format("eta must be > 1, got {}", out.eta), from.node("eta"));
   out.brackets = static_cast<int>(from.integer("s", 0, 1, 100));
-  out.strict = from.truth("strict", version >= 2);
+  out.strict = from.boolean("strict", version >= 2);
   if (out.min == 0 && (out.max == 0 || out.brackets == 0))
     from.fail("early_terminate requires min_iter, or both max_iter and s");
   return out;
@@ -36,7 +36,7 @@ Stopping read_stopping(const Section& troupe) {
   out.min = from.integer("min", 1, 1, INT64_MAX);
   out.max = from.integer("max", 0, 1, INT64_MAX);
   out.eta = static_cast<double>(from.integer("eta", 3, 2, 1000));
-  out.promote = from.truth("promote", false);
+  out.promote = from.boolean("promote", false);
   if (out.max != 0 && out.max < out.min)
     from.fail(fmt::format("max must be >= min ({}), got {}", out.min, out.max), from.node("max"));
   if (out.kind == Stopping::Kind::hyperband && out.max == 0)

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
-#include <iterator>
 
 #include "actors/support/checked.h"
 #include "actors/sweep/storage/directory.h"
@@ -17,9 +16,9 @@
 namespace troupe::sweep {
 namespace {
 
-const LibraryClasses<Conductor> known;
+const LibraryClasses<SweepController> known;
 
-constexpr std::size_t kMostNews = 100;
+constexpr std::size_t kMaxUpdate = 100;
 
 double now() {
   return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
@@ -27,27 +26,27 @@ double now() {
 
 }  // namespace
 
-Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) {
-  if (::access(journal_of(folder).c_str(), R_OK) != 0)
+SweepController::SweepController(const std::string& directory, bool goes_on) : directory_(directory) {
+  if (::access(journal_of(directory).c_str(), R_OK) != 0)
     throw_failure(Error(ErrorKind::not_found,
                         fmt::format("no sweep found in {}; a node must have access to the sweep directory, "
                                     "for example one started with `troupe node --cpus 0` on the same machine",
-                                    folder)));
-  journal_ = std::make_unique<RecordFile>(journal_of(folder), kJournalKind, [this](std::string_view text) {
+                                    directory)));
+  journal_ = std::make_unique<RecordFile>(journal_of(directory), kJournalKind, [this](std::string_view text) {
     Record record = decode_record(text);
     if (record.kind == Record::Kind::plan && !plan_) {
       plan_ = std::make_unique<Plan>(read_plan(record.source));
       state_ = std::make_unique<SweepState>(*plan_);
-      status_publisher_ = std::make_unique<StatusPublisher>(folder_, *plan_, *state_);
+      status_publisher_ = std::make_unique<StatusPublisher>(directory_, *plan_, *state_);
     }
     if (!state_) return;
     state_->apply(record);
     status_publisher_->take(record);
   });
-  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
+  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", directory);
   troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
-  results_ = std::make_unique<Results>(folder, *plan_);
-  files_ = std::make_unique<TrialFiles>(folder, *plan_, *state_);
+  results_ = std::make_unique<Results>(directory, *plan_);
+  files_ = std::make_unique<TrialFiles>(directory, *plan_, *state_);
   // What ran when the last one ended runs again.
   for (const TrialState& trial : state_->trials()) {
     files_->review(trial);
@@ -58,7 +57,7 @@ Conductor::Conductor(const std::string& folder, bool goes_on) : folder_(folder) 
 }
 
 // Nothing takes effect before the journal has it.
-void Conductor::commit() {
+void SweepController::commit() {
   journal_->write();
   for (std::uint32_t number : std::exchange(unreviewed_, {})) {
     bool is_active = std::any_of(active_.begin(), active_.end(),
@@ -67,17 +66,18 @@ void Conductor::commit() {
   }
 }
 
-void Conductor::announce(const std::string& notice) {
-  if (announced_.size() < kMostNews && announced_.insert(notice.substr(0, notice.find('\n'))).second)
-    news_.push_back(notice);
+void SweepController::announce(const std::string& notice) {
+  if (announced_.size() < kMaxUpdate && announced_.insert(notice.substr(0, notice.find('\n'))).second)
+    update_.push_back(notice);
 }
 
-void Conductor::write(const Record& record) {
+void SweepController::write(const Record& record) {
   journal_->add(encode_record(record));
   status_publisher_->take(record);
 }
 
-void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, const std::string& note) {
+void SweepController::end(std::uint32_t trial, std::uint32_t attempt, Ending ending,
+                          const std::string& note) {
   Record record;
   record.kind = Record::Kind::end;
   record.trial = trial;
@@ -99,13 +99,13 @@ void Conductor::end(std::uint32_t trial, std::uint32_t attempt, Ending ending, c
   // The state of a paused trial does not change when its process crashes or has to be terminated.
   bool is_unsaved =
       !was_running && (ending == Ending::failed || (ending == Ending::stopped && !note.empty()));
-  if (is_unsaved && news_.size() < kMostNews) news_.push_back(fmt::format("trial {}: {}", trial, note));
-  if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && news_.size() < kMostNews)
-    news_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
-                                state.status == TrialStatus::waiting ? "\nthe trial will be retried" : ""));
+  if (is_unsaved && update_.size() < kMaxUpdate) update_.push_back(fmt::format("trial {}: {}", trial, note));
+  if (was_running && !is_routine && !is_interrupted_ && !state.note.empty() && update_.size() < kMaxUpdate)
+    update_.push_back(fmt::format("trial {}: {}{}", trial, state.note,
+                                  state.status == TrialStatus::waiting ? "\nthe trial will be retried" : ""));
 }
 
-void Conductor::take_reports(const Message& message) {
+void SweepController::take_reports(const Message& message) {
   for (const std::string& notice : message.notices) announce(notice);
   for (const Report& report : message.reports) {
     std::optional<Record> record = state_->judge(message.trial, message.attempt, report, now());
@@ -120,7 +120,7 @@ void Conductor::take_reports(const Message& message) {
                          SweepState::kMaxMetrics));
 }
 
-Assignment Conductor::assign(std::uint32_t worker) {
+Assignment SweepController::assign(std::uint32_t worker) {
   // It asked before, and its answer was lost.
   if (auto lost = active_.extract(worker))
     end(lost.mapped().trial, lost.mapped().attempt, Ending::interrupted,
@@ -137,7 +137,7 @@ Assignment Conductor::assign(std::uint32_t worker) {
     } catch (const std::filesystem::filesystem_error& error) {
       error_ =
           fmt::format("cannot copy the checkpoint of trial {}: {}; fix that and run `troupe sweep resume {}`",
-                      record->trial, error.what(), folder_);
+                      record->trial, error.what(), directory_);
       is_interrupted_ = true;
       return {};
     }
@@ -158,7 +158,7 @@ Assignment Conductor::assign(std::uint32_t worker) {
           state_->usual_source()};
 }
 
-Answer Conductor::hear(const Message& message) {
+Answer SweepController::hear(const Message& message) {
   Answer answer;
   take_reports(message);
   auto active = active_.find(message.worker);
@@ -185,7 +185,7 @@ Answer Conductor::hear(const Message& message) {
 }
 
 // A function that was told to end gets time to save its files. One that does not report cannot be told.
-std::vector<std::uint32_t> Conductor::end_overdue_functions() {
+std::vector<std::uint32_t> SweepController::end_overdue_functions() {
   std::vector<std::uint32_t> overdue;
   for (auto& [worker, active] : active_) {
     TrialClock::Duration elapsed = active.clock.tick();
@@ -209,13 +209,13 @@ std::vector<std::uint32_t> Conductor::end_overdue_functions() {
   return overdue;
 }
 
-void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault) {
+void SweepController::lost(std::uint32_t worker, const std::string& why, bool at_fault) {
   auto active = active_.find(worker);
   if (active == active_.end()) return;
   std::uint32_t trial = active->second.trial;
   std::uint32_t attempt = active->second.attempt;
-  if (active->second.is_lent && news_.size() < kMostNews)
-    news_.push_back(fmt::format(
+  if (active->second.is_lent && update_.size() < kMaxUpdate)
+    update_.push_back(fmt::format(
         "trial {}: files saved since its last start may not have been copied back to the sweep directory",
         trial));
   active_.erase(active);
@@ -223,7 +223,7 @@ void Conductor::lost(std::uint32_t worker, const std::string& why, bool at_fault
   commit();
 }
 
-void Conductor::close(const std::string& why) {
+void SweepController::close(const std::string& why) {
   Record record;
   record.kind = Record::Kind::close;
   record.note = why;
@@ -233,35 +233,35 @@ void Conductor::close(const std::string& why) {
   state_->apply(record);
 }
 
-bool Conductor::is_still_run(std::uint32_t trial, std::uint32_t attempt) const {
+bool SweepController::is_still_run(std::uint32_t trial, std::uint32_t attempt) const {
   return std::any_of(active_.begin(), active_.end(), [&](const auto& one) {
     return one.second.trial == trial && one.second.attempt < attempt;
   });
 }
 
-std::string Conductor::lend_program() {
-  if (program_.empty()) program_ = DirectoryTransfer(folder_).send_program(plan_->folder);
+std::string SweepController::lend_program() {
+  if (program_.empty()) program_ = DirectoryTransfer(directory_).send_program(plan_->directory);
   return program_;
 }
 
-std::string Conductor::lend_trial(std::uint32_t worker) {
+std::string SweepController::lend_trial(std::uint32_t worker) {
   auto active = active_.find(worker);
   if (active == active_.end()) return {};  // an earlier conductor's: it is stopped with its first report
   active->second.is_lent = true;
-  return DirectoryTransfer(folder_).send_trial(active->second.trial,
-                                               folder_of(folder_, active->second.trial));
+  return DirectoryTransfer(directory_)
+      .send_trial(active->second.trial, folder_of(directory_, active->second.trial));
 }
 
-void Conductor::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel) {
+void SweepController::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel) {
   // Else a later attempt has begun without it.
   if (state_->trials().at(trial - 1).attempt == attempt || is_still_run(trial, attempt + 1))
-    DirectoryTransfer(folder_).receive_trial(trial, parcel, folder_of(folder_, trial));
+    DirectoryTransfer(directory_).receive_trial(trial, parcel, folder_of(directory_, trial));
 }
 
-Outcome Conductor::outcome() const {
+Outcome SweepController::outcome() const {
   View view = view_of(*plan_, *state_, curves_);
   Outcome out{{}, view.begun, view.complete,  view.stopped, view.failed,
-              0,  folder_,    view.timed_out, view.diverged};
+              0,  directory_, view.timed_out, view.diverged};
   for (const TrialState& trial : state_->trials()) out.steps += trial.step - trial.inherited_steps;
   auto summarize = [&](const TrialState& trial) {
     return Best{trial.number, trial.value, to_json(plan_->parameters(trial.number, trial.at)),
@@ -273,13 +273,13 @@ Outcome Conductor::outcome() const {
   return out;
 }
 
-void Conductor::publish() {
+void SweepController::publish() {
   status_publisher_->expedite();
   results_->expedite();
   (void)view();
 }
 
-View Conductor::view() {
+View SweepController::view() {
   std::vector<std::uint32_t> overdue;
   if (plan_->command.empty()) overdue = end_overdue_functions();
   if (state_->over() && state_->closed().empty()) close(state_->end_reason());
@@ -289,8 +289,8 @@ View Conductor::view() {
   out.busy_workers = static_cast<std::uint32_t>(active_.size());
   for (const auto& [worker, active] : active_) out.has_lent = out.has_lent || active.is_lent;
   out.over = out.over && active_.empty();  // Stopped and paused trials may still be saving.
-  if (out.over && !std::exchange(program_, {}).empty()) DirectoryTransfer(folder_).drop_all();
-  out.news = std::exchange(news_, {});
+  if (out.over && !std::exchange(program_, {}).empty()) DirectoryTransfer(directory_).drop_all();
+  out.update = std::exchange(update_, {});
   if (auto time = std::chrono::steady_clock::now(); time - synced_ > std::chrono::seconds(1) || out.over) {
     journal_->sync();
     synced_ = time;

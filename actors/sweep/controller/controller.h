@@ -24,13 +24,13 @@
 
 namespace troupe::sweep {
 
-class Conductor {
+class SweepController {
  public:
   // `goes_on`: trials that run are run by somebody else, who still does. Else they were interrupted, and run
   // again.
-  explicit Conductor(const std::string& folder, bool goes_on = false);
-  Conductor(const Conductor&) = delete;
-  Conductor& operator=(const Conductor&) = delete;
+  explicit SweepController(const std::string& directory, bool goes_on = false);
+  SweepController(const SweepController&) = delete;
+  SweepController& operator=(const SweepController&) = delete;
 
   Answer hear(const Message& message);
   // The worker has ended and tells nothing more; why, if it died.
@@ -75,7 +75,7 @@ class Conductor {
   Assignment assign(std::uint32_t worker);
   std::vector<std::uint32_t> end_overdue_functions();
 
-  std::string folder_;
+  std::string directory_;
   std::string program_;  // its parcel, once somebody has needed it
   std::unique_ptr<Plan> plan_;
   std::unique_ptr<SweepState> state_;
@@ -86,7 +86,7 @@ class Conductor {
   std::unique_ptr<StatusPublisher> status_publisher_;
   std::unique_ptr<TrialFiles> files_;
   std::vector<std::uint32_t> unreviewed_;  // Trials that ended since the journal was last written.
-  std::vector<std::string> news_;
+  std::vector<std::string> update_;
   std::set<std::string> announced_;
   bool is_interrupted_ = false;
   std::string error_;  // See View.
@@ -96,12 +96,12 @@ class Conductor {
 }  // namespace troupe::sweep
 
 template <>
-inline constexpr auto troupe::actor<troupe::sweep::Conductor> =
-    troupe::describe<troupe::sweep::Conductor>("troupe::sweep::Conductor")
+inline constexpr auto troupe::actor<troupe::sweep::SweepController> =
+    troupe::describe<troupe::sweep::SweepController>("troupe::sweep::Conductor")
         .constructor<std::string>()
-        .methods<&troupe::sweep::Conductor::hear, &troupe::sweep::Conductor::lost,
-                 &troupe::sweep::Conductor::view, &troupe::sweep::Conductor::close,
-                 &troupe::sweep::Conductor::is_still_run, &troupe::sweep::Conductor::lend_program,
-                 &troupe::sweep::Conductor::lend_trial, &troupe::sweep::Conductor::take_back,
-                 &troupe::sweep::Conductor::interrupt, &troupe::sweep::Conductor::outcome,
-                 &troupe::sweep::Conductor::publish>();
+        .methods<&troupe::sweep::SweepController::hear, &troupe::sweep::SweepController::lost,
+                 &troupe::sweep::SweepController::view, &troupe::sweep::SweepController::close,
+                 &troupe::sweep::SweepController::is_still_run, &troupe::sweep::SweepController::lend_program,
+                 &troupe::sweep::SweepController::lend_trial, &troupe::sweep::SweepController::take_back,
+                 &troupe::sweep::SweepController::interrupt, &troupe::sweep::SweepController::outcome,
+                 &troupe::sweep::SweepController::publish>();

@@ -19,8 +19,8 @@ std::string few_digits(double number) {
 
 }  // namespace
 
-StatusPublisher::StatusPublisher(const std::string& folder, const Plan& plan, const SweepState& state)
-    : folder_(folder), plan_(plan), state_(state) {}
+StatusPublisher::StatusPublisher(const std::string& directory, const Plan& plan, const SweepState& state)
+    : directory_(directory), plan_(plan), state_(state) {}
 
 void StatusPublisher::take(const Record& record) {
   if (record.trial < first_ || record.trial > state_.trials().size() + 1) return;
@@ -33,7 +33,7 @@ void StatusPublisher::take(const Record& record) {
   for (; first_ + kShown <= record.trial; ++first_) {
     curves_.erase(first_);
     changed_.erase(first_);
-    if (first_ <= last_shown_) telemetry::show("trials " + folder_, std::to_string(first_), "");
+    if (first_ <= last_shown_) telemetry::show("trials " + directory_, std::to_string(first_), "");
   }
 }
 
@@ -58,24 +58,24 @@ void StatusPublisher::show(const View& view) {
   last_shown_ = view.begun;
   for (std::uint32_t number : std::exchange(changed_, {}))
     if (number <= state_.trials().size())
-      telemetry::show("trials " + folder_, std::to_string(number), json_of(state_.trials()[number - 1]),
+      telemetry::show("trials " + directory_, std::to_string(number), json_of(state_.trials()[number - 1]),
                       true);
   if (view.over && !std::exchange(has_ended_, true))
-    telemetry::tell_end("the sweep in " + folder_,
+    telemetry::tell_end("the sweep in " + directory_,
                         fmt::format("{}; {} of {} trials failed", view.closed, view.failed, view.begun),
                         view.has_no_result());
   double best = view.best.trial != 0 ? view.best.best : NAN;
-  gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", folder_}}).set(best);
+  gauge("troupe_sweep_best", "The best value of a sweep's metric.", {{"sweep", directory_}}).set(best);
   std::string json = "{\"metric\":" + quote_json(plan_.metric.name) +
                      ",\"sign\":" + few_digits(plan_.metric.loss(1)) + ",\"best\":" + few_digits(best) +
                      ",\"parameters\":" + telemetry::quote(view.best.parameters) +
                      ",\"closed\":" + quote_json(view.closed) + ",\"trials\":" + std::to_string(view.begun);
   for (TrialStatus status : kTrialStatuses) {
     json += "," + quote_json(to_string(status)) + ":" + std::to_string(state_.count(status));
-    gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", folder_}, {"state", to_string(status)}})
+    gauge("troupe_sweep_trials", "Trials by state.", {{"sweep", directory_}, {"state", to_string(status)}})
         .set(state_.count(status));
   }
-  telemetry::show("sweeps", folder_, json + "}", true);
+  telemetry::show("sweeps", directory_, json + "}", true);
 }
 
 }  // namespace troupe::sweep

@@ -18,7 +18,7 @@ class StatusPublisher {
  public:
   static constexpr std::uint32_t kShown = 5000, kPoints = 32;  // trials at least; of a curve at most
 
-  StatusPublisher(const std::string& folder, const Plan& plan, const SweepState& state);
+  StatusPublisher(const std::string& directory, const Plan& plan, const SweepState& state);
   void take(const Record& record);
   void refresh(std::uint32_t trial);      // The trial changed without a record of its own.
   void expedite() { next_update_ = {}; }  // The next call of show() does not wait for the update interval.
@@ -27,7 +27,7 @@ class StatusPublisher {
  private:
   std::string json_of(const TrialState& trial);
 
-  std::string folder_;
+  std::string directory_;
   const Plan& plan_;
   const SweepState& state_;
   std::map<std::uint32_t, Curve> curves_;

@@ -10,7 +10,7 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::size_t kCurve = 32, kMostRows = 200;
+constexpr std::size_t kCurve = 32, kMaxRows = 200;
 
 View::Row row_of(const Plan& plan, const TrialState& trial, const Curves& curves) {
   return {trial.number,
@@ -61,7 +61,7 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
   View out;
   if (state.running() > 0) {
     for (const TrialState& trial : state.trials())
-      if (trial.status == TrialStatus::running && out.running.size() < kMostRows)
+      if (trial.status == TrialStatus::running && out.running.size() < kMaxRows)
         out.running.push_back(row_of(plan, trial, curves));
   }
   if (const TrialState* best = state.best()) {
@@ -83,9 +83,9 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
   return out;
 }
 
-JournalReader::JournalReader(const std::string& folder) : journal_(journal_of(folder), kJournalKind) {
+JournalReader::JournalReader(const std::string& directory) : journal_(journal_of(directory), kJournalKind) {
   look();
-  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
+  if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", directory);
 }
 
 void JournalReader::look() {

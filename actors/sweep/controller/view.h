@@ -33,7 +33,7 @@ struct View {
   std::string error;      // The reason why the sweep cannot continue now.
   bool has_lent = false;  // files of trials are on other nodes
   bool over = false;
-  std::vector<std::string> news;  // Failures and notices since the last view.
+  std::vector<std::string> update;  // Failures and notices since the last view.
 
   bool has_no_result() const { return failed > 0 && complete + stopped == 0 && best.trial == 0; }
 };
@@ -56,7 +56,7 @@ std::string brief(const Parameters& parameters);  // the same with a few digits
 // Reads the journal of a sweep that others may be writing. Errors: NotFound, InvalidArgument, Failure.
 class JournalReader {
  public:
-  explicit JournalReader(const std::string& folder);
+  explicit JournalReader(const std::string& directory);
   void look();  // at what has come since
   const Plan& plan() const { return *plan_; }
   const PlanSource& source() const { return source_; }

@@ -6,7 +6,7 @@
 namespace troupe::sweep {
 
 std::vector<double> importance(const Plan& plan, const SweepState& state) {
-  constexpr std::size_t kFewest = 10, kMostParts = 8;
+  constexpr std::size_t kFewest = 10, kMaxParts = 8;
   std::vector<const TrialState*> trials;
   for (const TrialState& trial : state.trials())
     if (!std::isnan(trial.value)) trials.push_back(&trial);
@@ -19,8 +19,8 @@ std::vector<double> importance(const Plan& plan, const SweepState& state) {
   std::vector<double> out;
   auto dimensions = plan.space.dimensions();
   for (std::size_t d = 0; d < dimensions.size(); ++d) {
-    std::size_t most = std::clamp<std::size_t>(trials.size() / 5, 2, kMostParts);
-    std::size_t parts = dimensions[d].choices == 0 ? most : std::min<std::size_t>(dimensions[d].choices, 64);
+    std::size_t max = std::clamp<std::size_t>(trials.size() / 5, 2, kMaxParts);
+    std::size_t parts = dimensions[d].choices == 0 ? max : std::min<std::size_t>(dimensions[d].choices, 64);
     std::vector<double> sums(parts), counts(parts);
     for (std::size_t rank = 0; rank < trials.size(); ++rank) {
       auto part =

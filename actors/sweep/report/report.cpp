@@ -20,11 +20,12 @@ constexpr std::size_t kMaxCurves = 300, kMaxPoints = 240, kMaxTrials = 5000, kMi
                       kMaxCategories = 1000;
 constexpr std::size_t kMaxNote = 500;
 
-std::map<std::uint32_t, Curve> curves_of(const std::string& folder, const Plan& plan, const Trials& ranked) {
+std::map<std::uint32_t, Curve> curves_of(const std::string& directory, const Plan& plan,
+                                         const Trials& ranked) {
   std::map<std::uint32_t, Curve> out;
   for (std::size_t i = 0; i < ranked.size() && i < kMaxCurves; ++i)
     out.emplace(ranked[i]->number, kMaxPoints);
-  RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
+  RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
     if (text.find("\"report\"") == text.npos) return;
     Record record = decode_record(text);
     auto curve = out.find(record.trial);
@@ -119,7 +120,7 @@ Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial
   return out;
 }
 
-Json trials_of(const std::string& folder, const Plan& plan, const SweepState& state, const Json& axes) {
+Json trials_of(const std::string& directory, const Plan& plan, const SweepState& state, const Json& axes) {
   auto loss = [&](const TrialState& trial) {
     return std::isnan(trial.value) ? HUGE_VAL : plan.metric.loss(trial.value);
   };
@@ -140,7 +141,7 @@ Json trials_of(const std::string& folder, const Plan& plan, const SweepState& st
   std::set<std::uint32_t> shown(front.begin(), front.end());
   shown.insert(improved.begin(), improved.end());
   fill_selection(ranked, shown);
-  std::map<std::uint32_t, Curve> curves = curves_of(folder, plan, ranked);
+  std::map<std::uint32_t, Curve> curves = curves_of(directory, plan, ranked);
   Json out = Json::array();
   for (std::uint32_t number : shown) {
     Json trial = trial_of(plan, state, state.trials()[number - 1], axes);
@@ -156,11 +157,11 @@ Json trials_of(const std::string& folder, const Plan& plan, const SweepState& st
 
 }  // namespace
 
-std::string report_page(const std::string& folder) {
-  JournalReader all(folder);
+std::string report_page(const std::string& directory) {
+  JournalReader all(directory);
   const Plan& plan = all.plan();
   const SweepState& state = all.state();
-  Json data = {{"title", plan.name.empty() ? folder : plan.name},
+  Json data = {{"title", plan.name.empty() ? directory : plan.name},
                {"total", state.trials().size()},
                {"rank_by", plan.ranks_by_last ? "last" : "best"},
                {"counts", Json::object()},
@@ -173,7 +174,7 @@ std::string report_page(const std::string& folder) {
     data["metrics"].push_back({{"name", metric.name}, {"maximize", metric.maximize}});
   data["best"] = state.best() != nullptr ? Json(state.best()->number) : Json();
   data["parameters"] = parameters_of(plan, state);
-  data["trials"] = trials_of(folder, plan, state, data["parameters"]);
+  data["trials"] = trials_of(directory, plan, state, data["parameters"]);
   // Users' text stays text: no tag can end the element that holds it.
   std::string text;
   for (char letter : data.dump(-1, ' ', true, Json::error_handler_t::replace)) {

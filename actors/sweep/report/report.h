@@ -11,7 +11,7 @@
 
 namespace troupe::sweep {
 
-std::string report_page(const std::string& folder);
+std::string report_page(const std::string& directory);
 
 // For each parameter that varies, the part of the trials' differences that goes with it alone: 0 to 1. By
 // ranks, so that a few very bad trials do not decide. Empty: too few trials.

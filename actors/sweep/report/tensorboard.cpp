@@ -12,12 +12,12 @@
 
 namespace troupe::sweep {
 
-std::string write_tensorboard(const std::string& folder) {
+std::string write_tensorboard(const std::string& directory) {
   namespace fs = std::filesystem;
-  std::string out = folder + "/tensorboard";
+  std::string out = directory + "/tensorboard";
   fs::remove_all(out);
   // By trial, as much as fits into memory; files are not kept open.
-  constexpr std::size_t kMost = 64 << 20;
+  constexpr std::size_t kMax = 64 << 20;
   std::map<std::uint32_t, std::string> waiting;
   std::size_t size = 0;
   auto flush = [&] {
@@ -35,7 +35,7 @@ std::string write_tensorboard(const std::string& folder) {
     waiting.clear();
     size = 0;
   };
-  RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
+  RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
     if (text.find("\"report\"") == text.npos) return;
     Record record = decode_record(text);
     if (record.kind != Record::Kind::report) return;
@@ -45,7 +45,7 @@ std::string write_tensorboard(const std::string& folder) {
       size += event.size();
       waiting[record.trial] += event;
     }
-    if (size > kMost) flush();
+    if (size > kMax) flush();
   });
   flush();
   return out;

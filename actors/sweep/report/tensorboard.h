@@ -9,6 +9,6 @@ namespace troupe::sweep {
 
 // Writes tensorboard/0001/events.out.tfevents.… and so on into the sweep's folder, anew each time; that
 // folder.
-std::string write_tensorboard(const std::string& folder);
+std::string write_tensorboard(const std::string& directory);
 
 }  // namespace troupe::sweep

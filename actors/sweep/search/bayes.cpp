@@ -12,9 +12,9 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::size_t kMostBest = 100,
-                      kMostNew = 100;  // trials that a suggestion looks at: its cost is bounded
-constexpr std::size_t kMostRunning = 100;
+constexpr std::size_t kMaxBest = 100,
+                      kMaxNew = 100;  // trials that a suggestion looks at: its cost is bounded
+constexpr std::size_t kMaxRunning = 100;
 constexpr int kFirst = 400, kNear = 60, kRounds = 8, kStarts = 5;  // candidates
 
 // The logarithm of the improvement to expect, in deviations, where the mean is `z` deviations better than the
@@ -42,7 +42,7 @@ class BayesSearcher final : public Searcher {
     double best = *std::min_element(values.begin(), values.end());
     // Those that run count as if they had reached what is expected: others look elsewhere.
     GaussianProcess::Points running;
-    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMostRunning; ++it) {
+    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it) {
       running.push_back(&trials_.at(*it).at);
     }
     if (running.empty()) return search(process, best, points, random);
@@ -79,10 +79,10 @@ class BayesSearcher final : public Searcher {
   // The best and the newest.
   std::pair<GaussianProcess::Points, std::vector<double>> known() const {
     std::set<std::uint32_t> chosen;
-    for (auto it = by_loss_.begin(); it != by_loss_.end() && chosen.size() < kMostBest; ++it)
+    for (auto it = by_loss_.begin(); it != by_loss_.end() && chosen.size() < kMaxBest; ++it)
       chosen.insert(it->second);
-    std::size_t most = chosen.size() + kMostNew;
-    for (auto it = trials_.rbegin(); it != trials_.rend() && chosen.size() < most; ++it) {
+    std::size_t max = chosen.size() + kMaxNew;
+    for (auto it = trials_.rbegin(); it != trials_.rend() && chosen.size() < max; ++it) {
       if (!std::isnan(it->second.loss)) chosen.insert(it->first);
     }
     GaussianProcess::Points points;

@@ -20,7 +20,7 @@ using Vector = Eigen::VectorXd;
 
 constexpr double kFirstStep = 1.0 / 6;  // of the cube's side
 constexpr double kSmallest = 1e-9;      // no steps below this: it begins again elsewhere
-constexpr int kMostTries = 100;         // for a point inside the cube
+constexpr int kMaxTries = 100;          // for a point inside the cube
 
 // The constants that depend on the size of a generation.
 struct Rates {
@@ -63,7 +63,7 @@ class CmaEsSearcher final : public Searcher {
   std::optional<Point> suggest(std::uint32_t number) override {
     Random random(seed_, number);
     Vector x;
-    for (int tries = 0; tries < kMostTries; ++tries) {
+    for (int tries = 0; tries < kMaxTries; ++tries) {
       Vector z(n_);
       for (double& one : z) one = random.normal();
       x = mean_ + reach_.cwiseProduct(axes_ * lengths_.cwiseProduct(z)) * step_;

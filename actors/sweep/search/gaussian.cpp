@@ -12,8 +12,8 @@ using Eigen::Index;
 using Matrix = Eigen::MatrixXd;
 using Vector = Eigen::VectorXd;
 
-constexpr int kSteps = 40;           // of the search for a shape
-constexpr double kLeastNoise = -14;  // about 1e-6
+constexpr int kSteps = 40;         // of the search for a shape
+constexpr double kMinNoise = -14;  // about 1e-6
 
 // Squares of the distances along one parameter. Names are alike or not.
 Matrix squares(const Dimension& dimension, std::size_t j, const GaussianProcess::Points& a,
@@ -60,7 +60,7 @@ GaussianProcess::Shape GaussianProcess::likeliest(const std::vector<Dimension>& 
          last = Vector::Zero(d + 1);
   shape(d) = -7;
   Vector best = shape;
-  double most = -std::numeric_limits<double>::infinity();
+  double max = -std::numeric_limits<double>::infinity();
   for (int i = 0; i < kSteps; ++i) {
     Matrix sum = Matrix::Zero(n, n);
     for (Index j = 0; j < d; ++j) sum += std::exp(-2 * shape(j)) * apart[j];
@@ -83,12 +83,12 @@ GaussianProcess::Shape GaussianProcess::likeliest(const std::vector<Dimension>& 
     }
     slope(d) = 0.5 * noise * (weights.squaredNorm() / signal - inverse.trace()) - 0.1 * (shape(d) + 7);
     likelihood -= 0.05 * (shape(d) + 7) * (shape(d) + 7);
-    if (likelihood > most) most = likelihood, best = shape;
+    if (likelihood > max) max = likelihood, best = shape;
     for (Index j = 0; j <= d; ++j) {
       double turned = slope(j) * last(j);
       step(j) = std::clamp(step(j) * (turned > 0 ? 1.2 : turned < 0 ? 0.5 : 1), 1e-3, 1.0);
       shape(j) += slope(j) > 0 ? step(j) : -step(j);
-      shape(j) = std::clamp(shape(j), j < d ? -4.0 : kLeastNoise, j < d ? 4.0 : 0.0);
+      shape(j) = std::clamp(shape(j), j < d ? -4.0 : kMinNoise, j < d ? 4.0 : 0.0);
     }
     last = slope;
   }

@@ -15,9 +15,9 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::size_t kStartup = 10;      // trials at random before there is a density
-constexpr std::size_t kMostGood = 25;     // of the best 15 %
-constexpr std::size_t kMostOthers = 400;  // of more a sample, so that a suggestion costs the same at any time
+constexpr std::size_t kStartup = 10;     // trials at random before there is a density
+constexpr std::size_t kMaxGood = 25;     // of the best 15 %
+constexpr std::size_t kMaxOthers = 400;  // of more a sample, so that a suggestion costs the same at any time
 constexpr int kCandidates = 24;
 constexpr double kWidest = 0.3;  // kernel
 constexpr double kOther = 0.2;   // how likely a name is drawn anew
@@ -119,11 +119,11 @@ class TpeSearcher final : public Searcher {
     Density likely(dimensions_, std::move(good), narrowest, true);
     Density unlikely(dimensions_, std::move(others), narrowest, false);
     Point best;
-    double most = 0;
+    double max = 0;
     for (int i = 0; i < kCandidates; ++i) {
       Point at = likely.draw(random);
       double gain = likely.log(at) - unlikely.log(at);
-      if (best.empty() || gain > most) most = gain, best = std::move(at);
+      if (best.empty() || gain > max) max = gain, best = std::move(at);
     }
     return best;
   }
@@ -146,10 +146,10 @@ class TpeSearcher final : public Searcher {
  private:
   // Trials that run count as bad: the next ones look elsewhere.
   void split(std::vector<const double*>& good, std::vector<const double*>& others) const {
-    std::size_t count = std::min((by_loss_.size() * 15 + 99) / 100, kMostGood), width = dimensions_.size();
+    std::size_t count = std::min((by_loss_.size() * 15 + 99) / 100, kMaxGood), width = dimensions_.size();
     auto end = by_loss_.begin();
     for (; good.size() < count; ++end) good.push_back(&points_[end->second * width]);
-    std::size_t step = losses_.size() / kMostOthers + 1;
+    std::size_t step = losses_.size() / kMaxOthers + 1;
     for (std::size_t i = losses_.size() % step; i < losses_.size(); i += step) {
       if (std::isnan(losses_[i]) || std::pair(losses_[i], i) >= *end) others.push_back(&points_[i * width]);
     }

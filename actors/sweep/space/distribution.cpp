@@ -13,7 +13,7 @@ namespace {
 
 using Kind = Distribution::Kind;
 
-constexpr double kMostChoices = 1 << 20;  // beyond, integers are a continuum to searchers
+constexpr double kMaxChoices = 1 << 20;  // beyond, integers are a continuum to searchers
 
 // So far into its end a distribution without bounds is followed.
 constexpr double kEdge = 0x1p-40;
@@ -174,7 +174,7 @@ std::string Distribution::fault() const {
 
 Dimension Distribution::dimension() const {
   if (kind == Kind::categorical) return {static_cast<std::uint32_t>(values.size()), are_in_order(values)};
-  if (kind == Kind::int_uniform && count(*this) <= kMostChoices)
+  if (kind == Kind::int_uniform && count(*this) <= kMaxChoices)
     return {static_cast<std::uint32_t>(count(*this)), true};
   return {};
 }

@@ -94,7 +94,7 @@ std::string encode_record(const Record& record) {
   Object out;
   out.add("kind", std::string(kKinds[static_cast<int>(record.kind)])).add("time", record.time);
   if (record.kind == Record::Kind::plan) {
-    out.add("file", record.source.file).add("folder", record.source.folder);
+    out.add("file", record.source.file).add("folder", record.source.directory);
     out.add("version", std::int64_t{record.source.version});
     return out.add("changes", record.source.changes).add("text", record.source.text).done();
   }

@@ -8,14 +8,14 @@
 namespace troupe::sweep {
 
 std::vector<std::int64_t> rung_steps(const HalvingOptions& options) {
-  std::int64_t most = options.max > 0 ? options.max : std::numeric_limits<std::int64_t>::max();
+  std::int64_t max = options.max > 0 ? options.max : std::numeric_limits<std::int64_t>::max();
   std::int64_t eta = std::max<std::int64_t>(options.eta, 2);
   std::vector<std::int64_t> steps;
-  for (std::int64_t step = std::max<std::int64_t>(options.min, 1); step < most; step *= eta) {
+  for (std::int64_t step = std::max<std::int64_t>(options.min, 1); step < max; step *= eta) {
     steps.push_back(step);
-    if (step > most / eta) break;
+    if (step > max / eta) break;
   }
-  if (options.max > 0) steps.push_back(most);
+  if (options.max > 0) steps.push_back(max);
   return steps;
 }
 

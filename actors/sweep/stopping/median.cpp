@@ -59,7 +59,7 @@ class MedianRule final : public Rule {
   bool is_worse(double best, std::int64_t step) const {
     if (std::isnan(best)) return true;
     auto found = steps_.find(step);
-    if (found == steps_.end() || found->second.trials < options_.least || !found->second.losses.has_best())
+    if (found == steps_.end() || found->second.trials < options_.min || !found->second.losses.has_best())
       return false;
     const Ranks& losses = found->second.losses;
     double median = losses.last_of_best().first;

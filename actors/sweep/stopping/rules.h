@@ -60,7 +60,7 @@ struct MedianOptions {
   std::uint32_t startup = 5;  // so many must have ended
   std::int64_t warmup = 0;    // none stops before this step
   std::int64_t interval = 1;  // after it, one look in so many steps
-  std::uint32_t least = 1;    // trials that came to the step
+  std::uint32_t min = 1;      // trials that came to the step
 };
 std::unique_ptr<Rule> median_rule(const MedianOptions& options);
 

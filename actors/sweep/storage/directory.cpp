@@ -24,14 +24,14 @@ constexpr std::chrono::seconds kObserverTimeout{10};
 
 }  // namespace
 
-std::string folder_of(const std::string& folder, std::uint32_t trial) {
+std::string folder_of(const std::string& directory, std::uint32_t trial) {
   char number[16];
   std::snprintf(number, sizeof number, "%04u", trial);
-  return folder + "/trials/" + number;
+  return directory + "/trials/" + number;
 }
 
-std::string create_trial_directory(const std::string& folder, std::uint32_t trial) {
-  std::string own = folder_of(folder, trial);
+std::string create_trial_directory(const std::string& directory, std::uint32_t trial) {
+  std::string own = folder_of(directory, trial);
   std::string files = own + "/files";
   if (::mkdir(own.c_str(), 0777) != 0 || ::mkdir(files.c_str(), 0777) != 0)
     std::filesystem::create_directories(files);
@@ -42,22 +42,22 @@ void write_file(const std::string& path, std::string_view text) {
   checked(replace_file(path, text, {.mode = kSharedFileMode, .syncs = false}));
 }
 
-void amend_sweep(const std::string& folder, const Record& record) {
-  RecordFile lock = lock_sweep(folder);
-  RecordFile journal(journal_of(folder), kJournalKind, [](std::string_view) {});
+void amend_sweep(const std::string& directory, const Record& record) {
+  RecordFile lock = lock_sweep(directory);
+  RecordFile journal(journal_of(directory), kJournalKind, [](std::string_view) {});
   journal.add(encode_record(record));
   journal.sync();
 }
 
-void begin_sweep(const std::string& folder, const PlanSource& source, const std::vector<Record>& priors) {
+void begin_sweep(const std::string& directory, const PlanSource& source, const std::vector<Record>& priors) {
   std::error_code error;
-  std::filesystem::create_directories(folder, error);
+  std::filesystem::create_directories(directory, error);
   if (error)
     throw_failure(Error(ErrorKind::unavailable,
-                        fmt::format("cannot create the directory {}: {}", folder, error.message())));
-  if (std::filesystem::exists(journal_of(folder)))
-    throw_failure(Error(ErrorKind::already_exists, fmt::format("{} already contains a sweep", folder)));
-  RecordFile journal(journal_of(folder), kJournalKind, {});
+                        fmt::format("cannot create the directory {}: {}", directory, error.message())));
+  if (std::filesystem::exists(journal_of(directory)))
+    throw_failure(Error(ErrorKind::already_exists, fmt::format("{} already contains a sweep", directory)));
+  RecordFile journal(journal_of(directory), kJournalKind, {});
   Record record;
   record.kind = Record::Kind::plan;
   record.source = source;
@@ -66,34 +66,34 @@ void begin_sweep(const std::string& folder, const PlanSource& source, const std:
   journal.sync();
 }
 
-std::string plan_record(const std::string& folder) {
+std::string plan_record(const std::string& directory) {
   std::string out;
-  RecordFollower(journal_of(folder), kJournalKind).poll([&](std::string_view text) {
+  RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
     if (out.empty()) out = text;
   });
-  if (out.empty()) throw_invalid("{} contains no sweep configuration; the sweep never started", folder);
+  if (out.empty()) throw_invalid("{} contains no sweep configuration; the sweep never started", directory);
   return out;
 }
 
-RecordFile lock_sweep(const std::string& folder) {
+RecordFile lock_sweep(const std::string& directory) {
   auto deadline = std::chrono::steady_clock::now() + kObserverTimeout;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(1))) {
     try {
-      return {folder + "/driver", "troupe sweep driver 1", {}};
+      return {directory + "/driver", "troupe sweep driver 1", {}};
     } catch (const AlreadyExists&) {
       // The holder may be is_driven() in another program, which releases the lock at once.
-      if (!is_driven(folder) && std::chrono::steady_clock::now() < deadline) continue;
+      if (!is_driven(directory) && std::chrono::steady_clock::now() < deadline) continue;
       throw_failure(Error(ErrorKind::already_exists,
                           fmt::format("another program is running this sweep; check it with `troupe sweep "
                                       "status {0}`, or stop it with `troupe sweep stop {0}`",
-                                      folder)));
+                                      directory)));
     }
   }
 }
 
 // The lock is shared, so that observers do not take each other for a driver.
-bool is_driven(const std::string& folder) {
-  std::string path = folder + "/driver";
+bool is_driven(const std::string& directory) {
+  std::string path = directory + "/driver";
   int file = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   int error = file >= 0 && ::flock(file, LOCK_SH | LOCK_NB) == 0 ? 0 : errno;
   if (file >= 0) ::close(file);
@@ -102,15 +102,15 @@ bool is_driven(const std::string& folder) {
   return error == EWOULDBLOCK;
 }
 
-bool ask_to_stop(const std::string& folder) {
-  if (!is_driven(folder)) return false;
-  std::ofstream(folder + "/stop") << "asked to stop\n";
+bool ask_to_stop(const std::string& directory) {
+  if (!is_driven(directory)) return false;
+  std::ofstream(directory + "/stop") << "asked to stop\n";
   return true;
 }
 
-bool is_asked_to_stop(const std::string& folder) {
+bool is_asked_to_stop(const std::string& directory) {
   std::error_code none;
-  return std::filesystem::remove(folder + "/stop", none);
+  return std::filesystem::remove(directory + "/stop", none);
 }
 
 }  // namespace troupe::sweep

@@ -18,29 +18,30 @@
 
 namespace troupe::sweep {
 
-inline std::string journal_of(const std::string& folder) { return folder + "/journal"; }
-std::string folder_of(const std::string& folder, std::uint32_t trial);
+inline std::string journal_of(const std::string& directory) { return directory + "/journal"; }
+std::string folder_of(const std::string& directory, std::uint32_t trial);
 
 // Creates a trial's directory with its files/, and returns it. Throws std::filesystem_error.
-std::string create_trial_directory(const std::string& folder, std::uint32_t trial);
+std::string create_trial_directory(const std::string& directory, std::uint32_t trial);
 void write_file(const std::string& path, std::string_view text);  // Throws Failure.
 
 // Makes the folder and begins its journal with the plan and the results of an earlier sweep. AlreadyExists:
 // it has one; Failure: it cannot be written.
-void begin_sweep(const std::string& folder, const PlanSource& source, const std::vector<Record>& priors = {});
+void begin_sweep(const std::string& directory, const PlanSource& source,
+                 const std::vector<Record>& priors = {});
 // Appends a record to the journal of a sweep that is not running. Throws as lock_sweep() does.
-void amend_sweep(const std::string& folder, const Record& record);
+void amend_sweep(const std::string& directory, const Record& record);
 
 // The journal's first record. NotFound, InvalidArgument.
-std::string plan_record(const std::string& folder);
+std::string plan_record(const std::string& directory);
 
 // Held by who runs the sweep. AlreadyExists: somebody else does.
-RecordFile lock_sweep(const std::string& folder);
+RecordFile lock_sweep(const std::string& directory);
 
-bool is_driven(const std::string& folder);  // somebody holds it
+bool is_driven(const std::string& directory);  // somebody holds it
 
 // `troupe sweep stop`: a file that the driver looks for, on whatever machine it is. False: nobody runs it.
-bool ask_to_stop(const std::string& folder);
-bool is_asked_to_stop(const std::string& folder);  // takes the file away
+bool ask_to_stop(const std::string& directory);
+bool is_asked_to_stop(const std::string& directory);  // takes the file away
 
 }  // namespace troupe::sweep

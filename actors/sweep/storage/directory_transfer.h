@@ -15,9 +15,10 @@ class DirectoryTransfer {
       : sweep_(std::move(sweep)) {}  // its folder, where the conductor is
 
   // Both give the parcel. A program's folder goes without the results of sweeps.
-  std::string send_program(const std::string& folder) const;
-  std::string send_trial(std::uint32_t trial, const std::string& folder) const;  // empty: there is no folder
-  void receive_trial(std::uint32_t trial, const std::string& parcel, const std::string& folder) const;
+  std::string send_program(const std::string& directory) const;
+  std::string send_trial(std::uint32_t trial,
+                         const std::string& directory) const;  // empty: there is no folder
+  void receive_trial(std::uint32_t trial, const std::string& parcel, const std::string& directory) const;
   void drop_all() const;
 
  private:

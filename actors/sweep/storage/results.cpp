@@ -6,7 +6,6 @@
 #include <set>
 
 #include "actors/sweep/storage/directory.h"
-#include "troupe/errors.h"
 
 namespace troupe::sweep {
 namespace {
@@ -112,8 +111,8 @@ std::string Results::json_lines(const SweepState& state) const {
 void Results::write(const SweepState& state, bool at_once) {
   auto begun = std::chrono::steady_clock::now();
   if (final_ || (begun < due_ && !at_once)) return;
-  write_file(folder_ + "/trials.csv", csv(state));
-  write_file(folder_ + "/trials.jsonl", json_lines(state));
+  write_file(directory_ + "/trials.csv", csv(state));
+  write_file(directory_ + "/trials.jsonl", json_lines(state));
   final_ = at_once;
   auto now = std::chrono::steady_clock::now();
   due_ = now + std::max<std::chrono::steady_clock::duration>(kSoonest, 20 * (now - begun));

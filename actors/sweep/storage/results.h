@@ -13,7 +13,7 @@ namespace troupe::sweep {
 
 class Results {
  public:
-  Results(std::string folder, const Plan& plan) : folder_(std::move(folder)), plan_(plan) {}
+  Results(std::string directory, const Plan& plan) : directory_(std::move(directory)), plan_(plan) {}
   // When it is due: the longer the tables take to write, the less often. Throws Failure when it cannot.
   void write(const SweepState& state, bool at_once);
   void expedite() { due_ = {}; }  // Makes the next write due.
@@ -23,7 +23,7 @@ class Results {
   std::string csv(const SweepState& state) const;
   std::string json_lines(const SweepState& state) const;
 
-  std::string folder_;
+  std::string directory_;
   const Plan& plan_;
   std::chrono::steady_clock::time_point due_{};
   bool final_ = false;

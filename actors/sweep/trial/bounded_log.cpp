@@ -5,9 +5,9 @@ namespace {
 
 constexpr std::size_t kTail = 4096;
 
-std::size_t keep_last(std::string& text, std::size_t most) {
-  if (text.size() <= 2 * most) return 0;
-  std::size_t drop = text.size() - most;
+std::size_t keep_last(std::string& text, std::size_t max) {
+  if (text.size() <= 2 * max) return 0;
+  std::size_t drop = text.size() - max;
   text.erase(0, drop);
   return drop;
 }

@@ -15,9 +15,9 @@ namespace {
 
 bool is_in_path(const std::string& program) {
   const char* path = std::getenv("PATH");
-  std::istringstream folders(path != nullptr ? path : "/usr/bin:/bin");
-  for (std::string folder; std::getline(folders, folder, ':');)
-    if (::access((std::filesystem::path(folder) / program).c_str(), X_OK) == 0) return true;
+  std::istringstream directories(path != nullptr ? path : "/usr/bin:/bin");
+  for (std::string directory; std::getline(directories, directory, ':');)
+    if (::access((std::filesystem::path(directory) / program).c_str(), X_OK) == 0) return true;
   return false;
 }
 
@@ -28,13 +28,13 @@ const std::map<std::string, std::string> kArgumentPrefixes = {
 void add_arguments(const std::string& macro, const Parameters& parameters, std::vector<std::string>& to) {
   for (const auto& [key, value] : parameters) {
     std::string flag = kArgumentPrefixes.at(macro) + key;
-    const bool* truth = std::get_if<bool>(&value);
+    const bool* boolean = std::get_if<bool>(&value);
     if (macro == "args_no_equals") {
       to.push_back(std::move(flag));
       to.push_back(format_value(value));
-    } else if (macro != "args_no_boolean_flags" || truth == nullptr) {
+    } else if (macro != "args_no_boolean_flags" || boolean == nullptr) {
       to.push_back(flag + "=" + format_value(value));
-    } else if (*truth) {
+    } else if (*boolean) {
       to.push_back(std::move(flag));
     }
   }

@@ -9,25 +9,25 @@
 namespace troupe::sweep {
 namespace {
 
-std::atomic<int> folders_away{0};
+std::atomic<int> directories_away{0};
 std::atomic<bool> is_drained{false};
 
 }  // namespace
 
 DrainGuard::DrainGuard() {
-  ++folders_away;
+  ++directories_away;
   static std::once_flag once;
   std::call_once(once, [] {
     on_preempt([](auto&&...) {
       is_drained = true;
-      while (int away = folders_away) folders_away.wait(away);  // the notice is its limit
+      while (int away = directories_away) directories_away.wait(away);  // the notice is its limit
     });
   });
 }
 
 DrainGuard::~DrainGuard() {
-  --folders_away;
-  folders_away.notify_all();
+  --directories_away;
+  directories_away.notify_all();
 }
 
 bool node_is_drained() { return is_drained; }

@@ -9,7 +9,7 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::milliseconds kOften{100}, kHeartbeat{500};
-constexpr std::size_t kMostTold = 1000, kMaxNotices = 16;
+constexpr std::size_t kMaxTold = 1000, kMaxNotices = 16;
 
 }  // namespace
 
@@ -23,12 +23,12 @@ Answer Link::send() {
   is_broken_ = true;
   Answer answer;
   try {
-    answer = conductor_.call<&Conductor::hear>(message).get();
+    answer = controller_.call<&SweepController::hear>(message).get();
   } catch (const Cancelled&) {
     // The sweep is interrupted, and this wait was cut off, as happens once: what became of the trial is still
     // told.
     message.wants_next = false;
-    answer = conductor_.call<&Conductor::hear>(message).get();
+    answer = controller_.call<&SweepController::hear>(message).get();
   }
   is_broken_ = false;
   return answer;
@@ -45,7 +45,7 @@ Assignment Link::next() {
 
 void Link::report(Report report) {
   message_.reports.push_back(std::move(report));
-  if (judged_ || directive_.kind != Directive::Kind::proceed || message_.reports.size() >= kMostTold) {
+  if (judged_ || directive_.kind != Directive::Kind::proceed || message_.reports.size() >= kMaxTold) {
     directive_ = send().directive;
   } else {
     flush();

@@ -14,8 +14,8 @@ namespace troupe::sweep {
 
 class Link {
  public:
-  Link(Handle<Conductor> conductor, std::uint32_t worker, bool judged)
-      : conductor_(std::move(conductor)), judged_(judged) {
+  Link(Handle<SweepController> controller, std::uint32_t worker, bool judged)
+      : controller_(std::move(controller)), judged_(judged) {
     message_.worker = worker;
   }
 
@@ -34,7 +34,7 @@ class Link {
  private:
   Answer send();
 
-  Handle<Conductor> conductor_;
+  Handle<SweepController> controller_;
   Message message_;
   Directive directive_;
   bool judged_, is_broken_ = false;

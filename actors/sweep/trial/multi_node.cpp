@@ -18,8 +18,9 @@ namespace troupe::sweep {
 
 class TrialFollower {
  public:
-  TrialFollower(const Handle<Conductor>& conductor, const std::string& source, const std::string& directory)
-      : conductor_(conductor), plan_(read_plan(decode_record(source).source)), directory_(directory) {}
+  TrialFollower(const Handle<SweepController>& controller, const std::string& source,
+                const std::string& directory)
+      : controller_(controller), plan_(read_plan(decode_record(source).source)), directory_(directory) {}
 
   // Runs the command until it exits or the call is canceled. Returns the reason for a failure, or an empty
   // string.
@@ -28,7 +29,7 @@ class TrialFollower {
     std::string where = fmt::format("on node rank {} ({})", rendezvous.node_rank, context().node_name());
     try {
       if (!copy_ && ProgramCopy::is_needed(directory_, plan_))
-        directory_ = copy_.emplace(conductor_, plan_).sweep_directory();
+        directory_ = copy_.emplace(controller_, plan_).sweep_directory();
       std::string own = create_trial_directory(directory_, trial.trial);
       BoundedLog log(fmt::format("{}/log.{}", own, rendezvous.node_rank));
       ChildProgram program(setup_.prepare(plan_, directory_, trial, rendezvous));
@@ -43,7 +44,7 @@ class TrialFollower {
   }
 
  private:
-  Handle<Conductor> conductor_;
+  Handle<SweepController> controller_;
   Plan plan_;
   std::string directory_;
   std::optional<ProgramCopy> copy_;
@@ -55,14 +56,14 @@ class TrialFollower {
 template <>
 inline constexpr auto troupe::actor<troupe::sweep::TrialFollower> =
     troupe::describe<troupe::sweep::TrialFollower>("troupe::sweep::TrialFollower")
-        .constructor<troupe::Handle<troupe::sweep::Conductor>, std::string, std::string>()
+        .constructor<troupe::Handle<troupe::sweep::SweepController>, std::string, std::string>()
         .methods<&troupe::sweep::TrialFollower::run>();
 
 namespace troupe::sweep {
 
 class TrialLeader {
  public:
-  void run(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
+  void run(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
            const std::string& directory, const std::vector<Handle<TrialFollower>>& followers) {
     std::vector<ProgramRunner::StartFollower> starts;
     starts.reserve(followers.size());
@@ -72,7 +73,7 @@ class TrialLeader {
       });
     }
     ProgramRunner runner(std::move(starts));
-    run_trials(conductor, worker, source, directory, std::bind_front(&ProgramRunner::run, &runner));
+    run_trials(controller, worker, source, directory, std::bind_front(&ProgramRunner::run, &runner));
   }
 };
 
@@ -96,7 +97,7 @@ struct GroupResources {
 
 }  // namespace
 
-NodeGroup start_node_group(const Plan& plan, const Handle<Conductor>& conductor, std::uint32_t worker,
+NodeGroup start_node_group(const Plan& plan, const Handle<SweepController>& controller, std::uint32_t worker,
                            const std::string& source, const std::string& directory) {
   const Needs& needs = plan.needs;
   auto held = std::make_shared<GroupResources>();
@@ -109,10 +110,10 @@ NodeGroup start_node_group(const Plan& plan, const Handle<Conductor>& conductor,
     return out;
   };
   for (int rank = 1; rank < needs.nodes; ++rank)
-    held->followers.push_back(spawn<TrialFollower>(options(rank), conductor, source, directory));
+    held->followers.push_back(spawn<TrialFollower>(options(rank), controller, source, directory));
   held->leader = spawn<TrialLeader>(options(0));
   return {held->group.placed(),
-          held->leader.call<&TrialLeader::run>(conductor, worker, source, directory, held->followers), held};
+          held->leader.call<&TrialLeader::run>(controller, worker, source, directory, held->followers), held};
 }
 
 }  // namespace troupe::sweep

@@ -22,7 +22,7 @@ struct NodeGroup {
 };
 
 // The arguments are those of run_programs().
-NodeGroup start_node_group(const Plan& plan, const Handle<Conductor>& conductor, std::uint32_t worker,
+NodeGroup start_node_group(const Plan& plan, const Handle<SweepController>& controller, std::uint32_t worker,
                            const std::string& source, const std::string& directory);
 
 }  // namespace troupe::sweep

@@ -15,10 +15,10 @@ namespace troupe::sweep {
 bool sees(const std::string& path) { return ::access(path.c_str(), R_OK) == 0; }
 
 bool ProgramCopy::is_needed(const std::string& sweep_directory, const Plan& plan) {
-  return !sees(journal_of(sweep_directory)) || !sees(plan.folder);
+  return !sees(journal_of(sweep_directory)) || !sees(plan.directory);
 }
 
-ProgramCopy::ProgramCopy(const Handle<Conductor>& conductor, Plan& plan) {
+ProgramCopy::ProgramCopy(const Handle<SweepController>& controller, Plan& plan) {
   if (plan.command.empty()) return;  // trials are functions of this program
   std::string copy = place_.path() + "/program";
   std::filesystem::create_directory(copy);
@@ -26,13 +26,13 @@ ProgramCopy::ProgramCopy(const Handle<Conductor>& conductor, Plan& plan) {
   blobs.collect();
   try {
     troupe::detail::KeepResources keep;
-    folders::unpack(blobs, conductor.call<&Conductor::lend_program>().get(), copy);
+    directories::unpack(blobs, controller.call<&SweepController::lend_program>().get(), copy);
   } catch (const ActorError& refusal) {
     throw_invalid("node {} cannot access the sweep's directories and cannot get a copy: {}",
                   context().node_name(), refusal.error().message);
   }
-  if (plan.program.starts_with(plan.folder + "/")) plan.program.replace(0, plan.folder.size(), copy);
-  plan.folder = copy;
+  if (plan.program.starts_with(plan.directory + "/")) plan.program.replace(0, plan.directory.size(), copy);
+  plan.directory = copy;
 }
 
 }  // namespace troupe::sweep

@@ -18,12 +18,12 @@ class ProgramCopy {
   static bool is_needed(const std::string& sweep_directory, const Plan& plan);
 
   // Points `plan` to the copy. Throws InvalidArgument if the program's directory is too large.
-  ProgramCopy(const Handle<Conductor>& conductor, Plan& plan);
+  ProgramCopy(const Handle<SweepController>& controller, Plan& plan);
   // Returns the directory that replaces the sweep's directory on this node.
   const std::string& sweep_directory() const { return place_.path(); }
 
  private:
-  folders::TemporaryFolder place_;
+  directories::TemporaryDirectory place_;
 };
 
 }  // namespace troupe::sweep

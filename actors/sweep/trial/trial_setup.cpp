@@ -51,8 +51,9 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
   out.command = command_line(plan, values);
   // A program in the working directory is found although that directory is not in PATH.
   std::string& first = out.command.at(0);
-  if (first.find('/') == first.npos && fs::is_regular_file(plan.folder + "/" + first)) first = "./" + first;
-  out.folder = plan.folder;
+  if (first.find('/') == first.npos && fs::is_regular_file(plan.directory + "/" + first))
+    first = "./" + first;
+  out.folder = plan.directory;
   out.grace = plan.grace_period;
   out.environment = {
       "TROUPE_TRIAL=" + values.trial,

@@ -21,19 +21,20 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::seconds kTurn{10}, kCopyTimeout{600};
-constexpr int kMostHomecomings = 60;
+constexpr int kMaxHomecomings = 60;
 constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
 
 // The sweep's folder and the program's, on a node that does not see them.
 class Copies {
  public:
-  Copies(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& folder, Plan& plan)
-      : conductor_(conductor), worker_(worker), parcels_(folder), program_(conductor, plan) {}
+  Copies(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& directory,
+         Plan& plan)
+      : controller_(controller), worker_(worker), parcels_(directory), program_(controller, plan) {}
 
   void run(const Plan& plan, const Assignment& trial, Link& link, const RunTrial& run) {
     std::string own = folder_of(program_.sweep_directory(), trial.trial);
     std::optional<troupe::detail::KeepResources> keep(std::in_place);
-    parcels_.receive_trial(trial.trial, conductor_.call<&Conductor::lend_trial>(worker_).get(), own);
+    parcels_.receive_trial(trial.trial, controller_.call<&SweepController::lend_trial>(worker_).get(), own);
     keep.reset();  // The trial's function may wait for functions of its own.
     run(plan, program_.sweep_directory(), trial, link);
     keep.emplace();
@@ -41,12 +42,13 @@ class Copies {
     // cuts off.
     for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
       try {
-        conductor_
-            .call<&Conductor::take_back>(trial.trial, trial.attempt, parcels_.send_trial(trial.trial, own))
+        controller_
+            .call<&SweepController::take_back>(trial.trial, trial.attempt,
+                                               parcels_.send_trial(trial.trial, own))
             .get();
         break;
       } catch (const Failure& failure) {
-        if (tries < kMostHomecomings && failure.error().kind != ErrorKind::invalid_argument) continue;
+        if (tries < kMaxHomecomings && failure.error().kind != ErrorKind::invalid_argument) continue;
         std::string why = fmt::format("cannot copy the trial's files back from node {}: {}",
                                       context().node_name(), failure.error().message);
         std::fprintf(stderr, "trial %u: %s\n", trial.trial,
@@ -59,55 +61,55 @@ class Copies {
   }
 
  private:
-  const Handle<Conductor>& conductor_;
+  const Handle<SweepController>& controller_;
   std::uint32_t worker_;
   DirectoryTransfer parcels_;
   DrainGuard away_;
   ProgramCopy program_;
 };
 
-void wait_for_earlier_attempts(const Plan& plan, const Handle<Conductor>& conductor,
+void wait_for_earlier_attempts(const Plan& plan, const Handle<SweepController>& controller,
                                const Assignment& trial) {
   troupe::detail::KeepResources keep;
   auto end = std::chrono::steady_clock::now() + plan.finish_timeout + plan.grace_period + kCopyTimeout;
   while (trial.attempt > 1 && std::chrono::steady_clock::now() < end &&
-         conductor.call<&Conductor::is_still_run>(trial.trial, trial.attempt).get())
+         controller.call<&SweepController::is_still_run>(trial.trial, trial.attempt).get())
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
 }
 
 }  // namespace
 
-void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
-                const std::string& folder, const RunTrial& run) {
+void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
+                const std::string& directory, const RunTrial& run) {
   // Functions come to a process for as long as it is there.
   if (node_is_drained()) return (void)troupe::detail::kill(context().id(), true);
   auto began = std::chrono::steady_clock::now();
   Plan plan = read_plan(decode_record(source).source);
   std::optional<Copies> copies;
-  if (ProgramCopy::is_needed(folder, plan)) copies.emplace(conductor, worker, folder, plan);
+  if (ProgramCopy::is_needed(directory, plan)) copies.emplace(controller, worker, directory, plan);
   auto end = began + kTurn + kTurnsForACopy * (std::chrono::steady_clock::now() - began);
-  Link link(conductor, worker, plan.pbt || plan.stopping.kind != Stopping::Kind::none);
+  Link link(controller, worker, plan.pbt || plan.stopping.kind != Stopping::Kind::none);
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
-    wait_for_earlier_attempts(plan, conductor, trial);
+    wait_for_earlier_attempts(plan, controller, trial);
     telemetry::Span running("trial", "sweep");
     if (running)
       running.describe(std::to_string(trial.trial) + ": " + brief(plan.parameters(trial.trial, trial.at)));
     if (copies)
       copies->run(plan, trial, link, run);
     else
-      run(plan, folder, trial, link);
+      run(plan, directory, trial, link);
     if (must_end() || link.directive().kind == Directive::Kind::interrupt ||
         std::chrono::steady_clock::now() > end)
       return link.close();
   }
 }
 
-void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
-                  const std::string& folder) {
+void run_programs(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
+                  const std::string& directory) {
   troupe::detail::KeepResources keep;
   troupe::detail::ShortTimeSlice slice;  // This thread only reacts to the process of the trial.
   ProgramRunner runner;
-  run_trials(conductor, worker, source, folder, std::bind_front(&ProgramRunner::run, &runner));
+  run_trials(controller, worker, source, directory, std::bind_front(&ProgramRunner::run, &runner));
 }
 
 }  // namespace troupe::sweep

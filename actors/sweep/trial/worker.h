@@ -16,10 +16,10 @@ namespace troupe::sweep {
 
 // `source`: the journal's first record, which has the plan. `run` gets the sweep's folder on this node.
 using RunTrial = std::function<void(const Plan&, const std::string&, const Assignment&, Link&)>;
-void run_trials(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
-                const std::string& folder, const RunTrial& run);
+void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
+                const std::string& directory, const RunTrial& run);
 // Those that are commands.
-void run_programs(const Handle<Conductor>& conductor, std::uint32_t worker, const std::string& source,
-                  const std::string& folder);
+void run_programs(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
+                  const std::string& directory);
 
 }  // namespace troupe::sweep

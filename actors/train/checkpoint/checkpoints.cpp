@@ -39,9 +39,9 @@ void Checkpoints::commit(Manifest manifest) {
   auto all = blobs_.list(kSteps);
   for (const auto& [name, found] : all)
     if (known_.count(found) == 0)
-      throw_failure(
-          Error(ErrorKind::already_exists,
-                fmt::format("another program is training in {}: it wrote the checkpoint {}", folder_, name)));
+      throw_failure(Error(
+          ErrorKind::already_exists,
+          fmt::format("another program is training in {}: it wrote the checkpoint {}", directory_, name)));
   if (!all.empty()) manifest.parent = all.back().second;
   std::string blob = blobs_.add(manifest.to_text());
   known_.insert(blob);  // it may get its name though the answer is lost
@@ -51,7 +51,7 @@ void Checkpoints::commit(Manifest manifest) {
     throw_failure(Error(
         ErrorKind::not_found,
         fmt::format("{}: checkpoint_dir() must be shared by all nodes; check that every node can access {}",
-                    missing.what(), folder_)));
+                    missing.what(), directory_)));
   }
   all = blobs_.list(kSteps);
   // Later ones could not be read, and training has gone back before them.
@@ -91,7 +91,7 @@ std::optional<Manifest> Checkpoints::best() {
     return Manifest::parse(blobs_.read(names.front().second));
   } catch (const Failure& failure) {
     if (is_fatal_read_error(failure)) throw;
-    std::fprintf(stderr, "ignoring the unreadable best checkpoint in %s: %s\n", folder_.c_str(),
+    std::fprintf(stderr, "ignoring the unreadable best checkpoint in %s: %s\n", directory_.c_str(),
                  failure.what());
     return std::nullopt;
   }
@@ -113,7 +113,7 @@ bool Checkpoints::load_newest(const std::function<void(const Manifest&)>& load) 
       return true;
     } catch (const std::exception& error) {
       if (is_fatal_read_error(error)) throw;
-      std::fprintf(stderr, "skipping the unreadable checkpoint %s/names/%s: %s\n", folder_.c_str(),
+      std::fprintf(stderr, "skipping the unreadable checkpoint %s/names/%s: %s\n", directory_.c_str(),
                    at->first.c_str(), error.what());
     }
   }

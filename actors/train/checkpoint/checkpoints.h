@@ -28,8 +28,8 @@ bool is_fatal_read_error(const std::exception& error);
 
 class Checkpoints {
  public:
-  explicit Checkpoints(const std::string& folder, std::size_t max_kept = 3)
-      : folder_(folder), max_kept_(max_kept), blobs_(folder) {}
+  explicit Checkpoints(const std::string& directory, std::size_t max_kept = 3)
+      : directory_(directory), max_kept_(max_kept), blobs_(directory) {}
 
   // All chunks are there: from now on it is the newest. Only the last `max_kept` remain. NotFound:
   // some of the chunks are not in this folder. AlreadyExists: somebody else has written one since
@@ -54,7 +54,7 @@ class Checkpoints {
  private:
   void release(const std::string& manifest_blob, std::vector<std::string>& unneeded);
 
-  std::string folder_;
+  std::string directory_;
   std::size_t max_kept_;
   Blobs blobs_;
   std::set<std::string> known_;  // manifests

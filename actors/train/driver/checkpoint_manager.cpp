@@ -16,7 +16,7 @@ namespace troupe::train {
 namespace {
 
 // Where none can be held, as in a bucket, the second program finds out by the checkpoints of the first.
-bool can_be_locked(const std::string& folder) { return folder.find("://") == std::string::npos; }
+bool can_be_locked(const std::string& directory) { return directory.find("://") == std::string::npos; }
 
 std::optional<double> find_metric(const Metrics& metrics, const std::string& name) {
   auto found = std::ranges::find(metrics, name, &Metrics::value_type::first);
@@ -40,14 +40,14 @@ void check_resumable(const Settings& settings, const Manifest& newest) {
 
 CheckpointManager::CheckpointManager(const Settings& settings, bool has_lr_schedule)
     : settings_(settings), has_lr_schedule_(has_lr_schedule) {
-  const std::string& folder = settings_.folder;
-  if (folder.empty()) return;
-  checkpoints_.emplace(folder, settings_.keep_checkpoints);
+  const std::string& directory = settings_.folder;
+  if (directory.empty()) return;
+  checkpoints_.emplace(directory, settings_.keep_checkpoints);
   try {
-    if (can_be_locked(folder))
-      lock_.emplace(folder + "/driver", "troupe training 1", [](std::string_view) {});
+    if (can_be_locked(directory))
+      lock_.emplace(directory + "/driver", "troupe training 1", [](std::string_view) {});
   } catch (const AlreadyExists&) {
-    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + folder));
+    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + directory));
   } catch (const Failure&) {
     lock_error_ = std::current_exception();
   }
@@ -62,7 +62,7 @@ CheckpointManager::CheckpointManager(const Settings& settings, bool has_lr_sched
     best_value_ = find_metric(best->evaluation, settings_.best_metric);
     if (!best_value_)
       announce(fmt::format("the best checkpoint in {} has no metric {}, so the next evaluation replaces it",
-                           folder, settings_.best_metric));
+                           directory, settings_.best_metric));
   }
 }
 

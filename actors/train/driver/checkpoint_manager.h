@@ -23,7 +23,7 @@ class CheckpointManager {
   // another seed, or count their epochs with another batch size.
   CheckpointManager(const Settings& settings, bool has_lr_schedule);
 
-  bool has_folder() const { return checkpoints_.has_value(); }
+  bool has_directory() const { return checkpoints_.has_value(); }
   Checkpoints& checkpoints() { return *checkpoints_; }
   // Throws if the directory is read-only, in which case only a finished training can be read from it. A
   // resumed run writes no checkpoint at its start, so this writes a small blob once.

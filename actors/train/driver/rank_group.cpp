@@ -19,9 +19,9 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kPatience = 1s;  // with one that the others can do without
-constexpr auto kLong = 5s;      // to wait without a word
-constexpr auto kNotice = 10s;   // in which it leaves
+constexpr auto kTimeout = 1s;  // with one that the others can do without
+constexpr auto kLong = 5s;     // to wait without a word
+constexpr auto kNotice = 10s;  // in which it leaves
 constexpr auto kGpuJoinTimeout = 5min;
 constexpr int kLast = -1000;  // whoever wants the place comes before it
 constexpr int kRetries = 3;   // of a call whose rank died, one after the other
@@ -113,7 +113,7 @@ void RankGroup::prepare(Extra& extra) {
 void RankGroup::add_extras() {
   for (Extra& extra : extras_)
     if (extra.has_joined) prepare(extra);
-  auto end = std::chrono::steady_clock::now() + kPatience;
+  auto end = std::chrono::steady_clock::now() + kTimeout;
   for (Extra& extra : extras_) {
     if (!extra.prepared.wait_for(
             std::max<std::chrono::nanoseconds>(end - std::chrono::steady_clock::now(), 0ns)))
@@ -149,7 +149,7 @@ bool RankGroup::prepare_replacement(std::size_t rank) {
       // A gang that must wait could preempt other work, or launch a node.
       if (!has_room_beside(views_[rank].node, bundle)) return false;
       gang = Gang(1, bundle, GangOptions().priority(kLast).exclude_node(views_[rank].node));
-      if (!gang.placed().wait_for(kPatience)) return false;
+      if (!gang.placed().wait_for(kTimeout)) return false;
     } catch (const Failure&) {
       return false;
     }
@@ -226,7 +226,7 @@ void RankGroup::add_required(std::string& problem) {
   std::vector<Prepared> all;
   bool has_told = false;
   for (auto& call : calls) {
-    if (!call.wait_for(kPatience)) relieve_extras();
+    if (!call.wait_for(kTimeout)) relieve_extras();
     if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting())
       announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
     if (std::string silence = wait_for_model(all.size(), call); !silence.empty()) {

@@ -119,7 +119,7 @@ std::optional<Cursor> Recovery::from_peers() {
 }
 
 std::optional<Cursor> Recovery::from_checkpoints() {
-  if (!checkpoint_manager_.has_folder()) return std::nullopt;
+  if (!checkpoint_manager_.has_directory()) return std::nullopt;
   std::vector<Checkpoints::Entry> entries = checkpoint_manager_.checkpoints().list();
   for (auto entry = entries.rbegin(); entry != entries.rend(); ++entry) {
     std::string damage;

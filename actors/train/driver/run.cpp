@@ -36,7 +36,7 @@ using namespace std::chrono_literals;
 
 constexpr std::int64_t kStretch = 500;  // ms between two looks
 constexpr auto kAgain = 100ms;
-constexpr int kMostSetbacks = 10;
+constexpr int kMaxSetbacks = 10;
 constexpr auto kEndOfProgram = 60s;  // it ends once its notice has been dealt with
 constexpr int kFinalSaveAttempts = 3;
 constexpr auto kSaveRetryDelay = 1s;
@@ -156,7 +156,7 @@ Run::Run(const detail::Recipe& recipe, const Settings& settings, const detail::C
       rank_group_(recipe, settings),
       peers_(rank_group_),
       recovery_(settings_, rank_group_, checkpoint_manager_, peers_) {
-  if (!checkpoint_manager_.has_folder()) return;
+  if (!checkpoint_manager_.has_directory()) return;
   if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });
 }
@@ -275,12 +275,12 @@ bool Run::end_stretch(bool tolerates_write_error) {
 }
 
 void Run::go_back(const Report& report) {
-  if (!recovery_.is_rolling_back() && ++setbacks_ >= kMostSetbacks)
+  if (!recovery_.is_rolling_back() && ++setbacks_ >= kMaxSetbacks)
     throw_failure(
         Error(ErrorKind::unavailable,
               fmt::format(
                   "training rolled back {} times because {}; try a lower learning rate or gradient clipping",
-                  kMostSetbacks, report.problem)));
+                  kMaxSetbacks, report.problem)));
   recovery_.roll_back(report.cursor);
   went_back_at_ = std::max(went_back_at_, report.cursor.step);
 }
@@ -299,7 +299,7 @@ bool Run::finish_checkpoint() {
 
 // Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
 bool Run::save() {
-  bool writes = checkpoint_manager_.has_folder() && !is_saved();
+  bool writes = checkpoint_manager_.has_directory() && !is_saved();
   rank_group_.begin_training({loop_.step(), loop_.steps(), 0, writes ? begin_checkpoint() : 0, true});
   if (!end_stretch(true)) return false;
   if (is_saved()) loop_.has_checkpoint(now());
@@ -341,7 +341,7 @@ std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
 void Run::train() {
   std::uint64_t interval = settings_.checkpoint_every_steps.value_or(0);
   if (interval > 0 && loop_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
-  TrainingLoop::Stretch stretch = loop_.next(now(), is_sound_);
+  TrainingLoop::StepRange stretch = loop_.next(now(), is_sound_);
   notice_->may_go = false;
   StepRequest orders{stretch.until, loop_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
   orders.dataset_size = rank_group_.samples();
@@ -465,11 +465,11 @@ void Run::yield_resources() {
 bool Run::finish(Outcome& out) {
   for (int attempt = 1;; ++attempt) {
     if (!save()) return false;
-    if (!checkpoint_manager_.has_folder() || is_saved() || attempt == kFinalSaveAttempts) break;
+    if (!checkpoint_manager_.has_directory() || is_saved() || attempt == kFinalSaveAttempts) break;
     std::this_thread::sleep_for(attempt * kSaveRetryDelay);
   }
   notice_->may_go = true;
-  bool is_lost = checkpoint_manager_.has_folder() && !is_saved();
+  bool is_lost = checkpoint_manager_.has_directory() && !is_saved();
   out = {loop_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
   if (settings_.returns_parameters) {
     std::string problem;

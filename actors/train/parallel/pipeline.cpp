@@ -1,6 +1,5 @@
 // The schedules of pipeline parallelism.
 #include <algorithm>
-#include <optional>
 #include <set>
 
 #include "troupe/parallel.h"

@@ -8,10 +8,10 @@
 namespace troupe::train {
 namespace {
 
-constexpr int kMostInARow = 10;  // failures without a step between them
+constexpr int kMaxInARow = 10;  // failures without a step between them
 constexpr TrainingLoop::Time kUntilOneFails =
     3'600'000;  // what is expected of machines that nothing is known of
-constexpr TrainingLoop::Time kLeastInterval = 1'000;
+constexpr TrainingLoop::Time kMinInterval = 1'000;
 
 }  // namespace
 
@@ -32,8 +32,8 @@ void TrainingLoop::has_checkpoint(Time now) {
   saved_step_ = step_;
 }
 
-TrainingLoop::Stretch TrainingLoop::next(Time now, bool may_save) {
-  Stretch out{steps_, false};
+TrainingLoop::StepRange TrainingLoop::next(Time now, bool may_save) {
+  StepRange out{steps_, false};
   for (std::uint64_t each :
        {settings_.evaluate_every, settings_.report_every, settings_.checkpoint_every_steps.value_or(0),
         settings_.local_sgd ? settings_.local_sgd->every : 0, settings_.peer_checkpoint_every})
@@ -60,7 +60,7 @@ bool TrainingLoop::is_checkpoint_due(Time now) const {
 TrainingLoop::Time TrainingLoop::interval(Time now) const {
   double between = static_cast<double>(now - began_ + kUntilOneFails) / (failures_ + 1);
   double best = best_checkpoint_interval(static_cast<double>(std::max<Time>(cost_, 1)), between);
-  return std::max(kLeastInterval, static_cast<Time>(best));
+  return std::max(kMinInterval, static_cast<Time>(best));
 }
 
 void TrainingLoop::reached(std::uint64_t step, Time cost) {
@@ -88,7 +88,7 @@ void TrainingLoop::reported(bool goes_on) {
 bool TrainingLoop::failed() {
   ++failures_;
   is_saving_ = false;
-  return ++in_a_row_ < kMostInARow;
+  return ++in_a_row_ < kMaxInARow;
 }
 
 }  // namespace troupe::train

@@ -20,7 +20,7 @@ class TrainingLoop {
  public:
   using Time = std::int64_t;
 
-  struct Stretch {
+  struct StepRange {
     std::uint64_t until = 0;  // the step
     bool saves = false;       // a checkpoint of where it begins
   };
@@ -34,7 +34,7 @@ class TrainingLoop {
   // The current step has a checkpoint that next() did not ask for.
   void has_checkpoint(Time now);
   bool is_over() const { return step_ >= std::min(steps_, stop_); }
-  Stretch next(Time now, bool may_save = true);
+  StepRange next(Time now, bool may_save = true);
   // They have come so far; a checkpoint has held them up for `cost`, if there was one.
   void reached(std::uint64_t step, Time cost);
   void saved() { is_saving_ = false; }  // what next() has asked for, or it has failed

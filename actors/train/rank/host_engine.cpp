@@ -94,7 +94,7 @@ detail::StepTotals HostEngine::compute(const detail::StepPlan& plan,
     return loss;
   };
   try {
-    Said said = sums_->run(run_model, {0, wants_to_stop, state_.digest(), true});
+    Contribution said = sums_->run(run_model, {0, wants_to_stop, state_.digest(), true});
     if (!said.all_agree) throw detail::ReplicaMismatch(plan.step);
     totals.loss = said.loss;
     totals.stops = said.wants_to_stop;

@@ -64,7 +64,7 @@ void Saver::begin(const State& state, std::uint32_t rank, std::uint32_t ranks) {
 
 void Saver::write(const std::vector<Slice>& chunks) {
   try {
-    Blobs blobs(folder_);
+    Blobs blobs(directory_);
     std::span<const std::byte> rest = copy_;
     for (const Slice& chunk : chunks) {
       std::size_t width = size_of(part_.tensors[chunk.tensor].dtype);

@@ -39,7 +39,7 @@ std::vector<StoredTensor> combine_parts(const std::vector<WrittenPart>& parts, b
 
 class Saver {
  public:
-  explicit Saver(std::string folder) : folder_(std::move(folder)) {}
+  explicit Saver(std::string directory) : directory_(std::move(directory)) {}
   ~Saver();
   Saver(const Saver&) = delete;
   Saver& operator=(const Saver&) = delete;
@@ -55,7 +55,7 @@ class Saver {
  private:
   void write(const std::vector<Slice>& chunks);
 
-  std::string folder_;
+  std::string directory_;
   std::vector<std::byte> copy_;  // kept: memory that was used before is faster
   WrittenPart part_;
   std::atomic<bool> is_written_{false};

@@ -15,8 +15,8 @@ void write_loss(std::span<float> said, double loss) {
 
 float byte_of(std::uint64_t digest, std::size_t i) { return static_cast<float>(digest >> (8 * i) & 255); }
 
-Said read(std::span<const float> said, std::uint64_t own, std::uint32_t ranks) {
-  Said all{static_cast<double>(said[0]) + said[1], said[2] > 0, own, true};
+Contribution read(std::span<const float> said, std::uint64_t own, std::uint32_t ranks) {
+  Contribution all{static_cast<double>(said[0]) + said[1], said[2] > 0, own, true};
   for (std::size_t i = 0; i < 8; ++i)
     all.all_agree &= said[kDigest + i] == byte_of(own, i) * static_cast<float>(ranks);
   return all;
@@ -111,7 +111,7 @@ void Sums::compute_all(const Compute& compute) {
   write_loss(all.subspan(size_), loss);
 }
 
-Said Sums::run(const Compute& compute, Said own) {
+Contribution Sums::run(const Compute& compute, Contribution own) {
   auto say = [&](std::span<float> said) {
     said[2] = own.wants_to_stop ? 1.0f : 0.0f;
     for (std::size_t i = 0; i < 8; ++i) said[kDigest + i] = byte_of(own.digest, i);

@@ -13,7 +13,7 @@
 namespace troupe::train {
 
 // What each says in a step, and what all have said.
-struct Said {
+struct Contribution {
   double loss = 0;             // of its samples; then of all
   bool wants_to_stop = false;  // one of them
   std::uint64_t digest = 0;    // of the parameters that it began with
@@ -34,7 +34,7 @@ class Sums {
   using Compute = std::function<double(Part part, const std::vector<Tensor>& sums)>;
 
   // Computes this rank's share, and sums up all of them.
-  Said run(const Compute& compute, Said own);
+  Contribution run(const Compute& compute, Contribution own);
   // Of the last run, for all samples; with Averaging::server at the first rank alone.
   std::span<float> gradients() const { return total_.flat.span<float>().first(size_); }
 

@@ -14,8 +14,8 @@
 
 namespace troupe::detail {
 
-class Crew;
-struct CrewMember;
+class WorkerPool;
+struct PoolWorker;
 
 // How long pieces of one kind take, as seen of late: nanoseconds, 0: not known. Any thread.
 struct WorkKind {
@@ -49,8 +49,8 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   bool last_try = false;          // the arguments are not needed again
 
   Ref<CallState> tried;
-  Crew* crew = nullptr;
-  CrewMember* member = nullptr;
+  WorkerPool* workers = nullptr;
+  PoolWorker* member = nullptr;
 };
 
 template <class Owner, auto M>

@@ -44,7 +44,7 @@ constexpr bool listed_once(MethodList<Listed...> list) {
 
 // The methods that every class has (actors/api/internal/built_in.h).
 Invocation* decode_ping(Reader& args);
-Invocation* decode_vigil(Reader& args);
+Invocation* decode_exit_watch(Reader& args);
 
 [[noreturn]] void no_such_constructor(const char* class_name, const std::string& structure);
 
@@ -200,8 +200,8 @@ struct TableOf {
   template <auto... M>
   static constexpr std::array<MethodEntry, sizeof...(M) + 2> entries_of(MethodList<M...> list) {
     static_assert(listed_once(decltype(list){}), "a method is listed twice");
-    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>}..., MethodEntry{&decode_vigil, false},
-            MethodEntry{&decode_ping, false}};
+    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>}...,
+            MethodEntry{&decode_exit_watch, false}, MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {
     ClassTable made{actor<T>.name, nullptr, nullptr, entries.data(), entries.size(), actor<T>.concurrency};

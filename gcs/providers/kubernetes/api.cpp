@@ -10,7 +10,7 @@ namespace troupe::gcs::kubernetes {
 namespace {
 
 constexpr long kConnectSeconds = 5, kRequestSeconds = 20;
-constexpr std::size_t kMostBytes = std::size_t{256} << 20;
+constexpr std::size_t kMaxBytes = std::size_t{256} << 20;
 
 int should_end(void* flag, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
   return static_cast<std::atomic<bool>*>(flag)->load() ? 1 : 0;
@@ -64,7 +64,7 @@ Result<Answer> Api::send(const Request& request, const std::string& token) {
   c.set(handle_, CURLOPT_NOPROGRESS, 0L);
   c.set(handle_, CURLOPT_XFERINFOFUNCTION, &should_end);
   c.set(handle_, CURLOPT_XFERINFODATA, &is_cancelled_);
-  Curl::Body body{answer.body, kMostBytes};
+  Curl::Body body{answer.body, kMaxBytes};
   c.receive_into(handle_, body);
   c.set(handle_, CURLOPT_ERRORBUFFER, why);
   CURLcode code = c.perform(handle_);

@@ -13,7 +13,7 @@ namespace {
 using nlohmann::json;
 
 constexpr long kNotThere = 404, kThereAlready = 409, kExpired = 410, kTimedOut = 504;
-constexpr int kPage = 100, kMostPages = 10'000, kListTries = 3;
+constexpr int kPage = 100, kMaxPages = 10'000, kListTries = 3;
 
 Error refusal(const Answer& answer) {
   json status = json::parse(answer.body, nullptr, false);
@@ -62,7 +62,7 @@ Result<std::vector<Machine>> Pods::list() {
   Result<void> done;
   try {
     if (!version_.empty()) done = watch();
-    for (int i = 0; done && version_.empty() && i < kListTries; ++i) done = list_anew();
+    for (int i = 0; done && version_.empty() && i < kListTries; ++i) done = relist();
   } catch (const json::exception& wrong) {
     done = Error(ErrorKind::internal, fmt::format("cannot parse the Kubernetes response: {}", wrong.what()));
   }
@@ -80,10 +80,10 @@ std::string Pods::selected() const {
   return "pods?labelSelector=" + encode_url(kClusterLabel + ("=" + cluster_.mark));
 }
 
-Result<void> Pods::list_anew() {
+Result<void> Pods::relist() {
   known_.clear();
   std::string next;
-  for (int i = 0; i < kMostPages && version_.empty(); ++i) {
+  for (int i = 0; i < kMaxPages && version_.empty(); ++i) {
     auto answer = expect(
         {"GET", selected() + "&limit=" + std::to_string(kPage) + "&continue=" + encode_url(next)}, kExpired);
     if (!answer) return answer.error();

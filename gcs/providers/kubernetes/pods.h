@@ -26,7 +26,7 @@ class Pods {
  private:
   Result<Answer> expect(const Request& request, long or_else);  // success, or that status
   // Both leave no version if the server has forgotten theirs.
-  Result<void> list_anew();
+  Result<void> relist();
   Result<void> watch();
   std::string selected() const;
 

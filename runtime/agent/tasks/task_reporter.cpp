@@ -66,7 +66,7 @@ void TaskReporter::tick() {
 }
 
 kj::Promise<void> TaskReporter::drain() {
-  if (head_ == nullptr || !has_urgent_news()) return kj::READY_NOW;
+  if (head_ == nullptr || !has_urgent_update()) return kj::READY_NOW;
   auto progress = kj::newPromiseAndFulfiller<bool>();
   waiter_ = kj::mv(progress.fulfiller);
   auto timeout = loop_.timer().afterDelay(kAcknowledgmentTimeout).then([] { return false; });
@@ -81,7 +81,7 @@ void TaskReporter::wake_waiter() {
   waiter_ = nullptr;
 }
 
-bool TaskReporter::has_urgent_news() const {
+bool TaskReporter::has_urgent_update() const {
   return is_closed_ != head_knows_closed_ ||
          std::any_of(entries_.begin(), entries_.end(),
                      [](const auto& one) { return one.second.is_urgent(); });
@@ -116,7 +116,7 @@ TaskReporter::Report TaskReporter::collect(const std::vector<Entry>& entries) {
 }
 
 void TaskReporter::flush() {
-  if (head_ == nullptr || is_busy_ || (!is_scan_due_ && !has_urgent_news())) return;
+  if (head_ == nullptr || is_busy_ || (!is_scan_due_ && !has_urgent_update())) return;
   std::vector<Entry> due;
   for (const auto& [id, entry] : entries_) {
     if (is_scan_due_ || entry.is_urgent()) due.push_back(entry);

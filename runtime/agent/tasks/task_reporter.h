@@ -65,7 +65,7 @@ class TaskReporter {
   };
 
   static Report collect(const std::vector<Entry>& entries);
-  bool has_urgent_news() const;
+  bool has_urgent_update() const;
   void flush();
   kj::Promise<void> send(Report report);
   void acknowledge(const Report& report);

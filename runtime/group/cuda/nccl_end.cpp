@@ -18,8 +18,8 @@ std::atomic<int> under_way{0};
 std::atomic<bool> cuda_ends{false};
 
 template <class Done>
-void wait_until(std::chrono::seconds most, Done done) {
-  auto limit = std::chrono::steady_clock::now() + most;
+void wait_until(std::chrono::seconds max, Done done) {
+  auto limit = std::chrono::steady_clock::now() + max;
   while (!done() && std::chrono::steady_clock::now() < limit)
     std::this_thread::sleep_for(std::chrono::milliseconds(2));
 }

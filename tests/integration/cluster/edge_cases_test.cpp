@@ -21,7 +21,7 @@ class Corners : public testing::Test {
     ASSERT_TRUE(daemons.back().wait_for("node: joined")) << daemons.back().seen;
   }
   std::string holds(const std::string& name, const std::string& before = "") {
-    auto outcome = scene.run({"/bin/sh", "-c", before + " \"$0\" " + name, bin("odd")});
+    auto outcome = scene.run({"/bin/sh", "-c", before + " \"$0\" " + name, bin("edge_cases")});
     EXPECT_EQ(outcome.status, 0) << name << ": " << outcome.output;
     return outcome.output;
   }
@@ -81,13 +81,13 @@ TEST_F(Corners, AProgramsLastMessageReachesADetachedActor) {
 
 TEST_F(Corners, ALastMessageThatIsLostIsAFailure) {
   add_node("--cpus 2");
-  auto outcome = scene.run({bin("odd"), "lost_word"});
+  auto outcome = scene.run({bin("edge_cases"), "lost_word"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_THAT(outcome.output, testing::HasSubstr("were lost"));
 }
 
 TEST_F(Corners, WithoutAClusterTheRuntimeIsUnavailable) {
-  EXPECT_THAT(scene.run({bin("odd"), "dropped"}).output, testing::StartsWith("unavailable: "));
+  EXPECT_THAT(scene.run({bin("edge_cases"), "dropped"}).output, testing::StartsWith("unavailable: "));
 }
 
 }  // namespace

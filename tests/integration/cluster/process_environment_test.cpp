@@ -12,7 +12,7 @@
 namespace troupe::test {
 namespace {
 
-class Surroundings : public testing::Test {
+class ProcessEnvironment : public testing::Test {
  protected:
   void start(const std::vector<std::string>& node_options = {"--name", "n1"}) {
     head = scene.start({bin("troupe"), "head"});
@@ -37,14 +37,14 @@ class Surroundings : public testing::Test {
   Scene::Process head, node;
 };
 
-TEST_F(Surroundings, AForkedChildCannotHarmItsParent) {
+TEST_F(ProcessEnvironment, AForkedChildCannotHarmItsParent) {
   scene.set("LSAN_OPTIONS",
             "detect_leaks=0");  // In a forked child, the memory of all other threads looks leaked.
   auto outcome = scene.run({bin("troupe"), "run", "--cpus", "4", bin("probe"), "forks"});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-TEST_F(Surroundings, AProgramIsGoneWhenItIsDeadThoughAChildOfItLives) {
+TEST_F(ProcessEnvironment, AProgramIsGoneWhenItIsDeadThoughAChildOfItLives) {
   start();
   auto dying = scene.start({bin("probe"), "dies_with_a_child"});
   ASSERT_TRUE(dying.wait_for("probe: child ")) << dying.seen;
@@ -56,12 +56,12 @@ TEST_F(Surroundings, AProgramIsGoneWhenItIsDeadThoughAChildOfItLives) {
   ::kill(child, SIGKILL);
 }
 
-TEST_F(Surroundings, AProgramThatAnActorStartsSeesTheSameCluster) {
+TEST_F(ProcessEnvironment, AProgramThatAnActorStartsSeesTheSameCluster) {
   auto outcome = scene.run({bin("troupe"), "run", "--local", "--cpus", "4", bin("probe"), "child_program"});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-TEST_F(Surroundings, DurableActorsSurviveTheNight) {
+TEST_F(ProcessEnvironment, DurableActorsSurviveTheNight) {
   for (const auto& options : {std::vector<std::string>{"--name", "n1"}, std::vector<std::string>()}) {
     start(options);
     expect_well("evening");
@@ -78,7 +78,7 @@ TEST_F(Surroundings, DurableActorsSurviveTheNight) {
   }
 }
 
-TEST_F(Surroundings, AHeadIsStartedAgainWithoutItsClusterEnding) {
+TEST_F(ProcessEnvironment, AHeadIsStartedAgainWithoutItsClusterEnding) {
   start();
   expect_well("evening");
   down("--head-only");
@@ -91,7 +91,7 @@ TEST_F(Surroundings, AHeadIsStartedAgainWithoutItsClusterEnding) {
 }
 
 // Of one machine's users each has a home of his own; the token is what they share.
-TEST_F(Surroundings, AnotherUserOfTheMachineIsServed) {
+TEST_F(ProcessEnvironment, AnotherUserOfTheMachineIsServed) {
   if (::geteuid() != 0) GTEST_SKIP() << "only root can be two users";
   start();
   std::string token;

@@ -35,8 +35,8 @@ class SweepTest : public testing::Test {
     return rest;
   }
   // What the trials of a sweep had as parameters and results, whatever was lost on the way.
-  std::string table(const std::string& folder) {
-    std::istringstream lines(read(path(folder) + "/trials.csv"));
+  std::string table(const std::string& directory) {
+    std::istringstream lines(read(path(directory) + "/trials.csv"));
     std::string out;
     for (std::string line; std::getline(lines, line);) {
       std::istringstream fields(line);

@@ -10,7 +10,7 @@
 namespace troupe::test {
 namespace {
 
-class EverydayEnd : public testing::Test {
+class ProgramExit : public testing::Test {
  protected:
   Outcome probe(const std::string& name) {
     scene.set("PROBE_FOLDER", scene.folder());
@@ -23,19 +23,19 @@ class EverydayEnd : public testing::Test {
   Scene scene;
 };
 
-class Everyday : public EverydayEnd, public testing::WithParamInterface<const char*> {};
+class ThreadsAndDestructors : public ProgramExit, public testing::WithParamInterface<const char*> {};
 
-TEST_P(Everyday, Holds) {
+TEST_P(ThreadsAndDestructors, Holds) {
   auto outcome = probe(GetParam());
   EXPECT_EQ(outcome.status, 0) << outcome.output;
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
 }
-INSTANTIATE_TEST_SUITE_P(Cases, Everyday,
+INSTANTIATE_TEST_SUITE_P(Cases, ThreadsAndDestructors,
                          testing::Values("limits", "cancel_running_coroutine", "threads", "threads_light",
                                          "diaries_after_a_kill", "ends_though_busy"),
                          [](const auto& info) { return std::string(info.param); });
 
-TEST_F(EverydayEnd, FilesOfActorsAreWholeHoweverTheProgramEnds) {
+TEST_F(ProgramExit, FilesOfActorsAreWholeHoweverTheProgramEnds) {
   for (const char* end : {"diaries_at_the_end", "diaries_and_exit", "diaries_and_a_signal"}) {
     auto outcome = probe(end);
     EXPECT_EQ(outcome.status, end == std::string("diaries_and_a_signal") ? 130 : 0) << outcome.output;

@@ -10,7 +10,7 @@
 #include <stdexcept>
 #include <thread>
 
-namespace odd {
+namespace edge_cases {
 
 namespace {
 
@@ -35,27 +35,27 @@ int signal_to_this_process() {
   return got;
 }
 
-Odd::Odd(const std::string& to_itself) { note_later(to_itself); }
+EdgeCaseActor::EdgeCaseActor(const std::string& to_itself) { note_later(to_itself); }
 
-Odd::~Odd() {
+EdgeCaseActor::~EdgeCaseActor() {
   if (last_file_.empty()) return;
   std::this_thread::sleep_for(std::chrono::milliseconds(last_work_));
   std::ofstream(last_file_) << "ended";
 }
 
-void Odd::sign_off(const std::string& file, int milliseconds) {
+void EdgeCaseActor::sign_off(const std::string& file, int milliseconds) {
   last_file_ = file;
   last_work_ = milliseconds;
 }
 
-int Odd::until_cancelled() const {
+int EdgeCaseActor::until_cancelled() const {
   if (!last_file_.empty()) std::ofstream(last_file_ + ".runs") << "runs";
   while (!troupe::context().cancelled()) std::this_thread::yield();
   if (!last_file_.empty()) troupe::sleep_for(std::chrono::hours(1)).get();  // a wait fails then, too
   return -1;
 }
 
-std::string Odd::add_up_object(troupe::Group group) const try {
+std::string EdgeCaseActor::add_up_object(troupe::Group group) const try {
   group.join().get();
   auto object = troupe::put(troupe::Tensor::zeros(troupe::DType::f32, {2})).get();
   group.all_reduce(group.rank() == 0 ? *object : object->clone()).get();
@@ -64,22 +64,24 @@ std::string Odd::add_up_object(troupe::Group group) const try {
   return refusal.what();
 }
 
-void Odd::note_later(const std::string& word) { troupe::context().self<Odd>().tell<&Odd::note>(word); }
+void EdgeCaseActor::note_later(const std::string& word) {
+  troupe::context().self<EdgeCaseActor>().tell<&EdgeCaseActor::note>(word);
+}
 
-void Odd::fail(int bytes) {
+void EdgeCaseActor::fail(int bytes) {
   if (bytes < 0) throw Speechless();
   throw std::runtime_error(std::string(bytes, 'z'));
 }
 
-int Odd::survive(int deaths) const {
+int EdgeCaseActor::survive(int deaths) const {
   auto incarnation = static_cast<int>(troupe::context().incarnation());
   if (incarnation <= deaths) ::_exit(7);
   return incarnation;
 }
 
-int Odd::signal() const { return signal_to_this_process(); }
+int EdgeCaseActor::signal() const { return signal_to_this_process(); }
 
-std::string Odd::shell(const std::string& command) const {
+std::string EdgeCaseActor::shell(const std::string& command) const {
   FILE* out = ::popen(command.c_str(), "r");
   std::string text(4096, ' ');
   text.resize(std::fread(text.data(), 1, text.size(), out));
@@ -87,20 +89,20 @@ std::string Odd::shell(const std::string& command) const {
   return text;
 }
 
-std::string Odd::called_as() const { return program_invocation_name; }
+std::string EdgeCaseActor::called_as() const { return program_invocation_name; }
 
-int Odd::thread() const { return ::gettid(); }
+int EdgeCaseActor::thread() const { return ::gettid(); }
 
-void Odd::toil() {
+void EdgeCaseActor::toil() {
   auto end = std::chrono::steady_clock::now() + std::chrono::microseconds(50);
   while (!toil_stopped && std::chrono::steady_clock::now() < end) {
   }
   ++toiled;
 }
 
-int Odd::stop_toil() const {
+int EdgeCaseActor::stop_toil() const {
   toil_stopped = true;
   return toiled;
 }
 
-}  // namespace odd
+}  // namespace edge_cases

@@ -1,4 +1,5 @@
-// An actor for the corners of everyday use, and the cases that tests/integration/cluster/edge_cases_test.cpp runs.
+// An actor for the corners of everyday use, and the cases that tests/integration/cluster/edge_cases_test.cpp
+// runs.
 #pragma once
 
 #include <troupe/troupe.h>
@@ -7,7 +8,7 @@
 #include <string>
 #include <vector>
 
-namespace odd {
+namespace edge_cases {
 
 // As deep as one likes: it is nested in its encoding only.
 struct Nested {
@@ -26,11 +27,11 @@ struct Nested {
   }
 };
 
-class Odd {
+class EdgeCaseActor {
  public:
-  Odd() = default;
-  explicit Odd(const std::string& to_itself);
-  ~Odd();
+  EdgeCaseActor() = default;
+  explicit EdgeCaseActor(const std::string& to_itself);
+  ~EdgeCaseActor();
   void note(const std::string& word) { notes_ += word; }
   void note_later(const std::string& word);
   std::string notes() const { return notes_; }
@@ -63,15 +64,19 @@ class Odd {
 
 int signal_to_this_process();  // sends SIGUSR1 and waits for it
 
-}  // namespace odd
+}  // namespace edge_cases
 
 template <>
-inline constexpr auto troupe::actor<odd::Odd> =
-    troupe::describe<odd::Odd>("Odd")
+inline constexpr auto troupe::actor<edge_cases::EdgeCaseActor> =
+    troupe::describe<edge_cases::EdgeCaseActor>("Odd")
         .constructor<>()
         .constructor<std::string>()
-        .methods<&odd::Odd::note, &odd::Odd::note_later, &odd::Odd::notes, &odd::Odd::fail, &odd::Odd::depth,
-                 &odd::Odd::survive, &odd::Odd::signal, &odd::Odd::shell, &odd::Odd::called_as,
-                 &odd::Odd::size_of, &odd::Odd::make, &odd::Odd::thread, &odd::Odd::toil,
-                 &odd::Odd::stop_toil, &odd::Odd::count_and_die, &odd::Odd::sign_off,
-                 &odd::Odd::until_cancelled, &odd::Odd::add_up_object>();
+        .methods<&edge_cases::EdgeCaseActor::note, &edge_cases::EdgeCaseActor::note_later,
+                 &edge_cases::EdgeCaseActor::notes, &edge_cases::EdgeCaseActor::fail,
+                 &edge_cases::EdgeCaseActor::depth, &edge_cases::EdgeCaseActor::survive,
+                 &edge_cases::EdgeCaseActor::signal, &edge_cases::EdgeCaseActor::shell,
+                 &edge_cases::EdgeCaseActor::called_as, &edge_cases::EdgeCaseActor::size_of,
+                 &edge_cases::EdgeCaseActor::make, &edge_cases::EdgeCaseActor::thread,
+                 &edge_cases::EdgeCaseActor::toil, &edge_cases::EdgeCaseActor::stop_toil,
+                 &edge_cases::EdgeCaseActor::count_and_die, &edge_cases::EdgeCaseActor::sign_off,
+                 &edge_cases::EdgeCaseActor::until_cancelled, &edge_cases::EdgeCaseActor::add_up_object>();

@@ -1,4 +1,4 @@
-// odd CASE: ends with status 0 when the case holds.
+// edge_cases CASE: ends with status 0 when the case holds.
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -8,49 +8,53 @@
 
 namespace {
 
-using odd::Odd, probe::check, probe::failure_of;
+using edge_cases::EdgeCaseActor, probe::check, probe::failure_of;
 using troupe::ActorOptions, troupe::CallOptions, troupe::ErrorKind, troupe::spawn;
 
 void signals() {
-  auto actor = spawn<Odd>(ActorOptions());
-  check(actor.call<&Odd::signal>().get() == SIGUSR1, "sigwait in an actor");
-  check(odd::signal_to_this_process() == SIGUSR1, "sigwait in the program");
-  check(actor.call<&Odd::shell>("kill $$; echo deaf").get().empty(), "an actor's child takes signals");
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
+  check(actor.call<&EdgeCaseActor::signal>().get() == SIGUSR1, "sigwait in an actor");
+  check(edge_cases::signal_to_this_process() == SIGUSR1, "sigwait in the program");
+  check(actor.call<&EdgeCaseActor::shell>("kill $$; echo deaf").get().empty(),
+        "an actor's child takes signals");
 }
 
 void heritage() {
-  auto actor = spawn<Odd>(ActorOptions());
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
   std::string asked = "pwd -P; umask; nice; ulimit -s; ulimit -c; kill -HUP $$; echo deaf";
-  std::string theirs = actor.call<&Odd::shell>(asked).get();
-  check(theirs == Odd().shell(asked), "an actor's child is like the program's: " + theirs);
-  check(actor.call<&Odd::called_as>().get() == program_invocation_name, "argv[0]");
+  std::string theirs = actor.call<&EdgeCaseActor::shell>(asked).get();
+  check(theirs == EdgeCaseActor().shell(asked), "an actor's child is like the program's: " + theirs);
+  check(actor.call<&EdgeCaseActor::called_as>().get() == program_invocation_name, "argv[0]");
 }
 
 void odd_values() {
-  auto actor = spawn<Odd>(ActorOptions());
-  auto said = [&](int bytes) { return failure_of([&] { actor.call<&Odd::fail>(bytes).get(); }).message; };
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
+  auto said = [&](int bytes) {
+    return failure_of([&] { actor.call<&EdgeCaseActor::fail>(bytes).get(); }).message;
+  };
   check(said(-1) == "an exception without a message", "what() is null");
   check(said(70 << 20).ends_with(" more bytes)"), "a text beyond any message");
 #ifndef __SANITIZE_THREAD__  // ThreadSanitizer supports at most 65,535 stack frames.
-  for (odd::Nested deep : {odd::Nested{100'000'000, 0}, odd::Nested{0, 100'000'000}}) {
-    auto error = failure_of([&] { actor.call<&Odd::depth>(deep).get(); });
+  for (edge_cases::Nested deep : {edge_cases::Nested{100'000'000, 0}, edge_cases::Nested{0, 100'000'000}}) {
+    auto error = failure_of([&] { actor.call<&EdgeCaseActor::depth>(deep).get(); });
     check(error.message.find("nested too deeply") != std::string::npos, error.message);
   }
 #endif
-  check(actor.call<&Odd::depth>(odd::Nested{0, 1000}).get() == 1000, "it goes on serving");
-  auto large = failure_of([&] { actor.call<&Odd::note>(std::string(65 << 20, 'x')).get(); });
+  check(actor.call<&EdgeCaseActor::depth>(edge_cases::Nested{0, 1000}).get() == 1000, "it goes on serving");
+  auto large = failure_of([&] { actor.call<&EdgeCaseActor::note>(std::string(65 << 20, 'x')).get(); });
   check(large.message.find("troupe::put") != std::string::npos, large.message);
 }
 
 void call_options() {
-  auto actor = spawn<Odd>(ActorOptions().max_restarts(-1));
-  check(actor.with(CallOptions().retries(-1)).call<&Odd::survive>(2).get() == 3, "retries without limit");
+  auto actor = spawn<EdgeCaseActor>(ActorOptions().max_restarts(-1));
+  check(actor.with(CallOptions().retries(-1)).call<&EdgeCaseActor::survive>(2).get() == 3,
+        "retries without limit");
   for (int seconds : {0, -1}) {
     auto late = actor.with(CallOptions().deadline(std::chrono::seconds(seconds)));
-    check(failure_of([&] { late.call<&Odd::notes>().get(); }).kind == ErrorKind::deadline_exceeded,
+    check(failure_of([&] { late.call<&EdgeCaseActor::notes>().get(); }).kind == ErrorKind::deadline_exceeded,
           "no time left");
   }
-  std::string death = failure_of([&] { actor.call<&Odd::survive>(3).get(); }).describe();
+  std::string death = failure_of([&] { actor.call<&EdgeCaseActor::survive>(3).get(); }).describe();
   check(death.find("status 7") == death.rfind("status 7"), "said once: " + death);
 }
 
@@ -61,21 +65,21 @@ void late_arguments() {
   auto is_late = [](auto future) {
     return failure_of([&] { future.get(); }).kind == ErrorKind::deadline_exceeded;
   };
-  auto actor = spawn<Odd>(ActorOptions());
-  auto pool = std::make_unique<troupe::ActorPool<Odd>>(ActorOptions(), 1);
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
+  auto pool = std::make_unique<troupe::ActorPool<EdgeCaseActor>>(ActorOptions(), 1);
   troupe::Promise<int> promise;
   auto later = promise.future().share();
   for (auto time : {0ms, 20ms}) {
     auto options = CallOptions().deadline(time);
-    check(is_late(actor.with(options).call<&Odd::survive>(later)), "of a method");
-    check(is_late(pool->with(options).call<&Odd::survive>(later)), "of a pool");
-    check(is_late(actor.with(options).call<&Odd::make>(later)), "of an object");
+    check(is_late(actor.with(options).call<&EdgeCaseActor::survive>(later)), "of a method");
+    check(is_late(pool->with(options).call<&EdgeCaseActor::survive>(later)), "of a pool");
+    check(is_late(actor.with(options).call<&EdgeCaseActor::make>(later)), "of an object");
     check(is_late(troupe::submit<&same>(troupe::FunctionOptions().deadline(time), later)), "of a function");
   }
-  check(is_late(actor.with(CallOptions().deadline(0s).recompute(1)).call<&Odd::make>(1U)),
+  check(is_late(actor.with(CallOptions().deadline(0s).recompute(1)).call<&EdgeCaseActor::make>(1U)),
         "of one that is recomputed");
-  auto in_time = actor.with(CallOptions().deadline(1h)).call<&Odd::survive>(later);
-  auto orphan = pool->call<&Odd::survive>(later);
+  auto in_time = actor.with(CallOptions().deadline(1h)).call<&EdgeCaseActor::survive>(later);
+  auto orphan = pool->call<&EdgeCaseActor::survive>(later);
   pool.reset();
   promise.set_value(0);
   check(in_time.get() == 1, "the argument has come in time");
@@ -83,36 +87,36 @@ void late_arguments() {
 }
 
 void last_items() {
-  auto actor = spawn<Odd>(ActorOptions());
-  auto items = actor.call<&Odd::count_and_die>();
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
+  auto items = actor.call<&EdgeCaseActor::count_and_die>();
   for (int i = 0; i < 3; ++i) check(items.next() == i, "what was yielded");
   check(failure_of([&] { items.next(); }).kind == ErrorKind::actor_died, "and then its death");
 }
 
 void late_answers() {
   for (auto isolation : {troupe::Isolation::process, troupe::Isolation::light}) {
-    auto actor = spawn<Odd>(ActorOptions().isolation(isolation))
+    auto actor = spawn<EdgeCaseActor>(ActorOptions().isolation(isolation))
                      .with(CallOptions().deadline(std::chrono::milliseconds(2)));
     for (int round = 0; round < 500; ++round)
-      check(
-          failure_of([&] { actor.call<&Odd::until_cancelled>().get(); }).kind == ErrorKind::deadline_exceeded,
-          "what a method makes of its deadline is no answer");
+      check(failure_of([&] { actor.call<&EdgeCaseActor::until_cancelled>().get(); }).kind ==
+                ErrorKind::deadline_exceeded,
+            "what a method makes of its deadline is no answer");
   }
 }
 
 void objects_in_groups() {
-  std::vector ranks{spawn<Odd>(ActorOptions()), spawn<Odd>(ActorOptions())};
+  std::vector ranks{spawn<EdgeCaseActor>(ActorOptions()), spawn<EdgeCaseActor>(ActorOptions())};
   auto group = troupe::make_group(ranks);
-  auto first = ranks[0].call<&Odd::add_up_object>(group);
-  for (const std::string& why : {ranks[1].call<&Odd::add_up_object>(group).get(), first.get()})
+  auto first = ranks[0].call<&EdgeCaseActor::add_up_object>(group);
+  for (const std::string& why : {ranks[1].call<&EdgeCaseActor::add_up_object>(group).get(), first.get()})
     check(why.find("clone()") != std::string::npos, "an object takes no result: " + why);
 }
 
 // These leave files in the working folder.
-troupe::Handle<Odd> polling(const std::string& file, troupe::Isolation isolation) {
-  auto actor = spawn<Odd>(ActorOptions().isolation(isolation));
-  actor.tell<&Odd::sign_off>(file, 0);
-  actor.tell<&Odd::until_cancelled>();
+troupe::Handle<EdgeCaseActor> polling(const std::string& file, troupe::Isolation isolation) {
+  auto actor = spawn<EdgeCaseActor>(ActorOptions().isolation(isolation));
+  actor.tell<&EdgeCaseActor::sign_off>(file, 0);
+  actor.tell<&EdgeCaseActor::until_cancelled>();
   probe::eventually([&] { return std::filesystem::exists(file + ".runs"); }, "its method runs");
   return actor;
 }
@@ -127,8 +131,8 @@ void ends_while_polling() {
 }
 
 void ends_just_before() {
-  auto actor = spawn<Odd>(ActorOptions().light());
-  actor.call<&Odd::sign_off>("light", 1000).get();
+  auto actor = spawn<EdgeCaseActor>(ActorOptions().light());
+  actor.call<&EdgeCaseActor::sign_off>("light", 1000).get();
   auto ended = actor.ended();
   actor.kill().get();
   ended.get();
@@ -151,54 +155,61 @@ void to_itself() {
   for (int round = 0; round < 20; ++round) {
     auto options =
         ActorOptions().isolation(round % 2 == 0 ? troupe::Isolation::light : troupe::Isolation::process);
-    check(spawn<Odd>(options, "first").call<&Odd::notes>().get() == "first", "from the constructor");
-    auto actor = spawn<Odd>(options);
-    actor.call<&Odd::note_later>("first").get();
-    check(actor.call<&Odd::notes>().get() == "first", "from a method");
+    check(spawn<EdgeCaseActor>(options, "first").call<&EdgeCaseActor::notes>().get() == "first",
+          "from the constructor");
+    auto actor = spawn<EdgeCaseActor>(options);
+    actor.call<&EdgeCaseActor::note_later>("first").get();
+    check(actor.call<&EdgeCaseActor::notes>().get() == "first", "from a method");
   }
 }
 
 void neighbours() {
   constexpr int kCalls = 100'000;
-  auto busy = spawn<Odd>(ActorOptions().light()), other = spawn<Odd>(ActorOptions().light());
-  while (other.call<&Odd::thread>().get() != busy.call<&Odd::thread>().get())
-    other = spawn<Odd>(ActorOptions().light());
-  for (int i = 0; i < kCalls; ++i) busy.tell<&Odd::toil>();
-  int before = other.call<&Odd::stop_toil>().get();
+  auto busy = spawn<EdgeCaseActor>(ActorOptions().light()),
+       other = spawn<EdgeCaseActor>(ActorOptions().light());
+  while (other.call<&EdgeCaseActor::thread>().get() != busy.call<&EdgeCaseActor::thread>().get())
+    other = spawn<EdgeCaseActor>(ActorOptions().light());
+  for (int i = 0; i < kCalls; ++i) busy.tell<&EdgeCaseActor::toil>();
+  int before = other.call<&EdgeCaseActor::stop_toil>().get();
   std::printf("%d calls came before\n", before);
   check(before < kCalls * 3 / 4, "a neighbour does not wait for all of them");
 }
 
 void dropped() {
-  auto actor = spawn<Odd>(ActorOptions());
-  (void)actor.call<&Odd::fail>(3);
-  failure_of([&] { actor.call<&Odd::fail>(4).get(); });
+  auto actor = spawn<EdgeCaseActor>(ActorOptions());
+  (void)actor.call<&EdgeCaseActor::fail>(3);
+  failure_of([&] { actor.call<&EdgeCaseActor::fail>(4).get(); });
 }
 
 void too_large() {
-  auto ref = spawn<Odd>(ActorOptions().node("large")).call<&Odd::make>(40U << 20).get();
-  auto error = failure_of([&] { spawn<Odd>(ActorOptions().node("small")).call<&Odd::size_of>(ref).get(); });
+  auto ref = spawn<EdgeCaseActor>(ActorOptions().node("large")).call<&EdgeCaseActor::make>(40U << 20).get();
+  auto error = failure_of(
+      [&] { spawn<EdgeCaseActor>(ActorOptions().node("small")).call<&EdgeCaseActor::size_of>(ref).get(); });
   check(error.cause && error.cause->kind == ErrorKind::object_store_full, error.describe());
 }
 
-void last_word() { spawn<Odd>(ActorOptions().name("heir").detached()).tell<&Odd::note>("farewell"); }
+void last_word() {
+  spawn<EdgeCaseActor>(ActorOptions().name("heir").detached()).tell<&EdgeCaseActor::note>("farewell");
+}
 
 void lost_word() {
   auto whole_node = ActorOptions().cpus(2);
-  spawn<Odd>(whole_node).ready().get();
-  spawn<Odd>(whole_node.detached()).tell<&Odd::note>("farewell");
+  spawn<EdgeCaseActor>(whole_node).ready().get();
+  spawn<EdgeCaseActor>(whole_node.detached()).tell<&EdgeCaseActor::note>("farewell");
 }
 
 void word_came() {
-  probe::eventually([] { return troupe::find<Odd>("heir").call<&Odd::notes>().get() == "farewell"; },
-                    "the word");
+  probe::eventually(
+      [] { return troupe::find<EdgeCaseActor>("heir").call<&EdgeCaseActor::notes>().get() == "farewell"; },
+      "the word");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) try {
   if (std::getenv("ODD_GOES_UP") != nullptr) check(::chdir("..") == 0, "another folder");
-  troupe::Runtime runtime(argc, argv, troupe::classes<Odd>, troupe::RuntimeOptions().own_cluster(false));
+  troupe::Runtime runtime(argc, argv, troupe::classes<EdgeCaseActor>,
+                          troupe::RuntimeOptions().own_cluster(false));
   std::map<std::string, void (*)()> cases{{"signals", signals},
                                           {"heritage", heritage},
                                           {"odd_values", odd_values},

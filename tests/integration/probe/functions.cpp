@@ -65,9 +65,9 @@ long fibonacci(int n) {
 }
 
 // Kills its process so many times; `folder` remembers.
-int die_first(const std::string& folder, int times) {
+int die_first(const std::string& directory, int times) {
   for (int i = 0; i < times; ++i) {
-    std::string mark = folder + "/died." + std::to_string(i);
+    std::string mark = directory + "/died." + std::to_string(i);
     if (::access(mark.c_str(), F_OK) == 0) continue;
     std::ofstream(mark) << "";
     ::kill(::getpid(), SIGKILL);
@@ -84,7 +84,7 @@ int until_cancelled(const std::string& mark) {
 
 namespace {
 
-std::string folder() {
+std::string directory() {
   const char* path = std::getenv("PROBE_FOLDER");
   if (path == nullptr) throw Wrong("PROBE_FOLDER is not set");
   return path;
@@ -102,7 +102,7 @@ void results() {
   check(submit<&later>(3).get() == 9, "a coroutine");
   check(submit<[](int a, int b) { return a - b; }>(5, 3).get() == 2, "a lambda");
   check(submit<&length>(troupe::put(std::string(1000, 'x'))).get() == 1000, "a reference to an object");
-  std::string first = folder() + "/threw";
+  std::string first = directory() + "/threw";
   check(submit<&refuse_first>(FunctionOptions().retries(2).after_exceptions(), first, 2).get() == 2,
         "again after exceptions");
   auto sampler = troupe::spawn<Sampler>(troupe::ActorOptions(), 0);
@@ -154,29 +154,29 @@ void some() {
 }
 
 void deaths() {
-  check(submit<&die_first>(folder(), 3).get() == 3, "runs again when its process has died");
+  check(submit<&die_first>(directory(), 3).get() == 3, "runs again when its process has died");
   // Others that were on their way to the same process are none the worse.
   std::vector<Future<long>> others;
   others.reserve(2000);
   for (int i = 0; i < 1000; ++i) others.push_back(submit<&square>(i));
-  auto dies = submit<&die_first>(folder(), 4);
+  auto dies = submit<&die_first>(directory(), 4);
   for (int i = 0; i < 1000; ++i) others.push_back(submit<&square>(i));
   for (std::size_t i = 0; i < others.size(); ++i)
     check(others[i].get() == square(static_cast<int>(i % 1000)), "others end well");
   check(dies.get() == 4, "and so does it");
-  auto once = failure_of([&] { submit<&die_first>(FunctionOptions().retries(0), folder(), 5).get(); });
+  auto once = failure_of([&] { submit<&die_first>(FunctionOptions().retries(0), directory(), 5).get(); });
   check(once.kind == troupe::ErrorKind::actor_died, "at most once: " + once.describe());
   check(once.message.find("the process that ran the function probe::die_first exited") != once.message.npos,
         "with its name: " + once.message);
 }
 
 void ends() {
-  auto waits = submit<&until_cancelled>(folder() + "/first");
-  expect_file(folder() + "/first.begun");
+  auto waits = submit<&until_cancelled>(directory() + "/first");
+  expect_file(directory() + "/first.begun");
   waits.cancel();
   check(failure_of([&] { waits.get(); }).kind == troupe::ErrorKind::cancelled, "cancel");
-  expect_file(folder() + "/first.ended");
-  auto late = submit<&until_cancelled>(FunctionOptions().deadline(200ms), folder() + "/second");
+  expect_file(directory() + "/first.ended");
+  auto late = submit<&until_cancelled>(FunctionOptions().deadline(200ms), directory() + "/second");
   check(failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded, "a deadline");
   auto never = failure_of([&] { submit<&process>(FunctionOptions().resource("unicorns", 1)).get(); });
   check(never.kind == troupe::ErrorKind::infeasible, "what no node has: " + never.describe());

@@ -69,8 +69,8 @@ void gangs() {
 
 // On one node of two GPUs.
 void gangs_make_room() {
-  const char* folder = std::getenv("PROBE_FOLDER");
-  std::string file = std::string(folder == nullptr ? "." : folder) + "/warned";
+  const char* directory = std::getenv("PROBE_FOLDER");
+  std::string file = std::string(directory == nullptr ? "." : directory) + "/warned";
   Gang patient(2, Bundle().gpus(1), GangOptions().preemptible(20s));
   auto saves = troupe::spawn<Seated>(patient.seat(0).max_restarts(-1), file);
   auto light = troupe::spawn<Seated>(patient.seat(1).max_restarts(-1), "");

@@ -157,17 +157,17 @@ std::vector<troupe::Error> failures_of(std::vector<troupe::Future<T>>& futures) 
   return out;
 }
 
-struct Crew {
+struct WorkerPool {
   std::vector<Handle<Member>> members;
   troupe::Group group;
   std::map<int, int> rank_of;  // by index
 
   // A death that a case brings about is seen in its calls, if the machine is slow a while later.
-  Crew(int size, ActorOptions options) {
+  WorkerPool(int size, ActorOptions options) {
     options.on_failure([](const troupe::ActorFailure&) {});
     for (int i = 0; i < size; ++i) members.push_back(spawn_member(options, members.size()));
   }
-  ~Crew() {
+  ~WorkerPool() {
     for (auto& member : members)
       if (uses_gpus()) (void)member.kill();  // The next crew needs the GPUs.
   }
@@ -207,7 +207,7 @@ struct Crew {
 };
 
 void collectives(int size, const ActorOptions& options) {
-  Crew crew(size, options);
+  WorkerPool crew(size, options);
   crew.join();
   auto n = static_cast<float>(size);
   for (int elements : {1, 0, 1000, 1 << 20}) crew.expect_sum(2, elements, elements == 0 ? 0 : 2 * n);
@@ -237,7 +237,7 @@ void group() {
 
 // The copy that joined goes; the one that was made before is the same rank.
 void group_copy() {
-  Crew crew(2, ActorOptions());
+  WorkerPool crew(2, ActorOptions());
   auto group = troupe::make_group(crew.members, group_options());
   std::vector<troupe::Future<std::string>> joined;
   for (auto& member : crew.members) joined.push_back(member.call<&Member::join_with_a_copy>(group));
@@ -249,7 +249,7 @@ void group_copy() {
 
 // Ranks that disagree all hear of it, and go on.
 void group_mismatch() {
-  Crew crew(3, ActorOptions());
+  WorkerPool crew(3, ActorOptions());
   crew.join();
   std::vector<troupe::Future<float>> sums;
   for (int i = 0; i < 3; ++i)
@@ -265,7 +265,7 @@ void group_mismatch() {
 
 // One is killed while the others wait for it; they hear which, and go on without it, or with its next life.
 void group_loss(int restarts) {
-  Crew crew(4, ActorOptions().max_restarts(restarts));
+  WorkerPool crew(4, ActorOptions().max_restarts(restarts));
   crew.join();
   crew.expect_sum(1, 100, 4);
   int lost = crew.rank_of[2];
@@ -300,7 +300,7 @@ void group_loss(int restarts) {
 
 // Who never comes is named.
 void group_missing() {
-  Crew crew(3, ActorOptions());
+  WorkerPool crew(3, ActorOptions());
   auto group = troupe::make_group(crew.members, group_options().patience(std::chrono::milliseconds(1500)));
   std::vector<troupe::Future<std::string>> joined;
   for (int i : {0, 1}) joined.push_back(crew.members[static_cast<std::size_t>(i)].call<&Member::join>(group));
@@ -311,7 +311,7 @@ void group_missing() {
 
 // An actor in two groups, of which one leaves out a member.
 void group_two() {
-  Crew crew(3, ActorOptions());
+  WorkerPool crew(3, ActorOptions());
   crew.join();
   std::vector<Handle<Member>> pair(crew.members.begin(), crew.members.begin() + 2);
   auto second = troupe::make_group(pair, group_options());
@@ -324,7 +324,7 @@ void group_two() {
 
 // Parts of a group, before and after it has lost a rank.
 void group_split() {
-  Crew crew(4, ActorOptions().max_restarts(0));
+  WorkerPool crew(4, ActorOptions().max_restarts(0));
   crew.join();
   auto split = [&](std::size_t size) {
     std::vector<troupe::Future<std::string>> told;
@@ -359,7 +359,7 @@ void group_split() {
 
 // What leaves breaks the group for the others.
 void group_leave() {
-  Crew crew(2, ActorOptions());
+  WorkerPool crew(2, ActorOptions());
   crew.join();
   crew.members[0].call<&Member::leave>().get();
   std::vector<troupe::Future<float>> sums;
@@ -371,7 +371,7 @@ void group_leave() {
 
 // The program is a rank like the others, whose operations it takes part in, and which hear that it leaves.
 void group_program() {
-  Crew crew(3, ActorOptions());
+  WorkerPool crew(3, ActorOptions());
   auto group = troupe::make_group(crew.members, group_options().with_program());
   std::vector<troupe::Future<std::string>> joined;
   for (auto& member : crew.members) joined.push_back(member.call<&Member::join>(group));
@@ -462,7 +462,7 @@ void expect_all(std::vector<troupe::Future<float>>& results, float value) {
 // Who leaves after its last operation, or is killed after it, disturbs nobody.
 void group_farewell() {
   for (int size : {2, 4}) {
-    Crew crew(size, ActorOptions());
+    WorkerPool crew(size, ActorOptions());
     for (int round = 0; round < 50; ++round) {
       auto group = troupe::make_group(crew.members, group_options());
       std::vector<troupe::Future<float>> sums, in_parts;
@@ -476,7 +476,7 @@ void group_farewell() {
     }
   }
   for (int round = 0; round < 10; ++round) {
-    Crew crew(4, ActorOptions());
+    WorkerPool crew(4, ActorOptions());
     crew.join();
     int pid = crew.members[0].call<&Member::pid>().get();
     std::vector<troupe::Future<float>> sums;

@@ -18,13 +18,13 @@
 #include "check.h"
 #include "devices.h"
 #include "durable.h"
-#include "threads_and_destructors.h"
 #include "functions.h"
 #include "gangs.h"
 #include "group.h"
 #include "objects.h"
-#include "store.h"
 #include "process_environment.h"
+#include "store.h"
+#include "threads_and_destructors.h"
 
 namespace probe {
 namespace {
@@ -559,11 +559,11 @@ int main(int argc, char** argv) {
     for (const auto& one : probe::busy_cases()) cases.insert(one);
     for (const auto& one : probe::call_cases()) cases.insert(one);
     for (const auto& one : probe::durable_cases()) cases.insert(one);
-    for (const auto& one : probe::everyday_cases()) cases.insert(one);
+    for (const auto& one : probe::thread_and_destructor_cases()) cases.insert(one);
     for (const auto& one : probe::function_cases()) cases.insert(one);
     for (const auto& one : probe::gang_cases()) cases.insert(one);
     for (const auto& one : probe::store_cases()) cases.insert(one);
-    for (const auto& one : probe::surroundings_cases()) cases.insert(one);
+    for (const auto& one : probe::process_environment_cases()) cases.insert(one);
     for (const auto& one : probe::group_cases()) cases.insert(one);
     for (const auto& one : probe::object_cases()) cases.insert(one);
     for (const auto& one : probe::device_cases()) cases.insert(one);

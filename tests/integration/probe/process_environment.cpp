@@ -138,7 +138,7 @@ void visitor() {
 
 }  // namespace
 
-std::map<std::string, std::function<void()>> surroundings_cases() {
+std::map<std::string, std::function<void()>> process_environment_cases() {
   return {{"forks", forks},
           {"dies_with_a_child", dies_with_a_child},
           {"takes_the_name", takes_the_name},

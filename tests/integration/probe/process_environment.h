@@ -17,7 +17,7 @@ class Shell {
   int fork_and_return();  // the same, of a child that returns from this method
 };
 
-std::map<std::string, std::function<void()>> surroundings_cases();
+std::map<std::string, std::function<void()>> process_environment_cases();
 
 }  // namespace probe
 

@@ -131,7 +131,7 @@ void limits() {
   eventually([&] { return told.load(); }, "the coroutine hears that it is cancelled");
 }
 
-std::string folder() {
+std::string directory() {
   const char* path = std::getenv("PROBE_FOLDER");
   return path != nullptr ? path : std::filesystem::temp_directory_path().string();
 }
@@ -145,7 +145,7 @@ std::vector<Handle<Diary>> write_diaries() {
   std::vector<Handle<Diary>> diaries;
   for (const char* name : {"own", "light"}) {
     auto options = name == std::string("own") ? ActorOptions() : ActorOptions().light();
-    diaries.push_back(troupe::spawn<Diary>(options, folder() + "/" + name));
+    diaries.push_back(troupe::spawn<Diary>(options, directory() + "/" + name));
     for (int i = 0; i < 100; ++i) diaries.back().call<&Diary::write>("a line").get();
   }
   return diaries;
@@ -165,23 +165,23 @@ void diaries_after_a_kill() {
   for (auto& diary : write_diaries()) diary.kill().get();
   for (const char* name : {"own", "light"}) {
     auto limit = std::chrono::steady_clock::now() + 30s;
-    while (lines_of(folder() + "/" + name) < 100 && std::chrono::steady_clock::now() < limit)
+    while (lines_of(directory() + "/" + name) < 100 && std::chrono::steady_clock::now() < limit)
       std::this_thread::sleep_for(1ms);
-    check(lines_of(folder() + "/" + name) == 100,
+    check(lines_of(directory() + "/" + name) == 100,
           std::string("the file of the actor that was killed: ") + name);
   }
 }
 
 // A method that goes on for long does not keep the program.
 void ends_though_busy() {
-  static auto diary = troupe::spawn<Diary>(ActorOptions(), folder() + "/busy");
+  static auto diary = troupe::spawn<Diary>(ActorOptions(), directory() + "/busy");
   diary.call<&Diary::write>("a line").get();
   (void)diary.call<&Diary::sleep_ms>(600'000);
 }
 
 }  // namespace
 
-std::map<std::string, std::function<void()>> everyday_cases() {
+std::map<std::string, std::function<void()>> thread_and_destructor_cases() {
   return {{"threads", [] { threads_of(ActorOptions()); }},
           {"limits", limits},
           {"cancel_running_coroutine", cancel_running_coroutine},

@@ -34,7 +34,7 @@ class Diary {
   int lines_ = 0;
 };
 
-std::map<std::string, std::function<void()>> everyday_cases();
+std::map<std::string, std::function<void()>> thread_and_destructor_cases();
 
 }  // namespace probe
 

@@ -23,7 +23,7 @@ Tokeniser learnt(std::uint32_t size = 300) {
 }
 
 TEST(DataTokens, ManyTextsAtOnceAreAsEachAlone) {
-  Tokeniser tokeniser = learnt();
+  Tokeniser tokenizer = learnt();
   std::mt19937 random(1);
   for (const char* word : {" the", "\u00fc", "\xFF"}) {
     std::string texts;  // with more tokens than are remembered
@@ -33,13 +33,13 @@ TEST(DataTokens, ManyTextsAtOnceAreAsEachAlone) {
     std::vector<Token> found = {7}, expected = {7};
     for (std::size_t at = 0; at < texts.size(); at = ends.back()) {
       ends.push_back(std::min<std::size_t>(at + random() % 100, texts.size()));
-      tokeniser.encode(std::string_view(texts).substr(at, ends.back() - at), expected);
+      tokenizer.encode(std::string_view(texts).substr(at, ends.back() - at), expected);
       expected_ends.push_back(expected.size());
     }
-    tokeniser.encode(texts, ends, found);
+    tokenizer.encode(texts, ends, found);
     EXPECT_TRUE(found == expected && ends == expected_ends);
-    EXPECT_TRUE(tokeniser.decode(std::span(found).subspan(1)) == texts);
-    EXPECT_THROW(tokeniser.encode("short", ends, found), InvalidArgument);
+    EXPECT_TRUE(tokenizer.decode(std::span(found).subspan(1)) == texts);
+    EXPECT_THROW(tokenizer.encode("short", ends, found), InvalidArgument);
   }
 }
 
@@ -72,38 +72,38 @@ TEST(DataPace, ReadersComeWhileTheyAreTheSlowestAndGoAgain) {
 }
 
 TEST(DataTokens, AnyBytesComeBack) {
-  Tokeniser tokeniser = learnt();
+  Tokeniser tokenizer = learnt();
   std::mt19937 random(1);
   std::string bytes;
   for (int i = 0; i < 5000; ++i) bytes += static_cast<char>(random());
   for (const std::string& text : {bytes, std::string("the gr\u00fcne cat\n\n  \U0001F408"), std::string()}) {
-    auto tokens = tokeniser.encode(text);
-    EXPECT_EQ(tokeniser.decode(tokens), text);
+    auto tokens = tokenizer.encode(text);
+    EXPECT_EQ(tokenizer.decode(tokens), text);
   }
   EXPECT_EQ(bytes_of(written(bytes)), bytes);
-  EXPECT_THROW(tokeniser.decode(std::vector<Token>{tokeniser.size()}), InvalidArgument);
+  EXPECT_THROW(tokenizer.decode(std::vector<Token>{tokenizer.size()}), InvalidArgument);
 }
 
 TEST(DataTokens, WhatComesOftenIsOneToken) {
-  Tokeniser tokeniser = learnt();
-  EXPECT_EQ(tokeniser.encode(" the").size(), 1U);
-  EXPECT_EQ(tokeniser.encode(" the"), std::vector<Token>{*tokeniser.find(" the")});
+  Tokeniser tokenizer = learnt();
+  EXPECT_EQ(tokenizer.encode(" the").size(), 1U);
+  EXPECT_EQ(tokenizer.encode(" the"), std::vector<Token>{*tokenizer.find(" the")});
   EXPECT_EQ(learnt(257).size(), 257U);
   EXPECT_EQ(learnt().json(), learnt().json());
   EXPECT_THROW(learnt(256), InvalidArgument);
 }
 
 TEST(DataTokens, TextIsNoSpecialToken) {
-  Tokeniser tokeniser = learnt();
-  auto tokens = tokeniser.encode("<|endoftext|>");
-  EXPECT_EQ(std::count(tokens.begin(), tokens.end(), tokeniser.end()), 0);
-  EXPECT_EQ(tokeniser.decode(tokens), "<|endoftext|>");
+  Tokeniser tokenizer = learnt();
+  auto tokens = tokenizer.encode("<|endoftext|>");
+  EXPECT_EQ(std::count(tokens.begin(), tokens.end(), tokenizer.end()), 0);
+  EXPECT_EQ(tokenizer.decode(tokens), "<|endoftext|>");
 }
 
 TEST(DataTokens, AWordOfAnyLengthEnds) {
-  Tokeniser tokeniser = learnt();
+  Tokeniser tokenizer = learnt();
   std::string word(1 << 20, 'e');
-  EXPECT_EQ(tokeniser.decode(tokeniser.encode(word)), word);
+  EXPECT_EQ(tokenizer.decode(tokenizer.encode(word)), word);
 }
 
 TEST(DataTokens, RefusesWhatItDoesNotKnowByName) {

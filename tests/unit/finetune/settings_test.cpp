@@ -37,7 +37,7 @@ class FinetuneSettings : public ::testing::Test {
     return "no error";
   }
 
-  folders::TemporaryFolder temporary;
+  directories::TemporaryDirectory temporary;
   std::string directory = temporary.path();
 };
 

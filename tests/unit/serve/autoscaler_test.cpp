@@ -32,10 +32,10 @@ class Load {
 
 using Seen = std::set<std::uint32_t>;
 
-Scaling rules(std::uint32_t least, std::uint32_t most) {
+Scaling rules(std::uint32_t min, std::uint32_t max) {
   Scaling out;
-  out.least = least;
-  out.most = most;
+  out.min = min;
+  out.max = max;
   out.target = 2;
   out.window = 1'000;
   out.up = 1'500;

@@ -109,7 +109,7 @@ TEST(BatchQueue, HoldsItsPromisesInRandomLives) {
     std::mt19937 random(seed);
     BatchQueue queue(
         {static_cast<std::int64_t>(1 + random() % 8), std::chrono::microseconds(random() % 100), 1000});
-    std::int64_t most = 8;
+    std::int64_t max = 8;
     BatchQueue::Time now = kStart;
     std::map<std::uint64_t, std::pair<std::uint64_t, std::int64_t>> waiting;  // priority, rows
     std::map<std::uint64_t, std::uint64_t> last;                              // by priority
@@ -122,7 +122,7 @@ TEST(BatchQueue, HoldsItsPromisesInRandomLives) {
         queue.add({ticket, 1, now}, priority);
       }
       auto batch = queue.next(now).batch;
-      EXPECT_LE(static_cast<std::int64_t>(batch.size()), most);
+      EXPECT_LE(static_cast<std::int64_t>(batch.size()), max);
       for (std::uint64_t one : batch) {
         ASSERT_EQ(waiting.count(one), 1u);
         std::uint64_t priority = waiting[one].first;

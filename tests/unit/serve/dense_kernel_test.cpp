@@ -11,11 +11,11 @@
 namespace troupe::serve {
 namespace {
 
-std::vector<float> drawn(std::size_t count, float least) {
+std::vector<float> drawn(std::size_t count, float min) {
   std::minstd_rand random(count);
   std::uniform_real_distribution<float> any(-1, 1);
   std::vector<float> out(count);
-  for (float& one : out) one = std::max(least, any(random));
+  for (float& one : out) one = std::max(min, any(random));
   return out;
 }
 
@@ -73,11 +73,11 @@ TEST(DenseKernel, ReluCutsWhatIsBelowZero) {
 }
 
 TEST(DenseTiles, RowsWithTheSameZerosComeTogether) {
-  constexpr std::size_t kInputs = 128, kRows = 2 * kMostTileRows;
+  constexpr std::size_t kInputs = 128, kRows = 2 * kMaxTileRows;
   std::vector<float> rows(kRows * kInputs);
   for (std::size_t i = 0; i < rows.size(); ++i) rows[i] = (i + i / kInputs) % 2 == 0 ? 1 : 0;
-  Tiles tiles(rows.data(), kRows, kInputs, {kMostTileRows, false});
-  for (std::size_t t : {0, 1}) EXPECT_EQ(tiles.words(0, t).size(), kInputs / 2 * (1 + kMostTileRows));
+  Tiles tiles(rows.data(), kRows, kInputs, {kMaxTileRows, false});
+  for (std::size_t t : {0, 1}) EXPECT_EQ(tiles.words(0, t).size(), kInputs / 2 * (1 + kMaxTileRows));
 }
 
 }  // namespace

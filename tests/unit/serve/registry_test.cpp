@@ -27,18 +27,18 @@ using ::testing::HasSubstr;
 class RegistryTest : public ::testing::Test {
  protected:
   RegistryTest() {
-    ::setenv("TROUPE_BLOBS", (folder_ / "blobs").c_str(), 1);
+    ::setenv("TROUPE_BLOBS", (directory_ / "blobs").c_str(), 1);
     blobs_.emplace();
     registry_.emplace(*blobs_);
   }
   ~RegistryTest() override {
     ::unsetenv("TROUPE_BLOBS");
-    fs::remove_all(folder_);
+    fs::remove_all(directory_);
   }
   std::string write(const std::string& name, const std::string& text) const {
-    fs::create_directories((folder_ / name).parent_path());
-    std::ofstream(folder_ / name) << text;
-    return (folder_ / name).string();
+    fs::create_directories((directory_ / name).parent_path());
+    std::ofstream(directory_ / name) << text;
+    return (directory_ / name).string();
   }
   static std::string why(const std::function<void()>& what) {
     try {
@@ -52,10 +52,10 @@ class RegistryTest : public ::testing::Test {
   // Pushes a new directory with these files, and returns the format and the file that it serves, or the
   // error.
   std::string choice(const std::map<std::string, std::string>& files, const std::string& file = "") {
-    fs::remove_all(folder_ / "m");
+    fs::remove_all(directory_ / "m");
     for (const auto& [name, text] : files) write("m/" + name, text);
     try {
-      ModelChoice chosen = choose_model(registry_->push("m", folder_ / "m", {}), file, *blobs_);
+      ModelChoice chosen = choose_model(registry_->push("m", directory_ / "m", {}), file, *blobs_);
       return chosen.format + " " + chosen.file;
     } catch (const Failure& failure) {
       return failure.error().message;
@@ -63,19 +63,20 @@ class RegistryTest : public ::testing::Test {
   }
 
   std::string place_ = (fs::temp_directory_path() / "registry-XXXXXX").string();
-  fs::path folder_ = ::mkdtemp(place_.data());
+  fs::path directory_ = ::mkdtemp(place_.data());
   std::optional<Blobs> blobs_;
   std::optional<Registry> registry_;
 };
 
 TEST_F(RegistryTest, NoFileIsWrittenOutsideOfTheFolder) {
   auto version = registry_->push("digits", write("a", "one"), {});
-  for (const std::string& path : {std::string("../b"), std::string("x/../../b"), (folder_ / "b").string()}) {
+  for (const std::string& path :
+       {std::string("../b"), std::string("x/../../b"), (directory_ / "b").string()}) {
     version.files[0].path = path;
-    EXPECT_THAT(why([&] { registry_->pull(version, folder_ / "out"); }),
+    EXPECT_THAT(why([&] { registry_->pull(version, directory_ / "out"); }),
                 HasSubstr("outside the model's directory"));
   }
-  EXPECT_FALSE(fs::exists(folder_ / "b"));
+  EXPECT_FALSE(fs::exists(directory_ / "b"));
 }
 
 TEST_F(RegistryTest, VersionsAreFoundByNumberLabelAndId) {
@@ -100,13 +101,13 @@ TEST_F(RegistryTest, VersionsAreFoundByNumberLabelAndId) {
 TEST_F(RegistryTest, TheSameFilesAreTheSameVersion) {
   write("m/model.py", "x = 1");
   write("m/weights/größe ü.bin", std::string("\0\1", 2));
-  std::string folder = (folder_ / "m").string();
-  auto first = registry_->push("mine", folder, {{"a", "b"}});
+  std::string directory = (directory_ / "m").string();
+  auto first = registry_->push("mine", directory, {{"a", "b"}});
   EXPECT_EQ(first.format, "python");
-  EXPECT_EQ(registry_->push("mine", folder, {}).number, 1u);
-  EXPECT_EQ(registry_->push("mine", folder, {{"a", "c"}}).number, 2u);
-  registry_->pull(first, (folder_ / "out").string());
-  std::ifstream in(folder_ / "out/weights/größe ü.bin", std::ios::binary);
+  EXPECT_EQ(registry_->push("mine", directory, {}).number, 1u);
+  EXPECT_EQ(registry_->push("mine", directory, {{"a", "c"}}).number, 2u);
+  registry_->pull(first, (directory_ / "out").string());
+  std::ifstream in(directory_ / "out/weights/größe ü.bin", std::ios::binary);
   EXPECT_EQ(std::string(std::istreambuf_iterator<char>(in), {}), std::string("\0\1", 2));
 }
 

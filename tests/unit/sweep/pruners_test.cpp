@@ -105,7 +105,7 @@ void compare(Rule& rule, const std::string& pruner, const std::string& options, 
 TEST(Pruners, MedianIsOptunas) { compare(*median_rule({}), "MedianPruner", "{}", 1); }
 
 TEST(Pruners, MedianWithWarmupIsOptunas) {
-  compare(*median_rule({.startup = 9, .warmup = 5, .interval = 4, .least = 3}), "MedianPruner",
+  compare(*median_rule({.startup = 9, .warmup = 5, .interval = 4, .min = 3}), "MedianPruner",
           R"({"n_startup_trials": 9, "n_warmup_steps": 5, "interval_steps": 4, "n_min_trials": 3})", 2);
 }
 

@@ -30,7 +30,7 @@ Plan reader_plan(const std::string& more = "") {
 
 // What is found, as "1: loss=0.5 acc=0.9".
 std::vector<std::string> reports(const std::vector<std::string>& pieces, const std::string& results = "",
-                                 const std::string& more = "", const JobAttempt& attempt = {}) {
+                                 const std::string& more = "", const Attempt& attempt = {}) {
   std::vector<std::string> out;
   Plan of = reader_plan(more);
   auto on_report = [&](const Report& report) {
@@ -159,7 +159,7 @@ TEST(Reports, ValidationEventsOutrankTrainingEvents) {
 }
 
 TEST(Reports, TestLinesOutrankTrainingLines) {
-  JobAttempt later{.usual_source = Source::printed};
+  Attempt later{.usual_source = Source::printed};
   for (const char* output :
        {"Train Epoch: 1 [0/60 (0%)]\tLoss: 0.1\nTest set: Average loss: 0.5, Accuracy: 9/10",
         "[train] epoch 1 loss: 0.1\n[valid] epoch 1 loss: 0.5", "training's loss: 0.1\tvalid_1's loss: 0.5"})
@@ -225,7 +225,7 @@ TEST(Reports, ThinningKeepsTheBestAndTheLast) {
 }
 
 TEST(Reports, ALaterAttemptContinuesOrStartsOver) {
-  JobAttempt paused{.progress = {{3, 2}, {3, 2}, true}, .has_files = true};
+  Attempt paused{.progress = {{3, 2}, {3, 2}, true}, .has_files = true};
   EXPECT_THAT(reports({"epoch=3 loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
   EXPECT_THAT(reports({"epoch=0 loss=1"}, "", "", paused), ElementsAre("1: loss=1"));
 

@@ -37,12 +37,12 @@ TEST(Report, TellsWhatMatters) {
 }
 
 TEST(Report, TextOfUsersStaysText) {
-  std::string folder = testing::TempDir() + "/report-" + std::to_string(::getpid());
-  std::filesystem::remove_all(folder);
+  std::string directory = testing::TempDir() + "/report-" + std::to_string(::getpid());
+  std::filesystem::remove_all(directory);
   begin_sweep(
-      folder,
+      directory,
       {"s", "name: '</script><b>%DATA%'\nprogram: a\nmethod: random\nparameters: {x: [1, 2]}\n", "/", {}});
-  std::string page = report_page(folder);
+  std::string page = report_page(directory);
   EXPECT_EQ(page.find("</script><b>"), page.npos);
   EXPECT_NE(page.find("\\u003c/script>\\u003cb>%DATA%"), page.npos);
 }

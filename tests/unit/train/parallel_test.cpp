@@ -99,12 +99,12 @@ TEST(PipelineSchedules, NeverDeadlockAndHaveTheBubbleOfTheFormula) {
 TEST(PipelineSchedules, AStageHoldsOnlyOneMicroBatchForEachLaterStage) {
   for (std::uint32_t rank = 0; rank < 4; ++rank) {
     int held = 0;
-    int most = 0;
+    int max = 0;
     for (const PipelinePass& pass : pipeline_order({.pipeline = 4}, rank, 16)) {
       held += pass.is_forward ? 1 : -1;
-      most = std::max(most, held);
+      max = std::max(max, held);
     }
-    EXPECT_EQ(most, 4 - rank);
+    EXPECT_EQ(max, 4 - rank);
   }
 }
 

@@ -105,7 +105,7 @@ TEST(TrainSchedule, TheRateComesUpAndGoesDown) {
   EXPECT_NEAR(rate_at(settings, 109, 110), 0, 1e-3);
 }
 
-Settings with_folder() {
+Settings with_directory() {
   Settings settings;
   settings.steps = 100;
   settings.folder = "x";
@@ -135,7 +135,7 @@ TEST(TrainingLoop, StretchesEndWhereItIsEvaluated) {
 
 TEST(TrainingLoop, CheckpointsAreRarerTheMoreTheyCost) {
   auto interval = [](TrainingLoop::Time cost, int failures) {
-    TrainingLoop loop(with_folder(), 0);
+    TrainingLoop loop(with_directory(), 0);
     loop.formed(0, 1000);
     EXPECT_TRUE(loop.next(0).saves);  // the first at once
     EXPECT_FALSE(loop.next(1'000'000).saves) << "it is still being written";
@@ -152,7 +152,7 @@ TEST(TrainingLoop, CheckpointsAreRarerTheMoreTheyCost) {
 }
 
 TEST(TrainingLoop, FailuresInARowEndItAndStepsBetweenThemDoNot) {
-  TrainingLoop loop(with_folder(), 0);
+  TrainingLoop loop(with_directory(), 0);
   loop.formed(0, 1000);
   for (int round = 0; round < 5; ++round) {
     for (int i = 0; i < 9; ++i) EXPECT_TRUE(loop.failed());

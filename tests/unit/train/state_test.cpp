@@ -98,8 +98,9 @@ TEST(TrainChunk, BytesAreStoredInPlanesForEveryWidthAndCount) {
 
 class TrainCheckpoints : public ::testing::Test {
  protected:
-  TrainCheckpoints() : folder_(fs::temp_directory_path() / ("troupe-train-" + std::to_string(::getpid()))) {}
-  ~TrainCheckpoints() override { fs::remove_all(folder_); }
+  TrainCheckpoints()
+      : directory_(fs::temp_directory_path() / ("troupe-train-" + std::to_string(::getpid()))) {}
+  ~TrainCheckpoints() override { fs::remove_all(directory_); }
 
   // Two ranks write it.
   void save(Checkpoints& all, std::uint64_t step) {
@@ -107,7 +108,7 @@ class TrainCheckpoints : public ::testing::Test {
     state.steps = step;
     Manifest manifest{step, 2 * step, 1, state.digest(), {}, {}};
     for (std::uint32_t rank = 0; rank < 2; ++rank) {
-      Saver saver(folder_);
+      Saver saver(directory_);
       saver.begin(state, rank, 2);
       auto part = saver.take(true);
       ASSERT_TRUE(part && part->problem.empty()) << part->problem;
@@ -126,11 +127,11 @@ class TrainCheckpoints : public ::testing::Test {
     });
     return step;
   }
-  std::string folder_;
+  std::string directory_;
 };
 
 TEST_F(TrainCheckpoints, TheNewestThatIsWholeCounts) {
-  Checkpoints all(folder_);
+  Checkpoints all(directory_);
   EXPECT_EQ(newest(all), 0U);
   for (std::uint64_t step : {5, 90, 1000}) save(all, step);
   EXPECT_EQ(newest(all), 1000U);
@@ -142,7 +143,7 @@ TEST_F(TrainCheckpoints, TheNewestThatIsWholeCounts) {
 }
 
 TEST_F(TrainCheckpoints, ALostBestCheckpointIsReported) {
-  Checkpoints all(folder_);
+  Checkpoints all(directory_);
   save(all, 5);
   all.load_newest([&](const Manifest& found) { all.set_best(found); });
   ASSERT_EQ(all.best().value_or(Manifest()).step, 5U);
@@ -153,10 +154,10 @@ TEST_F(TrainCheckpoints, ALostBestCheckpointIsReported) {
 }
 
 TEST_F(TrainCheckpoints, TheLastThreeAreKept) {
-  Checkpoints all(folder_);
+  Checkpoints all(directory_);
   for (std::uint64_t step = 1; step <= 6; ++step) save(all, step);
   auto files = [&] {
-    return std::count_if(fs::recursive_directory_iterator(folder_ + "/files"),
+    return std::count_if(fs::recursive_directory_iterator(directory_ + "/files"),
                          fs::recursive_directory_iterator(),
                          [](const auto& one) { return one.is_regular_file(); });
   };

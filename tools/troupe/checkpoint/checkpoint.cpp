@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "actors/train/checkpoint/checkpoints.h"
@@ -185,7 +184,7 @@ Run add_checkpoint(App& app) {
   };
   set_help(app, {.examples = {"troupe checkpoint list runs/baseline",
                               "troupe checkpoint export runs/baseline model.safetensors"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

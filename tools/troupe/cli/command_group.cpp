@@ -9,7 +9,7 @@
 
 namespace troupe::tools {
 
-Run add_family(App& app, std::span<const Command> commands) {
+Run add_command_group(App& app, std::span<const Command> commands) {
   auto runs = std::make_shared<std::vector<std::pair<App*, Run>>>();
   for (const Command& command : commands) {
     auto* sub = &app.add_subcommand(command.name, command.help);

@@ -9,7 +9,8 @@
 
 namespace troupe::tools {
 
-inline std::vector<std::pair<std::string, std::string>> read_facts(const std::vector<std::string>& given) {
+inline std::vector<std::pair<std::string, std::string>> parse_metadata(
+    const std::vector<std::string>& given) {
   std::vector<std::pair<std::string, std::string>> out;
   for (const std::string& one : given) {
     auto equals = one.find('=');

@@ -9,11 +9,11 @@
 namespace troupe::tools {
 namespace {
 
-constexpr std::int64_t kLately = 600;  // seconds for which one that has gone is shown
+constexpr std::int64_t kRecentSeconds = 600;  // seconds for which one that has gone is shown
 
 }  // namespace
 
-FleetAnswer ask_for_fleet(HeadClient& client) {
+FleetAnswer query_fleet(HeadClient& client) {
   auto request = client.admin().castAs<wire::FleetAdmin>().fleetRequest();
   try {
     auto answer = client.wait(request.send());
@@ -40,7 +40,7 @@ std::string show_fleet(wire::FleetView::Reader fleet) {
   std::size_t shown = 0;
   for (auto instance : fleet.getInstances()) {
     std::string_view phase = instance.getPhase().cStr();
-    bool is_old = phase == "gone" && std::time(nullptr) - instance.getSinceUnix() > kLately;
+    bool is_old = phase == "gone" && std::time(nullptr) - instance.getSinceUnix() > kRecentSeconds;
     if (phase == "joined" || is_old) continue;
     ++shown;
     instances.add({instance.getName().cStr(), instance.getPhase().cStr(), show_age(instance.getSinceUnix()),

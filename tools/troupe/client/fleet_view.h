@@ -19,7 +19,7 @@ class FleetAnswer : public wire::FleetView::Reader {
  private:
   kj::Own<capnp::Response<wire::FleetAdmin::FleetResults>> answer_;
 };
-FleetAnswer ask_for_fleet(HeadClient& client);
+FleetAnswer query_fleet(HeadClient& client);
 
 bool is_on_its_way(wire::InstanceView::Reader instance);  // no node of the cluster yet
 std::string show_fleet(wire::FleetView::Reader fleet);

@@ -23,7 +23,7 @@ std::size_t begin_of_last(const std::string& text, std::size_t lines) {
 
 }  // namespace
 
-std::string LogNews::of(std::string now) {
+std::string LogFollower::of(std::string now) {
   std::size_t from = 0;
   if (std::exchange(is_first_, false)) {
     from = begin_of_last(now, lines_);

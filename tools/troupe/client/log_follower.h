@@ -12,9 +12,9 @@ namespace troupe::tools {
 
 inline constexpr std::uint32_t kAllLines = 1'000'000;  // of a log that is kept
 
-class LogNews {
+class LogFollower {
  public:
-  explicit LogNews(std::size_t lines) : lines_(lines) {}  // of what was there at first
+  explicit LogFollower(std::size_t lines) : lines_(lines) {}  // of what was there at first
   std::string of(std::string now);
 
  private:

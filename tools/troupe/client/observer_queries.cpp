@@ -21,7 +21,7 @@ void write_search(wire::Search::Builder to, const gcs::Query& wanted) {
 }
 
 std::map<std::string, nlohmann::json> board_of(HeadClient& client, const char* name) {
-  auto board = nlohmann::json::parse(ask_notes(client, name, 0));
+  auto board = nlohmann::json::parse(query_notes(client, name, 0));
   std::map<std::string, nlohmann::json> out;
   for (auto& note : board["notes"]) out[note[0]] = std::move(note[2]);
   return out;
@@ -47,7 +47,7 @@ nlohmann::json actor_rows(capnp::List<wire::FoundActor>::Reader actors) {
   return out;
 }
 
-nlohmann::json ask_jobs(HeadClient& client) {
+nlohmann::json query_jobs(HeadClient& client) {
   auto out = nlohmann::json::array();
   auto answer = client.wait(observer(client).findJobsRequest().send());
   for (auto one : answer.getJobs())
@@ -61,11 +61,11 @@ nlohmann::json ask_jobs(HeadClient& client) {
 }
 
 unsigned count_running_jobs(HeadClient& client) {
-  auto jobs = ask_jobs(client);
+  auto jobs = query_jobs(client);
   return std::count_if(jobs.begin(), jobs.end(), [](const auto& job) { return job["phase"] == "running"; });
 }
 
-nlohmann::json ask_nodes(HeadClient& client) {
+nlohmann::json query_nodes(HeadClient& client) {
   auto out = list_to_json(client.wait(client.admin().nodesRequest().send()).getNodes());
   auto uses = board_of(client, "nodes");
   for (auto& node : out)
@@ -73,20 +73,20 @@ nlohmann::json ask_nodes(HeadClient& client) {
   return out;
 }
 
-nlohmann::json ask_alarms(HeadClient& client) {
+nlohmann::json query_alerts(HeadClient& client) {
   auto out = nlohmann::json::array();
   auto answer = client.wait(observer(client).alarmsRequest().send());
   for (auto words : answer.getAlarms()) out.push_back(words.cStr());
   return out;
 }
 
-nlohmann::json ask_events(HeadClient& client, const gcs::Query& wanted) {
+nlohmann::json query_events(HeadClient& client, const gcs::Query& wanted) {
   auto request = observer(client).eventsRequest();
   write_search(request.initSearch(), wanted);
   return nlohmann::json::parse(std::string(client.wait(request.send()).getJson()));
 }
 
-std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_t since) {
+std::string query_notes(HeadClient& client, const std::string& board, std::uint64_t since) {
   auto request = observer(client).notesRequest();
   request.setBoard(board);
   request.setSince(since);

@@ -17,12 +17,13 @@ inline wire::ObserverAdmin::Client observer(HeadClient& client) {
 capnp::Response<wire::ObserverAdmin::FindActorsResults> find_actors(HeadClient& client,
                                                                     const gcs::Query& wanted);
 nlohmann::json actor_rows(capnp::List<wire::FoundActor>::Reader actors);
-nlohmann::json ask_jobs(HeadClient& client);
+nlohmann::json query_jobs(HeadClient& client);
 unsigned count_running_jobs(HeadClient& client);  // programs and submitted commands
-nlohmann::json ask_nodes(HeadClient& client);     // with what they use, once they have told
-nlohmann::json ask_alarms(HeadClient& client);
-nlohmann::json ask_events(HeadClient& client, const gcs::Query& wanted);  // as EventLog::find
-std::string ask_notes(HeadClient& client, const std::string& board, std::uint64_t since);  // as Boards::read
+nlohmann::json query_nodes(HeadClient& client);   // with what they use, once they have told
+nlohmann::json query_alerts(HeadClient& client);
+nlohmann::json query_events(HeadClient& client, const gcs::Query& wanted);  // as EventLog::find
+std::string query_notes(HeadClient& client, const std::string& board,
+                        std::uint64_t since);  // as Boards::read
 
 // For tables.
 std::string show_size(double bytes);  // As text::format_size, but "-" for 0.

@@ -15,7 +15,7 @@ inline wire::UsersAdmin::Client users_admin(HeadClient& client) {
 
 // Throws HeadFailed, which explains it if the head is too old to have users.
 template <class Request>
-auto ask_about_users(HeadClient& client, Request request) {
+auto call_users_admin(HeadClient& client, Request request) {
   try {
     return client.wait(request.send());
   } catch (const HeadFailed& failure) {

@@ -46,7 +46,7 @@ int list_datasets(bool json) {
   return kOk;
 }
 
-void print_facts(const Record& facts) {
+void print_metadata(const Record& facts) {
   for (const char* key : {"name", "rows", "length", "packing", "documents", "tokens", "loss_tokens",
                           "tokenizer", "size", "id", "path"})
     if (facts.contains(key)) fmt::print("{:<13}{}\n", fmt::format("{}:", key), cell_of(facts, key));
@@ -91,7 +91,7 @@ int show_dataset(const DatasetOptions& options) {
   if (options.json)
     fmt::print("{}\n", data::dump_json(shown));
   else
-    options.row ? print_decoded_row(facts, shown) : print_facts(facts);
+    options.row ? print_decoded_row(facts, shown) : print_metadata(facts);
   return kOk;
 }
 
@@ -173,7 +173,7 @@ Run add_data(App& app) {
       {"reader", "print the Python module that reads prepared datasets for PyTorch", add_data_reader},
   };
   set_help(app, {.examples = {"troupe data prepare chat.yaml", "troupe data show chat --row 0"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

@@ -4,13 +4,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <limits>
-#include <sstream>
 
 #include "actors/data/read/files.h"
 #include "core/os/files.h"
-#include "troupe/errors.h"
 #include "troupe/text.h"
 
 namespace troupe::tools {
@@ -49,8 +46,8 @@ data::ReadOptions read_options_of(const Section& source, const Target& target) {
   options.quoting(choice_of(read, "quoting", {"auto", "standard", "none"},
                             {data::Quoting::automatic, data::Quoting::standard, data::Quoting::none}));
   options.encoding(read.text("encoding")).column_names(read.texts("column_names"));
-  if (read.truth("strict", false)) options.strict();
-  if (read.truth("skip_damaged_files", false)) options.skip_damaged_files();
+  if (read.boolean("strict", false)) options.strict();
+  if (read.boolean("skip_damaged_files", false)) options.skip_damaged_files();
   fs::path bad_records = read.text("bad_records_path");
   if (!bad_records.empty() && target.is_one_of_several)
     bad_records.replace_extension(target.name + bad_records.extension().string());
@@ -73,7 +70,7 @@ data::Records source_of(const Section& source, const Target& target) {
     if (!(weight > 0)) input.fail(fmt::format("weight must be > 0, got {}", weight), input.node("weight"));
     inputs.push_back({apply_steps(source_of(input, target), input), weight});
   }
-  return data::Records::mix(inputs, mix.truth("repeat", false));
+  return data::Records::mix(inputs, mix.boolean("repeat", false));
 }
 
 std::vector<Target> targets_of(const Section& top) {
@@ -142,7 +139,7 @@ data::TokenizeOptions tokenize_options_of(const Section& section) {
   options.chat_template = chat_template_of(section);
   options.template_arguments = mapping_of(section, "template_arguments");
   options.loss_on_all_tokens = section.choice("loss", {"assistant", "all"}) == "all";
-  if (section.has("append_eos")) options.append_eos = section.truth("append_eos", false);
+  if (section.has("append_eos")) options.append_eos = section.boolean("append_eos", false);
   options.keep = section.texts("keep");
   return options;
 }

@@ -5,7 +5,6 @@
 #include <csignal>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 
 #include "actors/data/base/interruption.h"
 #include "actors/data/read/record_json.h"

@@ -21,11 +21,11 @@ std::string size_text(std::uint64_t bytes) {
   return bytes == RLIM_INFINITY ? "unlimited" : text::format_size(static_cast<double>(bytes));
 }
 
-bool expects_gpus(const MachineFacts& facts) {
+bool expects_gpus(const MachineInfo& facts) {
   return facts.offered_gpus > 0 || facts.has_gpu_device_files || facts.gpu.has_driver;
 }
 
-CheckResult check_gpu_count(const MachineFacts& facts) {
+CheckResult check_gpu_count(const MachineInfo& facts) {
   std::map<std::string, int> models;
   for (const GpuInventory::Gpu& gpu : facts.gpu.gpus)
     ++models[fmt::format("{} ({})", gpu.name, size_text(gpu.memory))];
@@ -53,7 +53,7 @@ CheckResult check_peer_access(const GpuInventory& gpu) {
       "check `nvidia-smi topo -p2p r`; GeForce cards and many virtual machines do not support peer access"};
 }
 
-std::vector<CheckResult> check_gpus(const MachineFacts& facts) {
+std::vector<CheckResult> check_gpus(const MachineInfo& facts) {
   const GpuInventory& gpu = facts.gpu;
   if (!expects_gpus(facts) ||
       (!facts.node_host.empty() && facts.offered_gpus == 0 && !gpu.cuda_problem.empty()))
@@ -79,21 +79,21 @@ std::vector<CheckResult> check_gpus(const MachineFacts& facts) {
   return results;
 }
 
-CheckResult check_shm(const MachineFacts& facts) {
+CheckResult check_shm(const MachineInfo& facts) {
   std::string detail = size_text(facts.shm_free) + " free";
   if (facts.shm_free >= kMinShm || !expects_gpus(facts)) return {"/dev/shm", Status::ok, detail};
   return {"/dev/shm", Status::warning, detail + ", but NCCL may need " + size_text(kMinShm),
           "start the container with --shm-size=1g or more, or enlarge the tmpfs that is mounted at /dev/shm"};
 }
 
-CheckResult check_open_files(const MachineFacts& facts) {
+CheckResult check_open_files(const MachineInfo& facts) {
   std::string detail = fmt::format("at most {}", facts.max_open_files);
   if (facts.max_open_files >= kMinOpenFiles) return {"open files", Status::ok, detail};
   return {"open files", Status::warning, detail + ", but groups need a connection for each pair of ranks",
           "raise the hard limit to 65536 (ulimit -Hn, or LimitNOFILE in systemd)"};
 }
 
-CheckResult check_locked_memory(const MachineFacts& facts) {
+CheckResult check_locked_memory(const MachineInfo& facts) {
   std::string detail = size_text(facts.max_locked_memory);
   if (facts.max_locked_memory == RLIM_INFINITY) return {"locked memory", Status::ok, detail};
   if (!facts.has_infiniband) return {"locked memory", Status::ok, detail + "; only InfiniBand needs more"};
@@ -114,7 +114,7 @@ bool nccl_selects(std::string list, const std::string& interface) {
   return excludes;
 }
 
-CheckResult check_interfaces(const MachineFacts& facts) {
+CheckResult check_interfaces(const MachineInfo& facts) {
   std::vector<std::string> entries;
   bool is_selection_valid = facts.nccl_interfaces.empty();
   for (const NetworkAddress& one : facts.addresses) {
@@ -149,14 +149,14 @@ const char* name_of(Status status) {
   return "error";
 }
 
-std::vector<CheckResult> check_machine(const MachineFacts& facts) {
+std::vector<CheckResult> check_machine(const MachineInfo& facts) {
   std::vector<CheckResult> results = check_gpus(facts);
   results.insert(results.end(), {check_shm(facts), check_open_files(facts), check_locked_memory(facts),
                                  check_interfaces(facts)});
   return results;
 }
 
-CheckResult check_nccl_versions(const std::map<std::string, MachineFacts>& nodes) {
+CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes) {
   std::map<std::string, std::vector<std::string>> nodes_by_version;
   for (const auto& [name, facts] : nodes) {
     if (facts.offered_gpus > 0 && !facts.gpu.nccl_version.empty())

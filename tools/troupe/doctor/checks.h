@@ -19,8 +19,8 @@ struct CheckResult {
 };
 const char* name_of(CheckResult::Status status);
 
-std::vector<CheckResult> check_machine(const MachineFacts& facts);
+std::vector<CheckResult> check_machine(const MachineInfo& facts);
 // `nodes` is keyed by the node's name.
-CheckResult check_nccl_versions(const std::map<std::string, MachineFacts>& nodes);
+CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes);
 
 }  // namespace troupe::tools

@@ -20,7 +20,7 @@ namespace troupe::tools {
 
 class NodeExaminer {
  public:
-  MachineFacts facts(int agent_pid) {
+  MachineInfo facts(int agent_pid) {
     // This actor reserves no GPU, so that it can run on a busy node. It looks at the GPUs that the node may
     // use.
     const std::string assignment = "CUDA_VISIBLE_DEVICES=";
@@ -30,7 +30,7 @@ class NodeExaminer {
       if (entry.starts_with(assignment))
         ::setenv("CUDA_VISIBLE_DEVICES", entry.c_str() + assignment.size(), 1);
     }
-    MachineFacts facts = gather_machine_facts();
+    MachineInfo facts = gather_machine_info();
     facts.node_host = Process::get().tcp_host();
     facts.node_interface = interface_of_host(facts.node_host);
     facts.machine_id = host_id();
@@ -79,9 +79,9 @@ constexpr std::chrono::seconds kExaminerTimeout{30};
 struct ExaminedNode {
   NodeDescription description;
   Handle<NodeExaminer> examiner;
-  Future<MachineFacts> pending_facts;
+  Future<MachineInfo> pending_info;
   Future<int> pending_port;
-  std::optional<MachineFacts> facts;
+  std::optional<MachineInfo> facts;
   int port = 0;
   std::vector<CheckResult> results;
   std::vector<const ExaminedNode*> targets;
@@ -97,9 +97,9 @@ CheckResult examiner_failure(const Failure& failure) {
           "reach, and that no firewall blocks its TCP ports"};
 }
 
-void collect_facts(ExaminedNode& node, const std::map<std::string, std::string>& accounts) {
+void collect_machine_info(ExaminedNode& node, const std::map<std::string, std::string>& accounts) {
   try {
-    MachineFacts facts = node.pending_facts.get();
+    MachineInfo facts = node.pending_info.get();
     node.port = node.pending_port.get();
     facts.offered_gpus = static_cast<int>(node.description.total.amount("gpu"));
     node.results = check_machine(facts);
@@ -116,7 +116,7 @@ void collect_facts(ExaminedNode& node, const std::map<std::string, std::string>&
   }
 }
 
-bool listens_on_loopback(const MachineFacts& facts) {
+bool listens_on_loopback(const MachineInfo& facts) {
   return std::any_of(facts.addresses.begin(), facts.addresses.end(), [&](const NetworkAddress& one) {
     return one.is_loopback && one.interface == facts.node_interface;
   });
@@ -240,19 +240,19 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
     return {{"",
              {{"nodes", CheckResult::Status::warning, "the cluster has no nodes",
                "add a node with `troupe node`"}}}};
-  for (ExaminedNode& node : all) collect_facts(node, accounts);
+  for (ExaminedNode& node : all) collect_machine_info(node, accounts);
   for (ExaminedNode& node : all) {
     if (node.facts) start_connecting(node, all);
   }
-  std::map<std::string, MachineFacts> facts_by_node;
+  std::map<std::string, MachineInfo> info_by_node;
   for (ExaminedNode& node : all) {
     if (node.facts) {
       node.results.push_back(check_reachability(node));
-      facts_by_node.emplace(node.description.name, *node.facts);
+      info_by_node.emplace(node.description.name, *node.facts);
     }
     places.push_back({node.description.name, node.results});
   }
-  places.push_back({"", {check_nccl_versions(facts_by_node)}});
+  places.push_back({"", {check_nccl_versions(info_by_node)}});
   if (tests_bandwidth) std::ranges::copy(check_bandwidth(all), std::back_inserter(places.back().results));
   return places;
 }

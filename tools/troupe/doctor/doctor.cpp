@@ -100,7 +100,7 @@ std::map<std::string, std::string> accounts_of_users(const std::optional<std::st
   HeadClient client(head);
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return {};
   std::map<std::string, std::string> accounts;
-  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
+  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
     if (!user.is_revoked && user.role != gcs::Role::viewer && !user.account.empty())
@@ -114,7 +114,7 @@ int run_doctor(const DoctorOptions& options) {
   std::vector<CheckedPlace> places;
   try {
     places = is_cluster ? check_cluster(options.head, options.network, accounts_of_users(options.head))
-                        : std::vector<CheckedPlace>{{"", check_machine(gather_machine_facts())}};
+                        : std::vector<CheckedPlace>{{"", check_machine(gather_machine_info())}};
   } catch (const Failure& failure) {
     throw Failed(failure.error());
   }

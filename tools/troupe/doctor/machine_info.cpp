@@ -39,8 +39,8 @@ std::vector<NetworkAddress> network_addresses() {
 
 }  // namespace
 
-MachineFacts gather_machine_facts() {
-  MachineFacts facts;
+MachineInfo gather_machine_info() {
+  MachineInfo facts;
   facts.gpu = take_gpu_inventory();
   facts.has_mig = has_mig();
   std::error_code missing;

@@ -14,7 +14,7 @@ struct NetworkAddress {
   bool is_loopback = false;
 };
 
-struct MachineFacts {
+struct MachineInfo {
   GpuInventory gpu;
   bool has_gpu_device_files = false;
   bool has_mig = false;
@@ -30,6 +30,6 @@ struct MachineFacts {
 };
 
 // Thread-safe.
-MachineFacts gather_machine_facts();
+MachineInfo gather_machine_info();
 
 }  // namespace troupe::tools

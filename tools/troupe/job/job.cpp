@@ -25,7 +25,7 @@ Run add_job(App& app) {
   set_help(app,
            {.examples = {"troupe job submit --gpus 1 -- python3 train.py", "troupe job logs --follow 7"}});
   app.allow_one_subcommand();  // In `troupe job submit ls`, "ls" is the user's program.
-  Run run = add_family(app, kCommands);
+  Run run = add_command_group(app, kCommands);
   for (const char* alias : {"ls", "describe", "cancel"}) app.get_subcommand(alias).hide();
   return run;
 }

@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <string_view>
-
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/slurm_hints.h"

@@ -43,7 +43,7 @@ int show_events(EventOptions options) {
   if (options.failed) options.wanted.state = "failed";
   if (options.since) options.wanted.since = std::time(nullptr) - options.since->count() / 1000;
   HeadClient client(options.head);
-  nlohmann::json found = ask_events(client, options.wanted), &rows = found["rows"];
+  nlohmann::json found = query_events(client, options.wanted), &rows = found["rows"];
   std::reverse(rows.begin(), rows.end());
   if (options.json) return print_json(rows), kOk;
   if (std::size_t earlier = found["total"].get<std::size_t>() - rows.size(); earlier > 0)

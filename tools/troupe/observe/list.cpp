@@ -36,7 +36,7 @@ struct Options {
 
 void list_nodes(HeadClient& client, const Options& options) {
   auto answer = client.wait(client.admin().nodesRequest().send());
-  auto fleet = ask_for_fleet(client);
+  auto fleet = query_fleet(client);
   if (options.json) {
     auto all = nlohmann::json::array();
     for (auto node : answer.getNodes())
@@ -64,7 +64,7 @@ void list_nodes(HeadClient& client, const Options& options) {
 
 void list_jobs(HeadClient& client, const Options& options) {
   auto jobs = nlohmann::json::array();
-  for (const auto& job : ask_jobs(client))
+  for (const auto& job : query_jobs(client))
     if (options.wants(job["phase"], "") && (options.job == 0 || job["job"] == options.job))
       jobs.push_back(job);
   if (options.json) return print_json(jobs);

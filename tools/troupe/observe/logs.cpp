@@ -50,7 +50,7 @@ bool has_ended(HeadClient& client, const std::string& target) {
 }
 
 int follow(HeadClient& client, const Options& options) {
-  std::map<std::string, LogNews> nodes;
+  std::map<std::string, LogFollower> nodes;
   std::string shown;  // the node whose lines came last
   for (bool ends = false; !ends;) {
     Pause pause;

@@ -22,12 +22,12 @@ int status(const Options& options) {
   HeadClient client(options.head);
   auto answer = client.wait(client.admin().statusRequest().send());
   auto cluster = answer.getCluster();
-  auto fleet = ask_for_fleet(client);
+  auto fleet = query_fleet(client);
   if (options.json) {
     nlohmann::json all = to_json(cluster);
     if (fleet.getTypes().size() > 0) all["autoscaler"] = to_json(fleet);
     all["jobs_running"] = count_running_jobs(client);
-    all["alarms"] = ask_alarms(client);
+    all["alarms"] = query_alerts(client);
     all["tls"] = cluster.getEncrypted();
     all["users"] = cluster.getUsers();
     print_json(all);
@@ -64,7 +64,7 @@ int status(const Options& options) {
     std::printf("\n%s", show_queues(queues, waiting_jobs, kMaxWaitingRows).c_str());
   if (cluster.getWarnings().size() > 0) std::printf("\n");
   for (auto warning : cluster.getWarnings()) std::printf("warning: %s\n", one_line(warning, 1000).c_str());
-  for (const auto& alarm : ask_alarms(client)) std::printf("alert: %s\n", one_line(alarm, 1000).c_str());
+  for (const auto& alarm : query_alerts(client)) std::printf("alert: %s\n", one_line(alarm, 1000).c_str());
   return kOk;
 }
 

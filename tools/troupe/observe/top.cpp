@@ -22,7 +22,7 @@ struct TopOptions {
 
 nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
   auto nodes = nlohmann::json::array();
-  for (const auto& node : ask_nodes(client))
+  for (const auto& node : query_nodes(client))
     if (node["alive"] && (wanted.node.empty() || node["name"] == wanted.node)) nodes.push_back(node);
   std::stable_sort(nodes.begin(), nodes.end(),
                    [](const auto& a, const auto& b) { return a.value("cpu", 0.0) > b.value("cpu", 0.0); });
@@ -30,16 +30,16 @@ nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
   return {{"nodes", nodes},
           {"alive", found.getTotal()},
           {"actors", actor_rows(found.getActors())},
-          {"alarms", ask_alarms(client)}};
+          {"alarms", query_alerts(client)}};
 }
 
-std::string draw_top(const nlohmann::json& seen, std::size_t most_nodes) {
+std::string draw_top(const nlohmann::json& seen, std::size_t max_nodes) {
   std::string out = std::to_string(seen["nodes"].size()) + " nodes, " + seen["alive"].dump() + " actors\n";
   for (const auto& alarm : seen["alarms"]) out += "alert: " + one_line(alarm) + "\n";
   Table nodes({"NODE", "CPU", "MEMORY", "TOTAL", "ACTORS", "GPUS"}),
       actors({"ACTOR", "CPU", "MEMORY", "JOB", "NODE", "RESTARTS", "CLASS", "NAME"});
   for (const auto& node : seen["nodes"]) {
-    if (most_nodes-- == 0) break;
+    if (max_nodes-- == 0) break;
     std::string gpus;
     for (const auto& gpu : node.value("gpus", nlohmann::json::array()))
       gpus += show_percent(gpu["busy"]) + " ";

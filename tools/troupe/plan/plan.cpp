@@ -65,7 +65,7 @@ Run add_plan(App& app) {
   };
   set_help(app, {.examples = {"troupe plan memory --parameters 7.5e9 --gpus 64 --zero 2",
                               "troupe plan train finetune.yaml --cluster cluster.yaml"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

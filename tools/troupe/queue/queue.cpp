@@ -129,7 +129,7 @@ Run add_queue(App& app) {
       {"set", "replace the cluster's queues with those in a file", add_one<set_queues>},
   };
   set_help(app, {.examples = {"troupe queue set queues.yaml", "troupe queue list"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

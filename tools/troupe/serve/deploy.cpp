@@ -13,7 +13,6 @@
 #include <fstream>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <sstream>
 #include <thread>
 
 #include "actors/serve/deployment/config.h"
@@ -30,7 +29,6 @@
 #include "tools/troupe/client/head_client.h"
 #include "tools/troupe/client/users.h"
 #include "tools/troupe/serve/live.h"
-#include "troupe/errors.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -297,7 +295,7 @@ int deploy(const DeployOptions& options) {
   auto deployment = deployment_of(options);
   std::optional<TemporaryCluster> temporary;
   if (needs_cluster(options.head)) temporary.emplace();
-  ::setenv(kHeritageVariable, "", 1);  // the gateways that this may start serve everybody's models
+  ::setenv(kAttributesVariable, "", 1);  // the gateways that this may start serve everybody's models
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();

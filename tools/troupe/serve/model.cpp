@@ -2,7 +2,6 @@
 #include <fmt/core.h>
 
 #include <cstdio>
-#include <filesystem>
 #include <memory>
 #include <nlohmann/json.hpp>
 
@@ -94,7 +93,7 @@ void print_recognition(const serve::ModelVersion& version, const serve::Recognit
 int push(const ModelOptions& options) {
   Blobs blobs;
   serve::Registry registry(blobs);
-  auto version = registry.push(options.model, options.path, read_facts(options.facts));
+  auto version = registry.push(options.model, options.path, parse_metadata(options.facts));
   for (const std::string& label : options.labels) registry.label(version, label);
   std::string exact = version.model + "@" + std::to_string(version.number);
   serve::Recognition found = serve::recognize(version.files, blobs);
@@ -271,7 +270,7 @@ Run add_model(App& app) {
                            "These commands do not contact a cluster.",
                            "`troupe serve deploy` uploads a model from the registry to the cluster."},
                  .examples = {"troupe model push digits model.onnx", "troupe model list"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

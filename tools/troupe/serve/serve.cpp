@@ -39,7 +39,7 @@ struct Visit {
     connect_to(controller);
   }
   static RuntimeOptions runtime_options(const ServeOptions& options) {
-    ::setenv(kHeritageVariable, "", 1);  // Gateways must not inherit the environment of this command.
+    ::setenv(kAttributesVariable, "", 1);  // Gateways must not inherit the environment of this command.
     return RuntimeOptions().head(options.head.value_or("")).own_cluster(false);
   }
   static Handle<Controller> find_controller() {
@@ -102,7 +102,7 @@ const char* state_of(const serve::DeploymentStatus& of) {
 void mention_other_users(const ServeOptions& options) {
   HeadClient client(options.head);
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return;
-  auto self = ask_about_users(client, users_admin(client).whoAmIRequest());
+  auto self = call_users_admin(client, users_admin(client).whoAmIRequest());
   if (self.getUser().getRole() != wire::Role::ADMINISTRATOR) return;
   gcs::Query query;
   query.words = serve::kControllerName;
@@ -190,7 +190,7 @@ int scale(const ServeOptions& options) {
   Visit visit(options);
   for (auto& one : visit.controller.call<&Controller::view>().get().deployments) {
     if (one.deployment.name != options.name) continue;
-    if (one.deployment.scaling.most > 0)
+    if (one.deployment.scaling.max > 0)
       throw Failed(
           fmt::format("{} uses autoscaling; change the autoscaling section of its deployment file instead",
                       options.name));
@@ -275,7 +275,7 @@ Run add_serve(App& app) {
       {"stop", "stop the gateways", add_stop},
   };
   set_help(app, {.examples = {"troupe serve deploy digits", "troupe serve status"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

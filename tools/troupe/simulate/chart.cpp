@@ -9,7 +9,7 @@ namespace troupe::tools {
 namespace {
 
 constexpr double kWidth = 960, kHeight = 240, kLeft = 64, kRight = 64, kTop = 40, kBottom = 34;
-constexpr std::size_t kMostSteps = 4000;  // more are not seen
+constexpr std::size_t kMaxSteps = 4000;  // more are not seen
 
 std::string number(double value) {
   char text[32];
@@ -23,10 +23,10 @@ std::string label(double x, double y, const char* anchor, const std::string& tex
 }
 
 // 1, 2 or 5 times a power of ten: four to ten marks.
-double step_for(double most) {
-  double step = std::pow(10, std::floor(std::log10(std::max(most, 1e-9))));
+double step_for(double max) {
+  double step = std::pow(10, std::floor(std::log10(std::max(max, 1e-9))));
   for (double part : {0.1, 0.2, 0.5}) {
-    if (most / (step * part) <= 8) return step * part;
+    if (max / (step * part) <= 8) return step * part;
   }
   return step;
 }
@@ -60,15 +60,15 @@ struct Frame {
 };
 
 template <class Value>
-std::string steps(const Frame& frame, const std::vector<gcs::Load>& load, double most, Value value) {
+std::string steps(const Frame& frame, const std::vector<gcs::Load>& load, double max, Value value) {
   std::string points;
   double last = 0;
-  std::size_t stride = std::max<std::size_t>(1, load.size() / kMostSteps);
+  std::size_t stride = std::max<std::size_t>(1, load.size() / kMaxSteps);
   for (std::size_t i = 0; i < load.size(); i += stride) {
     std::string x = number(frame.x(static_cast<double>(load[i].at) / 1000));
-    points += x + "," + number(frame.y(last / most)) + " ";
+    points += x + "," + number(frame.y(last / max)) + " ";
     last = value(load[i]);
-    points += x + "," + number(frame.y(last / most)) + " ";
+    points += x + "," + number(frame.y(last / max)) + " ";
   }
   return points + number(frame.x(frame.end)) + "," + number(frame.y(0));
 }

@@ -17,48 +17,48 @@ namespace troupe::tools {
 namespace {
 
 struct AskOptions {
-  std::string folder, file, state = "complete";
+  std::string directory, file, state = "complete";
   std::uint32_t number = 0;
   std::vector<double> values;
 };
 
 // Another `ask` or `tell` is soon through.
-RecordFile lock_when_free(const std::string& folder) {
+RecordFile lock_when_free(const std::string& directory) {
   for (int tries = 0; tries < 500; ++tries) {
     try {
-      return sweep::lock_sweep(folder);
+      return sweep::lock_sweep(directory);
     } catch (const AlreadyExists&) {
       std::this_thread::sleep_for(std::chrono::milliseconds(20));
     }
   }
-  return sweep::lock_sweep(folder);
+  return sweep::lock_sweep(directory);
 }
 
 int ask(const AskOptions& options) {
-  if (options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.folder)))
+  if (options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.directory)))
     throw Failed(
-        fmt::format("no sweep found in {}; pass a sweep file with --file to start one", options.folder));
-  std::filesystem::create_directories(options.folder);
-  RecordFile lock = lock_when_free(options.folder);
-  if (!options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.folder)))
-    sweep::begin_sweep(options.folder, source_of(options.file, {}));
-  sweep::Conductor conductor(options.folder, true);
+        fmt::format("no sweep found in {}; pass a sweep file with --file to start one", options.directory));
+  std::filesystem::create_directories(options.directory);
+  RecordFile lock = lock_when_free(options.directory);
+  if (!options.file.empty() && !std::filesystem::exists(sweep::journal_of(options.directory)))
+    sweep::begin_sweep(options.directory, source_of(options.file, {}));
+  sweep::SweepController controller(options.directory, true);
   sweep::Message message;
   message.wants_next = true;
-  sweep::Assignment next = conductor.hear(message).next;
+  sweep::Assignment next = controller.hear(message).next;
   if (next.trial == 0)
-    throw Failed(conductor.state().over()
+    throw Failed(controller.state().over()
                      ? "the sweep has finished: no trials are left"
                      : "no trial is available yet: report the running trials with `troupe sweep tell` first");
   std::printf("{\"number\": %u, \"params\": %s}\n", next.trial,
-              to_json(conductor.plan().parameters(next.trial, next.at)).c_str());
+              to_json(controller.plan().parameters(next.trial, next.at)).c_str());
   return kOk;
 }
 
 int tell(const AskOptions& options) {
-  RecordFile lock = lock_when_free(options.folder);
-  sweep::Conductor conductor(options.folder, true);
-  const auto& trials = conductor.state().trials();
+  RecordFile lock = lock_when_free(options.directory);
+  sweep::SweepController controller(options.directory, true);
+  const auto& trials = controller.state().trials();
   if (options.number == 0 || options.number > trials.size())
     throw Failed(fmt::format("trial {} not found; the sweep has {} trials", options.number, trials.size()));
   const sweep::TrialState& trial = trials[options.number - 1];
@@ -71,7 +71,7 @@ int tell(const AskOptions& options) {
   message.trial = trial.number;
   message.attempt = trial.attempt;
   std::int64_t step = trial.step;
-  const sweep::Plan& plan = conductor.plan();
+  const sweep::Plan& plan = controller.plan();
   std::size_t objectives = 1 + plan.other_metrics.size();
   if (options.values.size() % objectives != 0)
     throw Failed(fmt::format("VALUE must be given once for each of the {} metrics, got {} values", objectives,
@@ -85,8 +85,8 @@ int tell(const AskOptions& options) {
   message.ending = options.state == "fail" ? sweep::Ending::failed : sweep::Ending::complete;
   if (options.state == "pruned") message.ending = sweep::Ending::stopped;
   if (options.state == "fail") message.note = "reported as failed by `troupe sweep tell`";
-  (void)conductor.hear(message);
-  (void)conductor.view();
+  (void)controller.hear(message);
+  (void)controller.view();
   return kOk;
 }
 
@@ -94,7 +94,7 @@ int tell(const AskOptions& options) {
 
 Run add_sweep_ask(App& app) {
   auto options = std::make_shared<AskOptions>();
-  app.add_option("DIR", options->folder, "directory of the sweep")->required();
+  app.add_option("DIR", options->directory, "directory of the sweep")->required();
   add_value(app, options->file, {"--file", "FILE", "sweep file, required if DIR has no sweep yet", "none"});
   set_help(app, {.examples = {"troupe sweep ask my_sweep --file sweep.yaml"}});
   return [options] { return ask(*options); };
@@ -102,7 +102,7 @@ Run add_sweep_ask(App& app) {
 
 Run add_sweep_tell(App& app) {
   auto options = std::make_shared<AskOptions>();
-  app.add_option("DIR", options->folder, "directory of the sweep")->required();
+  app.add_option("DIR", options->directory, "directory of the sweep")->required();
   add_integer(app, options->number, {"NUMBER", "", "trial number from `troupe sweep ask`"}, 0, UINT32_MAX)
       ->required();
   app.add_option("VALUE", options->values, "value of each metric, for one or more steps")

@@ -76,10 +76,10 @@ void wait_for_start(const std::string& directory, std::filesystem::file_time_typ
 
 }  // namespace
 
-int detach(const std::string& folder, const std::optional<std::string>& head) {
-  std::string directory = std::filesystem::canonical(folder).string();
+int detach(const std::string& given_path, const std::optional<std::string>& head) {
+  std::string directory = std::filesystem::canonical(given_path).string();
   (void)sweep::lock_sweep(directory);  // It throws if the sweep is running.
-  if (sweep::JournalReader(directory).view().over) return conduct(folder, head);
+  if (sweep::JournalReader(directory).view().over) return execute_sweep(given_path, head);
   auto before = std::filesystem::last_write_time(sweep::journal_of(directory));
   if (!head && OwnCluster::is_needed()) {
     start_in_background(directory);
@@ -88,7 +88,7 @@ int detach(const std::string& folder, const std::optional<std::string>& head) {
   }
   wait_for_start(directory, before);
   fmt::print("watch it with `troupe sweep status --watch {0}`, and stop it with `troupe sweep stop {0}`\n",
-             folder);
+             given_path);
   return kOk;
 }
 

@@ -53,9 +53,9 @@ SweepDisplay::SweepDisplay(const sweep::Plan& plan, std::string title)
 
 std::string SweepDisplay::summary(const sweep::View& view) const {
   std::uint32_t ended = view.complete + view.stopped + view.failed;
-  std::uint64_t most = view.max_trials;
+  std::uint64_t max = view.max_trials;
   std::string out =
-      std::to_string(ended) + (most > 0 ? " of " + std::to_string(most) : "") + " trials finished";
+      std::to_string(ended) + (max > 0 ? " of " + std::to_string(max) : "") + " trials finished";
   if (!view.running.empty()) out += ", " + std::to_string(view.running.size()) + " running";
   if (view.stopped > 0) out += ", " + std::to_string(view.stopped) + " stopped early";
   if (view.paused > 0) out += ", " + std::to_string(view.paused) + " paused";
@@ -101,7 +101,7 @@ void SweepDisplay::print(const std::string& message) {
 }
 
 void SweepDisplay::show(const sweep::View& view) {
-  for (const std::string& message : view.news) print(message);
+  for (const std::string& message : view.update) print(message);
   auto now = Clock::now();
   if (status_.is_terminal()) {
     last_ = table(view);

@@ -27,47 +27,47 @@ namespace fs = std::filesystem;
 
 std::atomic<int> interruption{0};
 
-int conduct_programs(const std::string& folder, const std::optional<std::string>& head) {
+int execute_program_sweep(const std::string& directory, const std::optional<std::string>& head) {
   Runtime runtime(program_arguments().count, program_arguments().values, {},
                   RuntimeOptions().head(head.value_or("")));
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
-  sweep::Driver driver(fs::absolute(folder).string(), sweep::launch_programs());
+  sweep::Driver driver(fs::absolute(directory).string(), sweep::launch_programs());
   print_warnings(driver.plan());
   if (std::string warning = driver.gpu_warning(); !warning.empty())
     std::fprintf(stderr, "warning: %s\n", warning.c_str());
-  SweepDisplay display(driver.plan(), folder);
+  SweepDisplay display(driver.plan(), directory);
   for (;; driver.wait()) {
     sweep::View view = driver.turn();
     display.show(view);
     if (view.over) {
       display.end();
-      return print_summary(sweep::JournalReader(folder), folder);
+      return print_summary(sweep::JournalReader(directory), directory);
     }
-    int number = sweep::is_asked_to_stop(folder) ? SIGTERM : interruption.load();
+    int number = sweep::is_asked_to_stop(directory) ? SIGTERM : interruption.load();
     if (number != 0) {
       ::signal(SIGINT, SIG_DFL);  // Another Ctrl-C does not wait for the trials.
       display.end();
       std::printf("interrupted: stopping the running trials\n");
       std::fflush(stdout);
       driver.interrupt();
-      std::printf("resume with: troupe sweep resume %s\n", folder.c_str());
+      std::printf("resume with: troupe sweep resume %s\n", directory.c_str());
       return 128 + number;
     }
   }
 }
 
 // Trials that are functions of the program: it runs them itself, and this command watches.
-int watch_program(const std::string& folder, const sweep::Plan& plan,
+int watch_program(const std::string& directory, const sweep::Plan& plan,
                   const std::optional<std::string>& head) {
-  std::vector<std::string> environment = {"TROUPE_SWEEP=" + fs::absolute(folder).string()};
+  std::vector<std::string> environment = {"TROUPE_SWEEP=" + fs::absolute(directory).string()};
   if (head) environment.push_back("TROUPE_HEAD=" + *head);
   ChildProgram program({.command = {plan.program},
                         .environment = environment,
-                        .folder = plan.folder,
+                        .folder = plan.directory,
                         .ends_with_thread = true});
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
-  sweep::JournalReader all(folder);
-  SweepDisplay display(plan, folder);
+  sweep::JournalReader all(directory);
+  SweepDisplay display(plan, directory);
   std::string said;
   std::string line;
   bool runs = true, is_ending = false;
@@ -83,27 +83,27 @@ int watch_program(const std::string& folder, const sweep::Plan& plan,
     });
     all.look();
     display.show(all.view());
-    if (sweep::is_asked_to_stop(folder)) interruption = SIGTERM;
+    if (sweep::is_asked_to_stop(directory)) interruption = SIGTERM;
     if (interruption != 0 && !std::exchange(is_ending, true)) program.end();
   }
   display.end();
   sweep::View view = all.view();
   if (interruption != 0) {
-    std::printf("interrupted; resume with: troupe sweep resume %s\n", folder.c_str());
+    std::printf("interrupted; resume with: troupe sweep resume %s\n", directory.c_str());
     return 128 + interruption;
   }
   if (!view.over || program.status() != 0)
     throw Failed(fmt::format("{} {} before the sweep finished{}", plan.program, program.ending(),
                              said.empty() ? "" : ":\n" + said));
-  return print_summary(all, folder);
+  return print_summary(all, directory);
 }
 
 }  // namespace
 
-int conduct(const std::string& folder, const std::optional<std::string>& head) {
-  sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(folder)).source);
-  (void)sweep::is_asked_to_stop(folder);  // of an earlier time
-  return plan.command.empty() ? watch_program(folder, plan, head) : conduct_programs(folder, head);
+int execute_sweep(const std::string& directory, const std::optional<std::string>& head) {
+  sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(directory)).source);
+  (void)sweep::is_asked_to_stop(directory);  // of an earlier time
+  return plan.command.empty() ? watch_program(directory, plan, head) : execute_program_sweep(directory, head);
 }
 
 }  // namespace troupe::tools

@@ -8,9 +8,9 @@
 namespace troupe::tools {
 
 // Shows the sweep until it ends or is interrupted.
-int conduct(const std::string& folder, const std::optional<std::string>& head);
+int execute_sweep(const std::string& directory, const std::optional<std::string>& head);
 // Submits it as a job. Without a running cluster, it starts a background process that has a cluster of its
 // own.
-int detach(const std::string& folder, const std::optional<std::string>& head);
+int detach(const std::string& directory, const std::optional<std::string>& head);
 
 }  // namespace troupe::tools

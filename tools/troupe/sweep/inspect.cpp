@@ -4,7 +4,6 @@
 #include <cmath>
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <thread>
 
@@ -37,23 +36,23 @@ std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& tr
 }
 
 struct InspectOptions {
-  std::string folder, model;
+  std::string directory, model;
   std::vector<std::string> facts;
   bool json = false, watch = false;
-  std::size_t most = 0;
+  std::size_t max = 0;
 };
 
 std::shared_ptr<InspectOptions> options_of(App& app, bool has_json = true) {
   auto options = std::make_shared<InspectOptions>();
-  add_value(app, options->folder, kSweepDirectory);
+  add_value(app, options->directory, kSweepDirectory);
   if (has_json) app.add_flag("--json", options->json, "print JSON");
   set_help(app, {.examples = {command_path(app), command_path(app) + " sweeps/train"}});
   return options;
 }
 
 int status(const InspectOptions& options) {
-  std::string folder = sweep_folder(options.folder);
-  sweep::JournalReader all(folder);
+  std::string directory = sweep_directory(options.directory);
+  sweep::JournalReader all(directory);
   sweep::View view = all.view();
   if (options.json) {
     std::string best = view.best.trial == 0 ? "null" : json_of(all, *all.state().best());
@@ -61,19 +60,20 @@ int status(const InspectOptions& options) {
         "{\"folder\":%s,\"begun\":%u,\"running\":%zu,\"complete\":%u,\"stopped\":%u,\"paused\":%u,\"failed\":"
         "%u,\"timed_out\":%u,\"diverged\":%u,"
         "\"driven\":%s,\"ended\":%s,\"best\":%s}\n",
-        sweep::quote_json(folder).c_str(), view.begun, view.running.size(), view.complete, view.stopped,
-        view.paused, view.failed, view.timed_out, view.diverged, sweep::is_driven(folder) ? "true" : "false",
+        sweep::quote_json(directory).c_str(), view.begun, view.running.size(), view.complete, view.stopped,
+        view.paused, view.failed, view.timed_out, view.diverged,
+        sweep::is_driven(directory) ? "true" : "false",
         view.closed.empty() ? "null" : sweep::quote_json(view.closed).c_str(), best.c_str());
     return kOk;
   }
-  SweepDisplay display(all.plan(), folder);
+  SweepDisplay display(all.plan(), directory);
   for (;;) {
     display.show(view);
-    bool is_interrupted = view.closed.empty() && !sweep::is_driven(folder);
+    bool is_interrupted = view.closed.empty() && !sweep::is_driven(directory);
     if (is_interrupted || !options.watch || !view.closed.empty()) {
       display.keep();
       if (is_interrupted)
-        std::printf("the sweep is not running; resume it with `troupe sweep resume %s`\n", folder.c_str());
+        std::printf("the sweep is not running; resume it with `troupe sweep resume %s`\n", directory.c_str());
       return kOk;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
@@ -84,8 +84,8 @@ int status(const InspectOptions& options) {
 
 // What it has saved becomes a model's next version, with where it comes from.
 void push(const InspectOptions& options, const sweep::JournalReader& all, const sweep::TrialState& trial,
-          const std::string& folder) {
-  fs::path files = fs::path(sweep::folder_of(folder, trial.number)) / "files";
+          const std::string& directory) {
+  fs::path files = fs::path(sweep::folder_of(directory, trial.number)) / "files";
   std::error_code none;
   if (fs::is_empty(files, none) || none)
     throw Failed(
@@ -94,12 +94,12 @@ void push(const InspectOptions& options, const sweep::JournalReader& all, const 
                     trial.number));
   std::vector<fs::path> entries(fs::directory_iterator(files), {});
   std::vector<std::pair<std::string, std::string>> facts = {
-      {"sweep", fs::absolute(folder).string()},
+      {"sweep", fs::absolute(directory).string()},
       {"trial", std::to_string(trial.number)},
       {all.plan().metric.name, sweep::show_number(trial.value)}};
   for (const auto& [name, value] : all.plan().parameters(trial.number, trial.at))
     facts.emplace_back(name, show(value));
-  for (auto& fact : read_facts(options.facts)) facts.push_back(std::move(fact));
+  for (auto& fact : parse_metadata(options.facts)) facts.push_back(std::move(fact));
   bool is_one_file = entries.size() == 1 && !fs::is_directory(entries[0]);
   auto number = serve::push(options.model, (is_one_file ? entries[0] : files).string(), facts);
   std::printf("%s version %u\nserve it with: troupe serve deploy %s\n", options.model.c_str(), number,
@@ -107,8 +107,8 @@ void push(const InspectOptions& options, const sweep::JournalReader& all, const 
 }
 
 int best(const InspectOptions& options) {
-  std::string folder = sweep_folder(options.folder);
-  sweep::JournalReader all(folder);
+  std::string directory = sweep_directory(options.directory);
+  sweep::JournalReader all(directory);
   const sweep::TrialState* found = all.state().best();
   if (all.plan().metric.name.empty())
     throw Failed("the sweep has no metric, so no trial is the best; see `troupe sweep trials`");
@@ -132,12 +132,12 @@ int best(const InspectOptions& options) {
                 sweep::show_number(found->value).c_str(),
                 sweep::show(all.plan().parameters(found->number, found->at)).c_str());
   }
-  if (!options.model.empty()) push(options, all, *found, folder);
+  if (!options.model.empty()) push(options, all, *found, directory);
   return kOk;
 }
 
 int trials(const InspectOptions& options) {
-  sweep::JournalReader all(sweep_folder(options.folder));
+  sweep::JournalReader all(sweep_directory(options.directory));
   Table table({"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST", "STEP", "TIME", "PARAMETERS"});
   for (const auto& trial : all.state().trials()) {
     if (options.json) {
@@ -155,23 +155,23 @@ int trials(const InspectOptions& options) {
 }
 
 int stop(const InspectOptions& options) {
-  std::string folder = sweep_folder(options.folder);
-  if (!sweep::ask_to_stop(folder)) throw Failed(fmt::format("the sweep in {} is not running", folder));
+  std::string directory = sweep_directory(options.directory);
+  if (!sweep::ask_to_stop(directory)) throw Failed(fmt::format("the sweep in {} is not running", directory));
   // Its trials have their time to end, so that it can be gone on with at once.
-  std::int64_t timeout = sweep::JournalReader(folder).plan().grace_period.count() + 25;
-  for (int tries = 0; sweep::is_driven(folder); ++tries) {
+  std::int64_t timeout = sweep::JournalReader(directory).plan().grace_period.count() + 25;
+  for (int tries = 0; sweep::is_driven(directory); ++tries) {
     if (tries == 10 * timeout)
       throw Failed(fmt::format(
           "the sweep is still running {}s after the stop request; its trials are slow to exit", timeout));
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  std::printf("stopped; resume with: troupe sweep resume %s\n", folder.c_str());
+  std::printf("stopped; resume with: troupe sweep resume %s\n", directory.c_str());
   return kOk;
 }
 
 }  // namespace
 
-std::string sweep_folder(const std::string& named) {
+std::string sweep_directory(const std::string& named) {
   if (!named.empty()) {
     if (!fs::exists(sweep::journal_of(named))) throw Failed(fmt::format("no sweep found in {}", named));
     return named;

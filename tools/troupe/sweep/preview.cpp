@@ -2,9 +2,7 @@
 #include <fmt/core.h>
 
 #include <cstdio>
-#include <fstream>
 #include <memory>
-#include <sstream>
 
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/stopping/rules.h"

@@ -12,13 +12,13 @@
 namespace troupe::tools {
 
 Run add_sweep_report(App& app) {
-  auto folder = std::make_shared<std::string>();
+  auto directory = std::make_shared<std::string>();
   auto tensorboard = std::make_shared<bool>(false);
-  add_value(app, *folder, kSweepDirectory);
+  add_value(app, *directory, kSweepDirectory);
   app.add_flag("--tensorboard", *tensorboard, "write TensorBoard event files instead of HTML");
   set_help(app, {.examples = {"troupe sweep report", "troupe sweep report sweeps/train --tensorboard"}});
-  return [folder, tensorboard] {
-    std::string from = sweep_folder(*folder), path = from + "/report.html";
+  return [directory, tensorboard] {
+    std::string from = sweep_directory(*directory), path = from + "/report.html";
     if (*tensorboard) {
       std::printf("%s\n", sweep::write_tensorboard(from).c_str());
       return kOk;

@@ -3,9 +3,7 @@
 
 #include <cstdio>
 #include <filesystem>
-#include <fstream>
 #include <memory>
-#include <sstream>
 #include <utility>
 
 #include "actors/sweep/config/typed_sweep.h"
@@ -36,14 +34,14 @@ namespace {
 namespace fs = std::filesystem;
 
 // sweeps/NAME, or sweeps/NAME-2 when there is one.
-std::string new_folder(const std::string& file) {
+std::string new_directory(const std::string& file) {
   std::string base = "sweeps/" + fs::path(file).stem().string(), out = base;
   for (int n = 2; fs::exists(out); ++n) out = base + "-" + std::to_string(n);
   return out;
 }
 
 // Programs are named as seen from the sweep file, or else from here.
-std::string folder_for(const std::string& file, const std::string& program) {
+std::string directory_for(const std::string& file, const std::string& program) {
   fs::path beside = fs::absolute(file).parent_path();
   return !program.empty() && fs::exists(beside / program) ? beside.string() : fs::current_path().string();
 }
@@ -120,9 +118,9 @@ void warn_if_repeated(const std::string& earlier, const sweep::PlanSource& sourc
 }
 
 int resume(const ResumeOptions& options) {
-  std::string folder = sweep_folder(options.directory);
+  std::string directory = sweep_directory(options.directory);
   if (options.trials || options.retries_failed) {
-    sweep::JournalReader all(folder);
+    sweep::JournalReader all(directory);
     sweep::View view = all.view();
     if (all.plan().pbt) throw Failed("--trials and --retry-failed do not apply to population-based training");
     if (options.trials && *options.trials < view.begun)
@@ -134,9 +132,9 @@ int resume(const ResumeOptions& options) {
     record.kind = sweep::Record::Kind::reopen;
     record.max_trials = options.trials.value_or(0);
     record.retries_failed = options.retries_failed;
-    if (options.trials || view.failed > view.diverged) sweep::amend_sweep(folder, record);
+    if (options.trials || view.failed > view.diverged) sweep::amend_sweep(directory, record);
   }
-  return options.detaches ? detach(folder, options.head) : conduct(folder, options.head);
+  return options.detaches ? detach(directory, options.head) : execute_sweep(directory, options.head);
 }
 
 int run(const SweepRunOptions& options) {
@@ -145,24 +143,24 @@ int run(const SweepRunOptions& options) {
   if (plan.program.empty() && plan.command.empty())
     throw Failed(
         fmt::format("{}: program is missing; set it to the program that each trial runs", source.file));
-  std::string folder = options.out.empty() ? new_folder(options.what.front()) : options.out;
+  std::string directory = options.out.empty() ? new_directory(options.what.front()) : options.out;
   check_runnable(plan);
   // A detached sweep would fail where the user does not see it.
   bool runs_script =
       plan.command.size() > 2 && plan.command[1] == "${interpreter}" && plan.command[2] == "${program}";
-  if (options.detaches && runs_script && !fs::exists(fs::path(plan.folder) / plan.program))
-    throw Failed(fmt::format("program {} not found in {}", plan.program, plan.folder));
+  if (options.detaches && runs_script && !fs::exists(fs::path(plan.directory) / plan.program))
+    throw Failed(fmt::format("program {} not found in {}", plan.program, plan.directory));
   sweep::WarmStart warm_start;
   if (!options.warm_start.empty()) {
-    warm_start = sweep::read_warm_start(sweep_folder(options.warm_start), plan);
+    warm_start = sweep::read_warm_start(sweep_directory(options.warm_start), plan);
     std::printf("%s\n", warm_start.summary.c_str());
   } else {
     warn_if_repeated("sweeps/" + fs::path(options.what.front()).stem().string(), source, plan);
   }
-  sweep::begin_sweep(folder, source, warm_start.priors);
-  if (!options.detaches) return conduct(folder, options.head);
+  sweep::begin_sweep(directory, source, warm_start.priors);
+  if (!options.detaches) return execute_sweep(directory, options.head);
   print_warnings(plan);
-  return detach(folder, options.head);
+  return detach(directory, options.head);
 }
 
 }  // namespace
@@ -179,7 +177,7 @@ void print_warnings(const sweep::Plan& plan) {
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes) {
   // The journal stores the text as JSON, which cannot hold other encodings.
   sweep::PlanSource source{file, text::to_utf8(read_sweep_file(file)), "", std::move(changes)};
-  source.folder = folder_for(file, sweep::read_plan(source).program);
+  source.directory = directory_for(file, sweep::read_plan(source).program);
   return source;
 }
 

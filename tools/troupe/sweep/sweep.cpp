@@ -19,7 +19,7 @@ Run add_sweep(App& app) {
   };
   set_help(app, {.notes = {"Only run and resume contact a cluster. The others use the sweep's directory."},
                  .examples = {"troupe sweep run sweep.yaml", "troupe sweep best"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

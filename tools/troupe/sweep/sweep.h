@@ -32,7 +32,7 @@ sweep::PlanSource source_of(const std::string& file, std::vector<std::string> ch
 void check_runnable(const sweep::Plan& plan);
 void print_warnings(const sweep::Plan& plan);
 // The folder that was named, or the newest one under sweeps/. Throws Failed.
-std::string sweep_folder(const std::string& named);
+std::string sweep_directory(const std::string& named);
 std::string read_sweep_file(const std::string& path);
 
 }  // namespace troupe::tools

@@ -38,7 +38,7 @@ int show_audit_log(const AuditOptions& options) {
   auto request = users_admin(client).auditLogRequest();
   request.setUser(options.user);
   request.setLimit(options.limit);
-  auto answer = ask_about_users(client, kj::mv(request));
+  auto answer = call_users_admin(client, kj::mv(request));
   Table table({"TIME", "USER", "ACTION", "TARGET", "DETAIL"});
   for (auto line : answer.getEntries()) {
     if (options.json)

@@ -71,7 +71,7 @@ void print_token(const std::string& name, capnp::Text::Reader token) {
 
 // Only the spelling is compared, because the head's machine may not know the nodes' accounts.
 void warn_about_shared_account(HeadClient& client, const std::string& name) {
-  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
+  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
   std::map<std::string, std::string> accounts;
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
@@ -91,7 +91,7 @@ int create_user(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).addUserRequest();
   gcs::write(request.initUser(), {options.name, gcs::read(role_named(options.role)), options.account});
-  print_token(options.name, ask_about_users(client, kj::mv(request)).getToken());
+  print_token(options.name, call_users_admin(client, kj::mv(request)).getToken());
   warn_about_shared_account(client, options.name);
   auto status = client.wait(client.admin().statusRequest().send());
   for (auto problem : status.getCluster().getIsolationProblems())
@@ -101,7 +101,7 @@ int create_user(const UserOptions& options) {
 
 int list_users(const UserOptions& options) {
   HeadClient client(options.head);
-  auto answer = ask_about_users(client, users_admin(client).listUsersRequest());
+  auto answer = call_users_admin(client, users_admin(client).listUsersRequest());
   Table table({"USER", "ROLE", "ACCOUNT", "TOKEN", "SHARES"});
   for (auto entry : answer.getUsers()) {
     gcs::User user = gcs::read(entry);
@@ -116,7 +116,7 @@ int list_users(const UserOptions& options) {
 
 int show_own_user(const UserOptions& options) {
   HeadClient client(options.head);
-  auto answer = ask_about_users(client, users_admin(client).whoAmIRequest());
+  auto answer = call_users_admin(client, users_admin(client).whoAmIRequest());
   gcs::User user = gcs::read(answer.getUser());
   if (options.json)
     fmt::print("{}\n", user_as_json(user));
@@ -142,7 +142,7 @@ int update_user(const UserOptions& options) {
   request.setChangesRole(!options.role.empty());
   request.setRole(role_named(options.role));
   request.setAccount(options.account);
-  gcs::User user = gcs::read(ask_about_users(client, kj::mv(request)).getUser());
+  gcs::User user = gcs::read(call_users_admin(client, kj::mv(request)).getUser());
   fmt::print("{} has the role {} and the account {}\n", user.name, gcs::to_string(user.role), user.account);
   if (!options.account.empty()) warn_about_shared_account(client, options.name);
   if (!options.role.empty() && user.role == gcs::Role::viewer) warn_about_jobs_of_viewer(client, user.name);
@@ -155,7 +155,7 @@ int rotate_token(const UserOptions& options) {
   request.setName(options.name);
   std::int64_t grace_ms = options.grace ? options.grace->count() : 0;
   request.setGraceMs(grace_ms);
-  print_token(options.name, ask_about_users(client, kj::mv(request)).getToken());
+  print_token(options.name, call_users_admin(client, kj::mv(request)).getToken());
   if (grace_ms > 0)
     fmt::print(
         stderr,
@@ -168,7 +168,7 @@ int revoke_user(const UserOptions& options) {
   HeadClient client(options.head);
   auto request = users_admin(client).revokeUserRequest();
   request.setName(options.name);
-  auto answer = ask_about_users(client, kj::mv(request));
+  auto answer = call_users_admin(client, kj::mv(request));
   fmt::print("revoked {} and stopped {}\n", options.name, count_of(answer.getJobs().size(), "job", "jobs"));
   return kOk;
 }
@@ -187,7 +187,7 @@ int change_share(const UserOptions& options, bool removes) {
   share.setUser(options.name);
   share.setJob(job.value);
   share.setAllowsCalls(options.allows_calls);
-  auto answer = ask_about_users(client, kj::mv(request));
+  auto answer = call_users_admin(client, kj::mv(request));
   fmt::print("{} {} with {}{}\n", removes ? "stopped sharing" : "shared",
              job ? "job " + to_string(job) : "all your jobs", options.name,
              options.allows_calls ? ", including calls to the actors" : "");
@@ -303,7 +303,7 @@ Run add_user(App& app) {
       {"unshare", "stop sharing jobs with a user", add_user_unshare},
   };
   set_help(app, {.examples = {"troupe user add alice", "troupe user share bob --job 12"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

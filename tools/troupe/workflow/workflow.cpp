@@ -135,7 +135,7 @@ Run add_workflow(App& app) {
       {"stop", "stop a workflow and its running steps", add_workflow_stop},
   };
   set_help(app, {.examples = {"troupe workflow run workflow.yaml", "troupe workflow status workflow.yaml"}});
-  return add_family(app, kCommands);
+  return add_command_group(app, kCommands);
 }
 
 }  // namespace troupe::tools

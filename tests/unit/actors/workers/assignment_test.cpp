@@ -28,7 +28,7 @@ class CrewPlanTest : public testing::Test {
     return turn ? turn->member : nullptr;
   }
 
-  CrewPlan plan{CrewRules()};
+  Assignment plan{AssignmentRules()};
   WorkKind unknown, tiny{1'000}, small{50'000};
   std::int64_t now = 1;
   WorkItem* last = nullptr;
@@ -168,9 +168,9 @@ TEST_F(CrewPlanTest, OneQuickCallDoesNotMakeAFunctionSmall) {
 }
 
 TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
-  CrewRules rules;
-  rules.patience = 10 * kMs;
-  CrewPlan nested(rules);
+  AssignmentRules rules;
+  rules.timeout = 10 * kMs;
+  Assignment nested(rules);
   Piece first(unknown), second(unknown);
   nested.lend(1);
   nested.add(first, now);
@@ -182,10 +182,10 @@ TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
 }
 
 TEST_F(CrewPlanTest, APoolHasAsManyAsItWasMadeWith) {
-  CrewRules rules;
-  rules.most = 3;
+  AssignmentRules rules;
+  rules.max = 3;
   rules.fixed = true;
-  CrewPlan pool(rules);
+  Assignment pool(rules);
   EXPECT_EQ(pool.to_ask(now), 3u);
   PlanMember a;
   pool.asked();

@@ -11,22 +11,22 @@ namespace {
 
 namespace fs = std::filesystem;
 
-class BlobFolderTest : public ::testing::Test {
+class BlobDirectoryTest : public ::testing::Test {
  protected:
-  ~BlobFolderTest() override { fs::remove_all(place_); }
+  ~BlobDirectoryTest() override { fs::remove_all(place_); }
 
   std::string place_ = (fs::temp_directory_path() / "blobs-XXXXXX").string();
-  BlobFolder blobs_ = *BlobFolder::open(::mkdtemp(place_.data()));
+  BlobDirectory blobs_ = *BlobDirectory::open(::mkdtemp(place_.data()));
 };
 
-TEST_F(BlobFolderTest, NothingIsRemovedWhileANameCannotBeRead) {
+TEST_F(BlobDirectoryTest, NothingIsRemovedWhileANameCannotBeRead) {
   std::string blob = *blobs_.add("it");
   fs::create_symlink("loop", place_ + "/names/loop");
   EXPECT_FALSE(blobs_.collect({blob}));
   EXPECT_TRUE(blobs_.has(blob));
 }
 
-TEST_F(BlobFolderTest, AnUnreadableNameIsAnErrorInsteadOfBeingAbsent) {
+TEST_F(BlobDirectoryTest, AnUnreadableNameIsAnErrorInsteadOfBeingAbsent) {
   std::string blob = *blobs_.add("content");
   ASSERT_TRUE(blobs_.bind("steps/1", blob, std::nullopt, {}));
   EXPECT_EQ(blobs_.find("steps").error().kind, ErrorKind::not_found);
@@ -38,7 +38,7 @@ TEST_F(BlobFolderTest, AnUnreadableNameIsAnErrorInsteadOfBeingAbsent) {
   EXPECT_FALSE(blobs_.bind("steps/2", blob, "", {}));
 }
 
-TEST_F(BlobFolderTest, AnUnreadableBlobIsNotReportedAsMissing) {
+TEST_F(BlobDirectoryTest, AnUnreadableBlobIsNotReportedAsMissing) {
   std::string blob = *blobs_.add("content");
   fs::remove(blobs_.path_of(blob));
   EXPECT_EQ(blobs_.read(blob).error().kind, ErrorKind::not_found);
@@ -48,7 +48,7 @@ TEST_F(BlobFolderTest, AnUnreadableBlobIsNotReportedAsMissing) {
   EXPECT_NE(error.message.find("cannot read " + blobs_.path_of(blob)), std::string::npos) << error.message;
 }
 
-TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
+TEST_F(BlobDirectoryTest, WhatKilledWritersLeftGoesAfterADay) {
   auto writer = blobs_.write();
   ASSERT_TRUE(writer);
   fs::path partial = fs::directory_iterator(place_ + "/new")->path();
@@ -64,7 +64,7 @@ TEST_F(BlobFolderTest, WhatKilledWritersLeftGoesAfterADay) {
   EXPECT_TRUE(fs::exists(of_user));
 }
 
-TEST_F(BlobFolderTest, ANameIsRefusedWhoseBlobsWereRemoved) {
+TEST_F(BlobDirectoryTest, ANameIsRefusedWhoseBlobsWereRemoved) {
   std::string first = *blobs_.add("first"), second = *blobs_.add("second");
   ASSERT_TRUE(blobs_.bind("a", first, std::nullopt, {second}));
   ASSERT_TRUE(blobs_.unbind("a"));
@@ -76,7 +76,7 @@ TEST_F(BlobFolderTest, ANameIsRefusedWhoseBlobsWereRemoved) {
   EXPECT_TRUE(blobs_.bind("b", first));
 }
 
-TEST_F(BlobFolderTest, WhatIsExpectedStaysWhenItComes) {
+TEST_F(BlobDirectoryTest, WhatIsExpectedStaysWhenItComes) {
   std::string blob = *blobs_.add("it");
   ASSERT_TRUE(blobs_.collect({blob}));
   ASSERT_TRUE(blobs_.bind_ahead("a", {blob}));

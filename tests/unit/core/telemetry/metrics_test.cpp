@@ -33,7 +33,7 @@ TEST(Metrics, WhatPrometheusWouldRefuseIsRefusedAndTheirNumberIsBounded) {
     EXPECT_FALSE(find_series(Kind::gauge, name, "")) << name;
   EXPECT_FALSE(find_series(Kind::gauge, "g", "", {{"a", "1"}, {"a", "2"}}));
   EXPECT_FALSE(find_series(Kind::histogram, "h", "", {}, {2, 1}));
-  for (std::size_t i = 0; i < kMostSeries + 3; ++i)
+  for (std::size_t i = 0; i < kMaxSeries + 3; ++i)
     (*find_series(Kind::histogram, "h", "", {{"n", std::to_string(i)}}, {1}))->observe(1);
   EXPECT_FALSE(find_series(Kind::gauge, "h", ""));
   EXPECT_THAT(own_metrics(), HasSubstr("h_bucket{n=\"0\",le=\"1\"} 1\n"));

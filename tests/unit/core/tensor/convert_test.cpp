@@ -143,8 +143,8 @@ TEST(Convert, ToIntegersAndBooleans) {
   EXPECT_EQ(large.span<std::uint64_t>()[0], 0u);
   EXPECT_EQ(large.span<std::uint64_t>()[1], std::numeric_limits<std::uint64_t>::max());
   EXPECT_EQ(large.span<std::uint64_t>()[2], 4'000'000'000u);
-  auto truth = floats({0, -0.0, 0.1, std::nan("")}).to(DType::boolean).to(DType::i8);
-  EXPECT_EQ(list(truth), (std::vector<int>{0, 0, 1, 1}));
+  auto boolean = floats({0, -0.0, 0.1, std::nan("")}).to(DType::boolean).to(DType::i8);
+  EXPECT_EQ(list(boolean), (std::vector<int>{0, 0, 1, 1}));
 }
 
 TEST(Convert, WhatHasTheTypeIsSharedAndWhatIsNotHereRefused) {

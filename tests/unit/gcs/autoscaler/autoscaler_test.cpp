@@ -53,7 +53,7 @@ TEST(Autoscaler, TakesTheCheapestTypesThatDo) {
 
 TEST(Autoscaler, ReplacesANodeThatSomebodyHasDrained) {
   NodeType type = type_of("small", amounts(4), 1);
-  type.least = 1;
+  type.min = 1;
   Imagined cluster({type}, rules());
   for (int i = 0; i < 3; ++i) cluster.turn(kMinute);
   cluster.machines.at("small-1").is_open = false;
@@ -65,7 +65,7 @@ TEST(Autoscaler, ReplacesANodeThatSomebodyHasDrained) {
 
 TEST(Autoscaler, AGangLargerThanABatchGetsItsNodes) {
   Autoscaler scaler({type_of("small", amounts(4), 200)}, rules());
-  Sight sight{{}, {{std::vector(150, amounts(4)), Strategy::pack, 1, "gang"}}};
+  FleetSnapshot sight{{}, {{std::vector(150, amounts(4)), Strategy::pack, 1, "gang"}}};
   for (std::size_t launches : {100, 50, 0}) {
     Orders out;
     scaler.decide(sight, kSecond, out);
@@ -75,7 +75,7 @@ TEST(Autoscaler, AGangLargerThanABatchGetsItsNodes) {
 
 TEST(Autoscaler, AnEngineThatNeverAnswersLetsAnotherTypeServe) {
   Autoscaler scaler({type_of("mute", amounts(4), 1, 1), type_of("dear", amounts(4), 1, 2)}, rules());
-  Sight sight{{}, {{{amounts(4)}, Strategy::pack, 1, "work"}}};
+  FleetSnapshot sight{{}, {{{amounts(4)}, Strategy::pack, 1, "work"}}};
   Orders out;
   scaler.decide(sight, kSecond, out);
   scaler.unsure(1);
@@ -124,7 +124,7 @@ TEST(Autoscaler, SaysWhatNoTypeCouldServeAndWhereThereAreNoMore) {
 TEST(Autoscaler, AGangComesWholeOrNotAtAll) {
   Orders out;
   Autoscaler scaler({type_of("small", amounts(4), 3)}, rules());
-  Sight sight;
+  FleetSnapshot sight;
   sight.wishes.push_back({std::vector(4, amounts(4)), Strategy::pack, 1, "gang a"});
   scaler.decide(sight, 1, out);
   EXPECT_THAT(out.launch, IsEmpty());
@@ -139,7 +139,7 @@ TEST(Autoscaler, AGangComesWholeOrNotAtAll) {
 
 TEST(Autoscaler, LeastAreThereInAnyCase) {
   NodeType type = type_of("small", amounts(4), 5);
-  type.least = 2;
+  type.min = 2;
   Imagined cluster({type}, rules());
   for (int i = 0; i < 60; ++i) cluster.turn(kMinute);
   EXPECT_EQ(cluster.joined(), 2u);
@@ -156,7 +156,7 @@ TEST(Autoscaler, GoesOnAfterARestart) {
                   instance(5, InstancePhase::ending), instance(6, InstancePhase::leaving)});
   Orders out;
   NodeSlots slots(amounts(4));
-  Sight sight;
+  FleetSnapshot sight;
   sight.nodes.push_back({"small-6", &slots, true, false, true, std::nullopt});
   scaler.decide(sight, 10'000, out);
   EXPECT_THAT(out.launch, IsEmpty());  // until the engine has said which of them it has
@@ -177,7 +177,7 @@ TEST(Autoscaler, ANodeStaysWhileSomebodyHoldsItsObjects) {
   Autoscaler scaler({type_of("small", amounts(4), 5)}, rules());
   scaler.restore({{1, "small", "imagined", "small-1", InstancePhase::joined, 10, ""}});
   NodeSlots slots(amounts(4));
-  Sight sight;
+  FleetSnapshot sight;
   sight.nodes.push_back({"small-1", &slots, true, false, true, std::nullopt});
   Orders out;
   for (Time now = 10; now <= 10 + rules().idle; now += kMinute) scaler.decide(sight, now, out);

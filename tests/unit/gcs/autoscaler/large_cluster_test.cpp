@@ -22,9 +22,9 @@ double wanted_at(Time since, std::mt19937& random) {
 }
 
 // Launches that no policy could avoid which lets go of what was not needed for so long.
-class Least {
+class Min {
  public:
-  explicit Least(Time idle) : idle_(idle) {}
+  explicit Min(Time idle) : idle_(idle) {}
   void see(Time now, std::size_t needed) {
     while (!peaks_.empty() && peaks_.back().second <= needed) peaks_.pop_back();
     peaks_.emplace_back(now, needed);
@@ -46,7 +46,7 @@ TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
   rules.idle = 20 * kOneMinute;
   Imagined cluster({type_of("node", amounts(4), 1'000)}, rules);
   std::mt19937 random(7);
-  Least least(rules.idle);
+  Min min(rules.idle);
   for (Time since = 0; since < kDay; since += kStep) {
     double nodes = std::min(990.0, wanted_at(since, random));
     // So many pieces of one CPU and ten minutes in each step keep that many nodes of four CPUs busy. They are
@@ -57,13 +57,13 @@ TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
     for (const auto& [name, node] : cluster.machines) busy += node.work.size();
     for (const auto& one : cluster.waiting) busy += one.count;
     busy /= 4;
-    least.see(cluster.now, busy);
+    min.see(cluster.now, busy);
   }
   EXPECT_THAT(cluster.faults, IsEmpty());
   RecordProperty("launches", cluster.launched["node"]);
-  RecordProperty("least", static_cast<int>(least.launches));
-  EXPECT_GT(least.launches, 800u);
-  EXPECT_LE(cluster.launched["node"], 1.1 * static_cast<double>(least.launches));
+  RecordProperty("least", static_cast<int>(min.launches));
+  EXPECT_GT(min.launches, 800u);
+  EXPECT_LE(cluster.launched["node"], 1.1 * static_cast<double>(min.launches));
   EXPECT_LT(cluster.machines.size(), 300u) << "the night has begun";
 }
 

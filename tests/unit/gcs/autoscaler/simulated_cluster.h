@@ -14,12 +14,12 @@
 
 namespace troupe::gcs {
 
-inline NodeType type_of(const std::string& name, Resources each, std::uint32_t most, double cost = 1) {
+inline NodeType type_of(const std::string& name, Resources each, std::uint32_t max, double cost = 1) {
   NodeType type;
   type.name = name;
   type.engine = "imagined";
   type.resources = std::move(each);
-  type.most = most;
+  type.max = max;
   type.cost = cost;
   return type;
 }
@@ -47,7 +47,7 @@ class Imagined {
     for (const auto& [name, machine] : machines) list.push_back({name, Machine::State::running, ""});
     scaler.listed("imagined", list, now, out);
     carry_out(out);
-    Sight sight;
+    FleetSnapshot sight;
     for (auto& [name, machine] : machines) {
       if (!machine.has_joined) continue;
       bool works = !machine.work.empty();

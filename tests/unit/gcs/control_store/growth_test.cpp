@@ -8,17 +8,17 @@
 namespace troupe::gcs {
 namespace {
 
-NodeType small(std::uint32_t most) {
+NodeType small(std::uint32_t max) {
   NodeType type;
   type.name = "small";
   (void)type.resources.set("cpu", 4);
-  type.most = most;
+  type.max = max;
   return type;
 }
 
-ControlStore::Options growing(std::uint32_t most) {
+ControlStore::Options growing(std::uint32_t max) {
   ControlStore::Options options;
-  options.types = {small(most)};
+  options.types = {small(max)};
   return options;
 }
 
@@ -40,7 +40,7 @@ TEST(Growth, WhoFitsOnANodeThatMayComeWaitsAndOthersHearThatTheyCannotBe) {
   EXPECT_EQ(may_be.waiting, "waiting for new nodes with capacity for 2 times cpu 4");
   EXPECT_TRUE(core.state_of(*core.gang({parse_actor_id("1.4").value})).failure);
   EXPECT_EQ(seen.find("BROKEN"), std::string::npos) << seen;
-  Sight sight = look_at(core, {});
+  FleetSnapshot sight = look_at(core, {});
   EXPECT_EQ(sight.wishes.size(), 4u);
   // They are served as the nodes come.
   seen = script::run(core, "> join small-1 cpu=4\n> join small-2 cpu=4\n> join small-3 cpu=4\n");

@@ -19,8 +19,8 @@ struct News {
   static inline std::uint64_t moves = 0;
 };
 
-TEST(NewsQueueTest, NewerTakesThePlaceOfOlder) {
-  NewsQueue<News> queue;
+TEST(UpdateQueueTest, NewerTakesThePlaceOfOlder) {
+  UpdateQueue<News> queue;
   for (std::uint64_t actor : {1, 2, 3}) queue.add({actor, 1});
   EXPECT_EQ(queue.take().actor, ActorId{1});
   queue.add({3, 2});
@@ -35,9 +35,9 @@ TEST(NewsQueueTest, NewerTakesThePlaceOfOlder) {
 }
 
 // What is told of many actors at once must not be touched again for each message.
-TEST(NewsQueueTest, TakesConstantTimeForEach) {
+TEST(UpdateQueueTest, TakesConstantTimeForEach) {
   constexpr std::uint64_t kActors = 20'000;
-  NewsQueue<News> queue;
+  UpdateQueue<News> queue;
   for (std::uint64_t actor = 1; actor <= kActors; ++actor) queue.add({actor, 1});
   News::moves = 0;
   while (!queue.empty()) queue.take();

@@ -31,7 +31,7 @@ TEST(Observer, EventsOfFormatOneAreReadAndTornOnesPassedOver) {
 }
 
 TEST(Observer, BoardsTellChangesAndMakeRoomFromWhatHasEnded) {
-  Boards boards(10, 700);
+  StatusStore boards(10, 700);
   boards.put({"b", "lasts", "1", true}, 1);
   boards.put({"b", "goes", "2"}, 1);
   boards.put({"b", "broken", "{"}, 1);
@@ -43,7 +43,7 @@ TEST(Observer, BoardsTellChangesAndMakeRoomFromWhatHasEnded) {
 }
 
 TEST(Observer, BoardsDropNotesThatWouldBreakTheirReaders) {
-  Boards boards(10);
+  StatusStore boards(10);
   boards.put({"b", "deep", std::string(100'000, '[') + std::string(100'000, ']')}, 1);
   boards.put({"b", "marked", "\xEF\xBB\xBF{}"}, 1);
   boards.put({"b", "cut", std::string("{}\0]", 4)}, 1);

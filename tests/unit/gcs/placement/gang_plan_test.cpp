@@ -111,7 +111,7 @@ bool possible(std::deque<NodeSlots> slots, const std::vector<Resources>& bundles
 
 TEST_F(GangPlanTest, FindsWhatASearchOfEverythingFinds) {
   std::mt19937 random(7);
-  auto pick = [&](int most) { return static_cast<double>(random() % static_cast<unsigned>(most + 1)); };
+  auto pick = [&](int max) { return static_cast<double>(random() % static_cast<unsigned>(max + 1)); };
   int fitted = 0, missed = 0;
   for (int round = 0; round < 2000; ++round) {
     slots_.clear();

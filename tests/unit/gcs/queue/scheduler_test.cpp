@@ -141,7 +141,7 @@ TEST(SchedulerTest, TheCheapestLeaveAndTheirPlacesAreKept) {
   auto decisions = cluster.decide();
   ASSERT_EQ(decisions.preempt.size(), 1u);
   EXPECT_EQ(decisions.preempt[0].victim, GangId{3});
-  EXPECT_EQ(decisions.preempt[0].in_favour_of, asks);
+  EXPECT_EQ(decisions.preempt[0].in_favor_of, asks);
   EXPECT_EQ(decisions.preempt[0].leave_by, cluster.now + 30'000);
   EXPECT_EQ(cluster.scheduler.reason(asks),
             "next in line; waiting for preempted work to save its state and exit");

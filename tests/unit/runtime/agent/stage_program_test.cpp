@@ -23,7 +23,7 @@ class StageProgram : public testing::Test {
   void TearDown() override { std::filesystem::remove_all(blobs_); }
 
   Result<StagedProgram> stage() {
-    auto download = [this](std::size_t, const BlobFolder& to) -> Result<std::string> {
+    auto download = [this](std::size_t, const BlobDirectory& to) -> Result<std::string> {
       ++downloads_;
       if (!has_source_) return Error(ErrorKind::not_found, "the driver has exited");
       return to.add_file("/bin/true");

@@ -44,14 +44,14 @@ class FewDescriptors {
 
 // One of four ranks, which split into two pairs again and again; the last has a little more room each time.
 // What is wrong, or nothing.
-std::string split_with_few(const std::filesystem::path& folder, int rank) {
+std::string split_with_few(const std::filesystem::path& directory, int rank) {
   constexpr int kMore = 16;
   CommunicatorOptions options;
   options.rank = rank;
   options.size = 4;
   options.token = test_token();
   options.limit = std::chrono::seconds(60);
-  Communicator group(options, folder_exchange(folder, rank, 4));
+  Communicator group(options, folder_exchange(directory, rank, 4));
   if (auto result = group.connect().wait(); !result) return text_of(result);
   int failed = 0;
   for (int more = 0; more <= kMore; ++more) {
@@ -80,13 +80,13 @@ TEST(Descriptors, ARankWithoutAnyFailsItsPartAndTheGroupGoesOn) {
 #ifdef __SANITIZE_ADDRESS__
   GTEST_SKIP() << "the checks of -fsanitize=undefined need file descriptors too";
 #endif
-  Folder folder;
+  Folder directory;
   std::vector<pid_t> ranks;
   for (int rank = 0; rank < 4; ++rank) {
     ranks.push_back(::fork());
     if (ranks.back() != 0) continue;
     ::alarm(100);
-    std::string wrong = split_with_few(folder.path(), rank);
+    std::string wrong = split_with_few(directory.path(), rank);
     if (!wrong.empty()) std::fprintf(stderr, "rank %d: %s\n", rank, wrong.c_str());
     ::_exit(wrong.empty() ? 0 : 1);
   }

@@ -29,12 +29,12 @@ class FirstRead : public testing::Test {
 
   FirstRead() {
     std::string name = testing::TempDir() + "troupe_objects_XXXXXX";
-    folder = ::mkdtemp(name.data());
+    directory = ::mkdtemp(name.data());
     for (std::uint64_t node : {1, 2}) {
       ObjectServiceOptions options(token);
       options.memory = 1 << 20;
-      options.folder = folder + "/" + std::to_string(node);
-      options.socket = folder + "/s" + std::to_string(node);
+      options.folder = directory + "/" + std::to_string(node);
+      options.socket = directory + "/s" + std::to_string(node);
       options.host = "127.0.0.1";
       options.populate = 0;
       options.puller = [this](ObjectHost& host) { return Transfer::create(loop, host, token, "127.0.0.1"); };
@@ -50,7 +50,7 @@ class FirstRead : public testing::Test {
   }
   ~FirstRead() noexcept override {
     stores.clear();
-    std::filesystem::remove_all(folder);
+    std::filesystem::remove_all(directory);
   }
 
   ObjectId next() { return {stores[0]->core().cluster(), {1}, object_number(creator, ++count)}; }
@@ -64,7 +64,7 @@ class FirstRead : public testing::Test {
 
   ControlLoop loop;
   Token token = *Token::random();
-  std::string folder;
+  std::string directory;
   std::vector<std::shared_ptr<ObjectState>> stores;
   StoreCore::Process creator = 0;
   std::uint64_t count = 0;

@@ -32,12 +32,12 @@ class Moving : public testing::Test {
   };
 
   void SetUp() override {
-    ASSERT_NE(::mkdtemp(folder.data()), nullptr);
+    ASSERT_NE(::mkdtemp(directory.data()), nullptr);
     for (std::uint64_t node = 1; node <= kWithoutDisk; ++node) {
       ObjectServiceOptions options(token);
       options.memory = 1 << 20;
       options.disk = node == kWithoutDisk ? 0 : 1 << 30;
-      options.folder = folder + "/" + std::to_string(node);
+      options.folder = directory + "/" + std::to_string(node);
       options.socket = options.folder + "s";
       options.host = "127.0.0.1";
       options.populate = 0;
@@ -51,7 +51,7 @@ class Moving : public testing::Test {
   }
   ~Moving() noexcept override {
     stores.clear();
-    std::filesystem::remove_all(folder);
+    std::filesystem::remove_all(directory);
   }
 
   void until(const std::function<bool()>& holds) {
@@ -103,7 +103,7 @@ class Moving : public testing::Test {
 
   ControlLoop loop;
   Token token = *Token::random();
-  std::string folder = testing::TempDir() + "troupe_objects_XXXXXX";
+  std::string directory = testing::TempDir() + "troupe_objects_XXXXXX";
   std::map<std::uint64_t, std::shared_ptr<ObjectState>> stores;
   std::uint64_t count = 0;
 };
@@ -121,7 +121,7 @@ TEST_F(Moving, AnObjectOutlivesOneHomeAfterTheOtherAndLeavesNothing) {
   pass(id, 4, 5);  // before 4 knows where it is
   EXPECT_EQ(read(id, 5), "right");
   drop(id, 5);
-  until([&] { return !stores[3]->core().has(id) && std::filesystem::is_empty(folder + "/3"); });
+  until([&] { return !stores[3]->core().has(id) && std::filesystem::is_empty(directory + "/3"); });
   EXPECT_EQ(stores[3]->succession().homes().kept_bytes(), 0u);
 }
 
