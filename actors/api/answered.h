@@ -1,4 +1,4 @@
-// Futures of what the control plane answers.
+// Turns responses of the control plane into futures.
 #pragma once
 
 #include <type_traits>
@@ -12,8 +12,8 @@
 
 namespace troupe::detail {
 
-// `ask` is given what to call with the answer. A Future<void> discards the answer's value. Prefer that to a
-// continuation, which would keep the future alive forever if the lane stopped before the answer arrived.
+// `ask` receives the callback for the response. A Future<void> discards the response's value. Prefer that to
+// a continuation, which would keep the future alive forever if the lane stopped before the response arrived.
 template <class T, class Ask>
 Future<T> answered(Ask&& ask) {
   auto state = Ref<FutureState<T>>::adopt(new FutureState<T>(default_lane()));

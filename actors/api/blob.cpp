@@ -10,9 +10,9 @@
 namespace troupe {
 
 Blobs::Blobs() : directory_(checked(BlobDirectory::open(checked(blobs_path())))) {}
-Blobs::Blobs(const std::string& place)
-    : directory_(checked(BlobDirectory::open(s3::is_address(place) ? checked(blobs_path()) : place))) {
-  if (s3::is_address(place)) far_ = checked(s3::Bucket::open(place));
+Blobs::Blobs(const std::string& location)
+    : directory_(checked(BlobDirectory::open(s3::is_address(location) ? checked(blobs_path()) : location))) {
+  if (s3::is_address(location)) bucket_ = checked(s3::Bucket::open(location));
 }
 
 std::string Blobs::add(std::string_view bytes) { return checked(store().add(bytes)); }
@@ -20,7 +20,7 @@ std::string Blobs::add_file(const std::string& path) { return checked(store().ad
 
 std::string Blobs::path(const std::string& blob) {
   if (directory_.has(blob)) return directory_.path_of(blob);
-  if (far_) return directory_.path_of(checked(directory_.add(checked(far_->read(blob)))));
+  if (bucket_) return directory_.path_of(checked(directory_.add(checked(bucket_->read(blob)))));
   if (!Process::running())
     throw_failure(Error(ErrorKind::not_found, fmt::format("blob {} not found on this machine", blob)));
   checked(ClusterBlobs(directory_).fetch(blob));
@@ -28,13 +28,13 @@ std::string Blobs::path(const std::string& blob) {
 }
 
 std::string Blobs::read(const std::string& blob) {
-  if (far_) return checked(far_->read(blob));
+  if (bucket_) return checked(bucket_->read(blob));
   (void)path(blob);
   return checked(directory_.read(blob));
 }
 
 void Blobs::share(const std::string& name, const std::vector<std::string>& blobs) {
-  if (far_)
+  if (bucket_)
     for (const std::string& blob : blobs) (void)path(blob);
   checked(ClusterBlobs(directory_).share(name, blobs));
 }

@@ -46,7 +46,7 @@ std::vector<FunctionEntry*>& entries() {
   return all;
 }
 
-// By number, as the compiler writes them.
+// Indexed by function number. The names are in the compiler's format.
 std::vector<const char*>& names() {
   static std::vector<const char*> all;
   return all;
@@ -79,7 +79,7 @@ void FunctionEntry::unknown() const {
 const ClassTable& function_table() {
   static const ClassTable table = [] {
     auto& all = entries();
-    // Stable: functions of different files may have one name.
+    // The sort is stable, because functions in different files may have the same name.
     std::stable_sort(all.begin(), all.end(), [](const FunctionEntry* a, const FunctionEntry* b) {
       return std::strcmp(a->name_, b->name_) < 0;
     });

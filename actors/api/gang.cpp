@@ -26,13 +26,13 @@ Bundle& Bundle::resource(const std::string& name, double amount) {
   return *this;
 }
 
-// Of the process that made it: the last copy there takes the gang along.
+// The state that the copies of a Gang share. In the creating process, the last copy removes the gang.
 struct Gang::Held {
   GangId id;
-  bool ends = false;  // with this
-  // Why the head would not have it. Written and read on the control thread.
+  bool ends = false;  // Whether the destructor removes the gang.
+  // The head's reason for rejecting the gang. Only the control thread accesses it.
   std::shared_ptr<std::optional<Error>> refused = std::make_shared<std::optional<Error>>();
-  // Where its bundles are in what the job has reserved; empty: it has places of its own.
+  // For each bundle, its number in the job's reservation. It is empty if the gang has its own resources.
   std::vector<std::uint32_t> seats;
 
   Held() = default;
@@ -41,7 +41,7 @@ struct Gang::Held {
     leave_reservation();
     if (ends && Process::running()) Process::get().remove_gang(id);
   }
-  // One gang at a time has it.
+  // Only one gang at a time may use the job's reservation.
   static std::atomic<bool> reservation_is_used;
   mutable std::atomic<bool> uses_reservation = false;
   bool take_reservation() { return uses_reservation = !reservation_is_used.exchange(true); }
@@ -92,7 +92,7 @@ Gang::Gang(GangRequest request, std::vector<std::pair<Resources, std::uint32_t>>
                })
                    .get()
                    .gang;
-    held->ends = held->ends && held->id == asked;  // another's stays
+    held->ends = held->ends && held->id == asked;  // An existing gang is not removed.
   }
   held_ = std::move(held);
 }
@@ -115,7 +115,7 @@ ActorOptions Gang::seat(int bundle) const {
     place = held_->seats[static_cast<std::size_t>(bundle)];
   } else if (auto reserved = detail::reservation();
              reserved && reserved->gang == id() && place > reserved->places) {
-    place = 0;  // it has travelled: any of them
+    place = 0;  // A deserialized copy has lost its mapping, so it uses any bundle.
   }
   options.seat_ = {id(), place, false};
   return options;
@@ -131,10 +131,10 @@ ActorOptions Gang::seat() const {
 Future<GangUpdate> Gang::next_update(std::optional<std::uint32_t> after) const {
   if (!held_) refuse_gang("this gang has no bundles");
   return detail::answered<GangUpdate>([&](Answer<GangUpdate> answer) {
-    auto told = [refused = held_->refused, answer = std::move(answer)](Result<GangUpdate> found) {
+    auto on_update = [refused = held_->refused, answer = std::move(answer)](Result<GangUpdate> found) {
       answer(!found && *refused ? Result<GangUpdate>(**refused) : std::move(found));
     };
-    Process::get().await_gang(id(), after, std::move(told));
+    Process::get().await_gang(id(), after, std::move(on_update));
   });
 }
 

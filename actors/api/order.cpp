@@ -12,22 +12,23 @@ std::uint64_t mix(std::uint64_t a, std::uint64_t b) {
   return z ^ (z >> 31);
 }
 
-// A Feistel network is a permutation of the numbers with an even count of bits; those beyond the last sample
-// go round again until they hit one.
-std::uint64_t sample_at(std::uint64_t seed, std::uint64_t epoch, std::uint64_t place, std::uint64_t count) {
+// A Feistel network permutes the numbers with an even number of bits. It is applied again while the result is
+// beyond the last sample (cycle walking).
+std::uint64_t sample_at(std::uint64_t seed, std::uint64_t epoch, std::uint64_t position,
+                        std::uint64_t count) {
   constexpr std::uint64_t kRounds = 6;
   int half = std::max(1, (static_cast<int>(std::bit_width(count - 1)) + 1) / 2);
   std::uint64_t mask = (std::uint64_t{1} << half) - 1, key = mix(seed, epoch);
   do {
-    std::uint64_t left = place >> half, right = place & mask;
+    std::uint64_t left = position >> half, right = position & mask;
     for (std::uint64_t round = 0; round < kRounds; ++round) {
       std::uint64_t next = left ^ (mix(key + round, right) & mask);
       left = right;
       right = next;
     }
-    place = left << half | right;
-  } while (place >= count);
-  return place;
+    position = left << half | right;
+  } while (position >= count);
+  return position;
 }
 
 std::vector<std::uint64_t> samples_between(std::uint64_t seed, std::uint64_t begin, std::uint64_t end,

@@ -24,16 +24,15 @@ void run_in_order(Lane& lane, F f) {
 
 PoolOwner::PoolOwner(const ClassTable& table, ActorOptions options, std::size_t members,
                      Writer constructor_arguments)
-    : door_{calling_lane(), nullptr} {
-  const ActorOptions& asked = options;  // whose setters have the same names
+    : reference_{calling_lane(), nullptr} {
+  const ActorOptions& asked = options;  // Selects the getters, which have the names of the setters.
   if (!asked.name().empty() || asked.detached() || asked.durability()) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
               "the actors of a pool cannot be named, detached or durable; use spawn for such actors"));
   }
   check_size(members);
-  if (!asked.on_failure())
-    options.on_failure([](const ActorFailure&) {});  // whoever waits for its calls is told
+  if (!asked.on_failure()) options.on_failure([](const ActorFailure&) {});  // The calls report the failure.
   auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
   WorkerPool::Trade trade;
   trade.what = std::string("the pool of ") + table.name;
@@ -43,13 +42,13 @@ PoolOwner::PoolOwner(const ClassTable& table, ActorOptions options, std::size_t 
   AssignmentRules rules;
   rules.max = members;
   rules.fixed = true;
-  door_.workers = std::make_shared<WorkerPool>(door_.lane, rules, std::move(trade));
-  run_in_order(door_.lane, [workers = door_.workers] { workers->work(); });
+  reference_.workers = std::make_shared<WorkerPool>(reference_.lane, rules, std::move(trade));
+  run_in_order(reference_.lane, [workers = reference_.workers] { workers->work(); });
 }
 
 PoolOwner::~PoolOwner() {
   if (!Process::running()) return;
-  run_on(door_.lane, [workers = std::move(door_.workers)] {
+  run_on(reference_.lane, [workers = std::move(reference_.workers)] {
     workers->close(Error(ErrorKind::cancelled, "the pool has shut down"));
   });
 }

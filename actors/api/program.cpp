@@ -22,14 +22,14 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 
-// The children of this process that belong to somebody: what else appears was left behind.
-class Kept {
+// Tracks the children of this process that have an owner. Any other child is an orphan.
+class OwnedChildren {
  public:
-  static Kept& all() {
-    static Kept kept;
-    return kept;
+  static OwnedChildren& all() {
+    static OwnedChildren children;
+    return children;
   }
-  // Under the lock, or a sweep would take the new child for one that was left behind.
+  // Holds the lock, so that sweep() does not mistake the new child for an orphan.
   Result<ChildProcess> start(const SpawnOptions& options) {
     std::lock_guard hold(mutex_);
     if (own_.empty()) others_ = has_children() ? children_of_this_process() : std::vector<pid_t>();
@@ -37,7 +37,7 @@ class Kept {
     if (child) own_.push_back(child->pid());
     return child;
   }
-  // One has ended: kills what nobody owns. True when there was something.
+  // Kills the orphans after a program has exited. Returns whether there were any.
   bool sweep(pid_t ended) {
     std::lock_guard hold(mutex_);
     std::erase(own_, ended);
@@ -46,13 +46,13 @@ class Kept {
       std::vector<pid_t> keep = own_;
       keep.insert(keep.end(), others_.begin(), others_.end());
       for (pid_t child : children_of_this_process()) {
-        // What this process itself has started otherwise shares its group; programs and their children have
-        // others.
+        // Children that this process has started in other ways share its process group. Programs and their
+        // descendants have other groups.
         pid_t group = ::getpgid(child);
         bool is_anothers = std::find(own_.begin(), own_.end(), group) != own_.end();
         if (group == ::getpgrp() || is_anothers) keep.push_back(child);
         bool known = std::find(keep.begin(), keep.end(), child) != keep.end();
-        found |= !known && ::waitpid(child, nullptr, WNOHANG) == 0;  // else it had ended too
+        found |= !known && ::waitpid(child, nullptr, WNOHANG) == 0;  // Exited children do not count.
       }
       if (found) kill_children_except(keep);
     }
@@ -60,7 +60,7 @@ class Kept {
   }
 
  private:
-  Kept() { become_subreaper(); }
+  OwnedChildren() { become_subreaper(); }
 
   std::mutex mutex_;
   std::vector<pid_t> own_, others_;
@@ -68,13 +68,13 @@ class Kept {
 
 std::string path_of(const ProgramOptions& options) {
   const std::string& name = options.command.front();
-  // As a shell that was started there would.
+  // Resolves the name as a shell in the working directory would.
   std::string from = name.find('/') != name.npos && name[0] != '/' && !options.folder.empty()
                          ? options.folder + "/" + name
                          : name;
   auto path = find_program(from);
   if (!path) throw_failure(path.error());
-  return std::filesystem::absolute(*path).string();  // it is started from the folder
+  return std::filesystem::absolute(*path).string();  // The child has another working directory.
 }
 
 }  // namespace
@@ -85,22 +85,22 @@ struct ChildProgram::State {
   UniqueFd output_writer;  // While it is open, the program's exit causes one wakeup instead of two.
   std::chrono::milliseconds grace;
   std::optional<Clock::time_point> kill_at = {};
-  bool has_exited = false;              // Other processes of its group may still be ending.
-  std::optional<int> wait_status = {};  // It is set when they have ended too.
+  bool has_exited = false;              // Other processes of its group may still be running.
+  std::optional<int> wait_status = {};  // It is set when they have exited too.
   bool left_others = false;
 
   void finish() {
-    left_others = Kept::all().sweep(child.pid());
+    left_others = OwnedChildren::all().sweep(child.pid());
     wait_status = child.poll();
   }
-  // A shell may be gone before the program that it ran has saved its work.
-  bool others_are_ending() const {
+  // A shell may exit before the program that it ran has saved its work.
+  bool others_are_exiting() const {
     if (!kill_at || Clock::now() >= *kill_at) return false;
     while (::waitpid(-child.pid(), nullptr, WNOHANG) > 0) {
     }
     return ::kill(-child.pid(), 0) == 0;
   }
-  // False: nothing more will come.
+  // Returns false if no output is available.
   bool read(const OnOutput& on_output) {
     char bytes[1 << 16];
     errno = 0;
@@ -125,7 +125,7 @@ ChildProgram::ChildProgram(const ProgramOptions& options) {
   UniqueFd nothing(::open("/dev/null", O_RDONLY | O_CLOEXEC));
   spawn.fds = {{nothing.get(), 0}, {pipe.writer.get(), 1}, {pipe.writer.get(), 2}};
   state_ = std::make_unique<State>(
-      State{checked(Kept::all().start(spawn)), std::move(pipe.reader), {}, options.grace});
+      State{checked(OwnedChildren::all().start(spawn)), std::move(pipe.reader), {}, options.grace});
   if (state_->child.exit_descriptor() >= 0) state_->output_writer = std::move(pipe.writer);
 }
 
@@ -144,19 +144,19 @@ bool ChildProgram::runs(std::chrono::milliseconds limit, const OnOutput& on_outp
     if (left.count() <= 0) state.child.signal(SIGKILL);
     limit = std::min(limit, std::max(left, std::chrono::milliseconds(1)));
   }
-  // Without a pidfd (a kernel that refuses them) its end is looked for now and then.
+  // If the kernel provides no pidfd, the exit is detected by polling.
   int exit = state.has_exited ? -1 : state.child.exit_descriptor();
   if (exit < 0) limit = std::min(limit, std::chrono::milliseconds(20));
   pollfd waits[2] = {{state.output.get(), POLLIN, 0}, {exit, POLLIN, 0}};
   int ready = ::poll(waits, 2, static_cast<int>(limit.count()));
   if (ready < 0) return true;
   if (waits[0].revents != 0 && !state.read(on_output) && errno != EAGAIN) {
-    // It has closed its output, and may go on.
+    // The program has closed its output, but may still be running.
     state.output.reset();
   }
   if (exit >= 0 && waits[1].revents == 0) return true;
   state.has_exited = state.child.poll().has_value();
-  if (!state.has_exited || state.others_are_ending()) return true;
+  if (!state.has_exited || state.others_are_exiting()) return true;
   state.finish();
   while (state.output && state.read(on_output)) {
   }

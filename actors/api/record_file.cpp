@@ -16,7 +16,7 @@
 namespace troupe {
 namespace {
 
-// The first bytes of a file: what it is, and of which kind. Blocks follow.
+// The header of a file, which the blocks follow.
 struct Head {
   char magic[8] = {'T', 'R', 'P', 'R', 'E', 'C', 'S', '1'};
   char kind[56] = {};
@@ -38,7 +38,7 @@ Head head_of(const std::string& kind) {
   throw_failure(system_error(errno, what + " " + path));
 }
 
-// What lies behind `from`.
+// Returns the bytes after the offset `from`.
 Bytes read_rest(int fd, std::uint64_t from, const std::string& path) {
   struct stat file {};
   if (::fstat(fd, &file) != 0) fail("cannot read", path);
@@ -56,12 +56,12 @@ Bytes read_rest(int fd, std::uint64_t from, const std::string& path) {
   return out;
 }
 
-// False: there is nothing yet.
+// Returns false if the file has no complete header yet.
 bool check_head(int fd, const std::string& kind, const std::string& path) {
   Head found, wanted = head_of(kind);
   ssize_t n = ::pread(fd, &found, sizeof found, 0);
   if (n < 0) fail("cannot read", path);
-  // A writer that was killed at once has left less.
+  // A writer that was killed at the start leaves a partial header.
   if (static_cast<std::size_t>(n) < sizeof found &&
       std::memcmp(&found, &wanted, static_cast<std::size_t>(n)) == 0)
     return false;
@@ -76,14 +76,14 @@ bool check_head(int fd, const std::string& kind, const std::string& path) {
   return true;
 }
 
-// Hands over the sound records; how far they go, and how many there were so far.
+// The end offset of the intact records that have been read, and their number.
 struct Position {
   std::uint64_t size = sizeof(Head), last = 0;
 };
-std::size_t take_records(int fd, Position& place, const std::string& path,
+std::size_t take_records(int fd, Position& position, const std::string& path,
                          const RecordFile::OnRecord& on_record) {
-  Bytes image = read_rest(fd, place.size, path);
-  auto scan = scan_blocks(image, place.last);
+  Bytes image = read_rest(fd, position.size, path);
+  auto scan = scan_blocks(image, position.last);
   if (!scan)
     throw_failure(Error(ErrorKind::internal, fmt::format("{} is corrupt: {}", path, scan.error().message)));
   for (const BlockView& block : scan->blocks) {
@@ -91,8 +91,8 @@ std::size_t take_records(int fd, Position& place, const std::string& path,
     for (CallRecord record; next_record(records, record);)
       if (on_record) on_record({reinterpret_cast<const char*>(record.args.data()), record.args.size()});
   }
-  std::size_t count = scan->last - place.last;
-  place = {place.size + scan->sound, scan->last};
+  std::size_t count = scan->last - position.last;
+  position = {position.size + scan->sound, scan->last};
   return count;
 }
 
@@ -101,9 +101,9 @@ std::size_t take_records(int fd, Position& place, const std::string& path,
 struct RecordFile::State {
   std::string path;
   UniqueFd fd;
-  Position place;
+  Position position;
   BlockBuilder added;
-  Bytes block;  // finished, and not yet written whole
+  Bytes block;  // A finished block that has not been written completely.
   std::uint32_t count = 0;
 };
 
@@ -121,9 +121,9 @@ RecordFile::RecordFile(const std::string& path, const std::string& kind, const O
     Head head = head_of(kind);
     if (::pwrite(fd, &head, sizeof head, 0) != sizeof head) fail("cannot write", path);
   }
-  take_records(fd, state_->place, path, on_record);
-  // What was cut off.
-  if (::ftruncate(fd, static_cast<off_t>(state_->place.size)) != 0) fail("cannot write", path);
+  take_records(fd, state_->position, path, on_record);
+  // Removes an incomplete last block.
+  if (::ftruncate(fd, static_cast<off_t>(state_->position.size)) != 0) fail("cannot write", path);
 }
 
 RecordFile::~RecordFile() = default;
@@ -145,17 +145,17 @@ void RecordFile::write() {
     if (state.block.empty()) {
       if (state.added.empty()) return;
       state.count = state.added.count();
-      state.block = state.added.finish(state.place.last + 1);
+      state.block = state.added.finish(state.position.last + 1);
     }
     std::size_t done = 0;
     while (done < state.block.size()) {
       ssize_t n = ::pwrite(state.fd.get(), state.block.data() + done, state.block.size() - done,
-                           static_cast<off_t>(state.place.size + done));
+                           static_cast<off_t>(state.position.size + done));
       if (n < 0 && errno == EINTR) continue;
-      if (n <= 0) fail("cannot write", state.path);  // the block is kept, and written anew
+      if (n <= 0) fail("cannot write", state.path);  // The next call retries the block.
       done += static_cast<std::size_t>(n);
     }
-    state.place = {state.place.size + state.block.size(), state.place.last + state.count};
+    state.position = {state.position.size + state.block.size(), state.position.last + state.count};
     state.block.clear();
   }
 }
@@ -168,7 +168,7 @@ void RecordFile::sync() {
 struct RecordFollower::State {
   std::string path, kind;
   UniqueFd fd;
-  Position place;
+  Position position;
   bool begun = false;
 };
 
@@ -189,7 +189,7 @@ RecordFollower::RecordFollower(RecordFollower&&) noexcept = default;
 std::size_t RecordFollower::poll(const RecordFile::OnRecord& on_record) {
   State& state = *state_;
   if (!state.begun) state.begun = check_head(state.fd.get(), state.kind, state.path);
-  return state.begun ? take_records(state.fd.get(), state.place, state.path, on_record) : 0;
+  return state.begun ? take_records(state.fd.get(), state.position, state.path, on_record) : 0;
 }
 
 }  // namespace troupe

@@ -23,7 +23,7 @@ namespace troupe {
 namespace detail {
 namespace {
 
-// Requires the lane's baton.
+// Requires the lane's lock.
 void finish_at(Lane& lane, std::int64_t at, const Ref<LaterState<void>>& slept) {
   if (slept->done()) return;
   auto wake = [slept] {
@@ -117,7 +117,7 @@ class ProgramTimer final : public RepeatingTimer::Schedule,
   bool is_stopped_ = false;
 };
 
-// Puts each tick into the actor's mailbox. It is used under the baton of the actor's lane.
+// Puts each tick into the actor's mailbox. It is used under the lock of the actor's lane.
 class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_shared_from_this<ActorTimer> {
  public:
   ActorTimer(ActorCell& cell, std::int64_t period, std::function<void()> work, TimerAccess access)
@@ -125,13 +125,13 @@ class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_sha
 
   void arm() override {
     if (is_stopped_ || *life_ == nullptr || (*life_)->ended()) return;
-    alarm_ = detail::start_timer(lane_, advance(), [self = shared_from_this()] { self->queue_tick(); });
+    next_tick_ = detail::start_timer(lane_, advance(), [self = shared_from_this()] { self->queue_tick(); });
   }
   void stop() override {
     is_stopped_ = true;
     if (!Process::running() && !detail::holds(lane_)) return;
     detail::run_on(lane_, [self = shared_from_this()] {
-      if (self->alarm_) self->alarm_->fail(Error(ErrorKind::cancelled, "the timer was stopped"));
+      if (self->next_tick_) self->next_tick_->fail(Error(ErrorKind::cancelled, "the timer was stopped"));
     });
   }
 
@@ -189,7 +189,7 @@ class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_sha
   Lane& lane_;
   std::shared_ptr<ActorCell*> life_;
   TimerAccess access_;
-  Ref<detail::FutureState<void>> alarm_;
+  Ref<detail::FutureState<void>> next_tick_;
   std::atomic<bool> is_stopped_ = false;
 };
 

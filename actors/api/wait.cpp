@@ -27,11 +27,11 @@ class Endings::Watch final : public Watcher {
 
   std::mutex mutex_;
   std::deque<std::size_t> done_;
-  std::unordered_map<std::size_t, CallState*> watched_;  // by tag
+  std::unordered_map<std::size_t, CallState*> watched_;  // By tag.
   Ref<FutureState<void>> waiter_;
 };
 
-// Whose cancelling cancels what is waited for.
+// Canceling this state cancels the watched calls.
 class Endings::Watch::Wait final : public FutureState<void> {
  public:
   Wait(Lane& lane, Watch& of) : FutureState<void>(lane), of_(of) {}
@@ -43,7 +43,7 @@ class Endings::Watch::Wait final : public FutureState<void> {
   }
 
  private:
-  Watch& of_;  // it waits, so it is there
+  Watch& of_;  // It is alive, because it is waiting.
 };
 
 Endings::Watch::~Watch() {
@@ -67,7 +67,7 @@ void Endings::Watch::ended(std::size_t tag) {
   Ref<FutureState<void>> waiter;
   {
     std::lock_guard lock(mutex_);
-    watched_.erase(tag);  // whose result may be taken from now on, and its place by another
+    watched_.erase(tag);  // The caller may now take the result and reuse the tag.
     done_.push_back(tag);
     std::swap(waiter, waiter_);
   }
@@ -112,7 +112,7 @@ bool Endings::any() const { return watch_->any(); }
 std::optional<std::size_t> Endings::next(std::int64_t limit) { return watch_->next(limit); }
 
 std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit) {
-  // Not always from the first on: behind quick ones in front the others would never be seen.
+  // The start index rotates, so that fast calls at the front cannot starve the others.
   static thread_local std::size_t turn = 0;
   for (std::size_t n = 0; n < states.size(); ++n) {
     std::size_t i = (turn + n) % states.size();

@@ -1,4 +1,4 @@
-// <troupe/data.h>: chains, and what they do with texts.
+// <troupe/data.h>: pipelines of texts.
 
 #include <utility>
 #include <vector>

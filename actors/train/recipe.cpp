@@ -6,7 +6,7 @@
 namespace troupe::train::detail {
 namespace {
 
-// Filled before main begins, in all processes of the program alike.
+// It is filled before main(), identically in all processes of the program.
 std::vector<const Recipe::Kind*>& kinds() {
   static std::vector<const Recipe::Kind*> all;
   return all;

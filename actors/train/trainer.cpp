@@ -1,4 +1,4 @@
-// <troupe/train.h>: what was set, checked.
+// <troupe/train.h>: validates the settings.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -16,7 +16,7 @@
 namespace troupe::train {
 namespace {
 
-constexpr std::uint32_t kMaxRanks = 65'536;  // what they say to each other adds up exactly so far
+constexpr std::uint32_t kMaxRanks = 65'536;  // Up to here, the control values sum exactly in f32.
 constexpr std::int64_t kMaxStepTimeoutMs = std::int64_t{365} * 24 * 3600 * 1000;
 
 [[noreturn]] void refuse(const std::string& why) { throw_invalid("training: " + why); }
@@ -197,7 +197,7 @@ Settings checked(Settings all) {
     refuse(fmt::format("rollback_on_loss_spike() must be a finite factor > 1, or 0 to disable it, got {}",
                        all.spike));
   if (!all.folder.empty() && all.folder.find("://") == std::string::npos)
-    all.folder = std::filesystem::absolute(all.folder).string();  // ranks may stand elsewhere
+    all.folder = std::filesystem::absolute(all.folder).string();  // Ranks may have another directory.
   else if (!all.folder.empty() && all.folder.rfind("s3://", 0) != 0)
     refuse(fmt::format("checkpoint_dir() must be a path or s3://BUCKET/PREFIX, got \"{}\"", all.folder));
   return all;

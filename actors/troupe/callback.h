@@ -1,11 +1,11 @@
-// A method of one actor as a value: whom to tell, without knowing of what class it is.
+// A method bound to one actor, which can be called without knowing the actor's class.
 //
-//   troupe::ActorCallback<void(std::string)> on_news = printer.bind<&Printer::print>();
-//   publisher.call<&Publisher::subscribe>(on_news).get();
-//   on_news("hello");                  // one way: lost without a word if the printer has ended
-//   on_news.call("hello").get();       // waits, and throws what a call throws
+//   troupe::ActorCallback<void(std::string)> on_event = printer.bind<&Printer::print>();
+//   publisher.call<&Publisher::subscribe>(on_event).get();
+//   on_event("hello");                  // One-way: it is dropped silently if the printer has exited.
+//   on_event.call("hello").get();       // Waits, and throws the errors of the call.
 //
-// Copyable, an argument and a result of calls, a key of maps; any thread. It does not keep its actor alive.
+// Copyable and thread-safe. It can be an argument, a result or a map key, and does not keep its actor alive.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ class ActorCallback;
 template <class R, class... A>
 class ActorCallback<R(A...)> {
  public:
-  ActorCallback() = default;                          // of no actor; only assignment is allowed
+  ActorCallback() = default;                          // Refers to no actor; only assignment is allowed.
   ActorCallback(ActorId actor, std::uint64_t method)  // MethodSignature::key
       : actor_(std::make_shared<detail::ActorRef>(actor)), method_(method) {}
 

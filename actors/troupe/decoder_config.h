@@ -17,8 +17,7 @@ namespace troupe::finetune {
 
 struct DecoderConfig {
   // Reads the config.json of a Hugging Face model with the model_type llama, mistral, mixtral or qwen2.
-  // Rejects every other architecture, and every option that the decoder would not compute as transformers
-  // does.
+  // Rejects other architectures, and every option that the decoder would not compute as transformers does.
   static DecoderConfig load(const std::string& directory);
 
   std::string model_type;

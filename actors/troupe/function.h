@@ -70,7 +70,7 @@ class FunctionOptions {
   std::chrono::nanoseconds deadline() const { return deadline_; }
 
  private:
-  std::optional<Resources> resources_;  // else one CPU
+  std::optional<Resources> resources_;  // The default is one CPU.
   std::string node_;
   int retries_ = 3;
   bool after_exceptions_ = false;

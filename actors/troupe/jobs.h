@@ -92,7 +92,7 @@ class Status {
   std::optional<int> exit_status() const;
   std::uint32_t starts() const;
   std::vector<std::string> nodes() const;  // Of the latest attempt, or none while the job is waiting.
-  // Tells people why the job is waiting or how it has ended. Its wording may change between releases.
+  // Explains why the job is waiting or how it has ended. The wording may change between releases.
   const std::string& message() const;
 
  private:

@@ -1,4 +1,4 @@
-// Tells where the scheduler can place new work.
+// Lists the nodes on which the scheduler can place new work.
 #pragma once
 
 #include <vector>

@@ -37,10 +37,10 @@ class PoolOwner {
   PoolOwner(const PoolOwner&) = delete;
   PoolOwner& operator=(const PoolOwner&) = delete;
 
-  const PoolReference& door() const { return door_; }
+  const PoolReference& reference() const { return reference_; }
 
  private:
-  PoolReference door_;
+  PoolReference reference_;
 };
 
 }  // namespace detail
@@ -53,8 +53,8 @@ class ActorPool {
   // and for named, detached or durable actors.
   template <class... A>
   ActorPool(const ActorOptions& options, std::size_t members, A&&... arguments)
-      : crew_(detail::TableOf<T>::table, options, members,
-              detail::constructor_arguments<T>(std::forward<A>(arguments)...)) {}
+      : owner_(detail::TableOf<T>::table, options, members,
+               detail::constructor_arguments<T>(std::forward<A>(arguments)...)) {}
 
   // Calls a free actor. The call is queued if all actors are busy.
   template <auto M, class... A>
@@ -84,7 +84,7 @@ class ActorPool {
     auto results = calls.future().then([](Calls made) { return when_all(std::move(made)); });
     auto values = std::make_shared<const typename detail::MethodTraits<decltype(M)>::Arguments>(
         detail::arguments_for<M>(std::forward<A>(arguments)...));
-    crew_.door().with_members([calls, values](const Result<std::vector<ActorId>>& members) mutable {
+    owner_.reference().with_members([calls, values](const Result<std::vector<ActorId>>& members) mutable {
       if (!members) return calls.set_error(members.error());
       try {
         Calls made;
@@ -102,7 +102,7 @@ class ActorPool {
 
   // Changes the number of actors without waiting. A removed actor first finishes its calls. Throws
   // InvalidArgument for 0.
-  void resize(std::size_t members) { crew_.door().resize(members); }
+  void resize(std::size_t members) { owner_.reference().resize(members); }
 
   // Applies options to calls: pool.with(CallOptions().retries(3)).map<&T::method>(…).
   class Bound {
@@ -134,24 +134,24 @@ class ActorPool {
     if constexpr ((detail::is_waited<A> || ...)) {
       return detail::when_there<M>(
           detail::NoTurn(), options,
-          [door = crew_.door()](const CallOptions& left, auto&&... value) {
-            return ActorPool::template call_now<M>(door, left, std::forward<decltype(value)>(value)...);
+          [reference = owner_.reference()](const CallOptions& left, auto&&... value) {
+            return ActorPool::template call_now<M>(reference, left, std::forward<decltype(value)>(value)...);
           },
           std::forward<A>(arguments)...);
     } else {
-      return call_now<M>(crew_.door(), options, std::forward<A>(arguments)...);
+      return call_now<M>(owner_.reference(), options, std::forward<A>(arguments)...);
     }
   }
   template <auto M, class... A>
-  static auto call_now(const detail::PoolReference& door, const CallOptions& options, A&&... arguments) {
+  static auto call_now(const detail::PoolReference& reference, const CallOptions& options, A&&... arguments) {
     constexpr int kMethod = detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{});
     static_assert(kMethod >= 0,
                   "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
     using Piece = detail::PieceOf<T, M>;
-    auto* piece = new Piece(door.lane, detail::arguments_for<M>(std::forward<A>(arguments)...));
+    auto* piece = new Piece(reference.lane, detail::arguments_for<M>(std::forward<A>(arguments)...));
     auto future = piece->future();
     piece->method = static_cast<std::uint16_t>(kMethod);
-    door.submit(options, piece);
+    reference.submit(options, piece);
     return future;
   }
 
@@ -163,7 +163,7 @@ class ActorPool {
     return detail::map_over(std::forward<Range>(inputs), submit, std::forward<A>(options_and_fixed)...);
   }
 
-  detail::PoolOwner crew_;
+  detail::PoolOwner owner_;
 };
 
 }  // namespace troupe

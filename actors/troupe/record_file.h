@@ -1,12 +1,12 @@
-// RecordFile: a file of records that outlives its writer, whenever that is killed. Several records that are
-// written together are there together or not at all.
+// An append-only file of records that stays readable whenever its writer is killed. Records that are written
+// together are stored atomically.
 //
 //   troupe::RecordFile file("scores", "my-program 1", [&](std::string_view old) { replay(old); });
 //   file.add("one");
 //   file.add("two");
 //   file.write();
 //
-// Owner: whoever writes; a second writer is refused. Thread: one at a time. Records are at most 64 MiB.
+// The writer owns it, and a second writer is refused. Thread: one at a time. A record has at most 64 MiB.
 #pragma once
 
 #include <cstdint>
@@ -21,19 +21,19 @@ class RecordFile {
  public:
   using OnRecord = std::function<void(std::string_view)>;
 
-  // Makes the file if there is none, and hands over what is in it. `kind` says what wrote it, and its
-  // version: a file of another kind is refused (InvalidArgument), as is one that another process has open
-  // (AlreadyExists), and one that is damaged (Failure).
+  // Creates the file if it is missing, and passes each existing record to `on_record`. `kind` identifies the
+  // writer and its version. Throws InvalidArgument for a file of another kind, AlreadyExists if another
+  // process has it open for writing, and Failure if it is corrupt.
   RecordFile(const std::string& path, const std::string& kind, const OnRecord& on_record);
   ~RecordFile();
   RecordFile(RecordFile&&) noexcept;
   RecordFile& operator=(RecordFile&&) noexcept;
 
   void add(std::string_view record);
-  // Gives what was added to the operating system: it is there though this process is killed. When it fails
-  // (Failure: the disk is full) nothing is lost, and it may be called again.
+  // Writes the added records to the operating system, so that they survive a kill of this process. If it
+  // throws Failure, for example because the disk is full, no record is lost and the call may be repeated.
   void write();
-  // The same, and waits for the disk: it is there though the machine loses power.
+  // Like write(), but also waits for the disk, so that the records survive a power loss.
   void sync();
 
  private:
@@ -41,13 +41,13 @@ class RecordFile {
   std::unique_ptr<State> state_;
 };
 
-// Reads what others write, from the beginning, and then what has come since.
+// Reads a record file from its beginning, and then follows the records that its writer appends.
 class RecordFollower {
  public:
-  RecordFollower(const std::string& path, const std::string& kind);  // NotFound, InvalidArgument
+  RecordFollower(const std::string& path, const std::string& kind);  // Throws NotFound or InvalidArgument.
   ~RecordFollower();
   RecordFollower(RecordFollower&&) noexcept;
-  // How many records were new.
+  // Passes each new record to `on_record`, and returns their number.
   std::size_t poll(const RecordFile::OnRecord& on_record);
 
  private:

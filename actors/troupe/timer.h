@@ -16,7 +16,7 @@ namespace troupe {
 // Returns a future that completes after `time`, on the caller's lane. Thread-safe.
 Future<void> sleep_for(std::chrono::nanoseconds time);
 
-// Tells a durable actor whether a timer's callback can change the state that save() writes.
+// Specifies whether a timer's callback in a durable actor can change the state that save() writes.
 enum class TimerAccess : std::uint8_t { read_write, read_only };
 
 // Stops its timer when it is destroyed. It is move-only, and belongs to the actor or program that created it.

@@ -1,10 +1,10 @@
-// Waiting for some of many futures while the others go on:
+// Waits for some of many futures while the others keep running.
 //
-//   std::size_t i = troupe::wait_any(running);                       // one of them is there: running[i]
-//   for (troupe::Future<long>& done : troupe::as_completed(calls))   // each as soon as it is there
+//   std::size_t i = troupe::wait_any(running);                       // running[i] is ready.
+//   for (troupe::Future<long>& done : troupe::as_completed(calls))   // In the order of completion.
 //     sum += done.get();
 //
-// The futures stay the program's own. Any thread; an actor that waits so may be cancelled.
+// The caller keeps ownership of the futures. Any thread. An actor that waits in this way can be canceled.
 #pragma once
 
 #include <chrono>
@@ -21,7 +21,7 @@ namespace troupe {
 
 namespace detail {
 
-// Tells which of several calls have ended, in that order. Owner: whoever waits, who keeps the calls as well.
+// Reports calls in the order in which they finish. The waiter owns it, and must keep the calls alive.
 class Endings {
  public:
   Endings();
@@ -31,7 +31,7 @@ class Endings {
 
   void add(CallState& state, std::size_t tag);
   bool any() const;  // Returns whether next() would return without waiting.
-  // Waits for the next one; none when the limit (steady nanoseconds, 0: none) has passed.
+  // Waits for the next call. Returns nothing once `limit` (steady nanoseconds, or 0 for none) has passed.
   std::optional<std::size_t> next(std::int64_t limit);
 
  private:
@@ -39,7 +39,7 @@ class Endings {
   Owned<Watch> watch_;
 };
 
-// Waits for one of the states, those that are null left out; throws InvalidArgument when all are.
+// Waits for one of the states, and ignores null entries. Throws InvalidArgument if all are null.
 std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit);
 
 template <class R>
@@ -52,15 +52,14 @@ std::vector<CallState*> states_of(const std::vector<Future<R>>& futures) {
 
 }  // namespace detail
 
-// Waits until one of them is done, with a value or a failure, and returns its place. Those whose result was
-// taken are left out; InvalidArgument when none is left. Takes longer the more there are: as_completed() does
-// not.
+// Waits until one future has a value or an error, and returns its index. Futures whose result was taken are
+// ignored. Throws InvalidArgument if none remains. Unlike as_completed(), its cost grows with their number.
 template <class R>
 std::size_t wait_any(const std::vector<Future<R>>& running) {
   return *detail::wait_for_one(detail::states_of(running), 0);
 }
 
-// The same, for so long at most: none when nothing was done by then.
+// Like the above, but returns nothing if no future is ready within `limit`.
 template <class R>
 std::optional<std::size_t> wait_any(const std::vector<Future<R>>& running, std::chrono::nanoseconds limit) {
   return detail::wait_for_one(detail::states_of(running), detail::limit_after(limit));
@@ -68,7 +67,7 @@ std::optional<std::size_t> wait_any(const std::vector<Future<R>>& running, std::
 
 namespace detail {
 
-// A range of futures in the order in which they are done.
+// A range of futures in the order of their completion.
 template <class R>
 class Completed {
  public:
@@ -120,12 +119,12 @@ class Completed {
   std::vector<Future<R>> own_;
   std::vector<Future<R>>* calls_;
   std::size_t left_ = 0;
-  Endings endings_;  // goes before the futures do
+  Endings endings_;  // It must be destroyed before the futures.
 };
 
 }  // namespace detail
 
-// The vector must stay as it is meanwhile, but for results that are taken.
+// The vector must not change during the iteration, except that results may be taken.
 template <class R>
 detail::Completed<R> as_completed(std::vector<Future<R>>& calls) {
   return detail::Completed<R>(calls);

@@ -1,4 +1,4 @@
-// The methods that every class has. Owner and thread: as of any Invocation.
+// The methods that every class has. Ownership and threads: see Invocation.
 #pragma once
 
 #include <cstdint>
@@ -17,19 +17,19 @@ class VoidInvocation : public Invocation {
   void deliver(CallState& state) override { static_cast<FutureState<void>&>(state).value.emplace(); }
 };
 
-// The last in each table: answers in its turn. Handle::ready() calls it.
+// The last method of each table. It replies after the earlier calls, and Handle::ready() calls it.
 class Ping final : public VoidInvocation {
  public:
   void start(void*) override { finished(); }
 };
 
-// Another one: never answers, and holds nobody up. Who calls it hears of the actor's end.
+// Never replies and blocks no other call. The caller is notified when the actor exits.
 class ExitWatch final : public Invocation {
  public:
   bool pausable() const override { return true; }
   void start(void*) override { pause(); }
   void abandon() override {}
-  void grant(std::uint32_t) override {  // the caller has lost interest
+  void grant(std::uint32_t) override {  // The caller has stopped waiting.
     resume();
     failed(Error(ErrorKind::cancelled, "the caller stopped waiting for the actor to exit"));
   }

@@ -18,7 +18,7 @@ struct DelayedCall {
   std::unique_ptr<QueuedCall> call;
   std::optional<CallTurn> turn;
 
-  // Requires the lane's baton.
+  // Requires the lane's lock.
   void send(Lane& lane) {
     for (Ref<Attachment>& attachment : *call->attachments) {
       for (const auto& [encoded, origin] : encoded_objects) {
@@ -66,8 +66,7 @@ void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor,
     if (!turn) return lane.post_function([&lane, delayed] { delayed->send(lane); });
     when_done(turn, Runs::during_methods, [&lane, delayed](const CallState&) { delayed->send(lane); });
   };
-  // As a task, the recomputation is no call of this caller, so it may go to the same actor without being
-  // held.
+  // A posted task is not a call of this caller, so the recomputation can reach the same actor unheld.
   lane.post_function([origins, send] { ObjectOrigin::recompute_lost(origins, send); });
 }
 

@@ -1,4 +1,4 @@
-// One-shot timers and continuations for the library's own bookkeeping. Both need the baton of the lane.
+// One-shot timers and continuations for the library's own bookkeeping. Both require the lane's lock.
 #pragma once
 
 #include <cstdint>
@@ -26,17 +26,17 @@ void when_done(const Ref<State>& state, Runs when, F f) {
 // calls on_canceled(error) instead. Neither is called on a lane that has already stopped.
 template <class F, class OnCanceled>
 Ref<FutureState<void>> start_timer(Lane& lane, std::int64_t at, F f, Runs when, OnCanceled on_canceled) {
-  auto alarm = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
-  if (lane.stopping()) return alarm;
-  when_done(alarm, when,
+  auto timer = Ref<FutureState<void>>::adopt(new FutureState<void>(lane));
+  if (lane.stopping()) return timer;
+  when_done(timer, when,
             [f = std::move(f), on_canceled = std::move(on_canceled)](const FutureState<void>& ended) mutable {
               if (ended.error().kind == ErrorKind::deadline_exceeded)
                 f();
               else
                 on_canceled(ended.error());
             });
-  lane.set_deadline(*alarm, at);
-  return alarm;
+  lane.set_deadline(*timer, at);
+  return timer;
 }
 
 template <class F>

@@ -9,9 +9,9 @@
 namespace troupe {
 
 std::optional<detail::Reservation> detail::reservation() {
-  const char* told = std::getenv("TROUPE_GANG");
-  if (told == nullptr) return std::nullopt;
-  Reservation out{{parse_actor_id(told).value}, 0, {}};
+  const char* gang_id = std::getenv("TROUPE_GANG");
+  if (gang_id == nullptr) return std::nullopt;
+  Reservation out{{parse_actor_id(gang_id).value}, 0, {}};
   const char* places = std::getenv("TROUPE_GANG_PLACES");
   std::istringstream in(places == nullptr ? "" : places);
   in >> out.places;
@@ -27,7 +27,7 @@ void detail::use_reservation(SpawnRequest& request) {
   if (auto found = reservation()) request.seat = {found->gang, 0, true};
 }
 
-// As many as there are places have one each; more of them share, the first that fits.
+// With enough reserved bundles, each requested bundle gets its own. Otherwise, they share by first fit.
 std::vector<std::uint32_t> detail::places_in(const Reservation& reservation, const GangRequest& request) {
   using Strategy = GangRequest::Strategy;
   bool is_plain = request.name.empty() && request.queue.empty() && request.priority == 0 &&
@@ -36,9 +36,9 @@ std::vector<std::uint32_t> detail::places_in(const Reservation& reservation, con
   const char* level = std::getenv("TROUPE_GANG_TOPOLOGY");
   is_plain &= request.topology.required.empty() || reservation.places == 1 ||
               (level != nullptr && request.topology.required == level);
-  bool is_one_place = reservation.places == 1;
+  bool has_one_bundle = reservation.places == 1;
   if (!is_plain || request.strategy == Strategy::strict_spread ||
-      (request.strategy == Strategy::strict_pack && !is_one_place))
+      (request.strategy == Strategy::strict_pack && !has_one_bundle))
     return {};
   std::vector<Resources> free(reservation.places, reservation.each);
   std::size_t count = 0;

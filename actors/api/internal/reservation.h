@@ -1,5 +1,5 @@
-// What a submitted job has reserved is there for the actors and the gangs of the programs that its command
-// starts. The command finds it in its environment, and whatever it starts does too.
+// The reservation of a submitted job, which the actors and gangs of its programs can use. The job's command
+// and its descendants find the reservation in their environment.
 #pragma once
 
 #include <cstdint>
@@ -12,15 +12,15 @@ namespace troupe::detail {
 
 struct Reservation {
   GangId gang;
-  std::uint32_t places = 0;  // 0: not known
+  std::uint32_t places = 0;  // The number of bundles, or 0 if it is unknown.
   Resources each;
 };
 std::optional<Reservation> reservation();
 
-// For one that outlives neither its program nor its job, and asks for something.
+// Places the actor in the reservation, unless it is detached, has a gang, or requests no resources.
 void use_reservation(SpawnRequest& request);
 
-// In which of its places the bundles of a gang fit, from 1 on; empty: not in all of it. Pure.
+// Returns the reserved bundle, from 1, for each bundle of a gang, or nothing if one does not fit. Pure.
 std::vector<std::uint32_t> places_in(const Reservation& reservation, const GangRequest& request);
 
 }  // namespace troupe::detail

@@ -48,7 +48,7 @@ void Assignment::become(PlanMember& member, PlanMember::Where where) {
   if (where != PlanMember::away) (where == PlanMember::idle ? idle_ : busy_).push_back(&member);
 }
 
-void Assignment::came(PlanMember& member, std::int64_t now) {
+void Assignment::joined(PlanMember& member, std::int64_t now) {
   --asked_;
   ++members_;
   member.last = now;
@@ -62,10 +62,10 @@ void Assignment::left(PlanMember& member) {
 }
 
 void Assignment::ended(PlanMember& member, WorkItem& item, std::int64_t now, bool good) {
-  // It began when the one before it had ended.
+  // A piece starts when the member's previous piece has finished.
   std::int64_t took = std::max<std::int64_t>(now - std::max(member.last, item.since), 1);
   std::int64_t known = item.kind->ns.load(std::memory_order_relaxed);
-  // Quick to believe that they take long, and slow that they are small: others would wait behind them.
+  // The estimate rises quickly and falls slowly, because an underestimate delays the pieces behind it.
   if (good) {
     item.kind->ns.store(known == 0 ? std::max(took, kAhead)
                                    : known + (took > known ? (took - known) / 2 : (took - known) / 64),
@@ -90,7 +90,7 @@ Assignment::Turn Assignment::give(WorkItem& item, PlanMember& member, std::int64
   return {&item, &member};
 }
 
-PlanMember* Assignment::with_room(std::int64_t ns, std::int64_t max) {
+PlanMember* Assignment::with_capacity(std::int64_t ns, std::int64_t max) {
   for (std::size_t tries = busy_.size(); tries > 0; --tries) {
     PlanMember* member = busy_[turn_ % busy_.size()];
     if (!member->reserved && !member->leaving && member->pieces < kMaxAhead && member->expected + ns <= max)
@@ -104,24 +104,24 @@ std::optional<Assignment::Turn> Assignment::next(std::int64_t now) {
   if (first_ == nullptr) return std::nullopt;
   std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
   bool joins = !first_->alone && ns != 0;
-  PlanMember* member = joins && ns < kTiny ? with_room(ns, kWake) : nullptr;
+  PlanMember* member = joins && ns < kTiny ? with_capacity(ns, kWake) : nullptr;
   if (member == nullptr && !idle_.empty()) member = idle_.back();
   if (member == nullptr && joins && !full_) {
-    member = with_room(ns, kAhead);
+    member = with_capacity(ns, kAhead);
     full_ = member == nullptr;
   }
   if (member == nullptr) return std::nullopt;
   return give(*first_, *member, now);
 }
 
-std::size_t Assignment::to_ask(std::int64_t now) const {
+std::size_t Assignment::to_request(std::int64_t now) const {
   std::size_t have = members_ + asked_;
   if (rules_.fixed) return rules_.max - std::min(have, rules_.max);
-  if (have >= rules_.max || asked_ >= std::min(waiting_, std::max(kFirstAsked, members_))) return 0;
+  if (have >= rules_.max || asked_ >= std::min(waiting_, std::max(kInitialRequests, members_))) return 0;
   std::int64_t ns = std::min(first_->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
                age = now - first_->since;
   if (age < rules_.timeout) return 0;
-  // Many small pieces are done before another process is there, unless they turn out to be large.
+  // Small pieces finish before another process could start, unless they turn out to be large.
   auto here = static_cast<std::int64_t>(members_) + (lent_ > 0 ? 1 : 0);
   if (here > 0 && ns != 0 && static_cast<std::int64_t>(waiting_) * ns / here < kWorthAMember &&
       age < kWorthAMember)
@@ -138,7 +138,7 @@ PlanMember* Assignment::retire() {
   return one;
 }
 
-PlanMember* Assignment::to_let_go(std::int64_t now, bool others_wait) const {
+PlanMember* Assignment::to_release(std::int64_t now, bool others_wait) const {
   if (rules_.fixed || idle_.empty()) return nullptr;
   if (!others_wait && now - idle_.front()->last < rules_.rest) return nullptr;
   return idle_.front();

@@ -1,8 +1,7 @@
-// The worker pools of one submitter of remote functions, with one pool for each combination of resources and
-// node.
+// The worker pools of one submitter of remote functions: one for each combination of resources and node.
 //
 // A FunctionWorker owns the pools for its nested functions, and a lane owns those of all other code that runs
-// on it. All methods require the baton of that lane.
+// on it. All methods require the lock of that lane.
 #pragma once
 
 #include <deque>

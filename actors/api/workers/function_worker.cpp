@@ -63,8 +63,7 @@ void lend_cpus(ActorId worker, ActorId parent, bool lends) {
   submit_encoded(std::make_shared<ActorRef>(parent), request, args.bytes(), nullptr, nullptr);
 }
 
-// With in_process(), nothing tells which function has started this thread. The cluster gets an extra CPU
-// instead.
+// With in_process(), the function that started this thread is unknown, so the cluster gets an extra CPU.
 bool wait_with_extra_cpu(CallState& state, std::int64_t limit) {
   std::int64_t soon = steady_ns() + kLendAfter;
   if (::gettid() == ::getpid() || (limit != 0 && limit <= soon)) return state.lane().wait(state, limit);
@@ -180,8 +179,8 @@ bool FunctionWorker::holds_only_cpus() const {
   return parent_ || resources_.all().size() == (resources_.units("cpu") > 0 ? 1U : 0U);
 }
 
-// A waiting function may hold a lock. And killing a stuck function must not kill what earlier ones left
-// behind.
+// A waiting function may hold a lock. Also, killing a stuck function must not kill the work that earlier
+// functions have left running.
 std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
   if (parent_ || !is_submitted_function(call)) return std::nullopt;
   bool has_leftovers =

@@ -1,6 +1,6 @@
 // The actor that runs remote functions. docs/design/functions.md explains lending, stand-ins and retirement.
 //
-// Its ActorCell owns it. Non-static methods require the baton of the cell's lane.
+// Its ActorCell owns it. Non-static methods require the lock of the cell's lane.
 #pragma once
 
 #include <atomic>

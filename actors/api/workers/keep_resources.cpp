@@ -3,12 +3,12 @@
 namespace troupe::detail {
 namespace {
 
-thread_local int resource_keepers = 0;
+thread_local int active_scopes = 0;
 
 }  // namespace
 
-KeepResources::KeepResources() { ++resource_keepers; }
-KeepResources::~KeepResources() { --resource_keepers; }
-bool KeepResources::is_active() { return resource_keepers > 0; }
+KeepResources::KeepResources() { ++active_scopes; }
+KeepResources::~KeepResources() { --active_scopes; }
+bool KeepResources::is_active() { return active_scopes > 0; }
 
 }  // namespace troupe::detail

@@ -13,7 +13,7 @@ class CallState;
 
 namespace detail {
 
-// Reports that a function starts or stops waiting, so that it lends its resources. Requires the lane's baton.
+// Reports that a function starts or stops waiting, so that it lends its resources. Requires the lane's lock.
 void function_waits(const ActorCell& cell, bool begins, bool has_timeout = false);
 
 class FunctionWait {

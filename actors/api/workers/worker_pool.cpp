@@ -14,11 +14,11 @@
 namespace troupe::detail {
 namespace {
 
-constexpr std::int64_t kLookNs = 250'000'000;
+constexpr std::int64_t kCheckIntervalNs = 250'000'000;
 constexpr const char* kRefusalType = "troupe::detail::Crew";
-constexpr std::int64_t kLossUpdateNs = 500'000'000;
+constexpr std::int64_t kLossPropagationNs = 500'000'000;
 
-// The member has died, or nobody can tell.
+// Returns whether the member has died or is unreachable.
 bool is_lost(const Error& error, ActorId member) {
   return (error.kind == ErrorKind::actor_died && error.actor == member) ||
          error.kind == ErrorKind::unavailable;
@@ -72,20 +72,21 @@ void WorkerPool::work() {
     return start_broadcasts();
   }
   std::int64_t now = steady_ns();
-  while (PlanMember* idle = plan_.to_let_go(now)) retire(static_cast<PoolWorker&>(*idle));
+  while (PlanMember* idle = plan_.to_release(now)) retire(static_cast<PoolWorker&>(*idle));
   send_pieces(now);
   if (trade_.others_wait && trade_.others_wait()) {
-    while (PlanMember* idle = plan_.to_let_go(now, true)) retire(static_cast<PoolWorker&>(*idle));
+    while (PlanMember* idle = plan_.to_release(now, true)) retire(static_cast<PoolWorker&>(*idle));
   }
-  if (now >= ask_at_) {
-    std::size_t more = plan_.to_ask(now);
-    for (std::size_t n = more; n > 0; --n) ask();
+  if (now >= request_at_) {
+    std::size_t more = plan_.to_request(now);
+    for (std::size_t n = more; n > 0; --n) request_member();
     if (more > 0 && trade_.waits) trade_.waits();
   }
   start_broadcasts();
-  if (!plan_.asks_in_vain()) needed_ = now;
-  bool has_members_to_check = rules_.fixed ? plan_.asks() : !members_.empty();
-  if (!looks_ && (plan_.waiting() > 0 || now < ask_at_ || has_members_to_check)) look_again();
+  if (!plan_.has_unneeded_requests()) needed_ = now;
+  bool has_members_to_check = rules_.fixed ? plan_.has_requests() : !members_.empty();
+  if (!has_scheduled_check_ && (plan_.waiting() > 0 || now < request_at_ || has_members_to_check))
+    schedule_check();
 }
 
 void WorkerPool::send_pieces(std::int64_t now) {
@@ -101,7 +102,7 @@ void WorkerPool::send_pieces(std::int64_t now) {
   }
 }
 
-// The attendant must not encode arguments that the running method may still be changing.
+// The lane monitor must not encode arguments that the running method may still be changing.
 bool WorkerPool::may_send(const WorkItem& item) {
   if (static_cast<const Piece&>(item).runs_during_methods || !is_monitor_thread()) return true;
   if (std::exchange(awaits_own_thread_, true)) return false;
@@ -114,28 +115,28 @@ bool WorkerPool::may_send(const WorkItem& item) {
   return false;
 }
 
-void WorkerPool::look_again() {
-  looks_ = true;
+void WorkerPool::schedule_check() {
+  has_scheduled_check_ = true;
   std::int64_t soon = rules_.timeout > 0 ? rules_.timeout : Assignment::kWorthAMember;
-  auto look = [weak = weak_from_this()] {
+  auto periodic_check = [weak = weak_from_this()] {
     auto self = weak.lock();
     if (!self || self->closed_) return;
-    self->looks_ = false;
-    self->let_go_of_those_that_do_not_come();
+    self->has_scheduled_check_ = false;
+    self->release_stuck_and_unneeded();
     if (!self->rules_.fixed) self->take_turns();
     self->work();
   };
   auto on_lane_stop = [weak = weak_from_this()](const Error&) {
     if (auto self = weak.lock()) self->work();
   };
-  start_timer(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kLookNs), std::move(look),
-              Runs::during_methods, std::move(on_lane_stop));
+  start_timer(lane_, steady_ns() + (plan_.waiting() > 0 && !rules_.fixed ? soon : kCheckIntervalNs),
+              std::move(periodic_check), Runs::during_methods, std::move(on_lane_stop));
 }
 
-// A program with a million functions has all processes otherwise, for as long as they take.
+// Yields a worker to other programs. Otherwise, a program with many functions would keep all workers.
 void WorkerPool::take_turns() {
   std::int64_t now = steady_ns();
-  if (plan_.waiting() == 0 || now - turned_ < kLookNs || !Process::running()) return;
+  if (plan_.waiting() == 0 || now - turned_ < kCheckIntervalNs || !Process::running()) return;
   turned_ = now;
   Process::get().should_give_way([weak = weak_from_this(), &lane = lane_](Result<bool> wanted) {
     if (!wanted || !*wanted) return;
@@ -214,14 +215,14 @@ void WorkerPool::ended(Piece& piece) {
   bool lost = !here && why != nullptr && is_lost(*why, member.id);
   bool was_refused = why != nullptr && why->kind == ErrorKind::overloaded && why->type == kRefusalType;
   member.leaving |= was_refused && member.pieces == 0;  // None of this pool's pieces occupies it.
-  if (here || member.gone) {
+  if (here || member.is_removed) {
     // There is no member to update.
   } else if (lost) {
-    let_go(member);
+    release(member);
   } else if (why != nullptr && is_given_up(*why)) {
     // The method may still be running. A pool's actors have state, so only a timeout replaces them.
     bool is_overdue = !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
-    // An unanswered greeting of a pool's member may be waiting behind a long call_all().
+    // An unanswered ping of a pool's member may be waiting behind a long call_all().
     member.is_replaceable |= is_overdue && (!rules_.fixed || member.asked == 0);
     suspend_until_responsive(member);
   } else if (member.leaving && member.pieces == 0 && !member.has_broadcast) {
@@ -235,7 +236,7 @@ void WorkerPool::ended(Piece& piece) {
   } else if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
     // retry_or_fail() continues with the piece.
   } else if (may_retry && again) {
-    // Whether it was this one that ended the member is not known: alone it takes no other along.
+    // This piece may have killed the member, so it is retried alone and cannot take others with it.
     --piece.retries;
     piece.alone |= lost;
     plan_.put_back(piece, steady_ns());
@@ -248,7 +249,7 @@ void WorkerPool::ended(Piece& piece) {
       piece.settle(*tried);
     delete &piece;
   }
-  if (member.gone && member.pieces == 0) members_.erase(member.id);
+  if (member.is_removed && member.pieces == 0) members_.erase(member.id);
   work();
 }
 
@@ -272,7 +273,7 @@ bool WorkerPool::recompute_arguments(Piece& piece, const Error& why) {
     });
   };
   // The worker may have learned of the loss before this process does.
-  start_timer(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossUpdateNs), std::move(recompute),
+  start_timer(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossPropagationNs), std::move(recompute),
               Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
                 self->retry_or_fail(piece, stopped);
               });

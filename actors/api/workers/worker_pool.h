@@ -1,8 +1,8 @@
-// A crew: actors that do pieces of work for one caller, each whichever is free. It asks for members, gives
-// them what CrewPlan decides, makes pieces again whose member has died, and lets members go.
+// A pool of actors that run pieces of work for one caller. It requests members, sends them pieces as
+// Assignment decides, retries the pieces of a member that has died, and releases members.
 //
-// Owner: who has pieces done, by shared_ptr; it stays until its calls have ended. Thread: under the baton of
-// its lane.
+// Owner: the submitter, by shared_ptr. It stays alive until its calls have finished. It requires its lane's
+// lock.
 #pragma once
 
 #include <deque>
@@ -25,31 +25,31 @@ struct PoolWorker : PlanMember {
   explicit PoolWorker(ActorId actor) : id(actor), ref(actor) {}
   ActorId id;
   ActorRef ref;
-  bool gone = false;
+  bool is_removed = false;
   bool is_stand_in = false;
-  bool is_replaceable = false;  // It is killed if it does not answer the greeting in time.
-  std::int64_t asked = 0;       // when it was greeted and has not answered; else 0
+  bool is_replaceable = false;  // It is killed if it does not reply to the ping in time.
+  std::int64_t asked = 0;       // The time of the unanswered ping, or 0.
   bool has_broadcast = false;   // It has not finished a call of with_members().
-  int greetings = 0;            // The unanswered ones.
-  std::uint64_t ended = 0;      // pieces
+  int pings = 0;                // The number of unanswered pings.
+  std::uint64_t ended = 0;      // The number of finished pieces.
 };
 
 class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
  public:
   static constexpr int kMaxStrikes = 5,
-                       kMaxOfAPool = 2;  // members in a row that do not come: then the pieces fail
+                       kMaxFixedPoolStrikes = 2;  // After this many failed starts in a row, the pieces fail.
 
   struct Trade {
-    std::string what;                // for messages
-    std::function<ActorId()> spawn;  // asks for one more
-    // Where several crews share the machine, else empty: whether somebody else waits for room, and that this
-    // one does.
+    std::string what;                // For messages.
+    std::function<ActorId()> spawn;  // Requests one more member.
+    // These are empty unless several pools share the machine. others_wait() returns whether another pool is
+    // waiting for resources, and waits() announces that this pool is.
     std::function<bool()> others_wait;
     std::function<void()> waits;
-    std::function<std::string(std::uint16_t method)> name_of;  // for messages; may be empty
+    std::function<std::string(std::uint16_t method)> name_of;  // For messages. It may be empty.
     // If this is set, a member that has run pieces is killed only after it has replied to this method.
     std::optional<std::uint16_t> retire_method;
-    // For the local slots of CrewPlan. A piece runs either in the actor `self` or in a stand-in.
+    // For the local slots of Assignment. A piece runs either in the actor `self` or in a stand-in.
     ActorId self;
     std::function<bool(const Piece&)> runs_inline;
     std::function<ActorId()> spawn_stand_in;
@@ -61,11 +61,11 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   WorkerPool& operator=(const WorkerPool&) = delete;
 
   void submit(Piece* piece);
-  void work();                   // does all that there is to do now
-  void ended(Piece& piece);      // for Piece, as is the next
-  void dropped(Piece& piece);    // the lane ends
-  void close(const Error& why);  // all members end, and all pieces
-  bool lacks_members() const { return plan_.waiting() > 0 && plan_.asks(); }
+  void work();                   // Sends pieces, and requests and releases members.
+  void ended(Piece& piece);      // Piece calls this when an attempt has finished.
+  void dropped(Piece& piece);    // Piece calls this when the lane stops.
+  void close(const Error& why);  // Kills all members and fails all pieces.
+  bool lacks_members() const { return plan_.waiting() > 0 && plan_.has_requests(); }
   bool is_stalled() const { return plan_.waiting() > 0 && plan_.members() == 0; }
   bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
   // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
@@ -74,10 +74,10 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   bool is_busy() const { return has_pieces() || retiring_ > 0 || !members_.empty(); }
   void lend(int change);  // Changes the number of local slots.
 
-  // For crews of a fixed size.
+  // Requires a pool of a fixed size.
   void resize(std::size_t size);
   // Calls `use` when all earlier pieces have been sent. Later pieces wait until the members have finished the
-  // calls that it makes. It gets `unavailable` while the crew has fewer members than its size.
+  // calls that it makes. It gets `unavailable` while the pool has fewer members than its size.
   using MemberUser = std::function<void(const Result<std::vector<ActorId>>&)>;
   void with_members(MemberUser use);
 
@@ -100,18 +100,18 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void end_call();
   Ref<FutureState<void>> call_built_in(PoolWorker& member, std::uint16_t method);
   std::vector<std::shared_ptr<PoolWorker>> staying_members() const;
-  void ask();
-  void greet(const std::shared_ptr<PoolWorker>& member);
-  void greeted(PoolWorker& member, const CallState& greeting);
+  void request_member();
+  void ping(const std::shared_ptr<PoolWorker>& member);
+  void handle_ping_reply(PoolWorker& member, const CallState& ping_reply);
   void strike(const Error& why);
   void remove(PoolWorker& member);
-  void let_go(PoolWorker& member);
+  void release(PoolWorker& member);
   void retire(PoolWorker& member);
   void suspend_until_responsive(PoolWorker& member);
-  void let_go_of_those_that_do_not_come();
+  void release_stuck_and_unneeded();
   void fail_all(const Error& why);
   void update_pool_size();
-  void look_again();
+  void schedule_check();
   void take_turns();
 
   Lane& lane_;
@@ -119,7 +119,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   Trade trade_;
   const AssignmentRules rules_;
   std::size_t size_ = rules_.max;                                     // The size of a pool.
-  std::unordered_map<ActorId, std::shared_ptr<PoolWorker>> members_;  // also those that were asked for
+  std::unordered_map<ActorId, std::shared_ptr<PoolWorker>> members_;  // Including the pending members.
   std::deque<Broadcast> broadcasts_;
   std::unique_ptr<PoolWorker> self_;
   std::shared_ptr<PoolWorker> stand_in_;
@@ -127,16 +127,16 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   std::size_t under_way_ = 0;
   std::size_t retiring_ = 0;
   bool awaits_own_thread_ = false;    // may_send() has scheduled work().
-  std::shared_ptr<WorkerPool> held_;  // itself, while calls are under way
+  std::shared_ptr<WorkerPool> held_;  // Keeps this object alive while calls are in flight.
   int strikes_ = 0;
-  std::int64_t ask_at_ = 0;  // not before
-  std::int64_t needed_ = 0;  // when it last needed all that it had asked for
-  std::int64_t turned_ = 0;  // when it last asked whether another program waits
-  bool closed_ = false, looks_ = false;
+  std::int64_t request_at_ = 0;  // The earliest time for the next request.
+  std::int64_t needed_ = 0;      // When the pool last needed all of its pending members.
+  std::int64_t turned_ = 0;      // When the pool last checked whether another program is waiting.
+  bool closed_ = false, has_scheduled_check_ = false;
 };
 
-// This thread holds the baton of the lane that carries its calls while this lives; false: it could not be
-// had, and a task does what is to be done.
+// Holds the lock of the lane that carries this thread's calls. It converts to false if the lock was not
+// available, in which case the caller posts a task instead.
 class OnLane {
  public:
   explicit OnLane(Lane& lane) : lane_(lane), was_(Lane::current() == &lane), is_(was_ || lane.try_enter()) {}

@@ -1,4 +1,4 @@
-// The part of Crew that requests, checks and releases its members.
+// The part of WorkerPool that requests, checks and releases its members.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -24,7 +24,7 @@ const Error& cause_if_infeasible(const Error& error) {
 
 }  // namespace
 
-void WorkerPool::ask() {
+void WorkerPool::request_member() {
   std::shared_ptr<PoolWorker> member;
   try {
     member = std::make_shared<PoolWorker>(trade_.spawn());
@@ -33,7 +33,7 @@ void WorkerPool::ask() {
   }
   plan_.asked();
   members_[member->id] = member;
-  greet(member);
+  ping(member);
 }
 
 // Returns null while the stand-in is starting. Other members may take the piece meanwhile.
@@ -51,7 +51,7 @@ PoolWorker* WorkerPool::local_member_for(const Piece& piece) {
     }
     stand_in_->is_stand_in = true;
     members_[stand_in_->id] = stand_in_;
-    greet(stand_in_);
+    ping(stand_in_);
   }
   return stand_in_ && stand_in_->asked == 0 ? stand_in_.get() : nullptr;
 }
@@ -67,21 +67,23 @@ Ref<FutureState<void>> WorkerPool::call_built_in(PoolWorker& member, std::uint16
   return reply;
 }
 
-void WorkerPool::greet(const std::shared_ptr<PoolWorker>& member) {
-  if (member->greetings++ == 0) member->asked = steady_ns();
+void WorkerPool::ping(const std::shared_ptr<PoolWorker>& member) {
+  if (member->pings++ == 0) member->asked = steady_ns();
   when_done(call_built_in(*member, kPing), Runs::during_methods,
-            [self = shared_from_this(), member](const CallState& reply) { self->greeted(*member, reply); });
+            [self = shared_from_this(), member](const CallState& reply) {
+              self->handle_ping_reply(*member, reply);
+            });
 }
 
-void WorkerPool::greeted(PoolWorker& member, const CallState& greeting) {
-  if (closed_ || member.gone) return;
-  if (greeting.status() == CallState::kFailed) {
-    let_go(member);
+void WorkerPool::handle_ping_reply(PoolWorker& member, const CallState& ping_reply) {
+  if (closed_ || member.is_removed) return;
+  if (ping_reply.status() == CallState::kFailed) {
+    release(member);
     if (member.is_stand_in)
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
     else
-      strike(cause_if_infeasible(greeting.error()));
-  } else if (--member.greetings > 0) {
+      strike(cause_if_infeasible(ping_reply.error()));
+  } else if (--member.pings > 0) {
     member.is_replaceable = false;
   } else {
     member.asked = 0;
@@ -90,7 +92,7 @@ void WorkerPool::greeted(PoolWorker& member, const CallState& greeting) {
     member.last = steady_ns();
     if (!member.is_stand_in) {
       strikes_ = 0;
-      plan_.came(member, member.last);
+      plan_.joined(member, member.last);
     }
     if (member.leaving && member.pieces == 0) retire(member);
   }
@@ -104,14 +106,15 @@ void WorkerPool::suspend_until_responsive(PoolWorker& member) {
     plan_.left(member);
     plan_.asked();
   }
-  greet(members_.at(member.id));
+  ping(members_.at(member.id));
 }
 
-// A member does not come. Another may, unless none ever could: the next is asked for after a while.
+// Handles a member that failed to start. The next is requested after a backoff, unless none can ever start.
 void WorkerPool::strike(const Error& why) {
-  ask_at_ = steady_ns() + std::min(strikes_, kMaxStrikes) * kStrikeNs;
+  request_at_ = steady_ns() + std::min(strikes_, kMaxStrikes) * kStrikeNs;
   ++strikes_;
-  bool enough = strikes_ >= (rules_.fixed ? kMaxOfAPool : kMaxStrikes) || why.kind == ErrorKind::infeasible;
+  bool enough =
+      strikes_ >= (rules_.fixed ? kMaxFixedPoolStrikes : kMaxStrikes) || why.kind == ErrorKind::infeasible;
   if (lane_.stopping() || (enough && plan_.members() == 0)) fail_all(why);
 }
 
@@ -123,9 +126,9 @@ void WorkerPool::fail_all(const Error& why) {
   }
 }
 
-void WorkerPool::let_go_of_those_that_do_not_come() {
+void WorkerPool::release_stuck_and_unneeded() {
   std::int64_t now = steady_ns();
-  bool in_vain = plan_.asks_in_vain() && now - needed_ > kUnneededNs;
+  bool is_unneeded = plan_.has_unneeded_requests() && now - needed_ > kUnneededNs;
   for (const auto& member : staying_members()) {
     bool is_starting = member->asked != 0 && member->ended == 0;
     if (member->is_replaceable && now - member->asked > kStuckNs) {
@@ -133,13 +136,13 @@ void WorkerPool::let_go_of_those_that_do_not_come() {
           fmt::format(
               "killing actor {} of {}: it is still running a call that was canceled or timed out {} s ago",
               to_string(member->id), trade_.what, kStuckNs / 1'000'000'000));
-      let_go(*member);
+      release(*member);
     } else if (member->is_stand_in) {
       bool is_idle = member->pieces == 0 && plan_.waiting() == 0 && (member->asked == 0 || is_starting);
       if (is_idle && (now - std::max(member->last, member->asked) > rules_.rest || trade_.others_wait()))
         retire(*member);
-    } else if (is_starting && in_vain) {
-      let_go(*member);
+    } else if (is_starting && is_unneeded) {
+      release(*member);
     }
   }
 }
@@ -147,7 +150,7 @@ void WorkerPool::let_go_of_those_that_do_not_come() {
 std::vector<std::shared_ptr<PoolWorker>> WorkerPool::staying_members() const {
   std::vector<std::shared_ptr<PoolWorker>> staying;
   for (const auto& [id, member] : members_) {
-    if (!member->gone) staying.push_back(member);
+    if (!member->is_removed) staying.push_back(member);
   }
   return staying;
 }
@@ -156,19 +159,19 @@ std::vector<std::shared_ptr<PoolWorker>> WorkerPool::staying_members() const {
 void WorkerPool::remove(PoolWorker& member) {
   plan_.left(member);
   if (std::exchange(member.asked, 0) != 0 && !member.is_stand_in) plan_.refused();
-  member.gone = true;
+  member.is_removed = true;
   if (member.leaving) update_pool_size();
   if (&member == stand_in_.get()) stand_in_ = nullptr;
   if (member.pieces == 0) members_.erase(ActorId(member.id));
 }
 
-void WorkerPool::let_go(PoolWorker& member) {
+void WorkerPool::release(PoolWorker& member) {
   if (Process::running()) (void)kill(member.id, true);
   remove(member);
 }
 
 void WorkerPool::retire(PoolWorker& member) {
-  if (!trade_.retire_method || member.ended == 0) return let_go(member);
+  if (!trade_.retire_method || member.ended == 0) return release(member);
   ++retiring_;
   when_done(call_built_in(member, *trade_.retire_method), Runs::during_methods,
             [self = shared_from_this(), kept = members_.at(member.id)](const CallState&) {
@@ -182,7 +185,7 @@ void WorkerPool::close(const Error& why) {
   if (std::exchange(closed_, true)) return;
   fail_all(why);
   start_broadcasts();
-  for (const auto& member : staying_members()) let_go(*member);
+  for (const auto& member : staying_members()) release(*member);
 }
 
 // ---- pools ----
@@ -206,7 +209,7 @@ void WorkerPool::resize(std::size_t size) {
 // The plan counts the members that are still finishing their last calls, so they are added to its target.
 void WorkerPool::update_pool_size() {
   if (!rules_.fixed) return;
-  auto is_leaving = [](const auto& entry) { return entry.second->leaving && !entry.second->gone; };
+  auto is_leaving = [](const auto& entry) { return entry.second->leaving && !entry.second->is_removed; };
   plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
 }
 
@@ -229,7 +232,7 @@ void WorkerPool::start_broadcasts() {
       if (member->leaving) continue;
       member->has_broadcast = true;
       if (member->asked != 0)
-        greet(member);
+        ping(member);
       else
         suspend_until_responsive(*member);
     }

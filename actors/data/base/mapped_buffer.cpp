@@ -16,17 +16,17 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMaxInMemory = std::size_t{64} << 20;  // bytes
+constexpr std::size_t kMaxInMemory = std::size_t{64} << 20;
 
-// Zeros.
-void* room_for(std::size_t bytes) {
+// Returns zero-filled memory.
+void* map_zeros(std::size_t bytes) {
   int file = -1;
   if (bytes > kMaxInMemory) {
     std::string path = (std::filesystem::temp_directory_path() / "troupe-digests-XXXXXX").string();
     file = ::mkostemp(path.data(), O_CLOEXEC);
     if (file < 0) throw_failure(system_error(errno, "cannot write " + path));
     ::unlink(path.c_str());
-    // Its blocks are reserved: a disk that is full is told here, and not by a signal.
+    // Reserving the blocks makes a full disk an error here instead of a signal later.
     if (int error = ::posix_fallocate(file, 0, static_cast<off_t>(bytes)); error != 0) {
       ::close(file);
       throw_failure(system_error(error, fmt::format("cannot allocate {} for deduplication in {}",
@@ -43,7 +43,7 @@ void* room_for(std::size_t bytes) {
 
 }  // namespace
 
-MappedBuffer::MappedBuffer(std::size_t bytes) : bytes_(room_for(bytes), Unmap{bytes}) {}
+MappedBuffer::MappedBuffer(std::size_t bytes) : bytes_(map_zeros(bytes), Unmap{bytes}) {}
 
 void MappedBuffer::Unmap::operator()(void* bytes) const { ::munmap(bytes, size); }
 

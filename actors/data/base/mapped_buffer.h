@@ -1,7 +1,7 @@
-// Bytes that are zeros at first, more than fit into memory: many lie in a file without a name, which the
-// kernel writes out when memory is short.
+// A zero-filled buffer that can be larger than memory. A large buffer is backed by an unlinked file, which
+// the kernel writes out when memory is short.
 //
-// Owner: whoever fills it. Errors: Failure (no memory, the disk is full).
+// The caller owns it. Errors: Failure if memory or disk space runs out.
 #pragma once
 
 #include <cstddef>

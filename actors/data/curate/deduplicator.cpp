@@ -23,11 +23,11 @@ Deduplicator::Deduplicator(const std::vector<detail::Step>& steps) {
 bool Deduplicator::Step::is_new(std::span<const Digest> digests) {
   if (rule.kind == detail::StepKind::deduplicate) return seen.add(digests[0]);
   Sketch sketch = sketch_in(digests);
-  // Few texts for a band: what millions have in common, such as a licence, must not make each meet them all.
-  constexpr std::uint64_t kMaxOfBand = 8;
+  // Boilerplate such as a license can put millions of texts in one band, so only a few are compared.
+  constexpr std::uint64_t kMaxTextsPerBand = 8;
   std::uint64_t free[kHashes], *end = free;
   for (std::uint32_t band = 0; band < rule.bands; ++band) {
-    for (std::uint64_t i = 0; i < kMaxOfBand; ++i) {
+    for (std::uint64_t i = 0; i < kMaxTextsPerBand; ++i) {
       std::uint64_t key = band_in(digests, band) + i, other = seen.second_of(key);
       if (other == 0) {
         *end++ = key;

@@ -1,4 +1,4 @@
-// Which texts are no duplicates: all come by here, in their order, with their digests.
+// Detects duplicates. It receives the digests of all texts, in their order.
 //
 // Owner and thread: the flow.
 #pragma once
@@ -11,7 +11,7 @@
 
 namespace troupe::data {
 
-// How many digests a step gives for each text.
+// Returns the number of digests that a step produces for each text.
 std::size_t digests_of(const detail::Step& step);
 
 class Deduplicator {
@@ -19,8 +19,8 @@ class Deduplicator {
   explicit Deduplicator(const std::vector<detail::Step>& steps);
   std::size_t width() const {
     return width_;
-  }  // digests of a text, of all steps; 0: there is nothing to deduplicate
-  // Whether it is new to each step. Zeros: a step that it has not come to.
+  }  // The digests per text over all steps, or 0 if no step deduplicates.
+  // Returns whether the text is new to every step. A zero digest marks a step that the text did not reach.
   bool passes(std::span<const DigestSet::Digest> digests);
 
  private:
@@ -28,8 +28,8 @@ class Deduplicator {
     bool is_new(std::span<const DigestSet::Digest> digests);
 
     detail::Step rule;
-    DigestSet seen;         // of near ones: a band, and the number of a text with it, from 1
-    MappedBuffer sketches;  // by those numbers
+    DigestSet seen;         // For near duplicates, pairs of a band's hash and a text's number, from 1.
+    MappedBuffer sketches;  // Indexed by those numbers.
     std::uint64_t texts = 0;
   };
   std::vector<Step> steps_;

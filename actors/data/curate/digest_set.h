@@ -1,6 +1,6 @@
-// A set of digests, of more than fit into memory.
+// A set of digests that can be larger than memory.
 //
-// Owner: whoever fills it. Thread: one at a time. Errors: Failure (no memory, the disk is full).
+// The caller owns it. Thread: one at a time. Errors: Failure if memory or disk space runs out.
 #pragma once
 
 #include <array>
@@ -15,17 +15,16 @@ class DigestSet {
  public:
   using Digest = std::array<std::uint64_t, 2>;
 
-  bool add(const Digest& digest);  // false: it was there
-  std::uint64_t second_of(
-      std::uint64_t first) const;  // half of a digest with this first half; 0: there is none
+  bool add(const Digest& digest);                      // Returns false if it was already present.
+  std::uint64_t second_of(std::uint64_t first) const;  // Returns 0 if no digest has this first half.
   std::size_t size() const { return size_; }
 
  private:
   void grow();
   template <class F>
-  Digest& place_of(std::uint64_t first, F is_it) const;  // or a free one
+  Digest& find_slot(std::uint64_t first, F matches) const;  // Returns the matching slot, or a free one.
 
-  MappedBuffer buffer_;  // a power of two of places, at most half full; zeros: free, and no digest
+  MappedBuffer buffer_;  // A power of two of slots, at most half full. A slot of zeros is free.
   std::size_t size_ = 0;
 };
 

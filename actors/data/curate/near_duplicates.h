@@ -1,6 +1,5 @@
-// Texts that are nearly equal: MinHash (Broder 1997) with banding (Leskovec, Rajaraman, Ullman, Mining of
-// Massive Datasets, 3.4). Bands find the texts that may be alike; all hashes then say whether they are, which
-// they do far more sharply. Pure.
+// Finds near duplicates by MinHash (Broder 1997) with banding (Leskovec, Rajaraman, Ullman, Mining of Massive
+// Datasets, 3.4). Bands find candidates, which are then compared more precisely with all hashes. Pure.
 #pragma once
 
 #include <array>
@@ -19,16 +18,16 @@ inline constexpr std::uint32_t kHashes = 128;
 
 struct Bands {
   std::uint32_t count = 0, rows = 0;
-  std::uint32_t equal = 0;  // hashes, of texts that are alike
+  std::uint32_t equal = 0;  // Near duplicates have at least this many equal hashes.
 };
-// The fewest that find two of three pairs with just this similarity, and nearly all with more.
+// Returns the fewest bands that find two of three pairs at this similarity, and nearly all pairs above it.
 Bands bands_for(double similarity);
 
-// A byte of each least hash.
+// One byte of each minimum hash.
 using Sketch = std::array<std::uint8_t, kHashes>;
 std::uint32_t equal_hashes(const Sketch& a, const Sketch& b);
 
-// Of the text's runs of `words` words: half a digest for each band, and then the sketch.
+// Hashes the text's n-grams of `step.words` words. Appends half a digest for each band, and then the sketch.
 void add_sketch(std::string_view text, const detail::Step& step, std::vector<Digest>& to);
 inline std::size_t digests_of_sketch(std::uint32_t bands) {
   return (bands + 1) / 2 + sizeof(Sketch) / sizeof(Digest);

@@ -116,9 +116,9 @@ std::optional<Archive::Member> Archive::next_member() {
   }
 }
 
-std::size_t Archive::read(char* to, std::size_t room) {
+std::size_t Archive::read(char* to, std::size_t max_size) {
   if (!has_member_) return 0;
-  la_ssize_t size = libarchive().read_data(archive_.get(), to, room);
+  la_ssize_t size = libarchive().read_data(archive_.get(), to, max_size);
   if (size < 0) fail();
   return static_cast<std::size_t>(size);
 }

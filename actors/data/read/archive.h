@@ -28,7 +28,7 @@ class Archive final : public Bytes {
   // `format` is tar, xz, bzip2 or lz4.
   Archive(std::string path, std::string format, std::unique_ptr<Bytes> source);
   std::optional<Member> next_member();  // Skips directories.
-  std::size_t read(char* to, std::size_t room) override;
+  std::size_t read(char* to, std::size_t max_size) override;
   std::uint64_t position() const override { return source_->position(); }
 
  private:

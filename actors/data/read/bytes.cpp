@@ -16,8 +16,8 @@ class LocalBytes final : public Bytes {
       : path_(path), file_(std::fopen(path.c_str(), "rbe"), std::fclose) {
     if (!file_) throw_failure(system_error(errno, "cannot read " + path));
   }
-  std::size_t read(char* to, std::size_t room) override {
-    std::size_t size = std::fread(to, 1, room, file_.get());
+  std::size_t read(char* to, std::size_t max_size) override {
+    std::size_t size = std::fread(to, 1, max_size, file_.get());
     if (std::ferror(file_.get()) != 0) throw_failure(system_error(errno, "cannot read " + path_));
     position_ += size;
     return size;
@@ -45,9 +45,9 @@ std::string Bytes::read_up_to(std::size_t size) {
   return bytes;
 }
 
-std::size_t PeekedBytes::read(char* to, std::size_t room) {
-  if (consumed_ == head_.size()) return source_->read(to, room);
-  std::size_t size = head_.copy(to, room, consumed_);
+std::size_t PeekedBytes::read(char* to, std::size_t max_size) {
+  if (consumed_ == head_.size()) return source_->read(to, max_size);
+  std::size_t size = head_.copy(to, max_size, consumed_);
   consumed_ += size;
   return size;
 }

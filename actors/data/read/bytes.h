@@ -19,7 +19,7 @@ class Bytes {
   Bytes() = default;
   Bytes(const Bytes&) = delete;
   Bytes& operator=(const Bytes&) = delete;
-  virtual std::size_t read(char* to, std::size_t room) = 0;  // Returns 0 at the end.
+  virtual std::size_t read(char* to, std::size_t max_size) = 0;  // Returns 0 at the end.
   // Returns whether these are the bytes at the file's path, so that other processes can read them there.
   virtual bool is_local_file() const { return false; }
   virtual std::uint64_t position() const = 0;        // In the stored file.
@@ -35,7 +35,7 @@ class PeekedBytes final : public Bytes {
   PeekedBytes(std::unique_ptr<Bytes> source, std::size_t size)
       : source_(std::move(source)), head_(source_->read_up_to(size)) {}
   const std::string& head() const { return head_; }
-  std::size_t read(char* to, std::size_t room) override;
+  std::size_t read(char* to, std::size_t max_size) override;
   bool is_local_file() const override { return source_->is_local_file(); }
   std::uint64_t position() const override { return source_->position(); }
 

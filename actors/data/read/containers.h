@@ -13,14 +13,14 @@ namespace troupe::data {
 
 class Container : public Bytes {
  public:
-  std::size_t read(char* to, std::size_t room) final {
+  std::size_t read(char* to, std::size_t max_size) final {
     while (consumed_ == lines_.size()) {
       consumed_ = 0;
       lines_.clear();
       has_ended_ = has_ended_ || !convert_more(lines_);
       if (has_ended_) return 0;
     }
-    std::size_t size = lines_.copy(to, room, consumed_);
+    std::size_t size = lines_.copy(to, max_size, consumed_);
     consumed_ += size;
     return size;
   }

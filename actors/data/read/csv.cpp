@@ -1,4 +1,4 @@
-// Cells and rows (RFC 4180), as spreadsheets write them.
+// Parses CSV (RFC 4180) as spreadsheets write it.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 namespace troupe::data {
 namespace {
 
-// Where the quote ends that begins there; npos: not in this text.
+// Returns the position after the quoted string that starts at `at`, or npos if it is unterminated.
 std::size_t end_of_quote(std::string_view text, std::size_t at, std::string& cell) {
   for (;; cell += '"') {
     std::size_t quote = text.find('"', ++at);
@@ -70,7 +70,7 @@ std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout
       } else if (quoted.find('\n') != quoted.npos) {
         cells.clear();
         return text.find('\n', at) + 1;
-      }  // else the quotes are part of the text: "Yes" she said
+      }  // Otherwise, the quotes are part of the text, as in: "Yes" she said
     }
     cells.push_back(std::move(cell));
     at = end;
@@ -92,7 +92,7 @@ std::size_t end_of_rows(std::string_view text, const Layout& layout) {
   std::size_t end = 0;
   for (std::size_t at = 0; at < text.size() && at != text.npos; at = read_row(text, at, layout, cells))
     end = at;
-  // The last row may go on behind this text.
+  // The last row may continue after this text.
   std::size_t last = read_row(text, end, layout, cells);
   return last != text.npos && !text.empty() && text.back() == '\n' ? last : end;
 }
@@ -102,7 +102,7 @@ void each_row(std::string_view text, const Layout& layout, const OnRecord& on_re
   std::uint64_t line = 0;
   for (std::size_t at = 0; at < text.size();) {
     std::size_t end = read_row(text, at, layout, cells);
-    if (end == text.npos || cells.empty()) {  // or the whole rest would be one cell
+    if (end == text.npos || cells.empty()) {  // An open quote would swallow the remaining rows.
       if (end == text.npos) end = end_of_open_row(text, at, layout);
       on_record({std::string(text.substr(at, end - at)), line, "the row has an unterminated quote"});
     } else if (may_be_unquoted_rows(text.substr(at, end - at), layout)) {

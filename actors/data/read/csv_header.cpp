@@ -11,9 +11,9 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMaxNames = 300;
+constexpr std::size_t kMaxShownHeaderBytes = 300;
 
-// Headers are written in capitals here and there.
+// Some files have their headers in capitals.
 bool is_named(std::string_view cell, const std::string& column) {
   return text::lowercase(text::trim(cell)) == text::lowercase(column);
 }
@@ -123,11 +123,11 @@ std::size_t read_header(std::string_view begin, Layout& layout) {
   bool is_in_table = false;
   for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
     CsvHeader header = find_header(begin, layout, separator, kMaxHeaderRow);
-    if (names.empty()) names = header.first_row.substr(0, kMaxNames);
+    if (names.empty()) names = header.first_row.substr(0, kMaxShownHeaderBytes);
     is_in_table |= header.is_in_table;
     if (header.layout.cells > best.layout.cells) best = std::move(header);
   }
-  if (names.empty()) names = text::trim(begin.substr(0, std::min(begin.find('\n'), kMaxNames)));
+  if (names.empty()) names = text::trim(begin.substr(0, std::min(begin.find('\n'), kMaxShownHeaderBytes)));
   if (best.end == 0)
     throw_invalid(
         "has no column \"{}\" in its {}: {}; select a column with "

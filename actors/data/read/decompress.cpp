@@ -27,8 +27,8 @@ class GzipBytes final : public Bytes {
   }
   ~GzipBytes() override { ::inflateEnd(&stream_); }
 
-  std::size_t read(char* to, std::size_t room) override {
-    const auto capacity = static_cast<unsigned>(std::min<std::size_t>(room, 1 << 30));
+  std::size_t read(char* to, std::size_t max_size) override {
+    const auto capacity = static_cast<unsigned>(std::min<std::size_t>(max_size, 1 << 30));
     stream_.next_out = reinterpret_cast<Bytef*>(to);
     stream_.avail_out = capacity;
     while (stream_.avail_out == capacity) {
@@ -72,8 +72,8 @@ class ZstdBytes final : public Bytes {
                            ZSTD_dParam_getBounds(ZSTD_d_windowLogMax).upperBound);
   }
 
-  std::size_t read(char* to, std::size_t room) override {
-    ZSTD_outBuffer out{to, room, 0};
+  std::size_t read(char* to, std::size_t max_size) override {
+    ZSTD_outBuffer out{to, max_size, 0};
     while (out.pos == 0) {
       if (in_.pos == in_.size) {
         in_ = {input_.data(), source_->read(input_.data(), input_.size()), 0};

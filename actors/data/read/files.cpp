@@ -36,14 +36,14 @@ File described(const std::string& path) {
           nanoseconds_of(found.st_mtim), nanoseconds_of(found.st_ctim)};
 }
 
-// Links are followed, but not in a circle.
+// Follows symbolic links, but not cycles.
 void add_below(const fs::path& directory, std::set<fs::path> above, std::vector<std::string>& to) {
   if (!above.insert(fs::canonical(directory)).second) return;
   for (const auto& one : fs::directory_iterator(directory)) {
     if (one.path().filename().string().front() == '.') continue;
     if (one.is_directory())
       add_below(one.path(), above, to);
-    else if (one.is_regular_file() || !one.exists())  // a link to nothing is told of
+    else if (one.is_regular_file() || !one.exists())  // A dangling link is reported later.
       to.push_back(one.path().string());
   }
 }
@@ -133,7 +133,7 @@ std::vector<File> expand_to_files(const std::string& place, const std::string& o
   return files;
 }
 
-// Returns the directory if the place means all its files, as "data", "data/*" and "data/**" do.
+// Returns the directory if the path selects all its files, as "data", "data/*" and "data/**" do.
 std::optional<fs::path> whole_directory(const std::string& place, const std::vector<File>& files) {
   fs::path path = place;
   while (path.filename() == "*" || path.filename() == "**") path = path.parent_path();

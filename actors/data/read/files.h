@@ -23,7 +23,7 @@ struct Inputs {
   std::vector<std::string> warnings;
 };
 
-// Hidden files and the file for bad records are not inputs. Any thread. Throws NotFound if a place has no
+// Hidden files and the file for bad records are not inputs. Any thread. Throws NotFound if a path has no
 // files, and InvalidArgument if it is a pipe, or a directory with several splits of which none is selected.
 Inputs find_inputs(const std::vector<std::string>& places, const detail::Settings& settings);
 

@@ -16,11 +16,11 @@ std::string json_pointer_of(std::string field) {
   return "/" + field;
 }
 
-// What is wrong with it, or nothing.
+// Returns the problem with the line, or an empty string.
 std::string read_text(simdjson::dom::parser& parser, std::string_view line, const std::string& column,
                       std::string& text) {
   simdjson::dom::element record, value;
-  if (!is_utf8(line)) return {};  // the record says so, as one of text does
+  if (!is_utf8(line)) return {};  // Invalid UTF-8 is reported later, as it is for plain text.
   auto error = parser.parse(line.data(), line.size()).get(record);
   bool is_rewritten = error != simdjson::SUCCESS;
   if (is_rewritten && parser.parse(without_python_extensions(line)).get(record) != simdjson::SUCCESS) {
@@ -55,7 +55,7 @@ void each_json_line(std::string_view text, const Layout& layout, const OnRecord&
     std::string_view line = next_line(text, at);
     if (is_blank(line)) continue;
     RawRecord record{std::string(line), number, {}};
-    if (!layout.has_fields && line.size() <= kMaxRecord)
+    if (!layout.has_fields && line.size() <= kMaxRecordBytes)
       record.problem = read_text(parser, line, layout.column, record.text);
     on_record(std::move(record));
   }

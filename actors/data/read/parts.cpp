@@ -53,7 +53,7 @@ bool Parts::has_free_lines() const {
   return is_by_line && file_.is_plain() && !flattener_;
 }
 
-// The rest of a record that was too long, and no more. Gives the lines that it had.
+// Skips the rest of an oversized record, and returns the number of skipped lines.
 std::uint64_t Parts::skip() {
   Unit unit = layout_.format == Format::text ? layout_.unit : Unit::line;
   std::uint64_t lines = 0;
@@ -76,8 +76,8 @@ Part Parts::next() {
     if (skips_) out.lines_before += skip();
     if (has_ended_ || text_.size() < enough) continue;
     end = end_of_records(text_, layout_);
-    if (end == 0 && text_.size() > kMaxRecord) {
-      // What each_record() tells of; a quote that never ends costs a line only.
+    if (end == 0 && text_.size() > kMaxRecordBytes) {
+      // each_record() reports this record. An unterminated quote costs only one line.
       end = layout_.format == Format::csv ? end_of_open_row(text_, 0, layout_) : text_.size();
       skips_ = layout_.format != Format::csv;
       is_in_line_ = !is_blank(std::string_view(text_).substr(text_.rfind('\n') + 1));
@@ -103,11 +103,11 @@ Part Parts::next() {
 
 std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64_t end) {
   std::ifstream in(path, std::ios::binary);
-  // A line that begins right here has its predecessor's end before it.
+  // The preceding byte shows whether a line starts exactly at `begin`.
   std::uint64_t from = begin == 0 ? 0 : begin - 1;
   char some[1 << 14];
   std::string text;
-  text.reserve(end - from + sizeof some);  // for the rest of its last line
+  text.reserve(end - from + sizeof some);  // Leaves space for the rest of the last line.
   text.resize(end - from);
   in.seekg(static_cast<std::streamoff>(from));
   in.read(text.data(), static_cast<std::streamsize>(text.size()));
@@ -125,7 +125,7 @@ std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64
     text.erase(0, first + 1);
   }
   std::size_t last = text.rfind('\n') + 1;
-  while (!text.empty() && text.back() != '\n' && text.size() - last <= kMaxRecord && in) {
+  while (!text.empty() && text.back() != '\n' && text.size() - last <= kMaxRecordBytes && in) {
     in.read(some, sizeof some);
     std::string_view more(some, static_cast<std::size_t>(in.gcount()));
     std::size_t rest = more.find('\n');

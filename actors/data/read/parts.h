@@ -1,6 +1,6 @@
-// A file in parts of some MiB that begin and end with a record: the same ones each time it is read.
+// Splits a file at record boundaries into parts of a few MiB. Every read gives the same parts.
 //
-// Owner: whoever reads. Thread: one at a time. Errors: as TextFile; InvalidArgument: CSV without the column.
+// Owner: the reader. Thread: one at a time. Errors: as TextFile; InvalidArgument if a CSV column is missing.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +19,9 @@ inline constexpr std::size_t kPart = 2 << 20;
 struct Part {
   std::string text;
   Layout layout;
-  std::uint64_t lines_before = 0;  // that it does not have, since the part before: titles and headers
+  std::uint64_t lines_before = 0;  // The lines skipped since the previous part, such as titles and headers.
   bool is_last = false;
-  std::uint64_t read = 0;  // bytes of the file, so far
+  std::uint64_t read = 0;  // The bytes of the file that have been read so far.
   std::string schema;      // The Arrow schema of a table.
   std::vector<std::string> warnings;
 };
@@ -31,8 +31,8 @@ class Parts {
   Parts(const File& file, const detail::Settings& settings);
   // Throws if the first lines show that a CSV file lacks the column. Call it before next().
   void check_header() const;
-  Part next();  // behind the last one: an empty one
-  // Whether it can be cut anywhere, and each node read a piece of its own.
+  Part next();  // Returns an empty part after the last one.
+  // Returns whether the file can be split at any offset, so that each node can read its own piece.
   bool has_free_lines() const;
   const Layout& layout() const { return layout_; }
   Format stored_format() const { return file_.container().value_or(layout_.format); }
@@ -47,10 +47,10 @@ class Parts {
   Layout layout_;
   std::optional<JsonFlattener> flattener_;
   bool has_begun_ = false, has_ended_ = false, skips_ = false;
-  bool is_in_line_ = false;  // what was skipped ends behind words of a line
+  bool is_in_line_ = false;  // The skipped text ends inside a line that is not blank.
 };
 
-// The lines of a file that begin in a piece of it, without the mark of its encoding.
+// Returns the lines that start in a byte range of a file, without a BOM.
 std::string read_lines(const std::string& path, std::uint64_t begin, std::uint64_t end);
 
 }  // namespace troupe::data

@@ -10,12 +10,12 @@ namespace {
 
 template <class F>
 void each_line(std::string_view text, F on_record) {
-  RawRecord record;  // its memory serves the next one, unless it is taken
+  RawRecord record;  // Its memory is reused for the next record, unless the callback takes it.
   std::uint64_t number = 0;
   for (std::size_t at = 0; at < text.size(); ++number) {
     std::string_view line = next_line(text, at);
     if (is_blank(line)) continue;
-    record.text.clear();  // NOLINT(bugprone-use-after-move): all of it is set anew
+    record.text.clear();  // NOLINT(bugprone-use-after-move): all members are reassigned.
     record.text += line;
     record.line = number;
     record.problem.clear();
@@ -61,7 +61,7 @@ std::string without_returns(std::string text) {
 
 std::uint64_t lines_in(std::string_view text) {
   constexpr std::size_t kAtOnce =
-      240;  // a fixed number whose sum fits a byte: compilers make vectors of that
+      240;  // A constant count whose sum fits in a byte lets compilers vectorize the loop.
   std::uint64_t all = 0;
   for (; text.size() >= kAtOnce; text.remove_prefix(kAtOnce)) {
     std::uint8_t some = 0;
@@ -75,7 +75,7 @@ std::size_t end_of_records(std::string_view text, const Layout& layout) {
   if (layout.format == Format::csv) return end_of_rows(text, layout);
   if (layout.format == Format::text && layout.unit == Unit::document) return 0;
   if (layout.format != Format::text || layout.unit == Unit::line) return text.rfind('\n') + 1;
-  // A paragraph ends with a line that is blank: the last one that has ended itself.
+  // A paragraph ends with a blank line, so this finds the last complete blank line.
   for (std::size_t end = text.rfind('\n'); end != text.npos && end > 0;) {
     std::size_t before = text.rfind('\n', end - 1);
     if (before == text.npos) return 0;
@@ -87,8 +87,8 @@ std::size_t end_of_records(std::string_view text, const Layout& layout) {
 
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record) {
   auto checked = [&](RawRecord&& record) {
-    if (record.text.size() > kMaxRecord) {
-      record.problem = fmt::format("the record is larger than {}MiB", kMaxRecord >> 20);
+    if (record.text.size() > kMaxRecordBytes) {
+      record.problem = fmt::format("the record is larger than {}MiB", kMaxRecordBytes >> 20);
       record.text.resize(80);
     }
     on_record(std::move(record));

@@ -1,4 +1,4 @@
-// From text to records: where they end, and what they say. Pure.
+// Splits text into records and parses them. Pure.
 #pragma once
 
 #include <cstdint>
@@ -11,17 +11,17 @@
 
 namespace troupe::data {
 
-inline constexpr std::size_t kMaxRecord = 16 << 20;  // a longer one is broken
-inline constexpr std::size_t kMaxHeaderRow = 20;     // A CSV header must be within this many rows.
+inline constexpr std::size_t kMaxRecordBytes = 16 << 20;  // A longer record is malformed.
+inline constexpr std::size_t kMaxHeaderRow = 20;          // A CSV header must be within this many rows.
 
-// How the records of a file lie in its text.
+// Describes how the records of a file are arranged in its text.
 struct Layout {
   Format format = Format::text;
   Unit unit = Unit::line;
   std::string column;
-  char separator = ',';               // of CSV: between cells
-  std::uint32_t cell = 0, cells = 0;  // the text's place in a row, and how many it has
-  bool is_spaced = false;  // the header has a space behind the separator, so that is no part of a text
+  char separator = ',';               // Between CSV cells.
+  std::uint32_t cell = 0, cells = 0;  // The index of the text's column, and the number of columns.
+  bool is_spaced = false;  // The header has a space after each separator, so that space is not data.
   Quoting quoting = Quoting::automatic;
   bool has_fields = false;         // CSV and JSON give whole JSON objects instead of one column.
   std::vector<std::string> names;  // The CSV columns, from the header or from the settings.
@@ -30,15 +30,15 @@ struct Layout {
 
 struct RawRecord {
   std::string text;
-  std::uint64_t line = 0;  // from 0, in the text that it is from
-  std::string problem;     // not empty: it is broken, and this is what is there
+  std::uint64_t line = 0;  // Starts at 0 in the text that contains the record.
+  std::string problem;     // Unless it is empty, the record is malformed and `text` is its raw content.
 };
 using OnRecord = std::function<void(RawRecord&& record)>;
 
 // Returns whether the first row looks like a CSV header that has the column.
 bool starts_with_header(std::string_view text, const Layout& layout);
-// Of CSV: finds the header, below a title or not, and what separates cells. Gives how long text is up to its
-// end. InvalidArgument: no row has the column.
+// Finds the CSV header, which may be below a title, and the separator. Returns the position after the header.
+// Throws InvalidArgument if no row has the column.
 std::size_t read_header(std::string_view begin, Layout& layout);
 
 // Like read_header(), but for a file whose columns are not known. Skips title rows, which have one cell.
@@ -46,31 +46,30 @@ std::size_t read_any_header(std::string_view begin, Layout& layout);
 // Finds the separator of a CSV file without a header. InvalidArgument: layout.names lacks the column.
 void apply_column_names(std::string_view begin, Layout& layout);
 
-// Where the last record ends that ends in the text; 0: none does.
+// Returns the end of the last complete record, or 0 if there is none.
 std::size_t end_of_records(std::string_view text, const Layout& layout);
-// Of text that begins and ends with a record.
+// The text must begin and end at record boundaries.
 void each_record(std::string_view text, const Layout& layout, const OnRecord& on_record);
 
-// Behind the row that begins there; npos: it does not end in this text. A text that ends ends its last row.
-// One whose quote would swallow the rows behind it ends with its line, and has no cells.
+// Returns the position after the row that starts at `at`, or npos if a quote is still open at the end of the
+// text. A row whose quote would swallow the following rows ends with its line, and has no cells.
 std::size_t read_row(std::string_view text, std::size_t at, const Layout& layout,
                      std::vector<std::string>& cells);
 
-// Returns where a row is cut off that does not end in this text: after the line on which its last cell
-// starts.
+// Returns where to cut off an unterminated row: after the line on which its last cell starts.
 std::size_t end_of_open_row(std::string_view text, std::size_t at, const Layout& layout);
 
-// Of each format.
+// These implement each_record() for one format.
 void each_row(std::string_view text, const Layout& layout, const OnRecord& on_record);
 void each_json_line(std::string_view text, const Layout& layout, const OnRecord& on_record);
 std::size_t end_of_rows(std::string_view text, const Layout& layout);
 
-// The next line, without its end; `at` is behind it then.
+// Returns the next line without its line break, and advances `at` past it.
 std::string_view next_line(std::string_view text, std::size_t& at);
-std::string without_returns(std::string text);  // \n for \r\n
-std::uint64_t lines_in(std::string_view text);  // that end
+std::string without_returns(std::string text);  // Replaces \r\n with \n.
+std::uint64_t lines_in(std::string_view text);  // Counts only complete lines.
 
-// From the end: lines begin with spaces more often than they end so.
+// Scans backward, because lines begin with spaces more often than they end with them.
 inline bool is_blank(std::string_view text) {
   while (!text.empty() && (text.back() == ' ' || (text.back() >= '\t' && text.back() <= '\r')))
     text.remove_suffix(1);

@@ -48,9 +48,9 @@ class S3Bytes final : public Bytes {
  public:
   explicit S3Bytes(const File& file) : file_(file), location_(file.path), objects_(location_.bucket) {}
 
-  std::size_t read(char* to, std::size_t room) override {
+  std::size_t read(char* to, std::size_t max_size) override {
     if (consumed_ == range_.bytes.size() && position_ < file_.size) fetch();
-    std::size_t size = range_.bytes.copy(to, room, consumed_);
+    std::size_t size = range_.bytes.copy(to, max_size, consumed_);
     consumed_ += size;
     position_ += size;
     return size;

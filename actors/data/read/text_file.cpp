@@ -12,7 +12,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kSome = 1 << 16;
+constexpr std::size_t kReadSize = 1 << 16;
 
 std::unique_ptr<Bytes> open_container(Format format, const File& file, const detail::Settings& settings,
                                       std::unique_ptr<Bytes> source) {
@@ -39,7 +39,7 @@ void check_expected_container(const File& file, Format requested, std::optional<
 }  // namespace
 
 TextFile::TextFile(const File& file, const detail::Settings& settings) {
-  auto peeked = std::make_unique<PeekedBytes>(open_decompressed(file), kSome);
+  auto peeked = std::make_unique<PeekedBytes>(open_decompressed(file), kReadSize);
   container_ = detect_container(peeked->head());
   bytes_ = std::move(peeked);
   if (container_) {
@@ -47,7 +47,7 @@ TextFile::TextFile(const File& file, const detail::Settings& settings) {
     bytes_ = open_container(*container_, file, settings, std::move(bytes_));
     return;
   }
-  const std::string begin = bytes_->read_up_to(kSome);
+  const std::string begin = bytes_->read_up_to(kReadSize);
   const std::string& encoding = settings.encoding;
   text::Encoding found = text::detect_encoding(begin);
   bool has_known_encoding = found.bom_size > 0 || !found.name.empty() || !encoding.empty();
@@ -64,7 +64,7 @@ TextFile::TextFile(const File& file, const detail::Settings& settings) {
   std::size_t first_return = begin_.find('\r');
   has_old_lines_ =
       begin_.find('\n') == begin_.npos && first_return != begin_.npos &&
-      (begin.size() < kSome || first_return + 1 < begin_.size());  // or its \n may be still to come
+      (begin.size() < kReadSize || first_return + 1 < begin_.size());  // A \n may follow in the next read.
   if (has_old_lines_) std::replace(begin_.begin(), begin_.end(), '\r', '\n');
 }
 
@@ -80,7 +80,7 @@ bool TextFile::read(std::string& to) {
     return true;
   }
   // Full reads make the boundaries of the parts independent of how the source delivers its bytes.
-  std::string some = bytes_->read_up_to(kSome);
+  std::string some = bytes_->read_up_to(kReadSize);
   take(some, to);
   return !some.empty() || (converter_ && converter_->finish(to));
 }

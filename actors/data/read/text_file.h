@@ -1,5 +1,4 @@
-// The text of a file in UTF-8, with \n at the ends of lines or \r\n. A container such as Parquet gives JSON
-// Lines.
+// Reads a file as UTF-8 text whose lines end with \n or \r\n. A container such as Parquet gives JSON Lines.
 //
 // The reader owns it and uses it from one thread. Errors: as Bytes; InvalidArgument if the file is not text.
 #pragma once
@@ -21,8 +20,8 @@ class TextFile {
   const std::optional<Format>& container() const { return container_; }
   std::string schema() const { return bytes_->schema(); }
   std::string_view head() const { return begin_; }  // The first text, until read() is called.
-  bool read(std::string& to);                       // appends some more; false: the end
-  // Whether its bytes are the text, but for a mark at their beginning: then it can be read from any line.
+  bool read(std::string& to);                       // Appends more text. Returns false at the end.
+  // Returns whether the stored bytes are the text, apart from a BOM, so that reading can start at any line.
   bool is_plain() const { return bytes_->is_local_file() && !converter_ && !has_old_lines_; }
   std::uint64_t position() const { return bytes_->position(); }
 
@@ -31,9 +30,9 @@ class TextFile {
 
   std::unique_ptr<Bytes> bytes_;
   std::optional<Format> container_;
-  std::string begin_;  // was read already
+  std::string begin_;  // Text that has been read ahead.
   std::unique_ptr<text::Converter> converter_;
-  bool has_old_lines_ = false;  // that end with \r alone
+  bool has_old_lines_ = false;  // The lines end with \r alone.
 };
 
 }  // namespace troupe::data

@@ -90,9 +90,9 @@ class WebDataset final : public Container {
       bool is_default_text = !settings_.has_fields && settings_.column == "text" && extension == "txt";
       lines += "," + text::quote_json(is_default_text ? "text" : extension) + ":";
       // A record that exceeds the limit is reported as malformed, so its remaining content is not needed.
-      if (lines.size() <= kMaxRecord && (is_default_text || is_needed(extension)))
+      if (lines.size() <= kMaxRecordBytes && (is_default_text || is_needed(extension)))
         lines += member_as_json(extension,
-                                archive_.read_up_to(std::min<std::uint64_t>(member_->size, kMaxRecord)));
+                                archive_.read_up_to(std::min<std::uint64_t>(member_->size, kMaxRecordBytes)));
       else
         lines += "null";
     }

@@ -48,7 +48,7 @@ class Wet final : public Container {
     while (size > 0) {
       if (at_ == buffer_.size() && !refill()) truncated();
       std::size_t some = std::min<std::uint64_t>(size, buffer_.size() - at_);
-      if (content.size() <= kMaxRecord) content.append(buffer_, at_, some);
+      if (content.size() <= kMaxRecordBytes) content.append(buffer_, at_, some);
       at_ += some;
       size -= some;
     }

@@ -91,14 +91,14 @@ class PoolQueue final : public BlockQueue {
         pool_->with(CallOptions().retries(kMaxRetries)).call<&BatchWorker::run>(std::move(piece.part.text)));
   }
 
-  Block pop(const std::string& place) override {
+  Block pop(const std::string& location) override {
     while (!results_.front().wait_for(std::chrono::milliseconds(100))) report_builder_.tick();
     Future<Block> result = std::move(results_.front());
     results_.pop_front();
     try {
-      return outcome_of(result, place);
+      return outcome_of(result, location);
     } catch (const InvalidArgument& error) {
-      throw_invalid("in the batch of {}: {}", place, error.error().message);
+      throw_invalid("in the batch of {}: {}", location, error.error().message);
     }
   }
 

@@ -34,10 +34,10 @@ Record named_fields(const TokenizeOptions& options) {
 }
 
 // Adds the special tokens that a post-processor puts around a single text.
-void add_post_processor(const Record& processor, Record& facts) {
+void add_post_processor(const Record& processor, Record& info) {
   std::string type = processor.is_null() ? "ByteLevel" : processor.value("type", "");
   if (type == "Sequence") {
-    for (const Record& part : processor.at("processors")) add_post_processor(part, facts);
+    for (const Record& part : processor.at("processors")) add_post_processor(part, info);
   } else if (processor.contains("single")) {
     const char* side = "prefix";
     for (const Record& piece : processor["single"]) {
@@ -45,11 +45,11 @@ void add_post_processor(const Record& processor, Record& facts) {
       if (!piece.contains("SpecialToken")) continue;
       for (const Record& id :
            processor.at("special_tokens").at(piece["SpecialToken"].at("id").get<std::string>()).at("ids"))
-        facts[side].push_back(id);
+        info[side].push_back(id);
     }
   } else if (processor.contains("cls")) {
-    facts["prefix"].push_back(processor["cls"].at(1));
-    facts["suffix"].push_back(processor.at("sep").at(1));
+    info["prefix"].push_back(processor["cls"].at(1));
+    info["suffix"].push_back(processor.at("sep").at(1));
   } else if (type != "ByteLevel") {
     reject_options(fmt::format("the post_processor \"{}\" of tokenizer.json is not supported", type));
   }
@@ -58,20 +58,20 @@ void add_post_processor(const Record& processor, Record& facts) {
 Record describe_file(const std::string& path, std::string& native_json) {
   Tokenizer tokenizer = Tokenizer::load(path);
   native_json = tokenizer.json();
-  Record facts = {{"vocab_size", tokenizer.size()},
-                  {"prefix", Record::array()},
-                  {"suffix", Record::array()},
-                  {"eos", nullptr},
-                  {"pad", nullptr},
-                  {"special_tokens", Record::array()}};
-  add_post_processor(parse_json(native_json).value("post_processor", Record()), facts);
+  Record info = {{"vocab_size", tokenizer.size()},
+                 {"prefix", Record::array()},
+                 {"suffix", Record::array()},
+                 {"eos", nullptr},
+                 {"pad", nullptr},
+                 {"special_tokens", Record::array()}};
+  add_post_processor(parse_json(native_json).value("post_processor", Record()), info);
   try {
-    facts["eos"] = tokenizer.eos_id();
+    info["eos"] = tokenizer.eos_id();
   } catch (const InvalidArgument&) {  // The caller checks whether it needs the token.
   }
   for (const char* name : {"[PAD]", "<pad>"})
-    if (auto id = tokenizer.find(name)) facts["pad"] = *id;
-  return facts;
+    if (auto id = tokenizer.find(name)) info["pad"] = *id;
+  return info;
 }
 
 Record describe_model(const std::string& name, std::string& native_json) {
@@ -108,10 +108,10 @@ ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options) {
   std::string location = locate_tokenizer(options.tokenizer);
   ResolvedTokenizer resolved;
   bool is_file = fs::is_regular_file(location);
-  Record facts = is_file ? describe_file(location, resolved.native_json)
-                         : describe_model(location, resolved.native_json);
-  const Record eos = facts["eos"];
-  Record suffix = facts["suffix"];
+  Record info = is_file ? describe_file(location, resolved.native_json)
+                        : describe_model(location, resolved.native_json);
+  const Record eos = info["eos"];
+  Record suffix = info["suffix"];
   std::size_t kept_suffix = suffix.size();
   if (options.append_eos.value_or(suffix.empty()) && (suffix.empty() || suffix.back() != eos)) {
     if (eos.is_null()) reject_options(fmt::format("{} has no EOS token; set append_eos to false", location));
@@ -119,26 +119,24 @@ ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options) {
     kept_suffix = 0;
   }
   std::size_t max_length = options.packing == Packing::concatenate ? 0 : options.length;
-  if (std::size_t special = facts["prefix"].size() + suffix.size(); max_length > 0 && max_length <= special)
+  if (std::size_t special = info["prefix"].size() + suffix.size(); max_length > 0 && max_length <= special)
     reject_options(
         fmt::format("length must exceed the {} special tokens around a text, got {}", special, max_length));
-  if (!options.messages.empty() && options.chat_template.empty() && !facts.value("has_chat_template", true))
+  if (!options.messages.empty() && options.chat_template.empty() && !info.value("has_chat_template", true))
     reject_options(fmt::format("{} has no chat template; set chat_template", location));
 
-  resolved.vocab_size = facts["vocab_size"];
-  resolved.padding = !facts["pad"].is_null() ? facts["pad"].get<Token>()
-                     : eos.is_null()         ? 0
-                                             : eos.get<Token>();
+  resolved.vocab_size = info["vocab_size"];
+  resolved.padding = !info["pad"].is_null() ? info["pad"].get<Token>() : eos.is_null() ? 0 : eos.get<Token>();
   resolved.description = {
       {"tokenizer", location}, {"vocab_size", resolved.vocab_size}, {"eos", eos}, {"pad", resolved.padding}};
-  if (!is_file) resolved.description["fingerprint"] = facts["fingerprint"];
+  if (!is_file) resolved.description["fingerprint"] = info["fingerprint"];
   Record settings = resolved.description;
   settings.update({{"native", Hash().add(resolved.native_json).end()},
                    {"fields", fields},
-                   {"prefix", facts["prefix"]},
+                   {"prefix", info["prefix"]},
                    {"suffix", suffix},
                    {"kept_suffix", kept_suffix},
-                   {"special_tokens", facts["special_tokens"]},
+                   {"special_tokens", info["special_tokens"]},
                    {"max_length", max_length},
                    {"overflow", options.overflow},
                    {"chat_template", options.chat_template},

@@ -213,7 +213,7 @@ StreamPointer read_and_process(const detail::RecordPipeline& pipeline, StagePlan
 StreamPointer process_in_workers(StreamPointer input, StagePlan stage, double cpus) {
   const detail::RecordStep& first = stage.plan.record_steps.front();
   if (first.runs_on_pool) {
-    Grouper batches(std::move(input), parse_json(first.settings).at("batch_size"), kMaxRecord);
+    Grouper batches(std::move(input), parse_json(first.settings).at("batch_size"), kMaxRecordBytes);
     return std::make_unique<WorkerStage>(std::move(batches), make_pool_queue(first, stage.report_builder),
                                          stage);
   }

@@ -4,7 +4,7 @@
 
 namespace troupe::data {
 
-// Best fit: the fullest open row that has enough room.
+// Best fit: the fullest open row that has enough space.
 std::size_t ExamplePacker::row_for(std::size_t tokens) {
   auto used = [](const ExampleRow& row) { return row.tokens.size(); };
   auto fit = [&](const ExampleRow& row) { return used(row) + tokens <= length_ ? used(row) : 0; };

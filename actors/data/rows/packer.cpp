@@ -23,7 +23,7 @@ void Packer::finish() { fill_up(); }
 RowList Packer::take() {
   RowList rest{rows_.length, {}, {}};
   auto full = rows_.tokens.begin() + static_cast<std::ptrdiff_t>(rows_.size() * rows_.length);
-  rest.tokens.reserve(rows_.tokens.size() + rows_.length);  // the next ones are about as many
+  rest.tokens.reserve(rows_.tokens.size() + rows_.length);  // The next batch is about as large.
   rest.tokens.assign(full, rows_.tokens.end());
   rows_.tokens.erase(full, rows_.tokens.end());
   return std::exchange(rows_, std::move(rest));

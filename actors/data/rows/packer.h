@@ -1,4 +1,4 @@
-// Texts of tokens become rows of one length. Pure.
+// Packs tokenized texts into rows of one length. Pure.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,7 @@
 
 namespace troupe::data {
 
-// Rows of one length, one after the other, and how many tokens of each are of texts.
+// Concatenated rows of one length, with the number of tokens in each that are not padding.
 struct RowList {
   std::uint32_t length = 0;
   std::vector<Token> tokens;
@@ -20,12 +20,12 @@ struct RowList {
 
 class Packer {
  public:
-  // `pads`: each text begins a row; else it goes on in the last one. `end` comes behind each text.
+  // With `pads`, each text starts a new row. Otherwise, texts are concatenated. `end` follows each text.
   Packer(std::uint32_t length, Token end, bool pads) : end_(end), pads_(pads), rows_{length, {}, {}} {}
   void add(std::span<const Token> text);
-  void finish();                                                      // the last row has what is left
-  std::size_t tokens() const { return rows_.size() * rows_.length; }  // in the rows that are full
-  // The rows that are full; they are the caller's now.
+  void finish();                                                      // Puts the remainder in a last row.
+  std::size_t tokens() const { return rows_.size() * rows_.length; }  // Counts only full rows.
+  // Removes and returns the full rows.
   RowList take();
 
  private:

@@ -1,4 +1,4 @@
-// <troupe/data.h>: rows, kept or as they come, and batches of them.
+// <troupe/data.h>: cached and streamed rows, and their batches.
 #include <algorithm>
 #include <memory>
 #include <optional>
@@ -31,18 +31,18 @@ std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokenizer)
   return hash.add(tokenizer.json()).end();
 }
 
-// Gives the texts of a chain as rows.
+// Packs the texts of a pipeline into rows.
 class RowFlow {
  public:
   RowFlow(Flow& flow, Packer packer) : flow_(flow), packer_(std::move(packer)) {}
-  // Some more; empty at the end.
+  // Returns more rows, or none at the end.
   RowList next() {
-    while (!is_over_ && packer_.tokens() < kSomeTokens) {
+    while (!is_over_ && packer_.tokens() < kTokensPerCall) {
       if (text_ < block_.ends.size()) {
         std::uint64_t begin = text_ == 0 ? 0 : block_.ends[text_ - 1];
         packer_.add(std::span(block_.tokens).subspan(begin, block_.ends[text_++] - begin));
       } else if (packer_.tokens() > 0) {
-        break;  // the next block may take long
+        break;  // The next block may take a long time.
       } else if (auto block = flow_.next()) {
         block_ = std::move(*block);
         text_ = 0;
@@ -55,12 +55,12 @@ class RowFlow {
   }
 
  private:
-  static constexpr std::size_t kSomeTokens = 1 << 14;  // a whole block of short texts, padded, has gigabytes
+  static constexpr std::size_t kTokensPerCall = 1 << 14;  // A padded block could take gigabytes.
 
   Flow& flow_;
   Packer packer_;
   Block block_;
-  std::size_t text_ = 0;  // the next of it
+  std::size_t text_ = 0;  // The index of the next text in the block.
   bool is_over_ = false;
 };
 
@@ -149,9 +149,9 @@ struct Batches::Iterator::State {
   std::uint32_t size;
   std::uint64_t seed, number = 0;
   std::optional<Prepared> prepared;
-  std::optional<Flow> blocks;  // else
+  std::optional<Flow> blocks;  // Used if the dataset is not prepared.
   std::optional<RowFlow> flow;
-  RowList rest;  // that has come, from `at` on
+  RowList rest;  // The rows from `at` on have not been returned yet.
   std::size_t at = 0;
   bool is_over = false;
   Batch batch;

@@ -23,7 +23,7 @@ class BlockQueue {
   virtual std::size_t workers() = 0;  // Returns how many pieces can be processed at a time.
   std::size_t window() { return 2 * workers() + 2; }
   virtual void push(Piece piece) = 0;
-  virtual Block pop(const std::string& place) = 0;  // `place` describes the oldest piece in errors.
+  virtual Block pop(const std::string& location) = 0;  // `location` describes the oldest piece in errors.
 };
 
 // Runs each piece as a remote function that reserves `cpus`. The report builder must outlive the queue.

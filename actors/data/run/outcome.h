@@ -1,4 +1,4 @@
-// What has become of a piece of a file elsewhere, as if it had been done here. Any thread; it waits.
+// Waits for a remote result, and throws its errors as if the work had run locally. Any thread.
 #pragma once
 
 #include <string>
@@ -10,16 +10,16 @@ namespace troupe::data {
 
 inline constexpr int kMaxRetries = 10;  // Of work whose process dies.
 
-// Errors of the library keep their kind; a death names the place.
+// Errors of the library keep their kind. The error for a dead worker names `location`.
 template <class R>
-R outcome_of(Future<R>& future, const std::string& place) {
+R outcome_of(Future<R>& future, const std::string& location) {
   try {
     return future.get();
   } catch (const ActorError& thrown) {
     if (thrown.error().cause) throw_failure(*thrown.error().cause);
     throw;
   } catch (const ActorDied& died) {
-    throw_failure(Error(ErrorKind::actor_died, "every worker that processed " + place +
+    throw_failure(Error(ErrorKind::actor_died, "every worker that processed " + location +
                                                    " died; test the pipeline's functions on those records")
                       .because(died.error()));
   }

@@ -1,4 +1,4 @@
-// How many files are unpacked at a time: more while the steps wait for them, fewer while they do not. Pure.
+// Decides how many files are decompressed at once: more while the steps wait, otherwise fewer. Pure.
 #pragma once
 
 #include <algorithm>
@@ -8,13 +8,13 @@ namespace troupe::data {
 
 class Pace {
  public:
-  // Parts that a reader is asked for: of the file whose turn it is, and of one behind it.
-  static constexpr std::size_t kAheadInTurn = 2, kAheadBehind = 16;
+  // The parts that are requested in advance, for the current file and for each later file.
+  static constexpr std::size_t kAheadInCurrentFile = 2, kAheadInLaterFile = 16;
 
   void took_part(bool has_waited, std::size_t max) {
     in_time_ = has_waited ? 0 : in_time_ + 1;
     if (has_waited) ++readers_;
-    if (in_time_ > readers_ * kAheadBehind) {  // more than they can have had in store
+    if (in_time_ > readers_ * kAheadInLaterFile) {  // This is more than they could have read ahead.
       in_time_ = 0;
       --readers_;
     }
@@ -23,7 +23,7 @@ class Pace {
   std::size_t readers() const { return readers_; }
 
  private:
-  std::size_t readers_ = 1, in_time_ = 0;  // parts in a row
+  std::size_t readers_ = 1, in_time_ = 0;  // in_time_ counts consecutive parts that needed no wait.
 };
 
 }  // namespace troupe::data

@@ -1,6 +1,6 @@
-// The actor that reads files which have to be read from their beginning: packed ones, CSV, other encodings.
+// The actor that reads files which must be read sequentially: compressed files, CSV and other encodings.
 //
-// Owner: the sources. It may restart: then it reads the file again, up to the part that is wanted.
+// Owner: Sources. After a restart, it reads the file again up to the requested part.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@ namespace troupe::data {
 
 class Reader {
  public:
-  // The part of that number. Whoever asks for one after the other gets each at once.
+  // Returns the part with that number. Consecutive requests do not read the file again.
   Part read(const File& file, const detail::Settings& settings, std::uint64_t number);
 
  private:

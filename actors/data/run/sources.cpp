@@ -10,7 +10,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMaxLanes = 64;  // files that are looked at
+constexpr std::size_t kMaxLanes = 64;  // The limit on open files.
 
 }  // namespace
 
@@ -45,13 +45,13 @@ std::uint64_t Sources::bytes() const {
 }
 
 void Sources::ask(Lane& lane) {
-  std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInTurn : Pace::kAheadBehind;
+  std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInCurrentFile : Pace::kAheadInLaterFile;
   while (lane.coming.size() < ahead)
     lane.coming.push_back(lane.reader.with(CallOptions().retries(kMaxRetries))
                               .call<&Reader::read>(lane.input->file, settings_, lane.next_request++));
 }
 
-void Sources::look_ahead() {
+void Sources::read_ahead() {
   auto busy = static_cast<std::size_t>(std::ranges::count_if(lanes_, &Lane::has_reader));
   while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMaxLanes))) {
     Lane& lane = lanes_.emplace_back();
@@ -103,7 +103,7 @@ void Sources::take(Lane& lane, std::size_t max, Next& next) {
 }
 
 std::optional<Sources::Next> Sources::next(std::size_t max) {
-  look_ahead();
+  read_ahead();
   if (lanes_.empty()) return std::nullopt;
   Lane& lane = lanes_.front();
   Next next{&lane.input->file, lane.next_piece++};

@@ -1,7 +1,7 @@
-// The pieces of all files, in their order. Several files are read ahead, more of them when whoever works on
-// the pieces has to wait for the readers.
+// Returns the pieces of all input files in order. It reads several files ahead, and more of them if the
+// consumer has to wait for the readers.
 //
-// Owner: the flow. Thread: one at a time. Errors: as Parts; of readers.
+// Owner: SourceBlocks. Thread: one at a time. Errors: those of Parts and of the reader actors.
 #pragma once
 
 #include <cstdint>
@@ -42,14 +42,14 @@ class Sources {
     std::uint64_t number = 0;    // Of the piece in its file.
     bool is_done = false;        // Progress covers it, and the members below are not set.
     Piece piece;
-    std::uint64_t bytes = 0;  // of the file, that are dealt with after it
+    std::uint64_t bytes = 0;  // The bytes of the file that are consumed after this piece.
     bool ends_file = false;
     bool is_damaged = false;
   };
-  // Waits until it is read. `most`: readers that may be at work.
+  // Waits until the next piece has been read. `max` limits the number of active readers.
   std::optional<Next> next(std::size_t max);
   std::size_t readers() const { return pace_.readers(); }
-  std::uint64_t bytes() const;  // of all files
+  std::uint64_t bytes() const;  // Returns the total size of the files.
   const std::map<Format, std::size_t>& files_by_format() const { return files_by_format_; }
   // Returns the errors of the damaged files that were skipped since the last call.
   std::vector<std::string> take_damaged_files() { return std::exchange(damaged_, {}); }
@@ -71,7 +71,7 @@ class Sources {
   };
   // Records the error if damaged files may be skipped, and throws it otherwise.
   void skip_damaged(const InvalidArgument& error);
-  void look_ahead();
+  void read_ahead();
   void ask(Lane& lane);
   void cut(const Lane& lane, Next& next) const;
   void take(Lane& lane, std::size_t max, Next& next);

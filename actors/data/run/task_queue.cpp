@@ -43,14 +43,14 @@ class TaskQueue final : public BlockQueue {
     tasks_.push_back({std::move(piece), std::move(result)});
   }
 
-  Block pop(const std::string& place) override {
+  Block pop(const std::string& location) override {
     await_oldest();
     Task task = std::move(tasks_.front());
     tasks_.pop_front();
-    Worked worked = outcome_of(task.result, place);
+    Worked worked = outcome_of(task.result, location);
     if (!worked.is_too_large) return std::move(worked.block);
     auto stored = submit<&work_large>(task.is_reserved ? reserved_ : unreserved_, plan_, task.piece);
-    return *outcome_of(stored, place).get();
+    return *outcome_of(stored, location).get();
   }
 
  private:

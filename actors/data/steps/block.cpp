@@ -16,7 +16,7 @@ namespace {
 Block block_of_text(const Plan& plan, std::string_view text, const Layout& layout, bool tries_each) {
   std::optional<Tokeniser> tokenizer;
   if (plan.tokenizer) tokenizer.emplace(tokenizer_of(plan.tokenizer));
-  // One look at all of it spares one at each record; but JSON can spell a byte 0.
+  // Checking the whole text saves a check of each record. But JSON can escape a null byte.
   bool are_texts = layout.format != Format::json_lines && is_utf8(text) && text.find('\0') == text.npos;
   Steps steps(plan.steps, are_texts, tries_each && tokenizer ? &*tokenizer : nullptr);
   auto finished = [&](Block block) {
@@ -44,7 +44,7 @@ Block block_of_text(const Plan& plan, std::string_view text, const Layout& layou
 Block process_texts(const Plan& plan, std::string_view text, const Layout& layout) {
   try {
     return block_of_text(plan, text, layout, false);
-  } catch (const InvalidArgument&) {  // the tokeniser gets all texts at once, and fails on one of them
+  } catch (const InvalidArgument&) {  // The tokenizer takes all texts at once, so retry to find the bad one.
     return block_of_text(plan, text, layout, true);
   }
 }
@@ -64,12 +64,12 @@ Block block_of(const Plan& plan, const Piece& piece) {
 }
 
 bool fits_a_message(const Block& block) {
-  constexpr std::size_t kMax = 56 << 20;  // of 64 MiB
+  constexpr std::size_t kMaxBlockBytes = 56 << 20;  // A message has at most 64 MiB.
   std::size_t size = block.text.size() + std::span(block.tokens).size_bytes() +
                      std::span(block.digests).size_bytes() + 2 * std::span(block.ends).size_bytes();
   size += block.loss_mask.size() + std::span(block.origins).size_bytes();
   for (const BrokenRecord& one : block.broken) size += sizeof one + one.problem.size() + one.text.size();
-  return size < kMax;
+  return size < kMaxBlockBytes;
 }
 
 }  // namespace
@@ -92,7 +92,7 @@ Worked work(const Plan& plan, const Piece& piece) {
   return {std::move(block), false};
 }
 
-// A function of its own, so that it runs again when the object is lost.
+// This is a separate remote function, so that it runs again if the object is lost.
 ObjectRef<Block> work_large(const Plan& plan, const Piece& piece) { return put(block_of(plan, piece)); }
 
 }  // namespace troupe::data

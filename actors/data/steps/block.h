@@ -1,6 +1,5 @@
-// What is done with a piece of a file, wherever there is room: all steps of a chain at once. What a step says
-// of a text depends on that alone, so duplicates may be left out behind all steps, where all texts come
-// together.
+// Applies all steps of a pipeline to one piece of a file, in any worker. The result of a step depends only on
+// its text, so duplicates can be dropped after all steps, when the blocks are collected.
 #pragma once
 
 #include <cstdint>
@@ -17,14 +16,14 @@ namespace troupe::data {
 
 struct Plan {
   std::vector<detail::Step> steps;
-  ObjectRef<std::string> tokenizer;              // its JSON; of nothing: texts stay texts
-  int threads = 1;                               // that share a piece
+  ObjectRef<std::string> tokenizer;              // Its JSON. If it is empty, the texts are not tokenized.
+  int threads = 1;                               // The threads that share a piece.
   std::vector<detail::RecordStep> record_steps;  // These replace `steps` if the records have fields.
 };
 
 struct Piece {
   std::string path;
-  std::uint64_t begin = 0, end = 0;  // of a file that is cut anywhere; else 0, and the text is in `part`
+  std::uint64_t begin = 0, end = 0;  // The range in a splittable file. Otherwise 0, and `part` has the text.
   Part part;
 };
 
@@ -33,17 +32,17 @@ struct Origin {
   std::uint64_t line = 0;  // Starts at 0. A worker gives the line in its piece.
 };
 
-// The texts of a piece, one after the other.
+// The concatenated texts of a piece.
 struct Block {
   std::string text;
   std::vector<Token> tokens;
-  std::vector<std::uint64_t> ends;  // of each text in these
-  // Deduplicator::width() for each text. One that a later step has left out is here too, without its words:
-  // others may be like it.
+  std::vector<std::uint64_t> ends;  // The end offset of each text.
+  // Deduplicator::width() digests for each text. A text that a later step has dropped keeps its digests,
+  // because other texts may duplicate it.
   std::vector<Digest> digests;
-  std::vector<std::uint32_t> left_out;  // which those are
+  std::vector<std::uint32_t> left_out;  // The indices of those dropped texts.
   std::uint64_t records = 0, filtered = 0, lines = 0;
-  std::vector<BrokenRecord> broken;  // with the line in the piece
+  std::vector<BrokenRecord> broken;  // Their lines are relative to the piece.
   std::uint64_t input_bytes = 0;
   bool ends_file = false;
   std::vector<std::string> warnings;
@@ -64,7 +63,7 @@ struct Worked {
 // Returns the parsed tokenizer. The last one is cached. Thread-safe.
 Tokeniser tokenizer_of(const ObjectRef<std::string>& json);
 
-// Thread: any. Errors: what is wrong with the file or the tokeniser.
+// Any thread. Throws the errors of the file and of the tokenizer.
 Worked work(const Plan& plan, const Piece& piece);
 ObjectRef<Block> work_large(const Plan& plan, const Piece& piece);
 

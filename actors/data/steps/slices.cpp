@@ -8,7 +8,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kSlicesOfThread = 8;  // records differ in what they cost
+constexpr std::size_t kSlicesOfThread = 8;  // Records differ in cost.
 
 void append(Block& to, const Block& more) {
   std::uint64_t before = to.ends.empty() ? 0 : to.ends.back();
@@ -27,7 +27,7 @@ void append(Block& to, const Block& more) {
 
 Block in_slices(std::span<RawRecord> records, int threads,
                 const std::function<Block(std::span<RawRecord>)>& work) {
-#ifdef __SANITIZE_THREAD__  // libtbb is built without the sanitizer, which would take its tasks for races
+#ifdef __SANITIZE_THREAD__  // libtbb is built without the sanitizer, which would report false races.
   threads = 1;
 #endif
   std::vector<Block> slices(kSlicesOfThread * static_cast<std::size_t>(threads));

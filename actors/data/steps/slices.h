@@ -1,5 +1,4 @@
-// The records of a piece on several threads (oneTBB). Any thread, which takes part; errors are those of
-// `work`.
+// Processes a piece on several threads (oneTBB), including the caller's. Any thread. Errors: those of `work`.
 #pragma once
 
 #include <functional>
@@ -9,7 +8,7 @@
 
 namespace troupe::data {
 
-// The same block as `work` makes of all records at once.
+// Returns the same block as one call of `work` with all records would.
 Block in_slices(std::span<RawRecord> records, int threads,
                 const std::function<Block(std::span<RawRecord>)>& work);
 

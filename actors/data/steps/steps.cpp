@@ -44,7 +44,7 @@ inline bool Steps::is_wanted(std::string& text) {
 inline void Steps::add(Block& out) {
   out.ends.push_back(out.text.size());
   if (width_ == 0) return;
-  digests_.resize(width_);  // zeros for steps that it did not come to
+  digests_.resize(width_);  // Steps that the text did not reach get zeros.
   out.digests.insert(out.digests.end(), digests_.begin(), digests_.end());
   digests_.clear();
 }

@@ -1,6 +1,6 @@
-// The steps of a chain, taken with one record after the other.
+// Applies the steps of a pipeline to one record at a time.
 //
-// Owner and thread: whoever makes a block. What a step throws makes its record a broken one.
+// The caller owns it, on one thread. An exception from a step marks the record as malformed.
 #pragma once
 
 #include <cstddef>
@@ -13,10 +13,10 @@ namespace troupe::data {
 
 class Steps {
  public:
-  // `are_texts`: all records are known to be UTF-8 without a byte 0. `tried`, if any, is the last step: what
-  // it cannot take is broken.
+  // `are_texts` is true if all records are known to be UTF-8 without null bytes. If `tried` is set, it
+  // encodes each result, and a record that it rejects is malformed.
   Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried);
-  void take(RawRecord& record, Block& out);  // as text
+  void take(RawRecord& record, Block& out);  // Appends the result as text.
 
  private:
   bool is_wanted(std::string& text);
@@ -29,7 +29,7 @@ class Steps {
   std::vector<Step> steps_;
   bool are_texts_;
   const Tokeniser* tried_;
-  std::size_t width_ = 0;  // digests of a text
+  std::size_t width_ = 0;  // The digests per text.
   std::vector<Digest> digests_;
 };
 

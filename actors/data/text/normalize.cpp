@@ -67,7 +67,7 @@ std::string tidy(std::string_view text) {
       is_ascii(text) ? std::string(text) : normal_form(without_zero_width_spaces(text), "NFC");
   std::string out;
   out.reserve(whole.size());
-  std::size_t lines = 0;  // that have ended since the last word
+  std::size_t lines = 0;  // The line breaks since the last word.
   bool has_space = false;
   for (std::string_view rest = whole; !rest.empty();) {
     if (std::size_t space = space_at(rest); space > 0) {

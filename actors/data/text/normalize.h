@@ -1,4 +1,4 @@
-// Text in one of its normal forms, and without white space that says nothing. Pure.
+// Unicode and whitespace normalization. Pure.
 #pragma once
 
 #include <string>
@@ -6,12 +6,12 @@
 
 namespace troupe::data {
 
-// NFC, NFD, NFKC or NFKD (Unicode Standard Annex 15) of UTF-8; false: there is no form of that name.
+// Returns whether the name is NFC, NFD, NFKC or NFKD (Unicode Standard Annex 15).
 bool knows_normal_form(std::string_view name);
 std::string normal_form(std::string_view text, std::string_view name);
 
-// NFC; spaces and tabs of all kinds become one space and none at the ends of lines, several empty lines one.
-// Zero-width spaces (U+200B and U+FEFF) are removed.
+// Applies NFC, collapses each run of spaces and tabs of any kind to one space, trims each line, and collapses
+// runs of empty lines. Zero-width spaces (U+200B and U+FEFF) are removed.
 std::string tidy(std::string_view text);
 
 }  // namespace troupe::data

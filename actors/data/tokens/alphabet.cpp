@@ -7,7 +7,7 @@ namespace troupe::data {
 namespace {
 
 constexpr std::uint32_t kFirstMoved = 256;
-constexpr std::size_t kCharacters = 324;  // the bytes that can be seen, and 68 others behind them
+constexpr std::size_t kCharacters = 324;  // 256, plus substitutes for the 68 unprintable bytes.
 
 constexpr bool is_seen(std::uint32_t byte) {
   return (byte >= 0x21 && byte <= 0x7E) || (byte >= 0xA1 && byte <= 0xAC) || byte >= 0xAE;

@@ -1,5 +1,4 @@
-// Bytes as tokenizer.json writes them: each as a character that can be seen (OpenAI's GPT-2, encoder.py).
-// Pure.
+// Maps each byte to a printable character, as tokenizer.json does (OpenAI's GPT-2, encoder.py). Pure.
 #pragma once
 
 #include <optional>
@@ -9,7 +8,7 @@
 namespace troupe::data {
 
 std::string written(std::string_view bytes);
-// None: a character stands for no byte.
+// Returns nothing if a character represents no byte.
 std::optional<std::string> bytes_of(std::string_view written);
 
 }  // namespace troupe::data

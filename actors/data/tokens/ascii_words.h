@@ -1,5 +1,4 @@
-// The words of GPT-2's expression (kWords) where they are ASCII, 64 bytes at a time with a bit for each.
-// Pure.
+// Splits ASCII text as GPT-2's expression (kWords) does, 64 bytes at a time with one bit per byte. Pure.
 #pragma once
 
 #include <bit>
@@ -30,7 +29,7 @@ inline std::uint64_t bits_of(Sixteen bytes) {
 
 struct Kinds {
   std::uint64_t letter = 0, digit = 0, space = 0, white = 0;
-  std::uint64_t hard = 0;  // beyond ASCII, or an apostrophe, which may begin an ending
+  std::uint64_t hard = 0;  // Non-ASCII bytes, and apostrophes, which may start a contraction.
 };
 
 inline Kinds kinds_of(const char* window) {
@@ -51,8 +50,8 @@ inline Kinds kinds_of(const char* window) {
 
 }  // namespace ascii
 
-// A bit for each place where one of the text's first words ends, as far as no hard byte has a say. The text
-// is not empty, and memory may be read up to `limit`.
+// Returns a bit for the end of each leading word whose end does not depend on a `hard` byte. The text must
+// not be empty, and memory may be read up to `limit`.
 inline std::uint64_t ends_of_ascii_words(std::string_view text, const char* limit) {
   using ascii::kWindow;
   const char* window = text.data();
@@ -66,7 +65,7 @@ inline std::uint64_t ends_of_ascii_words(std::string_view text, const char* limi
   std::uint64_t end = text.size() < kWindow ? std::uint64_t{1} << text.size() : 0, inside = end - 1;
   std::uint64_t white = is.white | ~inside, hard = is.hard & inside;
   std::uint64_t changes = (is.letter ^ is.letter << 1) | (is.digit ^ is.digit << 1) | (white ^ white << 1);
-  // The last of several spaces is the next word's.
+  // The last of several spaces belongs to the next word.
   std::uint64_t begins = (changes & ~(is.space << 1)) | (white & ~white >> 1);
   begins &= inside & ~std::uint64_t{1};
   if (hard == 0) return begins | end;

@@ -1,7 +1,7 @@
-// The tokens of words that have come before, as most have. When it is full it forgets all: the frequent ones
-// are soon back, and get the best places.
+// Caches the tokens of words. It is cleared when it is full; frequent words return first, and so get the
+// slots with the shortest probes.
 //
-// Owner and thread: one thread, for all its tokenisers. No errors.
+// One thread owns it, and uses it for all of its tokenizers. No errors.
 #pragma once
 
 #include <algorithm>
@@ -15,21 +15,21 @@
 
 namespace troupe::data {
 
-// Of words below `Bytes` bytes, in 2^Bits places.
+// Holds words that are shorter than `Bytes`, in 2^Bits slots.
 template <std::size_t Bytes, unsigned Bits>
 class BpeCache {
  public:
-  using Key = std::array<std::uint64_t, Bytes / 8>;  // the word, zeros, its size
+  using Key = std::array<std::uint64_t, Bytes / 8>;  // The word, zero padding, and the word's size.
   struct alignas(32) Slot {
     Key key{};
     std::uint32_t count : 6 = 0, owner : 26 = 0;
-    std::array<Token, 3> tokens{};  // or where they are, if they are more
+    std::array<Token, 3> tokens{};  // With more tokens, the first element is their offset in more_.
     bool is_free() const { return key.back() == 0; }
   };
 
   static bool takes(std::string_view word) { return word.size() < Bytes; }
 
-  // Memory may be read up to `limit`: a copy of a fixed size has no branch to guess.
+  // Memory may be read up to `limit`, because a copy of a fixed size needs no branch.
   static Key key_of(std::string_view word, const char* limit) {
     Key key{};
     if (limit - word.data() >= static_cast<std::ptrdiff_t>(Bytes)) {
@@ -48,7 +48,7 @@ class BpeCache {
     return key;
   }
 
-  // Where the search for a word begins: the first of a line of the processor's cache.
+  // Returns the first slot to probe, which starts a CPU cache line.
   const Slot* home_of(const Key& key) const {
     std::uint64_t hash = 0;
     for (std::uint64_t part : key) hash = (hash ^ (hash >> 32) ^ part) * 0x9E3779B97F4A7C15U;
@@ -65,7 +65,7 @@ class BpeCache {
     return nullptr;
   }
 
-  // Gives how many tokens it has. `to` has room for `Bytes`.
+  // Returns the number of tokens. `to` must have space for `Bytes` tokens.
   std::size_t copy(const Slot& slot, Token* to) const {
     std::size_t count = slot.count;
     if (count <= slot.tokens.size()) [[likely]]
@@ -90,7 +90,7 @@ class BpeCache {
 
  private:
   static constexpr std::size_t kSlots = std::size_t{1} << Bits, kLine = 64;
-  static constexpr std::size_t kReach = 16;  // of a search; the last word there gives way to a new one
+  static constexpr std::size_t kReach = 16;  // The probe length. A new word can replace the last slot.
   static constexpr std::uint32_t kOwners = (1U << 26) - 1;
   static constexpr auto kMasks = [] {
     std::array<std::uint8_t, 2 * Bytes> all{};
@@ -99,7 +99,7 @@ class BpeCache {
   }();
   alignas(kLine) std::array<Slot, kSlots + kReach> slots_;
   std::array<Token, 380'000> more_{};
-  std::uint32_t words_ = 0, used_ = 0;  // of these two
+  std::uint32_t words_ = 0, used_ = 0;  // The used entries of slots_ and of more_.
 };
 
 }  // namespace troupe::data

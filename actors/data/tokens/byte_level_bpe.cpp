@@ -9,12 +9,12 @@
 
 namespace troupe::data {
 
-ByteLevelBpe::ByteLevelBpe(const std::string& json) : form_(read_config(json)), merger_(form_) {
-  for (const std::string& one : form_.expressions) patterns_.emplace_back(one);
-  for (Token i = 0; i < form_.tokens.size(); ++i) numbers_.emplace(form_.tokens[i], i);
+ByteLevelBpe::ByteLevelBpe(const std::string& json) : config_(read_config(json)), merger_(config_) {
+  for (const std::string& one : config_.expressions) patterns_.emplace_back(one);
+  for (Token i = 0; i < config_.tokens.size(); ++i) numbers_.emplace(config_.tokens[i], i);
   std::string all;
   std::vector<std::string> texts;
-  for (const AddedToken& one : form_.added) {
+  for (const AddedToken& one : config_.added) {
     added_ids_.emplace(one.text, one.token);
     if (!one.is_special && !one.text.empty()) texts.push_back(one.text);
   }
@@ -31,12 +31,12 @@ void ByteLevelBpe::cut(std::string_view text, std::size_t level, std::vector<Tok
 }
 
 void ByteLevelBpe::merge(std::string_view word, std::vector<Token>& to) const {
-  auto whole = form_.takes_whole_words ? numbers_.find(word) : numbers_.end();
+  auto whole = config_.takes_whole_words ? numbers_.find(word) : numbers_.end();
   whole != numbers_.end() ? to.push_back(whole->second) : merger_.encode(word, to);
 }
 
 void ByteLevelBpe::encode_between(std::string_view text, std::vector<Token>& to) const {
-  if (!form_.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, to);
+  if (!config_.begins_with_space || text.empty() || text[0] == ' ') return cut(text, 0, to);
   cut(" " + std::string(text), 0, to);
 }
 
@@ -48,12 +48,12 @@ void ByteLevelBpe::encode_normalized(std::string_view text, std::vector<Token>& 
 }
 
 void ByteLevelBpe::encode(std::string_view text, std::vector<Token>& to) const {
-  const bool is_whole = is_utf8(text);  // Checking each remainder would take quadratic time.
+  const bool is_valid = is_utf8(text);  // Checking each remainder would take quadratic time.
   while (!text.empty()) {
-    std::size_t good = is_whole ? text.size() : text::valid_utf8_prefix(text);
+    std::size_t good = is_valid ? text.size() : text::valid_utf8_prefix(text);
     std::string_view piece = text.substr(0, good);
     std::string normal;
-    for (const std::string& form : form_.normal_forms) piece = normal = normal_form(piece, form);
+    for (const std::string& form : config_.normal_forms) piece = normal = normal_form(piece, form);
     if (!piece.empty()) encode_normalized(piece, to);
     if (good < text.size()) merger_.encode(text.substr(good++, 1), to);
     text.remove_prefix(good);
@@ -66,7 +66,7 @@ void ByteLevelBpe::encode(std::string_view texts, std::span<std::uint64_t> ends,
     return end < texts.size() && (texts[end] & 0xC0) == 0x80;
   };
   bool has_only_words =
-      patterns_.size() == 1 && !added_ && !form_.begins_with_space && form_.normal_forms.empty();
+      patterns_.size() == 1 && !added_ && !config_.begins_with_space && config_.normal_forms.empty();
   if (has_only_words && is_utf8(texts) && std::none_of(ends.begin(), ends.end(), splits_a_character))
     return words_.encode(texts, ends, patterns_[0], to);
   std::uint64_t begin = 0;

@@ -27,7 +27,7 @@ class ByteLevelBpe {
   void encode(std::string_view text, std::vector<Token>& to) const;
   void encode(std::string_view texts, std::span<std::uint64_t> ends, std::vector<Token>& to) const;
   std::optional<Token> find(std::string_view text) const;
-  const TokenizerConfig& form() const { return form_; }
+  const TokenizerConfig& form() const { return config_; }
 
  private:
   void cut(std::string_view text, std::size_t level, std::vector<Token>& to) const;
@@ -35,7 +35,7 @@ class ByteLevelBpe {
   void encode_between(std::string_view text, std::vector<Token>& to) const;
   void encode_normalized(std::string_view text, std::vector<Token>& to) const;
 
-  TokenizerConfig form_;
+  TokenizerConfig config_;
   Merger merger_;
   std::vector<Pattern> patterns_;
   std::optional<Pattern> added_;

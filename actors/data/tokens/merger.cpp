@@ -23,19 +23,19 @@ std::uint32_t min_of(Four all) {
 
 struct MergePart {
   Token token;
-  std::int32_t before, after;  // its neighbours; itself: it is part of another now
+  std::int32_t before, after;  // The neighbors. A part that has been merged away points to itself.
 };
 
 struct Candidate {
   std::uint32_t rank;
-  std::int32_t place;
+  std::int32_t probe;
   Token left, right, made;
-  bool operator<(const Candidate& other) const {  // the top of a heap is the earliest
-    return rank != other.rank ? rank > other.rank : place > other.place;
+  bool operator<(const Candidate& other) const {  // The top of the heap is the earliest merge.
+    return rank != other.rank ? rank > other.rank : probe > other.probe;
   }
 };
 
-// Kept for the next word.
+// Buffers that are reused between words.
 struct Scratch {
   std::vector<MergePart> parts;
   std::vector<Candidate> heap;
@@ -49,59 +49,59 @@ Merger::Merger(const TokenizerConfig& form)
     if (form.tokens[i].size() == 1) bytes_[static_cast<unsigned char>(form.tokens[i][0])] = i;
   std::uint32_t rank = 0;
   for (const Merge& merge : form.merges) {
-    Probe place = place_of(merge.left, merge.right);
-    slots_[place.at] = place.tag | rank++;
+    Probe probe = find_slot(merge.left, merge.right);
+    slots_[probe.at] = probe.tag | rank++;
   }
   for (const auto& left : bytes_)
     for (const auto& right : bytes_) of_bytes_.push_back(left && right ? rank_of(*left, *right) : kRanks);
 }
 
 std::uint64_t Merger::merge_of(Token left, Token right) const {
-  std::uint32_t slot = slots_[place_of(left, right).at];
+  std::uint32_t slot = slots_[find_slot(left, right).at];
   return slot == kFree ? kNone : pair_of(slot & kRanks, merges_[slot & kRanks].made);
 }
 
 inline Merger::Probe Merger::home_of(Token left, Token right) const {
-  std::uint64_t hash = pair_of(left, right) * 0x9E3779B97F4A7C15U;  // only its upper half depends on both
+  std::uint64_t hash = pair_of(left, right) * 0x9E3779B97F4A7C15U;  // Only its upper half depends on both.
   return {hash >> (std::countl_zero(slots_.size()) + 1), static_cast<std::uint32_t>(hash >> 8) & ~kRanks};
 }
 
-Merger::Probe Merger::place_of(Token left, Token right) const {
-  Probe place = home_of(left, right);
-  for (; slots_[place.at] != kFree; place.at = (place.at + 1) & (slots_.size() - 1)) {
-    std::uint32_t rank = slots_[place.at] ^ place.tag;
+Merger::Probe Merger::find_slot(Token left, Token right) const {
+  Probe probe = home_of(left, right);
+  for (; slots_[probe.at] != kFree; probe.at = (probe.at + 1) & (slots_.size() - 1)) {
+    std::uint32_t rank = slots_[probe.at] ^ probe.tag;
     if (rank <= kRanks && merges_[rank].left == left && merges_[rank].right == right) break;
   }
-  return place;
+  return probe;
 }
 
 std::uint32_t Merger::rank_of(Token left, Token right) const {
-  return slots_[place_of(left, right).at] & kRanks;
+  return slots_[find_slot(left, right).at] & kRanks;
 }
 
-// By the tags of eight slots alone: without a branch that waits for memory.
+// Compares only the tags of eight slots, which avoids a branch that waits for memory.
 inline std::uint32_t Merger::min_rank_of(Token left, Token right) const {
   Probe home = home_of(left, right);
   if (home.at + 8 > slots_.size()) return rank_of(left, right);
   Four first = four_at(&slots_[home.at]), second = four_at(&slots_[home.at + 4]);
   if (min_of((first == -1) | (second == -1)) == 0)
-    return rank_of(left, right);  // none is free: it may lie behind
+    return rank_of(left, right);  // No slot is free, so the pair may be in a later one.
   auto ranks = [&](Four slots) {
     return (slots | ((slots ^ static_cast<int>(home.tag)) >> 24 != 0)) & int{kRanks};
   };
   return min_of(lesser(ranks(first), ranks(second)));
 }
 
-// A look at all pairs costs less than a heap of them.
+// For a short word, scanning all pairs is faster than a heap.
 void Merger::encode_short(std::string_view word, std::vector<Token>& to) const {
   constexpr std::uint32_t kNoPair = kRanks * kShortWord;
   Token tokens[kShortWord];
-  std::uint32_t pairs[kShortWord];  // of each with the next: rank and place, so that the least is due
+  std::uint32_t pairs[kShortWord];  // The rank and position of each adjacent pair. The minimum merges next.
   auto set = [&](std::size_t at, std::uint32_t rank) {
     pairs[at] = static_cast<std::uint32_t>(rank * kShortWord + at);
   };
   std::size_t size = 0, before = 0;
-  std::uint64_t left = 0;  // a bit for each token that is no part of another
+  std::uint64_t left = 0;  // One bit for each token that has not been merged away.
   for (char one : word) {
     auto byte = static_cast<unsigned char>(one);
     if (!bytes_[byte]) continue;
@@ -151,12 +151,12 @@ void Merger::encode(std::string_view word, std::vector<Token>& to) const {
   if (size == 0) return;
   parts.back().after = kNobody;
   auto part = [&](std::int32_t at) -> MergePart& { return parts[static_cast<std::size_t>(at)]; };
-  auto consider = [&](std::int32_t place) {
-    if (place == kNobody || part(place).after == kNobody) return;
-    Token left = part(place).token, right = part(part(place).after).token;
+  auto consider = [&](std::int32_t probe) {
+    if (probe == kNobody || part(probe).after == kNobody) return;
+    Token left = part(probe).token, right = part(part(probe).after).token;
     std::uint64_t merge = merge_of(left, right);
     if (merge == kNone) return;
-    heap.push_back({static_cast<std::uint32_t>(merge >> 32), place, left, right, static_cast<Token>(merge)});
+    heap.push_back({static_cast<std::uint32_t>(merge >> 32), probe, left, right, static_cast<Token>(merge)});
     std::push_heap(heap.begin(), heap.end());
   };
   for (std::int32_t i = 0; i + 1 < size; ++i) consider(i);
@@ -164,16 +164,16 @@ void Merger::encode(std::string_view word, std::vector<Token>& to) const {
     std::pop_heap(heap.begin(), heap.end());
     Candidate best = heap.back();
     heap.pop_back();
-    MergePart& left = part(best.place);
-    if (left.after == best.place || left.after == kNobody || left.token != best.left) continue;
+    MergePart& left = part(best.probe);
+    if (left.after == best.probe || left.after == kNobody || left.token != best.left) continue;
     std::int32_t gone = left.after;
     if (part(gone).token != best.right) continue;
     left.token = best.made;
     left.after = part(gone).after;
     part(gone).after = gone;
-    if (left.after != kNobody) part(left.after).before = best.place;
+    if (left.after != kNobody) part(left.after).before = best.probe;
     consider(left.before);
-    consider(best.place);
+    consider(best.probe);
   }
   for (std::int32_t i = 0; i != kNobody; i = part(i).after) to.push_back(part(i).token);
 }

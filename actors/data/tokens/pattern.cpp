@@ -15,8 +15,8 @@ std::string explain(int error) {
   return reinterpret_cast<const char*>(text);
 }
 
-// Where a match lies: one for each thread, which may use any expression with it.
-pcre2_match_data* place() {
+// Returns this thread's match data, which works with any expression.
+pcre2_match_data* match_data() {
   struct Free {
     void operator()(pcre2_match_data* of) const { pcre2_match_data_free(of); }
   };
@@ -45,11 +45,11 @@ Pattern::Pattern(const std::string& expression) : is_of_words_(expression == kWo
   if (code == nullptr)
     throw_invalid("invalid regular expression {} at offset {}: {}", translated, where, explain(error));
   code_ = std::make_shared<const Code>(code);
-  pcre2_jit_compile(code, PCRE2_JIT_COMPLETE);  // where it cannot, matching takes longer
+  pcre2_jit_compile(code, PCRE2_JIT_COMPLETE);  // If this fails, matching is only slower.
 }
 
 Pattern::Match Pattern::next(std::string_view text, std::size_t from) const {
-  pcre2_match_data* match = place();
+  pcre2_match_data* match = match_data();
   int found = pcre2_match(code_->code, reinterpret_cast<const unsigned char*>(text.data()), text.size(), from,
                           PCRE2_NO_UTF_CHECK, match, nullptr);
   if (found == PCRE2_ERROR_NOMATCH) return {text.size(), text.size()};
@@ -57,7 +57,7 @@ Pattern::Match Pattern::next(std::string_view text, std::size_t from) const {
     throw_invalid("the tokenizer's regular expression failed at byte {} of the text: {}", from,
                   explain(found));
   const std::size_t* at = pcre2_get_ovector_pointer(match);
-  if (at[1] <= at[0])  // it would come again for ever
+  if (at[1] <= at[0])  // An empty match would repeat forever.
     throw_invalid("the tokenizer's regular expression must not match an empty string");
   return {at[0], at[1]};
 }

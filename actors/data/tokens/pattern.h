@@ -1,7 +1,6 @@
-// Cuts text into words by a regular expression (PCRE2), as the pre-tokenisers of tokenizer.json do.
+// Splits text into words with a regular expression (PCRE2), as the pre-tokenizers of tokenizer.json do.
 //
-// Owner: the tokeniser. Thread: any, at the same time. Errors: InvalidArgument, for an expression that is
-// none, and where one takes too long.
+// Owner: the tokenizer. Thread-safe. Errors: InvalidArgument if the expression is invalid or takes too long.
 #pragma once
 
 #include <bit>
@@ -14,7 +13,7 @@
 
 namespace troupe::data {
 
-// Of GPT-2: words with the space before them, numbers, signs, white space.
+// GPT-2's expression: words with their leading space, numbers, punctuation and whitespace.
 inline constexpr std::string_view kWords =
     R"('s|'t|'re|'ve|'m|'ll|'d| ?\p{L}+| ?\p{N}+| ?[^\s\p{L}\p{N}]+|\s+(?!\S)|\s+)";
 
@@ -25,10 +24,10 @@ class Pattern {
   struct Match {
     std::size_t begin, end;
   };
-  // The next one from there on, in UTF-8; begin is the text's size when there is none.
+  // Returns the next match at or after `from` in UTF-8 text. If there is none, `begin` is the text's size.
   Match next(std::string_view text, std::size_t from) const;
 
-  // Each match, and each piece between two.
+  // Visits each match, and the text between matches.
   template <class F>
   void cut(std::string_view text, F on_piece) const {
     cut(text, text.data() + text.size(), on_piece);
@@ -55,9 +54,9 @@ class Pattern {
  private:
   struct Code;
   std::shared_ptr<const Code> code_;
-  bool is_of_words_;  // kWords
+  bool is_of_words_;  // Whether the expression is kWords.
 };
 
-std::string expression_of(std::string_view text);  // an expression for the text itself
+std::string expression_of(std::string_view text);  // Returns an expression that matches the text literally.
 
 }  // namespace troupe::data

@@ -70,7 +70,7 @@ std::uint32_t Tokeniser::size() const {
 
 std::vector<Token> Tokeniser::encode(std::string_view text) const {
   std::vector<Token> out;
-  out.reserve(text.size() / 4);  // as English has
+  out.reserve(text.size() / 4);  // This is typical of English.
   encode(text, out);
   return out;
 }

@@ -1,4 +1,4 @@
-// What a tokenizer.json says, as far as byte-level BPE goes. Pure.
+// The parts of a tokenizer.json that byte-level BPE needs. Pure.
 #pragma once
 
 #include <string>
@@ -20,17 +20,17 @@ struct AddedToken {
 };
 
 struct TokenizerConfig {
-  std::vector<std::string> tokens;        // the bytes of each; empty: no such token
-  std::vector<Merge> merges;              // the first ones go first
-  std::vector<AddedToken> added;          // beside those
-  std::vector<std::string> normal_forms;  // that text is brought to
-  std::vector<std::string> expressions;   // that cut it into words, each the pieces of the one before
+  std::vector<std::string> tokens;        // The bytes of each token; empty for an unused id.
+  std::vector<Merge> merges;              // In the order of their priority.
+  std::vector<AddedToken> added;          // In addition to `tokens`.
+  std::vector<std::string> normal_forms;  // The Unicode normalizations to apply.
+  std::vector<std::string> expressions;   // Each one splits the results of the previous one.
   bool begins_with_space = false, takes_whole_words = false;
 };
 
-// InvalidArgument: it is damaged, or asks for what is not known here, which the message names.
+// Throws InvalidArgument if the JSON is corrupt or uses an unsupported feature, which the message names.
 TokenizerConfig read_config(const std::string& json);
-// Of one with these merges, whose tokens are <|endoftext|>, the bytes and what the merges make.
+// Returns a tokenizer.json whose tokens are <|endoftext|>, the bytes, and the results of these merges.
 std::string write_config(const std::vector<std::string>& tokens, const std::vector<Merge>& merges);
 
 }  // namespace troupe::data

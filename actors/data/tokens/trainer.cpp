@@ -1,5 +1,4 @@
-// What pairs of tokens are worth one of their own: those that come most often, one after the other (Sennrich,
-// Haddow, Birch 2016).
+// Trains BPE by repeatedly merging the most frequent pair of tokens (Sennrich, Haddow, Birch 2016).
 
 #include <algorithm>
 #include <queue>
@@ -16,7 +15,7 @@ namespace {
 
 constexpr const char* kEnd = "<|endoftext|>";
 constexpr std::uint32_t kBytes = 256;
-constexpr std::size_t kMaxWords = 4'000'000, kLongestWord = 256;  // what is longer is no word
+constexpr std::size_t kMaxWords = 4'000'000, kLongestWord = 256;  // Longer words are ignored.
 
 struct CountedWord {
   std::vector<Token> parts;
@@ -25,7 +24,7 @@ struct CountedWord {
 
 struct Use {
   std::int64_t count = 0;
-  std::vector<std::uint32_t> words;  // that had the pair once
+  std::vector<std::uint32_t> words;  // The words that have contained the pair.
 };
 
 struct Best {
@@ -45,14 +44,14 @@ struct HashPair {
 class Learning {
  public:
   explicit Learning(const std::unordered_map<std::string, std::uint64_t>& words) {
-    // In the order of their characters, as others have them.
+    // The bytes are ordered by their characters, as in other implementations.
     std::vector<std::string> bytes(kBytes);
     for (std::uint32_t i = 0; i < kBytes; ++i) bytes[i] = static_cast<char>(i);
     std::sort(bytes.begin(), bytes.end(), [](auto& a, auto& b) { return written(a) < written(b); });
     tokens_.emplace_back(kEnd);
     for (std::string& byte : bytes) add(std::move(byte));
     std::vector<std::pair<std::string, std::uint64_t>> sorted(words.begin(), words.end());
-    std::sort(sorted.begin(), sorted.end());  // the same tokens from the same text
+    std::sort(sorted.begin(), sorted.end());  // This makes the result deterministic.
     for (auto& [text, count] : sorted) {
       CountedWord& word = words_.emplace_back();
       word.count = static_cast<std::int64_t>(count);
@@ -82,7 +81,7 @@ class Learning {
   }
 
  private:
-  // Two merges may make the same token.
+  // Two merges may produce the same token.
   Token add(std::string bytes) {
     auto [place, is_new] = numbers_.emplace(std::move(bytes), static_cast<Token>(tokens_.size()));
     if (is_new) tokens_.push_back(place->first);

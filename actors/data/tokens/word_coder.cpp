@@ -21,33 +21,33 @@ struct Memory {  // 20 MiB
   ShortWords short_words;
   LongWords long_words;
 
-  // It is read here and there, which costs less in large pages.
+  // Random access is faster with huge pages.
   static constexpr std::align_val_t kPage{2 << 20};
   static void* operator new(std::size_t size) {
-    void* room = ::operator new(size, kPage);
-    ::madvise(room, size, MADV_HUGEPAGE);
-    return room;
+    void* allocation = ::operator new(size, kPage);
+    ::madvise(allocation, size, MADV_HUGEPAGE);
+    return allocation;
   }
-  static void operator delete(void* room) { ::operator delete(room, kPage); }
+  static void operator delete(void* allocation) { ::operator delete(allocation, kPage); }
 };
 
 struct Word {
   const char* begin;
   std::size_t size;
-  ShortWords::Key key;  // of a long one: that of no word
+  ShortWords::Key key;  // For a long word, a key that matches no word.
   const ShortWords::Slot* home;
 };
 
 struct Call {
   const WordCoder::Merge& merge;
   std::uint32_t number;
-  const char* limit;  // up to which the text may be read
+  const char* limit;  // The text may be read up to here.
   Memory& memory;
   std::vector<Token>& to;
 
-  // `ends` count these words before, and all tokens afterwards.
+  // On entry, `ends` holds offsets in `words`. On return, it holds offsets in `to`.
   [[gnu::noinline]] void look_up(std::span<const Word> words, std::span<std::uint64_t> ends) const {
-    Token found[kWordsAtOnce * sizeof(ShortWords::Key)];  // each has a byte at least
+    Token found[kWordsAtOnce * sizeof(ShortWords::Key)];  // Each token has at least one byte.
     std::size_t before[kWordsAtOnce + 1], given = to.size(), count = 0;
     const ShortWords& known = memory.short_words;
     const std::uint32_t own = number;
@@ -95,7 +95,7 @@ WordCoder::WordCoder(Merge merge) : merge_(std::move(merge)), number_(++coders) 
   const char* limit = texts.data() + texts.size();
   const Call call{merge_, number_, limit, *memory, to};
   const ShortWords& known = memory->short_words;
-  // Many words are found before any is looked up: their places are on their way from memory meanwhile.
+  // Many words are found before any is looked up, so that their slots are prefetched meanwhile.
   Word words[kWordsAtOnce];
   std::size_t count = 0, begin = 0, done = 0;
   for (std::size_t text = 0; text < ends.size(); ++text) {

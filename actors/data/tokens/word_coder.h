@@ -1,6 +1,6 @@
-// Cuts a text into words and gives their tokens, most of them from the memory of its thread (20 MiB).
+// Splits a text into words and returns their tokens, mostly from a cache of 20 MiB per thread.
 //
-// Owner: the tokeniser. Thread: any, at the same time. Errors: as Pattern.
+// Owner: the tokenizer. Thread-safe. Errors: as Pattern.
 #pragma once
 
 #include <cstdint>
@@ -17,15 +17,15 @@ namespace troupe::data {
 class WordCoder {
  public:
   using Merge =
-      std::function<void(std::string_view word, std::vector<Token>& to)>;  // of one that is not known
+      std::function<void(std::string_view word, std::vector<Token>& to)>;  // Encodes an uncached word.
   explicit WordCoder(Merge merge);
-  // `ends`: of each text, in `texts` before and in `to` afterwards.
+  // `ends` holds the end offset of each text: in `texts` on entry, and in `to` on return.
   void encode(std::string_view texts, std::span<std::uint64_t> ends, const Pattern& pattern,
               std::vector<Token>& to) const;
 
  private:
   Merge merge_;
-  std::uint32_t number_;  // tells its words from those of other tokenisers
+  std::uint32_t number_;  // Distinguishes its cached words from those of other tokenizers.
 };
 
 }  // namespace troupe::data

@@ -1,5 +1,4 @@
-// Writes the newest checkpoint of a run in the formats of transformers and peft, a part of a tensor at a
-// time.
+// Exports the newest checkpoint of a run for transformers and peft, one part of a tensor at a time.
 //
 // Any thread. Errors: Failure, and std::filesystem::filesystem_error.
 #pragma once

@@ -15,7 +15,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr std::string_view kPrefix = "troupe-files-";  // then the process's number
+constexpr std::string_view kPrefix = "troupe-files-";  // The process id follows.
 
 void remove_abandoned(const fs::path& in) {
   std::error_code none;

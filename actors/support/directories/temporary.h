@@ -1,5 +1,5 @@
-// A folder that goes with this object. Those that a killed process
-// has left behind go when the next one is made. Thread: any.
+// A temporary directory that the destructor removes. The constructor also removes the directories that killed
+// processes have left behind. Thread: any.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@ namespace troupe::directories {
 
 class TemporaryDirectory {
  public:
-  TemporaryDirectory();  // Failure: it cannot be made
+  TemporaryDirectory();  // Throws Failure if the directory cannot be created.
   ~TemporaryDirectory();
   TemporaryDirectory(const TemporaryDirectory&) = delete;
   TemporaryDirectory& operator=(const TemporaryDirectory&) = delete;

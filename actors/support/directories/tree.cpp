@@ -31,10 +31,10 @@ std::string to_word(const std::string& path) {
   return out;
 }
 
-// What `git` says about the folder; nothing: it cannot, or is not installed.
-std::optional<std::string> ask_git(const std::string& directory, const std::vector<std::string>& words) {
+// Runs `git` in the directory. Returns its output, or nothing if it fails or is not installed.
+std::optional<std::string> run_git(const std::string& directory, const std::vector<std::string>& arguments) {
   std::vector<std::string> command = {"git", "-C", directory};
-  command.insert(command.end(), words.begin(), words.end());
+  command.insert(command.end(), arguments.begin(), arguments.end());
   std::string text;
   try {
     ChildProgram git({.command = command});
@@ -46,22 +46,21 @@ std::optional<std::string> ask_git(const std::string& directory, const std::vect
   }
 }
 
-// Paths that a .gitignore names, whether the folder is a repository or not.
+// Returns the paths that a .gitignore excludes, even if the directory is not a repository.
 std::set<std::string> ignored_in(const std::string& directory) {
-  const std::vector<std::string> question = {"ls-files",           "-o",          "-i",
-                                             "--exclude-standard", "--directory", "-z"};
-  auto said = ask_git(directory, question);
-  if (!said) {
+  const std::vector<std::string> query = {"ls-files", "-o", "-i", "--exclude-standard", "--directory", "-z"};
+  auto output = run_git(directory, query);
+  if (!output) {
     TemporaryDirectory repository;
     const std::string& empty = repository.path();
-    if (ask_git(empty, {"init", "-q", "--bare"})) {
-      std::vector<std::string> words = {"--git-dir=" + empty, "--work-tree=."};
-      words.insert(words.end(), question.begin(), question.end());
-      said = ask_git(directory, words);
+    if (run_git(empty, {"init", "-q", "--bare"})) {
+      std::vector<std::string> arguments = {"--git-dir=" + empty, "--work-tree=."};
+      arguments.insert(arguments.end(), query.begin(), query.end());
+      output = run_git(directory, arguments);
     }
   }
   std::set<std::string> out;
-  std::istringstream in(said.value_or(""));
+  std::istringstream in(output.value_or(""));
   for (std::string one; std::getline(in, one, '\0');) {
     if (!one.empty() && one.back() == '/') one.pop_back();
     out.insert(one);

@@ -12,8 +12,8 @@
 namespace troupe::directories {
 
 struct Tree {
-  std::string blob;                // the list
-  std::vector<std::string> blobs;  // all of it, the list first
+  std::string blob;                // The directory listing.
+  std::vector<std::string> blobs;  // The listing, followed by all other blobs.
   std::uint64_t bytes = 0;
   std::vector<std::string> outside_links;  // The paths of the symbolic links whose targets are outside.
 };
@@ -21,10 +21,10 @@ struct Tree {
 inline constexpr std::uint64_t kMaxBytes = std::uint64_t{2} << 30;
 inline constexpr std::size_t kMaxFiles = 20'000;
 
-// A program's folder: without what Git ignores there, Git's own files, and `left_out`, a path inside of it.
-// InvalidArgument: it is larger than the limits.
+// Stores a program's directory without the files that Git ignores, Git's own files, and `left_out`, which is
+// a path inside it. Throws InvalidArgument if it exceeds the size limits.
 Tree pack(Blobs& blobs, const std::string& directory, const std::string& left_out = "");
-// What a program has made: all its files, of any size. InvalidArgument: it has too many files.
+// Stores all files of a program's output, regardless of size. Throws InvalidArgument if there are too many.
 Tree pack_all(Blobs& blobs, const std::string& directory);
 void unpack(Blobs& blobs, const std::string& tree, const std::string& directory);
 

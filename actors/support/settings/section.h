@@ -1,4 +1,4 @@
-// Reads a YAML file of settings as people write it, with errors that name the line.
+// Reads a YAML file of settings, with errors that name the line.
 //
 // Thread: one at a time. Errors: InvalidArgument.
 #pragma once
@@ -13,9 +13,9 @@
 
 namespace troupe::settings {
 
-// As PyYAML reads it: 1e-3 is text to it, and a number to everybody else, so it is one here.
+// Converts a node as PyYAML does, except that 1e-3 is a number rather than a string.
 Value to_value(const YamlNode& node);
-// The nearest of the candidates, if it is near: "; did you mean X?".
+// Returns "; did you mean X?" if a candidate is similar, and an empty string otherwise.
 std::string suggestion(const std::string& wrong, const std::vector<std::string>& candidates);
 
 // Returns a message if the duration is a number other than 0 without a unit, and otherwise an empty string.
@@ -23,10 +23,10 @@ std::string describe_missing_time_unit(const std::string& field, const std::stri
 // Reads and parses a file in any of the encodings in which editors save it. Also throws NotFound.
 YamlNode read_yaml_file(const std::string& path);
 
-// One map of the file, which outlives this.
+// One mapping of the file. The node must outlive this object.
 class Section {
  public:
-  // `where` says which, for messages: "the parameter lr".
+  // `where` names the section in messages, as in "the parameter lr".
   Section(const YamlNode& node, std::string file, std::string where);
 
   [[noreturn]] void fail(const std::string& message) const { fail(message, node_); }
@@ -38,7 +38,7 @@ class Section {
   const char* key(const char* name, const char* alias) const;
 
   bool has(const char* key) const;
-  const YamlNode& node(const std::string& key) const;  // one that is not there is null
+  const YamlNode& node(const std::string& key) const;  // Returns a null node if the key is absent.
   const YamlNode& all() const { return node_; }
   const std::string& file() const { return file_; }
   Section section(const std::string& key, std::string where) const {
@@ -48,7 +48,7 @@ class Section {
   std::string text(const char* key, std::string otherwise = {}) const;
   std::optional<double> number(const char* key) const;
   double number(const char* key, double otherwise) const { return number(key).value_or(otherwise); }
-  // A whole number within bounds.
+  // The value must be within the bounds.
   std::int64_t integer(const char* key, std::int64_t otherwise, std::int64_t min, std::int64_t max) const;
   bool boolean(const char* key, bool otherwise) const;
   double seconds(const char* key) const;  // A duration (<troupe/text.h>), or 0 if the key is absent.
@@ -59,7 +59,7 @@ class Section {
   // Like seconds(), but the value must have a unit, because Slurm would read a plain number as minutes.
   std::int64_t time_limit_ms(const char* key) const;
   std::vector<std::string> labels() const;  // Returns the mapping under the key `labels` as KEY=VALUE.
-  // One of the names; the first is the default.
+  // The value must be one of the names, of which the first is the default.
   std::string choice(const char* key, std::initializer_list<const char*> names) const;
 
  private:

@@ -15,7 +15,7 @@ std::string text_of(const Json& json) { return json.dump(-1, ' ', false, Json::e
 struct ToJson {
   Json operator()(std::monostate) const { return nullptr; }
   Json operator()(const JsonText& json) const { return Json::parse(json.text); }
-  // JSON has no other numbers.
+  // JSON has no NaN or infinity.
   Json operator()(double number) const {
     return std::isfinite(number) ? Json(number) : Json(show_number(number));
   }

@@ -1,4 +1,4 @@
-// A parameter's value: what YAML and JSON know. Lists and maps are kept as their JSON text.
+// The value of a parameter, of any YAML or JSON type. Lists and maps are kept as their JSON text.
 //
 // Plain data; any thread.
 #pragma once
@@ -22,12 +22,12 @@ using Value = std::variant<std::monostate, bool, std::int64_t, double, std::stri
 
 // The shortest text that reads back as the same number: 0.1, 1e-05, 3.
 std::string show_number(double number);
-// As people read it, and as an argument of a command has it: text without quotes, True and False.
+// Formats a value for display and for command arguments: unquoted strings, True and False.
 std::string show(const Value& value);
 std::string to_json(const Value& value);
 using text::quote_json;
 
-// Names may have dots: those of one map stand in a map, {"optimizer": {"lr": 0.1}}.
+// A dot in a name means nesting: optimizer.lr becomes {"optimizer": {"lr": 0.1}}.
 using Parameters = std::vector<std::pair<std::string, Value>>;
 std::string to_json(const Parameters& parameters);
 

@@ -12,7 +12,7 @@
 namespace troupe::settings {
 namespace {
 
-constexpr std::size_t kMaxNodes = 5'000'000;  // aliases can multiply a few lines without end
+constexpr std::size_t kMaxNodes = 5'000'000;  // Aliases can expand a few lines exponentially.
 constexpr std::size_t kMaxCopiedBytes = std::size_t{256} << 20;
 constexpr int kDeepest = 200;
 

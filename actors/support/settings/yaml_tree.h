@@ -1,4 +1,4 @@
-// A YAML document as a tree that remembers its lines. JSON is YAML too.
+// Parses a YAML or JSON document into a tree with line numbers.
 //
 // Plain data; any thread.
 #pragma once
@@ -11,21 +11,21 @@ namespace troupe::settings {
 struct YamlPair;
 struct YamlNode {
   enum class Kind : unsigned char { null, scalar, list, map } kind = Kind::null;
-  std::string text;             // of a scalar
-  bool quoted = false;          // so that it is text, whatever it looks like
-  int line = 0;                 // from 1; 0: not from a file
-  std::vector<YamlNode> items;  // of a list
-  std::vector<YamlPair> pairs;  // of a map, in order
+  std::string text;             // The value of a scalar.
+  bool quoted = false;          // A quoted scalar is always a string.
+  int line = 0;                 // Starts at 1. It is 0 if the node is not from a file.
+  std::vector<YamlNode> items;  // The elements of a list.
+  std::vector<YamlPair> pairs;  // The entries of a map, in order.
 
-  const YamlNode* find(const std::string& key) const;  // null: a map without it, or no map
-  YamlNode& at(const std::string& key);                // made if it is not there
+  const YamlNode* find(const std::string& key) const;  // Returns null unless this is a map with the key.
+  YamlNode& at(const std::string& key);                // Creates the key if it is absent.
 };
 
 struct YamlPair {
   YamlNode first, second;
 };
 
-// `text` is UTF-8; `name` is for messages. InvalidArgument: "sweep.yaml:7: …".
+// `text` must be UTF-8. Throws InvalidArgument, whose message starts with `name` and the line.
 YamlNode parse_yaml(const std::string& text, const std::string& name);
 
 }  // namespace troupe::settings

@@ -6,7 +6,7 @@
 namespace troupe::tensorboard {
 namespace {
 
-constexpr std::uint32_t kPolynomial = 0x82f63b78;  // of CRC-32C (Castagnoli), reflected
+constexpr std::uint32_t kPolynomial = 0x82f63b78;  // CRC-32C (Castagnoli), reflected.
 
 constexpr std::array<std::uint32_t, 256> make_table() {
   std::array<std::uint32_t, 256> out{};
@@ -29,7 +29,7 @@ void put_varint(std::string& to, std::uint64_t value) {
   to += static_cast<char>(value);
 }
 
-void put_field(std::string& to, int number, std::string_view bytes) {  // of length-delimited kind
+void put_field(std::string& to, int number, std::string_view bytes) {  // Writes a length-delimited field.
   put_varint(to, static_cast<std::uint64_t>(number) << 3 | 2);
   put_varint(to, bytes.size());
   to += bytes;

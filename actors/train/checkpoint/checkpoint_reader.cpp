@@ -118,7 +118,7 @@ std::string CheckpointReader::find_mismatch(const std::vector<detail::StateTenso
     std::string name =
         splits_moments_ && is_optimizer ? stored.name + "/" + tensors.front().name : stored.name;
     if (!names.contains(name)) return "the checkpoint has the unknown tensor " + stored.name;
-    // The order of the parameters determines their places in flat moments.
+    // The order of the parameters determines their offsets in flat moments.
     if (has_flat_moments && !is_optimizer && (i >= tensors.size() || tensors[i].name != stored.name))
       return fmt::format("{} is at another position among the parameters", stored.name);
   }

@@ -15,7 +15,7 @@ namespace {
 constexpr const char* kSteps = "steps";
 constexpr const char* kBest = "best/checkpoint";
 
-// Sorted as text they are in order.
+// The names sort in the order of the steps.
 std::string name_of(std::uint64_t step) {
   char name[40];
   std::snprintf(name, sizeof name, "%s/%012" PRIu64, kSteps, step);
@@ -44,7 +44,7 @@ void Checkpoints::commit(Manifest manifest) {
           fmt::format("another program is training in {}: it wrote the checkpoint {}", directory_, name)));
   if (!all.empty()) manifest.parent = all.back().second;
   std::string blob = blobs_.add(manifest.to_text());
-  known_.insert(blob);  // it may get its name though the answer is lost
+  known_.insert(blob);  // bind() may take effect even if its response is lost.
   try {
     blobs_.bind(name_of(manifest.step), blob, std::nullopt, manifest.blobs());
   } catch (const NotFound& missing) {
@@ -54,7 +54,7 @@ void Checkpoints::commit(Manifest manifest) {
                     missing.what(), directory_)));
   }
   all = blobs_.list(kSteps);
-  // Later ones could not be read, and training has gone back before them.
+  // Checkpoints of later steps are removed: they were unreadable, and training has resumed before them.
   auto own = std::find_if(all.begin(), all.end(), [&](const auto& one) { return one.second == blob; });
   std::rotate(all.begin(), own == all.end() ? own : own + 1, all.end());
   std::vector<std::string> free;

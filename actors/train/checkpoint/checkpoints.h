@@ -1,11 +1,10 @@
-// The checkpoints of a training, in a folder that all nodes see. Truth is the newest one that can be read
-// whole.
+// The checkpoints of a training, in a directory that all nodes share. The newest intact one is current.
 //
-//   FOLDER/files/…, format, lock   blobs: chunks and manifests
-//   FOLDER/names/steps/000000900   the manifest of that step, and the chunks that it needs
-//   FOLDER/names/best/checkpoint   the same for the checkpoint with the best metric
+//   DIR/files/…, format, lock   blobs: chunks and manifests
+//   DIR/names/steps/000000900   the manifest of that step, and the chunks that it needs
+//   DIR/names/best/checkpoint   the same for the checkpoint with the best metric
 //
-// Owner: whoever uses it; several processes may read, one writes. Thread: one at a time. Errors: Failure.
+// Owner: the caller. Several processes may read, and one writes. Thread: one at a time. Errors: Failure.
 #pragma once
 
 #include <functional>
@@ -31,13 +30,12 @@ class Checkpoints {
   explicit Checkpoints(const std::string& directory, std::size_t max_kept = 3)
       : directory_(directory), max_kept_(max_kept), blobs_(directory) {}
 
-  // All chunks are there: from now on it is the newest. Only the last `max_kept` remain. NotFound:
-  // some of the chunks are not in this folder. AlreadyExists: somebody else has written one since
-  // load_newest().
+  // Makes this the newest checkpoint, and keeps only the last `max_kept`. Throws NotFound if a chunk is not
+  // in this directory, and AlreadyExists if another program has written a checkpoint since load_newest().
   void commit(Manifest manifest);
 
-  // Tries them from the newest on, until `load` accepts one; what it throws, and what cannot be read, is
-  // logged. False: none. OtherVersion; Unavailable: the store does not answer.
+  // Tries the checkpoints, newest first, until `load` accepts one, and returns false if none is accepted.
+  // Errors are logged, except that those for which is_fatal_read_error() is true are thrown.
   bool load_newest(const std::function<void(const Manifest&)>& load);
 
   struct Entry {
@@ -57,7 +55,7 @@ class Checkpoints {
   std::string directory_;
   std::size_t max_kept_;
   Blobs blobs_;
-  std::set<std::string> known_;  // manifests
+  std::set<std::string> known_;  // The manifests that this object has seen or written.
 };
 
 }  // namespace troupe::train

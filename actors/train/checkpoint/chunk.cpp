@@ -8,7 +8,7 @@
 namespace troupe::train {
 namespace {
 
-constexpr int kLevel = 1;  // higher ones hardly make floats smaller
+constexpr int kLevel = 1;  // Higher levels hardly compress floats better.
 
 // Compilers vectorize a loop at -O2 only if its length is a constant.
 constexpr std::size_t kBlockElements = 64;

@@ -17,10 +17,9 @@ struct ColumnBlocks {
   std::int64_t rows = 0;
   std::vector<std::int64_t> bounds;
 
-  // Each of these reads a range in one order from a source that has the other order. `count` must be
-  // positive.
+  // These read a range in one order from a source that has the other order. `count` must be positive.
   Tensor read_row_major(const ReadElements& blocked, std::int64_t offset, std::int64_t count) const;
-  // The range must lie in one block.
+  // The range must be within one block.
   Tensor read_blocked(const ReadElements& row_major, std::int64_t offset, std::int64_t count) const;
 };
 

@@ -1,4 +1,4 @@
-// What a checkpoint consists of: a text that names its chunks. Whoever has it has all.
+// The manifest of a checkpoint: a text that describes it completely and names all of its chunks.
 //
 // Pure. docs/design/training.md specifies the formats.
 #pragma once
@@ -20,7 +20,7 @@ struct OtherVersion : InvalidArgument {
 struct StoredTensor {
   std::string name;
   std::vector<std::int64_t> shape;
-  std::vector<std::string> chunks;  // blobs, in order; chunk.h
+  std::vector<std::string> chunks;  // The blobs in order; see chunk.h.
   // The remaining fields are stored only in the sharded format.
   std::vector<std::int64_t> offsets = {};  // The first element of each chunk.
   DType dtype = DType::f32;
@@ -37,10 +37,10 @@ using SettingList = std::vector<std::pair<std::string, std::string>>;
 
 struct Manifest {
   std::uint64_t step = 0, position = 0, seed = 0;
-  std::uint64_t digest = 0;  // of the parameters
-  std::string parent;        // the manifest before it, as a blob; empty: there was none
+  std::uint64_t digest = 0;  // The digest of the parameters.
+  std::string parent;        // The blob of the previous manifest, or empty.
   std::vector<StoredTensor> tensors;
-  // Of the last step; 0: the text does not say.
+  // The loss of the last step, or 0 if it is not recorded.
   double loss = 0;
   std::uint32_t batch = 0;
   bool is_sharded = false;  // The format of the torch engine, as opposed to format 1.
@@ -48,9 +48,9 @@ struct Manifest {
   SettingList settings = {};
   Metrics evaluation = {};  // Empty unless this step was evaluated.
 
-  std::vector<std::string> blobs() const;  // all chunks
+  std::vector<std::string> blobs() const;  // Returns all chunks.
   std::string to_text() const;
-  static Manifest parse(const std::string& text);  // InvalidArgument: it is none; OtherVersion
+  static Manifest parse(const std::string& text);  // Throws InvalidArgument or OtherVersion.
   bool operator==(const Manifest&) const = default;
 };
 

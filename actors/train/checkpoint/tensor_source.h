@@ -37,7 +37,7 @@ class TensorSource {
     return ColumnBlocks{shapes().at(name).front(), column_bounds}.read_blocked(row_major, offset, count);
   }
 
-  // Returns whether two tensors have the same shape, and the same bits when both are converted to `dtype`.
+  // Returns whether two tensors have the same shape, and are bitwise identical after conversion to `dtype`.
   bool are_equal(const std::string& first, const std::string& second, DType dtype) {
     constexpr auto kStride = static_cast<std::int64_t>(kChunk);
     if (shapes().at(first) != shapes().at(second)) return false;

@@ -15,7 +15,7 @@
 namespace troupe::train {
 namespace {
 
-// Where none can be held, as in a bucket, the second program finds out by the checkpoints of the first.
+// A bucket has no locks, so there a second program is detected by the checkpoints of the first.
 bool can_be_locked(const std::string& directory) { return directory.find("://") == std::string::npos; }
 
 std::optional<double> find_metric(const Metrics& metrics, const std::string& name) {

@@ -14,13 +14,13 @@ namespace {
 constexpr std::chrono::seconds kSignOfLife{5}, kMessageTimeout{60};
 constexpr std::chrono::milliseconds kPollInterval{2};
 
-// A rank that has lost its resources would not answer, so this returns as soon as the answers suffice.
-Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<StateTensor>& tensors,
-                         const SourceRule& rule, std::chrono::seconds timeout,
-                         std::vector<RankShards>& holdings) {
+// A rank that has lost its resources would not respond, so this returns as soon as the responses suffice.
+Sources query_shards(std::span<const Handle<Rank>> ranks, const std::vector<StateTensor>& tensors,
+                     const SourceRule& rule, std::chrono::seconds timeout,
+                     std::vector<RankShards>& rank_shards) {
   std::vector<Future<RankShards>> calls;
   for (const auto& rank : ranks) calls.push_back(rank.call<&Rank::holding>());
-  holdings.assign(ranks.size(), {});
+  rank_shards.assign(ranks.size(), {});
   auto end = std::chrono::steady_clock::now() + timeout;
   Sources sources;
   for (std::size_t i = 0, left = calls.size();
@@ -28,10 +28,10 @@ Sources ask_for_holdings(std::span<const Handle<Rank>> ranks, const std::vector<
        i = (i + 1) % calls.size()) {
     if (!calls[i].valid() || !calls[i].wait_for(kPollInterval)) continue;
     std::string ignored;
-    holdings[i] = result_of(calls[i], ignored).value_or(RankShards());
+    rank_shards[i] = result_of(calls[i], ignored).value_or(RankShards());
     calls[i] = {};
     --left;
-    sources = choose_sources(holdings, tensors, rule);
+    sources = choose_sources(rank_shards, tensors, rule);
   }
   return sources;
 }
@@ -60,21 +60,21 @@ std::optional<DriverCopy> DriverCopy::take(std::span<const Handle<Rank>> ranks,
                                            const std::vector<StateTensor>& tensors, const SourceRule& rule,
                                            Contents contents, std::string& problem) {
   bool is_result = contents == Contents::state_dict;
-  std::vector<RankShards> holdings;
+  std::vector<RankShards> rank_shards;
   Sources sources =
-      ask_for_holdings(ranks, tensors, rule, is_result ? kMessageTimeout : kSignOfLife, holdings);
+      query_shards(ranks, tensors, rule, is_result ? kMessageTimeout : kSignOfLife, rank_shards);
   if (sources.ranks.empty()) {
     problem = "a rank that held a part of the state was lost";
     return std::nullopt;
   }
   DriverCopy copy;
   copy.tensors_ = tensors;
-  copy.cursor_ = holdings[sources.ranks.front()].cursor;
+  copy.cursor_ = rank_shards[sources.ranks.front()].cursor;
   copy.values_.resize(tensors.size());
-  // The driver takes the part of one more rank.
+  // The driver acts as one more rank.
   std::vector<std::vector<Slice>> held(ranks.size());
   std::vector<std::vector<Slice>> wanted(ranks.size() + 1);
-  for (std::uint32_t rank : sources.ranks) held[rank] = holdings[rank].slices;
+  for (std::uint32_t rank : sources.ranks) held[rank] = rank_shards[rank].slices;
   for (std::uint32_t i = 0; i < tensors.size(); ++i) {
     if (tensors[i].role == (is_result ? TensorRole::optimizer : TensorRole::constant)) continue;
     copy.values_[i] = Tensor::empty(tensors[i].dtype, Dims(std::span(tensors[i].shape)));

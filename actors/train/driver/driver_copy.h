@@ -1,7 +1,7 @@
 // A copy of the ranks' state in the driver's memory. It becomes the result, or bridges a preemption that has
 // no checkpoint.
 //
-// Thread: the run's. The tensors travel in messages of limited size, so no object store is needed. A method
+// Thread: the run's. The tensors are sent in messages of limited size, so no object store is needed. A method
 // that loses a rank sets `problem`.
 #pragma once
 

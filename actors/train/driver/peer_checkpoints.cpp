@@ -33,7 +33,7 @@ std::vector<std::string> PeerCheckpoints::choose_nodes() const {
   try {
     open = schedulable_nodes();
   } catch (const Failure&) {
-    for (const auto& entry : stores_) open.emplace_back().name = entry.first;  // The head is away.
+    for (const auto& entry : stores_) open.emplace_back().name = entry.first;  // The head is unavailable.
   }
   for (const RankView& rank : ranks) {
     if (std::ranges::count(open, rank.node, &NodeDescription::name) > 0 || stores_.contains(rank.node))

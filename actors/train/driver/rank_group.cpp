@@ -19,14 +19,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kTimeout = 1s;  // with one that the others can do without
-constexpr auto kLong = 5s;     // to wait without a word
-constexpr auto kNotice = 10s;  // in which it leaves
+constexpr auto kTimeout = 1s;       // The wait for elastic ranks.
+constexpr auto kQuietWait = 5s;     // A longer wait is announced.
+constexpr auto kGracePeriod = 10s;  // For an elastic rank that is preempted.
 constexpr auto kGpuJoinTimeout = 5min;
-constexpr int kLast = -1000;  // whoever wants the place comes before it
-constexpr int kRetries = 3;   // of a call whose rank died, one after the other
+constexpr int kElasticPriority = -1000;  // Any other work may preempt an elastic rank.
+constexpr int kRetries = 3;              // For a call whose rank has died.
 
-ActorOptions asking(ActorOptions options, const Settings& settings) {
+ActorOptions with_rank_resources(ActorOptions options, const Settings& settings) {
   if (settings.cpus > 0) options.cpus(settings.cpus);
   if (settings.gpus > 0) options.gpus(settings.gpus);
   return options.max_restarts(-1);
@@ -45,7 +45,7 @@ void check_job_has_topology(const std::string& level) {
       level);
 }
 
-bool has_room_beside(const std::string& node, const Bundle& bundle) {
+bool fits_on_other_node(const std::string& node, const Bundle& bundle) {
   return std::ranges::any_of(schedulable_nodes(), [&](const NodeDescription& other) {
     return other.name != node && other.free.covers(bundle.resources());
   });
@@ -59,29 +59,29 @@ RankGroup::RankGroup(const detail::Recipe& recipe, const Settings& settings)
   auto count = static_cast<int>(settings.ranks);
   // The ranks of a tensor-parallel group share a bundle, and so a node.
   auto per_bundle = static_cast<int>(settings.parallel.tensor);
-  // A gang may have to wait beside a job's reservation, so the ranks go without one if they can.
+  // A gang may have to wait beside a job's reservation, so the ranks use no gang if possible.
   if (!has_reserved_places() || settings.parallel.divides_model() || !settings.topology.required.empty()) {
     Bundle bundle;
     bundle.cpus(settings.cpus * per_bundle).gpus(settings.gpus * per_bundle);
     gang_ = Gang(count / per_bundle, bundle, gang_options_of(settings));
   }
   auto seat = [&](int i) {
-    return asking(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
+    return with_rank_resources(gang_.size() > 0 ? gang_.seat(i / per_bundle) : ActorOptions(), settings);
   };
   for (int i = 0; i < count; ++i)
     required_.push_back(spawn<Rank>(seat(i), recipe, settings, static_cast<std::uint32_t>(i)));
-  wait_for_places();
-  auto places = GangOptions().priority(kLast).preemptible(kNotice);
+  wait_for_resources();
+  auto places = GangOptions().priority(kElasticPriority).preemptible(kGracePeriod);
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
     Extra& extra = extras_.emplace_back();
     extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), places);
-    extra.rank = spawn<Rank>(asking(extra.gang.seat(0), settings), recipe, settings, i);
+    extra.rank = spawn<Rank>(with_rank_resources(extra.gang.seat(0), settings), recipe, settings, i);
     prepare(extra);
   }
 }
 
 // Returns false if the ranks have their resources.
-bool RankGroup::tell_why_waiting() const {
+bool RankGroup::announce_wait() const {
   if (gang_.size() == 0) return false;
   std::string problem;
   auto asked = gang_.waiting();
@@ -90,11 +90,11 @@ bool RankGroup::tell_why_waiting() const {
   return !why.empty();
 }
 
-// Infeasible, when no cluster like this one has them.
-void RankGroup::wait_for_places() const {
+// Throws Infeasible if the cluster could never hold the ranks.
+void RankGroup::wait_for_resources() const {
   if (gang_.size() == 0) return;
   auto placed = gang_.placed();
-  if (!placed.wait_for(kLong)) tell_why_waiting();
+  if (!placed.wait_for(kQuietWait)) announce_wait();
   placed.get();
 }
 
@@ -108,8 +108,8 @@ void RankGroup::prepare(Extra& extra) {
   extra.prepared = extra.rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>();
 }
 
-// Those that were with the others are asked anew, since one may be what was lost. They have a second
-// together.
+// The elastic ranks of the last group are prepared again, because one of them may be the lost rank. They
+// share one timeout.
 void RankGroup::add_extras() {
   for (Extra& extra : extras_)
     if (extra.has_joined) prepare(extra);
@@ -147,14 +147,14 @@ bool RankGroup::prepare_replacement(std::size_t rank) {
     Gang gang;
     try {
       // A gang that must wait could preempt other work, or launch a node.
-      if (!has_room_beside(views_[rank].node, bundle)) return false;
-      gang = Gang(1, bundle, GangOptions().priority(kLast).exclude_node(views_[rank].node));
+      if (!fits_on_other_node(views_[rank].node, bundle)) return false;
+      gang = Gang(1, bundle, GangOptions().priority(kElasticPriority).exclude_node(views_[rank].node));
       if (!gang.placed().wait_for(kTimeout)) return false;
     } catch (const Failure&) {
       return false;
     }
     // After any failure, the rank returns to its original bundle, which is still reserved.
-    auto actor = spawn<Rank>(asking(gang.seat(0), settings_).max_restarts(0), recipe_, settings_,
+    auto actor = spawn<Rank>(with_rank_resources(gang.seat(0), settings_).max_restarts(0), recipe_, settings_,
                              static_cast<std::uint32_t>(rank));
     spare_ = Spare{rank, gang, actor, actor.call<&Rank::prepare>()};
   }
@@ -184,8 +184,7 @@ void RankGroup::replace_straggler(bool is_saved) {
   replacements_[spare.index] = spare.gang;
 }
 
-// The required ranks may be waiting for the very resources of the elastic ranks, which alone have the last
-// steps.
+// The required ranks may be waiting for the resources of the elastic ranks, which alone have the last steps.
 void RankGroup::relieve_extras() {
   if (ranks_.size() <= required_.size() || std::exchange(has_relieved_, true)) return;
   auto others = std::span(ranks_).subspan(required_.size());
@@ -224,10 +223,10 @@ void RankGroup::add_required(std::string& problem) {
   for (auto& rank : required_)
     calls.push_back(rank.with(CallOptions().retries(kRetries)).call<&Rank::prepare>());
   std::vector<Prepared> all;
-  bool has_told = false;
+  bool has_announced = false;
   for (auto& call : calls) {
     if (!call.wait_for(kTimeout)) relieve_extras();
-    if (!call.wait_for(kLong) && !std::exchange(has_told, true) && !tell_why_waiting())
+    if (!call.wait_for(kQuietWait) && !std::exchange(has_announced, true) && !announce_wait())
       announce(fmt::format("training is waiting for rank {} to construct its model", all.size()));
     if (std::string silence = wait_for_model(all.size(), call); !silence.empty()) {
       problem = silence;
@@ -236,8 +235,8 @@ void RankGroup::add_required(std::string& problem) {
     std::size_t rank = all.size();
     std::optional<Prepared> prepared = result_of(call, problem);
     if (!prepared && replacements_.erase(rank) > 0)
-      required_[rank] = spawn<Rank>(asking(gang_.seat(static_cast<int>(rank)), settings_), recipe_, settings_,
-                                    static_cast<std::uint32_t>(rank));
+      required_[rank] = spawn<Rank>(with_rank_resources(gang_.seat(static_cast<int>(rank)), settings_),
+                                    recipe_, settings_, static_cast<std::uint32_t>(rank));
     all.push_back(prepared.value_or(Prepared()));
   }
   if (!problem.empty()) return;

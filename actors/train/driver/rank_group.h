@@ -1,6 +1,6 @@
 // The rank actors of a training: their resources, their groups, and the calls that go to all of them.
 //
-// Owner: the run, whose end also ends the ranks. Thread: the run's. A lost rank is reported in a `problem`
+// Owner: the run. The destructor kills the ranks. Thread: the run's. A lost rank is reported in a `problem`
 // string. Exceptions of the model, and resources that the cluster could never provide, are thrown.
 #pragma once
 
@@ -47,7 +47,7 @@ class RankGroup {
     for (std::size_t i = 0; i < ranks_.size(); ++i) calls.push_back(start(ranks_[i], i));
     return collect(calls, HangDetector::Call::other, problem);
   }
-  void begin_training(const StepRequest& orders);
+  void begin_training(const StepRequest& request);
   std::vector<Report> end_training(std::string& problem);
 
   // Starts a spare for this rank on another node, and returns whether it is ready. A replacement is not
@@ -56,7 +56,7 @@ class RankGroup {
   void cancel_replacement() { spare_.reset(); }
   void replace_straggler(bool is_saved);  // It requires a ready spare, and must be followed by form().
 
-  // Lets preempted ranks go. Unless the state has a checkpoint, it is first copied into the driver.
+  // Releases preempted ranks. Unless the state has a checkpoint, it is first copied into the driver.
   void release(bool is_saved);
   const std::optional<DriverCopy>& copy() const { return copy_; }
   void drop_copy() { copy_.reset(); }
@@ -78,7 +78,7 @@ class RankGroup {
     Future<Prepared> prepared;
   };
   enum class Answer : std::uint8_t { pending, arrived, timed_out };
-  // Waits up to the given time for a rank's answer.
+  // Waits up to the given time for a rank's response.
   using Poll = std::function<Answer(std::size_t rank, std::chrono::milliseconds wait)>;
 
   template <class R>
@@ -107,8 +107,8 @@ class RankGroup {
   void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
   void add_required(std::string& problem);
   void add_extras();
-  bool tell_why_waiting() const;
-  void wait_for_places() const;
+  bool announce_wait() const;
+  void wait_for_resources() const;
   void relieve_extras();
   Formation make_formation();
 

@@ -1,4 +1,4 @@
-// Waits for the answers of the ranks, and restarts the ranks that hang.
+// Waits for the responses of the ranks, and restarts the ranks that hang.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -61,7 +61,7 @@ std::string RankGroup::wait_for_model(std::size_t rank, Future<Prepared>& call) 
   std::int64_t start = steady_ms();
   while (!call.wait_for(std::chrono::milliseconds(kReminderMs))) {
     std::int64_t now = steady_ms();
-    if (tell_why_waiting()) {
+    if (announce_wait()) {
       start = now;
       continue;
     }
@@ -108,11 +108,11 @@ std::string RankGroup::wait_for_answers(const Poll& poll, HangDetector::Call kin
   }
 }
 
-void RankGroup::begin_training(const StepRequest& orders) {
+void RankGroup::begin_training(const StepRequest& request) {
   has_relieved_ = false;
   running_.clear();
-  for (auto& rank : ranks_) running_.push_back(rank.call<&Rank::train>(orders));
-  running_kind_ = orders.is_final ? HangDetector::Call::other : HangDetector::Call::steps;
+  for (auto& rank : ranks_) running_.push_back(rank.call<&Rank::train>(request));
+  running_kind_ = request.is_final ? HangDetector::Call::other : HangDetector::Call::steps;
 }
 
 std::vector<Report> RankGroup::end_training(std::string& problem) {

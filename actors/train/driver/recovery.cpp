@@ -72,11 +72,11 @@ Cursor Recovery::as_new_lineage(Cursor cursor) const {
 }
 
 std::optional<Cursor> Recovery::from_ranks() {
-  auto holdings = rank_group_.call_all(
+  auto rank_shards = rank_group_.call_all(
       [](const RankHandle& rank, std::size_t) { return rank.call<&Rank::holding>(); }, problem_);
   if (!problem_.empty()) return std::nullopt;
   SourceRule& rule = rank_group_.source_rule();
-  Sources sources = choose_sources(holdings, rank_group_.tensors(), rule);
+  Sources sources = choose_sources(rank_shards, rank_group_.tensors(), rule);
   if (sources.has_tie)
     announce(rule.breaks_ties ? "the replicas disagree again, perhaps because their hardware differs; "
                                 "training continues with the first replica"
@@ -84,7 +84,7 @@ std::optional<Cursor> Recovery::from_ranks() {
   // Rolling back cannot cure replicas that round differently. The host engine rounds alike everywhere.
   rule.breaks_ties |= sources.has_tie && settings_.uses_torch_engine;
   if (sources.ranks.empty()) return std::nullopt;
-  Cursor cursor = holdings[sources.ranks.front()].cursor;
+  Cursor cursor = rank_shards[sources.ranks.front()].cursor;
   rank_group_.call_all(
       [&](const RankHandle& rank, std::size_t index) {
         return rank.call<&Rank::adopt>(

@@ -34,10 +34,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::int64_t kStretch = 500;  // ms between two looks
-constexpr auto kAgain = 100ms;
-constexpr int kMaxSetbacks = 10;
-constexpr auto kEndOfProgram = 60s;  // it ends once its notice has been dealt with
+constexpr std::int64_t kStepRangeMs = 500;  // The ranks report to the driver at this interval.
+constexpr auto kRecoveryDelay = 100ms;
+constexpr int kMaxRollbacks = 10;
+constexpr auto kExitTimeout = 60s;  // The process exits when the preemption handler returns.
 constexpr int kFinalSaveAttempts = 3;
 constexpr auto kSaveRetryDelay = 1s;
 constexpr std::uint64_t kMaxScheduledSteps = 1000;  // The learning rates that one call carries.
@@ -86,7 +86,7 @@ class Run {
  public:
   Run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
   ~Run() {
-    notice_->is_over = notice_->may_go = true;
+    notice_->is_over = notice_->may_exit = true;
     raise_alarm("slow_rank", "");
     raise_alarm("checkpoint_failed", "");
   }
@@ -96,11 +96,11 @@ class Run {
   // The methods that return bool return false if a rank was lost.
   void form();
   void train();
-  bool end_stretch(bool tolerates_write_error);
+  bool end_step_range(bool tolerates_write_error);
   bool finish_checkpoint();
   void record_steps(const std::vector<Report>& reports);
   void failed(const std::string& problem);
-  void go_back(const Report& report);
+  void roll_back(const Report& report);
   std::vector<double> scheduled_rates(std::uint64_t until) const;
   std::uint64_t begin_checkpoint();
   bool is_saved() const { return checkpoint_manager_.saved_step() == loop_.step(); }
@@ -121,7 +121,7 @@ class Run {
 
   Settings settings_;
   const detail::Callbacks& callbacks_;
-  CheckpointManager checkpoint_manager_;  // before the ranks wait for places: they may be in vain
+  CheckpointManager checkpoint_manager_;  // It comes first, to fail before the ranks wait for resources.
   MetricsLog log_;
   TrainingLoop loop_;
   StatusPublisher status_publisher_;
@@ -130,17 +130,17 @@ class Run {
   PeerCheckpoints peers_;
   Recovery recovery_;
   Progress progress_;
-  int setbacks_ = 0;
+  int rollbacks_ = 0;
   std::shared_ptr<PreemptionNotice> notice_ = std::make_shared<PreemptionNotice>();
-  std::uint64_t first_step_ = 0, went_back_at_ = 0;
+  std::uint64_t first_step_ = 0, rolled_back_at_ = 0;
   std::uint64_t last_logged_step_ = 0;  // It is ahead of the loop if the last call of the ranks failed.
   std::optional<std::uint64_t> evaluated_step_, averaged_step_;
   std::optional<SiteExchange> exchange_;
   StragglerDetector straggler_detector_;
   std::optional<std::size_t> slow_rank_;
   TrainingLoop::Time slow_since_ = 0;
-  Cursor cursor_;         // Of the last complete stretch.
-  bool is_sound_ = true;  // the last batch had a loss
+  Cursor cursor_;         // After the last complete step range.
+  bool is_sound_ = true;  // Whether the last batch was trained on.
   bool is_formed_ = false, has_begun_ = false, is_shown_ = true, must_leave_ = false,
        has_announced_skip_ = false;
 };
@@ -171,7 +171,7 @@ void Run::charge(const char* cause, Work work) {
 
 void Run::failed(const std::string& problem) {
   is_formed_ = false;
-  notice_->may_go = true;
+  notice_->may_exit = true;
   if (checkpoint_manager_.has_unfinished()) loop_.abandoned_checkpoint();
   checkpoint_manager_.abandon_unfinished();
   if (!loop_.failed())
@@ -179,7 +179,7 @@ void Run::failed(const std::string& problem) {
                         fmt::format("training failed repeatedly without making progress: {}", problem)));
   announce("training is recovering from a failure: " + problem);
   status_publisher_.set_state("recovering");
-  std::this_thread::sleep_for(kAgain);
+  std::this_thread::sleep_for(kRecoveryDelay);
 }
 
 void Run::form() {
@@ -237,7 +237,7 @@ void Run::record_steps(const std::vector<Report>& reports) {
   }
 }
 
-bool Run::end_stretch(bool tolerates_write_error) {
+bool Run::end_step_range(bool tolerates_write_error) {
   std::string problem;
   TrainingLoop::Time start = now();
   std::vector<Report> reports = rank_group_.end_training(problem);
@@ -250,7 +250,7 @@ bool Run::end_stretch(bool tolerates_write_error) {
     for (WrittenPart& part : report.written) checkpoint_manager_.add(std::move(part));
     held_up = std::max(held_up, report.checkpoint_stall_ms);
     must_leave_ |= report.must_leave;
-    if (report.needs_rollback) go_back(report);
+    if (report.needs_rollback) roll_back(report);
   }
   // A checkpoint was taken before the steps, so a failure among them does not spoil it.
   if (checkpoint_manager_.commit(!tolerates_write_error)) loop_.saved();
@@ -267,22 +267,22 @@ bool Run::end_stretch(bool tolerates_write_error) {
   progress_.loss = reports.front().cursor.loss;
   progress_.step = notice_->step = reports.front().cursor.step;
   rank_group_.source_rule().min_step = progress_.step;
-  if (progress_.step > went_back_at_) setbacks_ = 0;
+  if (progress_.step > rolled_back_at_) rollbacks_ = 0;
   loop_.reached(progress_.step, held_up);
   alerts_.check_checkpoint(checkpoint_manager_.saved_step().value_or(0), progress_.step,
                            loop_.checkpoint_interval(now()));
   return true;
 }
 
-void Run::go_back(const Report& report) {
-  if (!recovery_.is_rolling_back() && ++setbacks_ >= kMaxSetbacks)
+void Run::roll_back(const Report& report) {
+  if (!recovery_.is_rolling_back() && ++rollbacks_ >= kMaxRollbacks)
     throw_failure(
         Error(ErrorKind::unavailable,
               fmt::format(
                   "training rolled back {} times because {}; try a lower learning rate or gradient clipping",
-                  kMaxSetbacks, report.problem)));
+                  kMaxRollbacks, report.problem)));
   recovery_.roll_back(report.cursor);
-  went_back_at_ = std::max(went_back_at_, report.cursor.step);
+  rolled_back_at_ = std::max(rolled_back_at_, report.cursor.step);
 }
 
 std::uint64_t Run::begin_checkpoint() {
@@ -294,19 +294,19 @@ std::uint64_t Run::begin_checkpoint() {
 bool Run::finish_checkpoint() {
   if (!checkpoint_manager_.has_unfinished()) return true;
   rank_group_.begin_training({loop_.step(), loop_.steps(), 0, 0, true});
-  return end_stretch(false);
+  return end_step_range(false);
 }
 
 // Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
 bool Run::save() {
   bool writes = checkpoint_manager_.has_directory() && !is_saved();
   rank_group_.begin_training({loop_.step(), loop_.steps(), 0, writes ? begin_checkpoint() : 0, true});
-  if (!end_stretch(true)) return false;
+  if (!end_step_range(true)) return false;
   if (is_saved()) loop_.has_checkpoint(now());
   return true;
 }
 
-std::string in_words(const Straggler& slow, const RankView& rank) {
+std::string describe_straggler(const Straggler& slow, const RankView& rank) {
   return fmt::format(
       "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
       slow.rank, rank.node, rank.pid, slow.times);
@@ -318,8 +318,8 @@ void Run::note() {
   std::vector<double> seconds;
   for (const RankView& rank : progress_.ranks) seconds.push_back(rank.per_sample);
   // The ranks of a divided model wait for each other within a pass, so their times reveal no straggler.
-  auto slow = settings_.parallel.divides_model() ? std::nullopt : straggler_detector_.look(seconds);
-  progress_.slow = slow ? in_words(*slow, progress_.ranks[slow->rank]) : std::string();
+  auto slow = settings_.parallel.divides_model() ? std::nullopt : straggler_detector_.observe(seconds);
+  progress_.slow = slow ? describe_straggler(*slow, progress_.ranks[slow->rank]) : std::string();
   raise_alarm("slow_rank", progress_.slow);
   std::optional<std::size_t> slow_rank = slow ? std::optional(slow->rank) : std::nullopt;
   if (std::exchange(slow_rank_, slow_rank) != slow_rank) slow_since_ = now();
@@ -341,17 +341,17 @@ std::vector<double> Run::scheduled_rates(std::uint64_t until) const {
 void Run::train() {
   std::uint64_t interval = settings_.checkpoint_every_steps.value_or(0);
   if (interval > 0 && loop_.step() % interval == 0 && is_sound_ && !finish_checkpoint()) return;
-  TrainingLoop::StepRange stretch = loop_.next(now(), is_sound_);
-  notice_->may_go = false;
-  StepRequest orders{stretch.until, loop_.steps(), kStretch, stretch.saves ? begin_checkpoint() : 0};
-  orders.dataset_size = rank_group_.samples();
+  TrainingLoop::StepRange range = loop_.next(now(), is_sound_);
+  notice_->may_exit = false;
+  StepRequest request{range.until, loop_.steps(), kStepRangeMs, range.saves ? begin_checkpoint() : 0};
+  request.dataset_size = rank_group_.samples();
   if (callbacks_.lr_schedule) {
-    orders.until = std::min(orders.until, loop_.step() + kMaxScheduledSteps);
-    orders.learning_rates = scheduled_rates(orders.until);
+    request.until = std::min(request.until, loop_.step() + kMaxScheduledSteps);
+    request.learning_rates = scheduled_rates(request.until);
   }
-  rank_group_.begin_training(orders);
+  rank_group_.begin_training(request);
   show();
-  if (!end_stretch(false)) return;
+  if (!end_step_range(false)) return;
   note();
   if (loop_.is_over() || !copy_to_peers()) return;
   replace_straggler();
@@ -449,13 +449,13 @@ void Run::report() {
   loop_.reported(callbacks_.on_report(static_cast<std::int64_t>(loop_.step()), values));
 }
 
-// Whoever must go may, once the work is saved.
+// Saves the work, and then lets the preempted driver or ranks exit.
 void Run::yield_resources() {
   if (!save()) return;
-  notice_->may_go = true;
+  notice_->may_exit = true;
   if (notice_->is_given) {
     status_publisher_.set_state("preempted");
-    std::this_thread::sleep_for(kEndOfProgram);
+    std::this_thread::sleep_for(kExitTimeout);
     throw_failure(Error(ErrorKind::cancelled, "training was preempted"));
   }
   must_leave_ = is_formed_ = false;
@@ -468,7 +468,7 @@ bool Run::finish(Outcome& out) {
     if (!checkpoint_manager_.has_directory() || is_saved() || attempt == kFinalSaveAttempts) break;
     std::this_thread::sleep_for(attempt * kSaveRetryDelay);
   }
-  notice_->may_go = true;
+  notice_->may_exit = true;
   bool is_lost = checkpoint_manager_.has_directory() && !is_saved();
   out = {loop_.step(), progress_.loss, progress_.evaluation, 0, {}, progress_.skipped_batches, first_step_};
   if (settings_.returns_parameters) {

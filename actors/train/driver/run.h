@@ -1,4 +1,4 @@
-// One training, from its first step or its last checkpoint to its end.
+// Runs one training to its end, from the first step or from the last checkpoint.
 #pragma once
 
 #include <functional>
@@ -7,7 +7,7 @@
 
 namespace troupe::train {
 
-// Thread: the caller's, until it has ended. Errors: as Trainer::run().
+// Blocks the calling thread. Errors: as Trainer::run().
 Outcome run(const detail::Recipe& recipe, const Settings& settings, const detail::Callbacks& callbacks);
 
 }  // namespace troupe::train

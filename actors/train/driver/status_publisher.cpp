@@ -47,7 +47,7 @@ void StatusPublisher::formed(const std::string& job_id, std::uint64_t dataset_si
 }
 
 void StatusPublisher::add_steps(const std::vector<StepMetrics>& steps, std::size_t ranks) {
-  steps_in_stretch_ = std::max<std::size_t>(steps.size(), 1);
+  steps_in_range_ = std::max<std::size_t>(steps.size(), 1);
   auto merge = [](Point& to, const Point& from) {
     to = {from.step,
           to.steps + from.steps,
@@ -81,7 +81,7 @@ void StatusPublisher::add_checkpoint(std::uint64_t step) {
 void StatusPublisher::update(const Progress& progress) {
   bool has_worked = std::ranges::any_of(progress.ranks, [](const RankView& rank) { return rank.busy > 0; });
   std::vector<RankView> ranks = has_worked ? progress.ranks : progress_.ranks;
-  for (RankView& rank : ranks) rank.busy /= has_worked ? static_cast<double>(steps_in_stretch_) : 1;
+  for (RankView& rank : ranks) rank.busy /= has_worked ? static_cast<double>(steps_in_range_) : 1;
   progress_ = progress;
   progress_.ranks = std::move(ranks);
   if (Clock::now() - published_ >= std::chrono::seconds(1)) publish();

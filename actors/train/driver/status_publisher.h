@@ -37,7 +37,7 @@ class StatusPublisher {
   void publish();
 
   std::string key_, name_, job_id_, state_ = "starting";
-  std::uint64_t dataset_size_ = 1, steps_per_point_ = 1, steps_in_stretch_ = 1;
+  std::uint64_t dataset_size_ = 1, steps_per_point_ = 1, steps_in_range_ = 1;
   Progress progress_;
   std::vector<Point> curve_;
   std::deque<std::array<std::int64_t, 2>> checkpoints_;  // The step and the Unix time.

@@ -177,7 +177,7 @@ class ServerRun {
   ParameterServers options_;
   const detail::Callbacks& callbacks_;
   MetricsLog log_;
-  Gang gang_;  // Its end also ends the actors.
+  Gang gang_;  // Its destructor also kills the actors.
   std::vector<Handle<ServerShard>> servers_;
   std::vector<Worker> workers_;
   std::vector<Future<WorkerStep>> calls_;           // By worker. That of an idle worker is not valid.

@@ -27,7 +27,7 @@ class HangDetector {
     deadline_ = now + (limits_step ? timeout_ + 2 * kGrace : std::max(timeout_, kMaxSilence));
   }
 
-  // `has_timed_out` tells that the rank has already waited for the others in vain.
+  // `has_timed_out` is true if the rank's wait for the others has timed out.
   void answered(std::int64_t now, bool has_timed_out) {
     if (has_timed_out)
       deadline_ = std::min(deadline_, now + kGrace);

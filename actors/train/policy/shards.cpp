@@ -18,24 +18,24 @@ using RankList = std::vector<std::uint32_t>;
 constexpr auto kChunkElements = static_cast<std::int64_t>(kChunk);
 
 // Keeps the ranks that have the most common checksum, and sets `has_tie` if there is no such checksum.
-RankList keep_majority(const std::vector<RankShards>& holdings, RankList ranks,
+RankList keep_majority(const std::vector<RankShards>& rank_shards, RankList ranks,
                        std::uint64_t detail::Checksums::*checksum, bool breaks_ties, bool& has_tie) {
   std::vector<Vote> votes;
   for (std::uint32_t rank : ranks)
-    votes.push_back({holdings[rank].cursor.step, holdings[rank].checksums.*checksum});
+    votes.push_back({rank_shards[rank].cursor.step, rank_shards[rank].checksums.*checksum});
   auto winner = choose(votes);
   has_tie |= !winner && !ranks.empty();
   if (ranks.empty() || (!winner && !breaks_ties)) return {};
   std::uint64_t expected = votes[winner.value_or(0)].digest;
-  std::erase_if(ranks, [&](std::uint32_t rank) { return holdings[rank].checksums.*checksum != expected; });
+  std::erase_if(ranks, [&](std::uint32_t rank) { return rank_shards[rank].checksums.*checksum != expected; });
   return ranks;
 }
 
-bool covers(const std::vector<RankShards>& holdings, const RankList& ranks,
+bool covers(const std::vector<RankShards>& rank_shards, const RankList& ranks,
             const std::vector<StateTensor>& tensors) {
   std::vector<Slice> slices;
   for (std::uint32_t rank : ranks)
-    slices.insert(slices.end(), holdings[rank].slices.begin(), holdings[rank].slices.end());
+    slices.insert(slices.end(), rank_shards[rank].slices.begin(), rank_shards[rank].slices.end());
   std::ranges::sort(slices, {}, &Slice::offset);
   std::vector<std::int64_t> covered(tensors.size());
   for (const Slice& slice : slices) {
@@ -83,27 +83,27 @@ std::int64_t detail::element_count(const std::vector<std::int64_t>& shape) {
   return std::accumulate(shape.begin(), shape.end(), std::int64_t{1}, std::multiplies<>());
 }
 
-Sources choose_sources(const std::vector<RankShards>& holdings, const std::vector<StateTensor>& tensors,
+Sources choose_sources(const std::vector<RankShards>& rank_shards, const std::vector<StateTensor>& tensors,
                        const SourceRule& rule) {
   std::map<std::pair<std::uint32_t, std::uint64_t>, RankList, std::greater<>> by_step;
-  for (std::uint32_t rank = 0; rank < holdings.size(); ++rank) {
-    const Cursor& cursor = holdings[rank].cursor;
-    if (holdings[rank].is_valid && cursor.step >= rule.min_step && cursor.lineage >= rule.min_lineage)
+  for (std::uint32_t rank = 0; rank < rank_shards.size(); ++rank) {
+    const Cursor& cursor = rank_shards[rank].cursor;
+    if (rank_shards[rank].is_valid && cursor.step >= rule.min_step && cursor.lineage >= rule.min_lineage)
       by_step[{cursor.lineage, cursor.step}].push_back(rank);
   }
   Sources sources;
   for (const auto& [step, candidates] : by_step) {
     std::map<std::pair<std::uint32_t, std::uint32_t>, RankList> by_shard;
-    for (std::uint32_t rank : keep_majority(holdings, candidates, &detail::Checksums::replicated,
+    for (std::uint32_t rank : keep_majority(rank_shards, candidates, &detail::Checksums::replicated,
                                             rule.breaks_ties, sources.has_tie))
-      by_shard[{holdings[rank].shards, holdings[rank].shard}].push_back(rank);
+      by_shard[{rank_shards[rank].shards, rank_shards[rank].shard}].push_back(rank);
     RankList trusted;
     for (const auto& [shard, replicas] : by_shard) {
-      RankList agreeing =
-          keep_majority(holdings, replicas, &detail::Checksums::sharded, rule.breaks_ties, sources.has_tie);
+      RankList agreeing = keep_majority(rank_shards, replicas, &detail::Checksums::sharded, rule.breaks_ties,
+                                        sources.has_tie);
       trusted.insert(trusted.end(), agreeing.begin(), agreeing.end());
     }
-    if (!covers(holdings, trusted, tensors)) continue;
+    if (!covers(rank_shards, trusted, tensors)) continue;
     std::ranges::sort(trusted);
     sources.ranks = std::move(trusted);
     break;

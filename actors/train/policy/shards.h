@@ -19,8 +19,7 @@ struct Cursor {
   std::uint64_t step = 0, position = 0, skipped_batches = 0;
   double loss = 0;
   LossHistory history = {};
-  // Increases when the state is replaced, so that a rank that missed a rollback is not mistaken for being
-  // ahead.
+  // Increases when the state is replaced, so that a rank that missed a rollback does not seem to be ahead.
   std::uint32_t lineage = 0;
 };
 
@@ -46,7 +45,7 @@ struct Sources {
 
 // Returns the ranks that together have the whole state at the highest step. A rank whose checksum differs
 // from the majority of its replicas is left out.
-Sources choose_sources(const std::vector<RankShards>& holdings, const std::vector<StateTensor>& tensors,
+Sources choose_sources(const std::vector<RankShards>& rank_shards, const std::vector<StateTensor>& tensors,
                        const SourceRule& rule);
 
 struct Transfer {
@@ -56,7 +55,7 @@ struct Transfer {
 };
 
 // Returns transfers that give every rank the slices that it wants, in an order that keeps all links busy. A
-// rank is its own source where possible. No transfer exceeds a chunk. Throws Failure if nobody holds an
+// rank is its own source where possible. No transfer exceeds a chunk. Throws Failure if no rank holds an
 // element.
 std::vector<Transfer> plan_transfers(const std::vector<std::vector<Slice>>& held,
                                      const std::vector<std::vector<Slice>>& wanted);

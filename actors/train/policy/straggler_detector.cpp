@@ -6,11 +6,11 @@ namespace troupe::train {
 namespace {
 
 constexpr double kSlow = 1.5, kSlightlySlow = 1.2;
-constexpr int kStretches = 5, kLongStretches = 10;
+constexpr int kSlowRanges = 5, kSlightlySlowRanges = 10;
 
 }  // namespace
 
-std::optional<Straggler> StragglerDetector::look(const std::vector<double>& seconds) {
+std::optional<Straggler> StragglerDetector::observe(const std::vector<double>& seconds) {
   if (seconds.size() < 2) return std::nullopt;
   streaks_.resize(seconds.size());
   std::vector<double> sorted = seconds;
@@ -22,10 +22,10 @@ std::optional<Straggler> StragglerDetector::look(const std::vector<double>& seco
     double ratio = median_of_others > 0 ? seconds[rank] / median_of_others : 0;
     Streak& streak = streaks_[rank];
     streak.slow = ratio >= kSlow ? streak.slow + 1 : 0;
-    // A single ordinary stretch does not clear a rank that has been slightly slow for long.
+    // A single normal step range does not clear a rank that has long been slightly slow.
     streak.slightly_slow =
-        std::clamp(streak.slightly_slow + (ratio >= kSlightlySlow ? 1 : -2), 0, 2 * kLongStretches);
-    bool is_straggler = streak.slow >= kStretches || streak.slightly_slow >= kLongStretches;
+        std::clamp(streak.slightly_slow + (ratio >= kSlightlySlow ? 1 : -2), 0, 2 * kSlightlySlowRanges);
+    bool is_straggler = streak.slow >= kSlowRanges || streak.slightly_slow >= kSlightlySlowRanges;
     if (is_straggler && (!slowest || ratio > slowest->times)) slowest = Straggler{rank, ratio};
   }
   return slowest;

@@ -1,4 +1,4 @@
-// Which rank holds up the others. Pure.
+// Detects a rank that delays the others. Pure.
 #pragma once
 
 #include <cstddef>
@@ -9,15 +9,15 @@ namespace troupe::train {
 
 struct Straggler {
   std::size_t rank = 0;
-  double times = 0;  // as long as the others, for the same work
+  double times = 0;  // Its time for the same work, relative to the others.
   bool operator==(const Straggler&) const = default;
 };
 
 class StragglerDetector {
  public:
-  // After each stretch, with the seconds that each rank has computed for a sample. A rank is slow after
-  // five consecutive stretches at 1.5 times the median of the others, or after about ten at 1.2 times.
-  std::optional<Straggler> look(const std::vector<double>& seconds);
+  // Takes each rank's seconds per sample in one step range. A rank is a straggler after five consecutive
+  // ranges at 1.5 times the median of the others, or after about ten at 1.2 times.
+  std::optional<Straggler> observe(const std::vector<double>& seconds);
 
  private:
   struct Streak {

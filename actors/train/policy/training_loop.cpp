@@ -8,9 +8,8 @@
 namespace troupe::train {
 namespace {
 
-constexpr int kMaxInARow = 10;  // failures without a step between them
-constexpr TrainingLoop::Time kUntilOneFails =
-    3'600'000;  // what is expected of machines that nothing is known of
+constexpr int kMaxFailuresInARow = 10;                    // Failures without a new step between them.
+constexpr TrainingLoop::Time kAssumedUptime = 3'600'000;  // The assumed time between failures at the start.
 constexpr TrainingLoop::Time kMinInterval = 1'000;
 
 }  // namespace
@@ -55,10 +54,9 @@ bool TrainingLoop::is_checkpoint_due(Time now) const {
   return !settings_.checkpoint_every_steps && now - saved_at_ >= interval(now);
 }
 
-// Half of what is lost when somebody fails is the way since the last checkpoint: the sum of that and of what
-// the checkpoints cost is least here (Young 1974).
+// A failure loses half an interval on average. This minimizes that loss plus the cost of the checkpoints.
 TrainingLoop::Time TrainingLoop::interval(Time now) const {
-  double between = static_cast<double>(now - began_ + kUntilOneFails) / (failures_ + 1);
+  double between = static_cast<double>(now - began_ + kAssumedUptime) / (failures_ + 1);
   double best = best_checkpoint_interval(static_cast<double>(std::max<Time>(cost_, 1)), between);
   return std::max(kMinInterval, static_cast<Time>(best));
 }
@@ -80,15 +78,15 @@ bool TrainingLoop::reports() const {
          (is_over() || step_ % settings_.report_every == 0);
 }
 
-void TrainingLoop::reported(bool goes_on) {
+void TrainingLoop::reported(bool continues) {
   reported_ = step_;
-  if (!goes_on) stop_ = step_;
+  if (!continues) stop_ = step_;
 }
 
 bool TrainingLoop::failed() {
   ++failures_;
   is_saving_ = false;
-  return ++in_a_row_ < kMaxInARow;
+  return ++in_a_row_ < kMaxFailuresInARow;
 }
 
 }  // namespace troupe::train

@@ -1,8 +1,8 @@
-// What a training does next: who drives it asks, and tells what has come of it.
+// Decides what a training does next. The driver calls next(), and reports the outcome.
 //
-// Pure: time is told, in milliseconds from anywhere.
+// Pure. The caller supplies the time, in milliseconds from any origin.
 //
-//   formed ─ next: a stretch of steps ─ reached ─ … ─ over
+//   formed ─ next: a range of steps ─ ─ reached ─ … ─ over
 //     └──────────── failed ◀── a rank is lost ──┘
 #pragma once
 
@@ -21,13 +21,13 @@ class TrainingLoop {
   using Time = std::int64_t;
 
   struct StepRange {
-    std::uint64_t until = 0;  // the step
-    bool saves = false;       // a checkpoint of where it begins
+    std::uint64_t until = 0;  // The step at which the range ends.
+    bool saves = false;       // Whether the state at its start is checkpointed.
   };
 
   TrainingLoop(const Settings& settings, Time now) : settings_(settings), began_(now) {}
 
-  // All ranks stand at that step; the model has so many samples.
+  // All ranks are at this step, and the dataset has this many samples.
   void formed(std::uint64_t step, std::uint64_t samples) { formed(step, samples, step * settings_.batch); }
   void formed(std::uint64_t step, std::uint64_t samples, std::uint64_t position,
               std::uint64_t skipped_batches = 0);
@@ -35,14 +35,14 @@ class TrainingLoop {
   void has_checkpoint(Time now);
   bool is_over() const { return step_ >= std::min(steps_, stop_); }
   StepRange next(Time now, bool may_save = true);
-  // They have come so far; a checkpoint has held them up for `cost`, if there was one.
+  // The ranks have reached this step. `cost` is the time for which a checkpoint blocked them, or 0.
   void reached(std::uint64_t step, Time cost);
-  void saved() { is_saving_ = false; }  // what next() has asked for, or it has failed
-  void abandoned_checkpoint() { is_saving_ = has_saved_ = false; }  // next() asks for another at once.
-  bool evaluates() const;                                           // where it stands now
-  bool reports() const;                                             // there too, unless it has before
-  void reported(bool goes_on);
-  // False: it makes no sense to try again.
+  void saved() { is_saving_ = false; }  // The checkpoint of next() has succeeded or failed.
+  void abandoned_checkpoint() { is_saving_ = has_saved_ = false; }  // next() then requests another.
+  bool evaluates() const;                                           // Whether an evaluation is due.
+  bool reports() const;                                             // Whether a new report is due.
+  void reported(bool continues);
+  // Returns false if there have been too many failures without progress.
   bool failed();
 
   // Returns the intended time between checkpoints, unless the interval is given in steps.

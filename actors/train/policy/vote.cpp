@@ -7,9 +7,9 @@ namespace troupe::train {
 std::optional<std::uint32_t> choose(const std::vector<Vote>& votes) {
   std::optional<std::uint64_t> furthest;
   for (const Vote& vote : votes)
-    if (vote.is_whole) furthest = std::max(furthest.value_or(0), vote.step);
+    if (vote.is_complete) furthest = std::max(furthest.value_or(0), vote.step);
   if (!furthest) return std::nullopt;
-  auto counts = [&](const Vote& one) { return one.is_whole && one.step == *furthest; };
+  auto counts = [&](const Vote& one) { return one.is_complete && one.step == *furthest; };
   auto agreeing = [&](const Vote& one) {
     return std::count_if(votes.begin(), votes.end(),
                          [&](const Vote& other) { return counts(other) && other.digest == one.digest; });

@@ -1,4 +1,4 @@
-// Whose state all ranks go on from, when they form anew. Pure.
+// Chooses the rank whose state all ranks resume from when they form a new group. Pure.
 #pragma once
 
 #include <cstdint>
@@ -9,12 +9,12 @@ namespace troupe::train {
 
 struct Vote {
   std::uint64_t step = 0;
-  std::uint64_t digest = 0;  // of its parameters
-  bool is_whole = true;      // it knows all that a step needs
+  std::uint64_t digest = 0;  // The digest of its parameters.
+  bool is_complete = true;   // Whether it has all the state that a step needs.
 };
 
-// Of those that are furthest, one of the most that agree; at the beginning the first. None: as many say
-// otherwise, and nobody can tell who is right; or nobody is whole.
+// Returns a rank with the most common digest among the complete states at the highest step, or the first such
+// state at step 0. Returns nothing if digests are tied or no state is complete.
 std::optional<std::uint32_t> choose(const std::vector<Vote>& votes);
 
 }  // namespace troupe::train

@@ -1,4 +1,4 @@
-// Calls of ranks, to which a loss is an answer too. Any thread; they wait.
+// Waits for calls to ranks, and treats the loss of a rank as a result. Any thread.
 #pragma once
 
 #include <optional>
@@ -10,12 +10,12 @@
 
 namespace troupe::train {
 
-// Of a rank that was made again since it was prepared.
+// Thrown by a rank that has restarted since prepare().
 struct RankRestarted : std::runtime_error {
   RankRestarted() : std::runtime_error("the rank was restarted") {}
 };
 
-// None: it was lost. What a method throws goes on.
+// Returns nothing, and sets `problem`, if the rank was lost. Exceptions of the method propagate.
 template <class R>
 std::optional<R> result_of(Future<R>& future, std::string& problem) {
   try {

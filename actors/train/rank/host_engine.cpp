@@ -94,10 +94,10 @@ detail::StepTotals HostEngine::compute(const detail::StepPlan& plan,
     return loss;
   };
   try {
-    Contribution said = sums_->run(run_model, {0, wants_to_stop, state_.digest(), true});
-    if (!said.all_agree) throw detail::ReplicaMismatch(plan.step);
-    totals.loss = said.loss;
-    totals.stops = said.wants_to_stop;
+    Contribution combined = sums_->run(run_model, {0, wants_to_stop, state_.digest(), true});
+    if (!combined.all_agree) throw detail::ReplicaMismatch(plan.step);
+    totals.loss = combined.loss;
+    totals.stops = combined.wants_to_stop;
   } catch (const Failure& failure) {
     if (is_in_model) throw;
     throw detail::CollectiveError(failure);

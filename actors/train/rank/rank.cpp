@@ -88,7 +88,7 @@ void Rank::construct() {
 }
 
 Prepared Rank::prepare() {
-  // One that is about to end takes up nothing new: the next incarnation answers.
+  // A rank that is about to exit takes no new work, so that the next incarnation responds.
   for (auto end = Clock::now() + kLeaving; leaving_->is_asked && !leaving_->is_needed && Clock::now() < end;)
     std::this_thread::sleep_for(10ms);
   leaving_->is_needed = true;

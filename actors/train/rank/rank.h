@@ -110,7 +110,7 @@ class Rank {
   Report load_mean(const std::vector<std::string>& manifest_blobs);
   Report share_mean();
 
-  Report train(const StepRequest& orders);
+  Report train(const StepRequest& request);
   Report evaluate();
   Tensor read(const std::vector<Slice>& slices);  // Returns their bytes, concatenated.
 
@@ -131,7 +131,7 @@ class Rank {
   std::vector<Slice> share_of_parameters() const;
   void load_share(TensorSource& source);
   void begin_checkpoint(std::uint64_t checkpoint_id, Report& report);
-  bool step(const StepRequest& orders, bool wants_to_stop, Report& report);
+  bool step(const StepRequest& request, bool wants_to_stop, Report& report);
   void skip_batch(const detail::StepPlan& plan, Report& report);
   void compare_replicas();
 

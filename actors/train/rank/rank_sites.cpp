@@ -56,7 +56,7 @@ Report Rank::load_mean(const std::vector<std::string>& manifest_blobs) {
     has_state_ = false;
     for (const Slice& slice : share_of_parameters()) {
       const StateTensor& tensor = tensors[slice.tensor];
-      // All sites add in the same order, so that they get the same bits.
+      // All sites add in the same order, so that their results are bitwise identical.
       std::vector<double> mean(static_cast<std::size_t>(slice.count));
       for (CheckpointReader& site : sites) {
         Tensor values =

@@ -29,24 +29,24 @@ void count_epochs(double epochs) {
 
 }  // namespace
 
-Report Rank::train(const StepRequest& orders) {
+Report Rank::train(const StepRequest& request) {
   leaving_->is_needed = true;
   return together([&](Report& report) {
     auto start = Clock::now();
     std::uint64_t first_step = cursor_.step;
-    if (orders.checkpoint_id != 0 || orders.is_final) compare_replicas();
-    if (orders.checkpoint_id != 0) begin_checkpoint(orders.checkpoint_id, report);
-    auto end = start + std::chrono::milliseconds(orders.max_ms);
-    for (bool stops = false; cursor_.step < orders.until && !stops && report.problem.empty();) {
+    if (request.checkpoint_id != 0 || request.is_final) compare_replicas();
+    if (request.checkpoint_id != 0) begin_checkpoint(request.checkpoint_id, report);
+    auto end = start + std::chrono::milliseconds(request.max_ms);
+    for (bool stops = false; cursor_.step < request.until && !stops && report.problem.empty();) {
       bool is_last = !last_step_time_ || Clock::now() + *last_step_time_ >= end;
-      stops = step(orders, leaving_->is_asked || (topology_.rank == 0 && is_last), report);
+      stops = step(request, leaving_->is_asked || (topology_.rank == 0 && is_last), report);
     }
     if (!report.problem.empty()) return;
     if (!settings_.uses_torch_engine ||
         cursor_.step / kStepsBetweenComparisons != first_step / kStepsBetweenComparisons)
       compare_replicas();
     count_epochs(static_cast<double>(report.samples) / static_cast<double>(model_->samples()));
-    if (auto part = saver_ ? saver_->take(orders.is_final) : std::nullopt)
+    if (auto part = saver_ ? saver_->take(request.is_final) : std::nullopt)
       report.written.push_back(std::move(*part));
     report.is_sound = skipped_in_a_row_ == 0;
     report.must_leave = leaving_->is_asked;
@@ -71,20 +71,20 @@ void Rank::begin_checkpoint(std::uint64_t checkpoint_id, Report& report) {
 }
 
 // Returns whether all ranks stop after this step. All ranks see the same totals, so they decide alike.
-bool Rank::step(const StepRequest& orders, bool wants_to_stop, Report& report) {
+bool Rank::step(const StepRequest& request, bool wants_to_stop, Report& report) {
   telemetry::Span span("step", "train");
   auto start = Clock::now();
   std::uint64_t dataset_size = model_->samples();
-  detail::StepPlan plan = plan_step(settings_, dataset_size, cursor_.step, orders.steps, cursor_.position);
+  detail::StepPlan plan = plan_step(settings_, dataset_size, cursor_.step, request.steps, cursor_.position);
   std::optional<detail::StepPlan> next;
-  if (plan.step + 1 < orders.steps)
-    next = plan_step(settings_, dataset_size, plan.step + 1, orders.steps, plan.position + plan.size);
+  if (plan.step + 1 < request.steps)
+    next = plan_step(settings_, dataset_size, plan.step + 1, request.steps, plan.position + plan.size);
   detail::StepTotals totals = engine_->compute(plan, next, wants_to_stop);
   report.busy_seconds += totals.busy_seconds;
   report.samples += totals.samples;
   if (totals.sample_digest) {
     detail::StepPlan expected = plan;
-    expected.dataset_size = orders.dataset_size > 0 ? orders.dataset_size : dataset_size;
+    expected.dataset_size = request.dataset_size > 0 ? request.dataset_size : dataset_size;
     report.sample_balance += *totals.sample_digest - detail::digest_of(detail::part_of_batch(
                                                          expected, topology_.rank, topology_.ranks));
   }
@@ -96,9 +96,9 @@ bool Rank::step(const StepRequest& orders, bool wants_to_stop, Report& report) {
     report.problem = "the loss spiked";
     return true;
   }
-  const std::vector<double>& rates = orders.learning_rates;
-  double lr = rates.empty() ? rate_at(settings_, plan.step, orders.steps)
-                            : rates.at(rates.size() - (orders.until - plan.step));
+  const std::vector<double>& rates = request.learning_rates;
+  double lr = rates.empty() ? rate_at(settings_, plan.step, request.steps)
+                            : rates.at(rates.size() - (request.until - plan.step));
   if (settings_.averaging == Averaging::parameter_server && topology_.rank != 0) has_state_ = false;
   std::optional<double> grad_norm = std::isfinite(loss) ? engine_->update(lr) : std::nullopt;
   cursor_.position = plan.position + plan.size;
@@ -118,7 +118,7 @@ bool Rank::step(const StepRequest& orders, bool wants_to_stop, Report& report) {
   return totals.stops;
 }
 
-// One bad batch harms nothing. Many in a row mean that the parameters are bad.
+// One bad batch is harmless. Many in a row mean that the parameters are bad.
 void Rank::skip_batch(const detail::StepPlan& plan, Report& report) {
   ++cursor_.skipped_batches;
   if (!report.first_skipped) report.first_skipped = plan;

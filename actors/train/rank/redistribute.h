@@ -10,7 +10,7 @@
 namespace troupe::train {
 
 // Collective. Allocates the engine's state for the topology, and fills it from the slices that the ranks
-// hold. `changes_shard` tells that allocating discards this rank's slices.
+// hold. `changes_shard` is true if allocating discards this rank's slices.
 void redistribute(detail::Engine& engine, const detail::Topology& topology, const std::vector<Slice>& held,
                   bool changes_shard);
 

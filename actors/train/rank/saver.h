@@ -1,7 +1,7 @@
-// Writes a rank's part of a checkpoint while training goes on.
+// Writes a rank's part of a checkpoint while training continues.
 //
-// Owner: the rank. Thread: the rank's; it has one of its own for each checkpoint. What goes wrong there
-// stands in the part.
+// Owner: the rank. Thread: the rank's. Each checkpoint is written on a background thread, whose errors are
+// reported in WrittenPart::problem.
 #pragma once
 
 #include <atomic>
@@ -28,10 +28,10 @@ struct WrittenChunk {
 struct WrittenPart {
   std::uint64_t checkpoint_id = 0, digest = 0;
   Cursor cursor;
-  std::uint32_t parts = 1;            // that there are
-  std::vector<StoredTensor> tensors;  // all of them, without chunks
+  std::uint32_t parts = 1;            // The number of parts in the checkpoint.
+  std::vector<StoredTensor> tensors;  // All tensors, without their chunks.
   std::vector<WrittenChunk> chunks;
-  std::string problem;  // empty: it is whole
+  std::string problem;  // Empty on success.
 };
 
 // Returns the tensors with the chunks of all parts. Only the sharded format has their offsets.
@@ -44,19 +44,19 @@ class Saver {
   Saver(const Saver&) = delete;
   Saver& operator=(const Saver&) = delete;
 
-  // Copies what this rank writes, and returns. Waits for the one before, if that is not written yet.
+  // begin() waits for the previous write, copies this rank's part, and returns.
   using Read = std::function<void(const Slice& chunk, void* memory)>;
   void begin(WrittenPart part, const std::vector<StateTensor>& tensors, std::vector<Slice> chunks,
              const Read& read);
   void begin(const State& state, std::uint32_t rank, std::uint32_t ranks);
-  // Told once. Waits for it, if asked to.
+  // Returns each written part once. With `waits`, it waits until the part is written.
   std::optional<WrittenPart> take(bool waits);
 
  private:
   void write(const std::vector<Slice>& chunks);
 
   std::string directory_;
-  std::vector<std::byte> copy_;  // kept: memory that was used before is faster
+  std::vector<std::byte> copy_;  // It is reused, because fresh memory is slower.
   WrittenPart part_;
   std::atomic<bool> is_written_{false};
   std::thread thread_;

@@ -104,20 +104,20 @@ std::vector<Tensor> State::shaped(const Tensor& flat) const {
   return out;
 }
 
-// The norm of the gradient; no number if one of them is none.
+// Returns the norm of the gradient, which is not finite if any element is not.
 double State::take_means(std::span<float> sums, float samples) const {
-  double learnt = 0;
+  double squared_norm = 0;
   for (const Parameter& parameter : parameters_) {
     auto own = sums.first(static_cast<std::size_t>(parameter.value.numel()));
     sums = sums.subspan(own.size());
-    double squares = learnt;
+    double squares = squared_norm;
     for (float& one : own) {
       one /= samples;
       squares += static_cast<double>(one) * one;
     }
-    if (parameter.is_learnt || !std::isfinite(squares)) learnt = squares;
+    if (parameter.is_learnt || !std::isfinite(squares)) squared_norm = squares;
   }
-  return std::sqrt(learnt);
+  return std::sqrt(squared_norm);
 }
 
 bool State::step(std::span<float> sums, std::uint64_t samples, double rate) {
@@ -146,7 +146,7 @@ bool State::step(std::span<float> sums, std::uint64_t samples, double rate) {
   return true;
 }
 
-// Loshchilov and Hutter 2019. `at`: the place of the numbers among all.
+// Loshchilov and Hutter, 2019. `at` is the offset of these values among all parameters.
 void State::adamw(std::span<float> numbers, const float* g, std::size_t at, float rate, float decay) {
   auto n = static_cast<double>(steps);
   auto beta1 = static_cast<float>(settings_.beta1);

@@ -1,5 +1,4 @@
-// What a training knows after a step: the parameters, what the optimizer remembers, and how far it is. All
-// ranks have the same.
+// The state of a training after a step: parameters, optimizer state and position. It is equal on all ranks.
 //
 // Owner: the rank. Thread: its own. The parameters are the model's own memory.
 #pragma once
@@ -20,22 +19,22 @@ void check_trainable(const std::vector<Parameter>& parameters);
 
 class State {
  public:
-  // InvalidArgument: tensors that cannot be trained.
+  // Throws InvalidArgument if the tensors cannot be trained.
   State(std::vector<Parameter> parameters, const Settings& settings);
 
-  std::size_t size() const { return size_; }  // numbers in all parameters
+  std::size_t size() const { return size_; }  // The number of elements in all parameters.
   const std::vector<Parameter>& parameters() const { return parameters_; }
-  // Tensors shaped like the parameters in memory for all of them.
+  // Returns views of `flat` that have the shapes of the parameters.
   std::vector<Tensor> shaped(const Tensor& flat) const;
 
-  // `sums`: of the gradients of so many samples. It is used up. False: they are no numbers, and nothing was
-  // done.
+  // Applies the gradient sums of `samples` samples, and overwrites `sums`. Returns false, and leaves the
+  // state unchanged, if they are not finite.
   bool step(std::span<float> sums, std::uint64_t samples, double rate);
 
-  std::uint64_t digest() const;  // of the parameters; remembered until the next step
+  std::uint64_t digest() const;  // Covers the parameters, and is cached until the next step.
   static std::uint64_t digest(std::span<const Parameter> parameters);
-  void changed() { digest_.reset(); }  // somebody else has written to them
-  // All that a copy needs, with its names: what travels to other ranks and into checkpoints.
+  void changed() { digest_.reset(); }  // Call it after writing to the parameters.
+  // Returns all named tensors that are copied to other ranks and into checkpoints.
   const std::vector<Parameter>& everything() const { return everything_; }
   // The same in the terms of an engine.
   std::vector<detail::StateTensor> tensors() const;
@@ -43,9 +42,9 @@ class State {
   void read(const detail::Slice& slice, void* memory) const;
   void write(const detail::Slice& slice, const void* memory);
 
-  std::uint64_t steps = 0;     // that were done
-  std::uint64_t position = 0;  // samples that were used
-  double gradient_norm = 0;    // of the last step
+  std::uint64_t steps = 0;     // The completed steps.
+  std::uint64_t position = 0;  // The consumed samples.
+  double gradient_norm = 0;    // Of the last step.
 
  private:
   double take_means(std::span<float> sums, float samples) const;
@@ -57,7 +56,7 @@ class State {
   std::vector<detail::ParameterOptions> options_;
   std::size_t size_ = 0;
   mutable std::optional<std::uint64_t> digest_;
-  Tensor first_, second_;  // running means of gradients and of their squares; undefined: not needed
+  Tensor first_, second_;  // The moments of the optimizer. An unused moment is undefined.
 };
 
 }  // namespace troupe::train

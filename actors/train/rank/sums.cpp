@@ -5,20 +5,20 @@
 namespace troupe::train {
 namespace {
 
-// What is said travels as numbers that add up exactly: a loss in two parts, a wish, and eight bytes.
-constexpr std::size_t kSaid = 11, kDigest = 3;
+// A Contribution follows the gradients as floats that sum exactly: 2 for the loss, 1 flag and 8 bytes.
+constexpr std::size_t kControlValues = 11, kDigest = 3;
 
-void write_loss(std::span<float> said, double loss) {
-  said[0] = static_cast<float>(loss);
-  said[1] = static_cast<float>(loss - static_cast<double>(said[0]));
+void write_loss(std::span<float> control, double loss) {
+  control[0] = static_cast<float>(loss);
+  control[1] = static_cast<float>(loss - static_cast<double>(control[0]));
 }
 
 float byte_of(std::uint64_t digest, std::size_t i) { return static_cast<float>(digest >> (8 * i) & 255); }
 
-Contribution read(std::span<const float> said, std::uint64_t own, std::uint32_t ranks) {
-  Contribution all{static_cast<double>(said[0]) + said[1], said[2] > 0, own, true};
+Contribution read(std::span<const float> control, std::uint64_t own, std::uint32_t ranks) {
+  Contribution all{static_cast<double>(control[0]) + control[1], control[2] > 0, own, true};
   for (std::size_t i = 0; i < 8; ++i)
-    all.all_agree &= said[kDigest + i] == byte_of(own, i) * static_cast<float>(ranks);
+    all.all_agree &= control[kDigest + i] == byte_of(own, i) * static_cast<float>(ranks);
   return all;
 }
 
@@ -31,7 +31,7 @@ Sums::Sums(const Group& group, std::uint32_t rank, std::uint32_t ranks, const St
     : group_(group),
       settings_(settings),
       size_(state.size()),
-      width_(size_ + kSaid),
+      width_(size_ + kControlValues),
       rank_(rank),
       ranks_(ranks),
       total_(make(state)) {
@@ -82,7 +82,7 @@ void Sums::put(std::size_t row, std::span<const float> numbers) {
   }
 }
 
-// Each rank sums up its slice of the numbers of all nodes; then the slices are put together.
+// Each rank sums its slice of all nodes, and the slices are then gathered.
 void Sums::exchange() {
   std::vector<std::int64_t> counts;
   counts.reserve(ranks_);
@@ -94,8 +94,9 @@ void Sums::exchange() {
   Tensor mine = in_.slice(0, 0, width);
   if (settings_.averaging == Averaging::server) {
     if (rank_ == 0) total_.flat.copy_from(mine);
-    Tensor said = total_.flat.slice(0, static_cast<std::int64_t>(size_), static_cast<std::int64_t>(width_));
-    group_.broadcast(said, 0).get();
+    Tensor control =
+        total_.flat.slice(0, static_cast<std::int64_t>(size_), static_cast<std::int64_t>(width_));
+    group_.broadcast(control, 0).get();
   } else {
     group_.all_gather(mine, total_.flat).get();
   }
@@ -112,19 +113,19 @@ void Sums::compute_all(const Compute& compute) {
 }
 
 Contribution Sums::run(const Compute& compute, Contribution own) {
-  auto say = [&](std::span<float> said) {
-    said[2] = own.wants_to_stop ? 1.0f : 0.0f;
-    for (std::size_t i = 0; i < 8; ++i) said[kDigest + i] = byte_of(own.digest, i);
+  auto write_control = [&](std::span<float> control) {
+    control[2] = own.wants_to_stop ? 1.0f : 0.0f;
+    for (std::size_t i = 0; i < 8; ++i) control[kDigest + i] = byte_of(own.digest, i);
   };
   if (settings_.averaging == Averaging::fast) {
     compute_all(compute);
-    say(total_.flat.span<float>().subspan(size_));
+    write_control(total_.flat.span<float>().subspan(size_));
     if (ranks_ > 1) group_.all_reduce(total_.flat).get();
   } else {
     for (std::size_t row = 0; row < own_.size(); ++row) {
       compute_node(compute, own_[row], 0);
       std::span<float> node = buffers_[0].flat.span<float>();
-      if (row == 0) say(node.subspan(size_));
+      if (row == 0) write_control(node.subspan(size_));
       ranks_ == 1 ? total_.flat.copy_from(buffers_[0].flat) : put(row, node);
     }
     if (ranks_ > 1) exchange();

@@ -1,6 +1,6 @@
-// The sums of all ranks' gradients of a step, and what they tell each other with them.
+// Sums the gradients of a step over all ranks, together with the loss and some control values.
 //
-// Owner: the rank, for as long as a group of ranks is the same. Thread: its own. Errors: those of the group.
+// Owner: the rank, for the lifetime of one group. Thread: the rank's. Errors: those of the group.
 #pragma once
 
 #include <functional>
@@ -12,36 +12,36 @@
 
 namespace troupe::train {
 
-// What each says in a step, and what all have said.
+// The control values of one rank in a step, or their combination over all ranks.
 struct Contribution {
-  double loss = 0;             // of its samples; then of all
-  bool wants_to_stop = false;  // one of them
-  std::uint64_t digest = 0;    // of the parameters that it began with
-  bool all_agree = true;       // on that
+  double loss = 0;             // Summed over the samples.
+  bool wants_to_stop = false;  // True if any rank wants to stop.
+  std::uint64_t digest = 0;    // The digest of the parameters before the step.
+  bool all_agree = true;       // Whether all ranks have that digest.
 };
 
 class Sums {
  public:
-  // `group` may be of nobody, for one rank.
+  // With one rank, `group` may be empty.
   Sums(const Group& group, std::uint32_t rank, std::uint32_t ranks, const State& state,
        const Settings& settings);
 
-  // Adds the gradients of a part of the batch to tensors shaped like the parameters; returns its loss. The
-  // part is `piece` of `pieces`, equal ones in their order.
+  // Compute adds the gradients of one part of the batch to tensors with the parameters' shapes, and returns
+  // its loss. The batch has `pieces` equal parts, of which `piece` is the index.
   struct Part {
     std::uint32_t piece = 0, pieces = 1;
   };
   using Compute = std::function<double(Part part, const std::vector<Tensor>& sums)>;
 
-  // Computes this rank's share, and sums up all of them.
+  // Computes this rank's share, and sums the shares of all ranks.
   Contribution run(const Compute& compute, Contribution own);
-  // Of the last run, for all samples; with Averaging::server at the first rank alone.
+  // Returns the sums of the last run(). With Averaging::parameter_server, only rank 0 has them.
   std::span<float> gradients() const { return total_.flat.span<float>().first(size_); }
 
  private:
   struct Buffer {
-    Tensor flat;                 // the gradients, then what is said
-    std::vector<Tensor> shaped;  // views of it
+    Tensor flat;                 // The gradients, followed by the Contribution.
+    std::vector<Tensor> shaped;  // Views of `flat`.
   };
   Buffer make(const State& state) const;
   void compute_node(const Compute& compute, Node node, std::size_t depth);
@@ -51,13 +51,13 @@ class Sums {
 
   const Group& group_;
   Settings settings_;
-  std::size_t size_, width_;  // of the gradients; with what is said
+  std::size_t size_, width_;  // The number of gradients, without and with the Contribution.
   std::uint32_t rank_, ranks_;
-  std::vector<Node> own_, all_;       // nodes of this rank; of all, in order
-  std::vector<std::int64_t> slices_;  // of the numbers: where each rank's begins that it sums up; and the end
-  std::vector<Buffer> buffers_;       // one for each level of the tree
+  std::vector<Node> own_, all_;       // The nodes of this rank and of all ranks, in order.
+  std::vector<std::int64_t> slices_;  // The start of the slice that each rank sums, followed by the end.
+  std::vector<Buffer> buffers_;       // One for each level of the tree.
   Buffer total_;
-  Tensor out_, in_;  // what goes to the others, slice by slice, and what comes
+  Tensor out_, in_;  // The send and receive buffers, arranged by slice.
 };
 
 }  // namespace troupe::train

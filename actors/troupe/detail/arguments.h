@@ -1,7 +1,7 @@
-// Arguments that are not there yet, or come in braces: call<&Table::fill>({1, 2, 3}, std::move(key)).
+// Arguments that are futures or braced lists: call<&Table::fill>({1, 2, 3}, std::move(key)).
 //
-// Any thread; a call whose arguments are futures is made when all are there, by the lane of the first
-// or, for a call to an actor, by the lane of the caller.
+// Any thread. A call with future arguments is sent when all of them are ready, by the lane of the first
+// future or, for a call to an actor, by the lane of the caller.
 #pragma once
 
 #include <initializer_list>
@@ -31,7 +31,7 @@ struct Element<T, true> {
   using type = typename T::value_type;
 };
 
-// What a braced list becomes. Other arguments are taken as they are, since they need no conversion to this.
+// The parameter type for a braced list. Other arguments need no conversion, so they are taken as they are.
 template <class P>
 class Braced {
  public:
@@ -84,20 +84,20 @@ std::tuple<> taken(const A&) {
   return {};
 }
 
-// The place of argument I among the futures.
+// Returns the index of argument I among the futures.
 template <std::size_t I, class... A>
-constexpr std::size_t place_among_futures() {
+constexpr std::size_t index_among_futures() {
   std::size_t place = 0, at = 0;
   ((place += at++ < I && is_waited<A> ? 1 : 0), ...);
   return place;
 }
 
-// A call's deadline counts while its arguments are waited for. `limit`: steady nanoseconds, 0: none.
+// A call's deadline includes the wait for its arguments. `limit` is in steady nanoseconds, or 0 for none.
 void fail_at(CallState& state, std::int64_t limit);
 std::chrono::nanoseconds time_until(std::int64_t limit);
 
-// Calls f(options, values…) when all futures among the arguments are there. The others are converted to the
-// parameters at once, so that they may end with the statement. It also waits for `turn`, and holds it until f
+// Calls f(options, values…) when all futures among the arguments are ready. The other arguments are converted
+// to the parameters immediately, so they may be temporaries. It also waits for `turn`, and holds it until f
 // has returned or an argument has failed.
 template <auto M, class Turn, class Options, class F, class... A>
 auto when_there(Turn turn, Options options, F f, A&&... arguments) {
@@ -128,12 +128,12 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   auto result = std::move(all).then([options = std::move(options), limit, f = std::move(f),
                                      turn = std::move(turn), plain = std::move(plain)](auto there) mutable {
     typename Turn::Use use(turn);
-    // Who makes a lost result again has all of the time again.
+    // The recomputation of a lost result gets the full timeout again.
     if (limit != 0 && !Recomputable<Result>::possible) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
         return std::move(
-            std::get<place_among_futures<I, A...>() + (std::is_same_v<Turn, NoTurn> ? 0 : 1)>(there));
+            std::get<index_among_futures<I, A...>() + (std::is_same_v<Turn, NoTurn> ? 0 : 1)>(there));
       else
         return std::move(std::get<I>(plain));
     };

@@ -1,5 +1,4 @@
-// Pipeline steps with arguments. The arguments are encoded, so they reach the workers and enter the cache
-// key.
+// Pipeline steps with arguments, which are encoded so that they reach the workers and enter the cache key.
 #pragma once
 
 #include <span>

@@ -1,4 +1,4 @@
-// The steps of troupe::data as values that travel: functions of the program go by number.
+// The steps of troupe::data as serializable values. The program's functions are identified by number.
 #pragma once
 
 #include <cstdint>
@@ -37,11 +37,11 @@ enum class StepKind : std::uint8_t { function, tidy, deduplicate, near };
 struct Step {
   StepKind kind = StepKind::function;
   std::uint16_t function = 0;
-  std::uint32_t bands = 0, rows = 0, words = 0, equal = 0;  // of `near`
+  std::uint32_t bands = 0, rows = 0, words = 0, equal = 0;  // For StepKind::near.
   std::string arguments;                                    // Of a function, encoded.
 };
 
-// False: the record is left out.
+// Returns false to drop the record.
 using Apply = bool (*)(std::string& text);
 // A function that has arguments is bound to them once for each block.
 using Bound = std::function<bool(std::string& text)>;
@@ -52,11 +52,11 @@ struct Implementation {  // Exactly one member is set.
   Bind bind = nullptr;
 };
 
-// Made before main begins, in the same order in all processes of the program.
+// Instances are constructed before main(), in the same order in all processes of the program.
 class Function {
  public:
   explicit Function(Implementation implementation);
-  static Implementation find(std::uint16_t number);  // InvalidArgument
+  static Implementation find(std::uint16_t number);  // Throws InvalidArgument.
   Step step() const { return {StepKind::function, number_}; }
 
  private:
@@ -65,13 +65,13 @@ class Function {
 
 template <auto F, class... Args>
 bool map_text(std::string& text, const Args&... arguments) {
-  auto made = F(std::as_const(text), arguments...);  // a text that it breaks on is shown as it was
+  auto made = F(std::as_const(text), arguments...);  // If F throws, the report shows the original text.
   if constexpr (std::is_constructible_v<bool, decltype(made)> &&
                 !std::is_convertible_v<decltype(made), std::string>) {
     if (!made) return false;
     text = std::move(*made);
   } else if constexpr (std::is_same_v<decltype(made), std::string>) {
-    text = made;  // keeps its room, which the next record needs
+    text = made;  // Copying keeps the capacity for the next record.
   } else {
     text = std::move(made);
   }

@@ -1,5 +1,5 @@
-// The functions that a program submits, found by the compiler: each submit<&f>() leaves an entry, also in the
-// workers, which are the same executable. Their numbers on the wire follow from their names.
+// The list of a program's remote functions. Each submit<&f>() instantiates an entry, also in the workers,
+// which run the same executable. Their numbers on the wire follow from their names.
 #pragma once
 
 #include <cstdint>
@@ -9,13 +9,13 @@
 
 namespace troupe::detail {
 
-struct Functions {};  // stands where a method has its class
+struct Functions {};  // Takes the role that the class has for a method.
 
 class FunctionEntry {
  public:
-  // Before main.
+  // Runs before main().
   FunctionEntry(const char* name, Invocation* (*decode)(Reader&));
-  // After the Runtime was made; InvalidArgument for one of a library that was loaded later.
+  // Requires a Runtime. Throws InvalidArgument for a function in a library that was loaded after it.
   std::uint16_t number() const {
     if (number_ == kNone) unknown();
     return number_;
@@ -37,7 +37,7 @@ struct Listed {
   static inline FunctionEntry entry{name(), &decode_invocation<Functions, F>};
 };
 
-// Of the class whose actors run functions; numbers the entries at the first call.
+// Returns the table of the actors that run functions. The first call numbers the entries.
 const ClassTable& function_table();
 
 }  // namespace troupe::detail

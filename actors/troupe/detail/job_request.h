@@ -1,5 +1,4 @@
-// A job as a user describes it with options, in a job file or with troupe::jobs::Job. It is not a public
-// type.
+// A job as described by options, a job file or troupe::jobs::Job. It is not a public type.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// A range of arguments, and the results of a call for each.
+// Maps a range of arguments to the results of one call for each.
 //
 // Owner and thread: the loop that reads it.
 #pragma once
@@ -67,8 +67,8 @@ class Counted {
   N first_, last_;
 };
 
-// The results of a range of pieces, some of which are under way ahead of the reader. Range: a reference to
-// the caller's, or a value of this one's own.
+// The results of a range of calls, some of which run ahead of the reader. `Range` is either a reference to
+// the caller's range or a value that this object owns.
 template <class Range, class Submit>
 class Mapped {
  public:
@@ -83,7 +83,7 @@ class Mapped {
         window_(options.window().value_or(kFirstWindow)),
         max_window_(options.window().value_or(kMaxWindow)) {}
   ~Mapped() {
-    for (auto& [number, call] : calls_) call.cancel();  // nobody reads on
+    for (auto& [number, call] : calls_) call.cancel();  // Their results will not be read.
   }
   Mapped(const Mapped&) = delete;
   Mapped& operator=(const Mapped&) = delete;
@@ -172,9 +172,9 @@ class Mapped {
   const std::size_t max_window_;
   bool is_exhausted_ = false;
   bool is_source_slow_ = false;
-  std::size_t number_ = 0;  // of the next piece
+  std::size_t number_ = 0;  // The number of the next call.
   std::map<std::size_t, Call> calls_;
-  Endings endings_;  // goes before the calls do
+  Endings endings_;  // It must be destroyed before the calls.
 };
 
 template <class Range, class Submit, class... Fixed>
@@ -206,7 +206,7 @@ auto map_over(Range&& inputs, Submit submit, First&& first, Fixed&&... fixed) {
 
 }  // namespace detail
 
-// The numbers from `first` on, up to `last` if it is given: a range for results_of() and map().
+// Returns the numbers from `first` up to `last`, if that is given, as a range for results_of() and map().
 template <class N>
 detail::Counted<N> numbers_from(N first, N last = std::numeric_limits<N>::max()) {
   return {first, last};

@@ -1,5 +1,5 @@
-// What an actor passes to one of its own process it passes as values, as it would to another process: memory
-// that the two would share is copied. What only the sender could see is moved.
+// Gives calls within a process the same value semantics as calls between processes. Memory that both actors
+// would share is copied, and memory that only the sender can reach is moved.
 //
 // Any thread; the value belongs to the caller. Throws what encoding and decoding the type throws.
 #pragma once
@@ -25,7 +25,7 @@ class ObjectRef;
 
 namespace detail {
 
-// Types that never share memory, or share what nobody can change.
+// Types that never share memory, or share only immutable memory.
 template <class T>
 inline constexpr bool shares_nothing = std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_empty_v<T>;
 template <class C>
@@ -48,7 +48,7 @@ inline constexpr bool shares_nothing<ObjectRef<T>> = true;
 template <class T>
 void own(T& value);
 
-// Through its encoding, if that meets anything that is shared.
+// Copies the value by encoding and decoding it, if it contains any shared memory.
 template <class T>
 void own_by_copy(T& value) {
   Writer survey = Writer::survey();
@@ -97,7 +97,7 @@ void own_parts(std::variant<T...>& value) {
 template <class T>
 void own(T& value) {
   if constexpr (shares_nothing<T>) {
-    // as it is
+    // There is nothing to copy.
   } else if constexpr (requires { own_parts(value); }) {
     own_parts(value);
   } else if constexpr (PlainAggregate<OutArchive, T>) {

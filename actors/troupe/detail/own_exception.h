@@ -1,4 +1,4 @@
-// How an exception of a user's type travels: by its own serialisation, else by its what().
+// Transfers an exception of a user's type by its own serialization if it has one, or else by what().
 #pragma once
 
 #include <string>

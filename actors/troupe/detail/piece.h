@@ -1,7 +1,7 @@
-// One piece of work for a crew: a call that any member can serve, and that another one serves when that
-// member has died.
+// One piece of work for a WorkerPool: a call that any member can serve, and that is retried on another member
+// if the first dies.
 //
-// Owner: the crew that it was given to, until it has ended. Thread: the crew's lane.
+// Owner: the pool, from submission until the piece has finished. Thread: the pool's lane.
 #pragma once
 
 #include <atomic>
@@ -17,36 +17,36 @@ namespace troupe::detail {
 class WorkerPool;
 struct PoolWorker;
 
-// How long pieces of one kind take, as seen of late: nanoseconds, 0: not known. Any thread.
+// The recent duration of one kind of piece in nanoseconds, or 0 if it is unknown. Any thread.
 struct WorkKind {
   std::atomic<std::int64_t> ns{0};
 };
 
-// What CrewPlan (actors/api/workers/assignment.h) keeps of a piece.
+// The state that Assignment (actors/api/workers/assignment.h) keeps for a piece.
 struct WorkItem {
-  WorkItem *before = nullptr, *after = nullptr;  // in line
+  WorkItem *before = nullptr, *after = nullptr;  // The neighbors in the queue.
   WorkKind* kind = nullptr;
-  std::int64_t since = 0;     // when it got in line, then when a member got it
-  std::int64_t expected = 0;  // how long it was thought to take then
-  bool alone = false;         // its member is to have no other meanwhile
+  std::int64_t since = 0;     // When it was queued, and later when it was assigned.
+  std::int64_t expected = 0;  // Its estimated duration when it was assigned.
+  bool alone = false;         // Its member must have no other piece meanwhile.
 };
 
 class Piece : public CallSource, public Runnable, public Pooled, public WorkItem {
  public:
   virtual ~Piece() = default;
-  virtual Ref<CallState> begin(Lane& lane) = 0;  // the state of one try
-  virtual void settle(CallState& tried) = 0;     // its outcome is the result
+  virtual Ref<CallState> begin(Lane& lane) = 0;  // Returns the state of a new attempt.
+  virtual void settle(CallState& tried) = 0;     // Makes the attempt's outcome the result.
   virtual void fail(Error why) = 0;
   virtual CallState& result() = 0;
 
-  void run() override;  // a try has ended: tells the crew
+  void run() override;  // Notifies the pool that an attempt has finished.
   void discard() override;
 
   std::uint16_t method = 0;
-  int retries = 0;                // tries that are left when a member dies
-  std::int64_t deadline = 0;      // steady nanoseconds, 0: none
-  bool after_exceptions = false;  // they count for what it throws too
-  bool last_try = false;          // the arguments are not needed again
+  int retries = 0;                // The remaining retries if a member dies.
+  std::int64_t deadline = 0;      // In steady nanoseconds, or 0 for none.
+  bool after_exceptions = false;  // Exceptions also cause retries.
+  bool last_try = false;          // The arguments will not be needed again.
 
   Ref<CallState> tried;
   WorkerPool* workers = nullptr;
@@ -104,7 +104,7 @@ class PieceOf final : public Piece {
   Ref<LaterState<R>> result_;
 };
 
-// Makes the value tuple from what a caller gave, with what a method's or function's caller is told.
+// Converts a caller's arguments to the tuple of values, with readable compile errors for a mismatch.
 template <auto M, class... A>
 typename MethodTraits<decltype(M)>::Arguments arguments_for(A&&... arguments) {
   using Traits = MethodTraits<decltype(M)>;

@@ -1,5 +1,5 @@
-// How a rank makes the model that it trains: a class and the arguments of its constructor, as a value that
-// travels.
+// The class of a model and its constructor arguments, as a serializable value from which a rank constructs
+// it.
 #pragma once
 
 #include <functional>
@@ -55,7 +55,7 @@ class Recipe {
   }
 
  private:
-  static const Kind& find(const std::string& name);  // InvalidArgument
+  static const Kind& find(const std::string& name);  // Throws InvalidArgument.
 
   const Kind* kind_ = nullptr;
   std::function<void(Writer&)> write_;
@@ -86,7 +86,7 @@ struct KindOf {
   static inline const Recipe::Kind entry{typeid(KindOf).name(), &read, engine_factory()};
 };
 
-// Text in quotes travels as a string.
+// A string literal is sent as a std::string.
 template <class T>
 using Travelling = std::conditional_t<std::is_convertible_v<T, const char*>, std::string, T>;
 

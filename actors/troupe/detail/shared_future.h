@@ -14,10 +14,10 @@ namespace troupe {
 
 namespace detail {
 
-// Who wants to go on when a shared result is there. A call's state has one continuation only. Any thread.
+// The continuations of a shared result, because a call's state can have only one. Any thread.
 class Readers {
  public:
-  // At once when it is there.
+  // Calls `reader` immediately if the result is ready.
   void add(std::function<void()> reader);
   void tell();
 
@@ -29,8 +29,8 @@ class Readers {
 
 }  // namespace detail
 
-// `std::move(future).share()`. Copyable; any thread. Each get() gives the same value, which stays as long as
-// a copy of this does, or throws the same Failure.
+// Created by `std::move(future).share()`. Copyable and thread-safe. Each get() returns the same value, which
+// stays valid while any copy exists, or throws the same Failure.
 template <class R>
 class SharedFuture {
  public:
@@ -51,7 +51,7 @@ class SharedFuture {
     if constexpr (!std::is_void_v<R>) return *state_->value;
   }
 
-  // One more future of the same result, with a copy of its own: for then(), when_all() and arguments.
+  // Returns a new future with its own copy of the result, for then(), when_all() and arguments.
   Future<R> future() const {
     auto own = Ref<detail::FutureState<R>>::adopt(new detail::FutureState<R>(held().lane()));
     readers_->add([own, state = state_] {
@@ -66,7 +66,7 @@ class SharedFuture {
   }
 
  private:
-  struct Readers : detail::Readers {};  // of this template, so that only who shares compiles a pointer to it
+  struct Readers : detail::Readers {};  // As a dependent type, it is instantiated only if share() is used.
 
   detail::FutureState<R>& held() const {
     if (!state_) detail::throw_empty();

@@ -1,4 +1,4 @@
-// From the description of a class to its ClassTable, and to what other builds must know of it.
+// Builds a class's ClassTable, and the metadata for other builds, from its description.
 #pragma once
 
 #include <array>
@@ -20,7 +20,7 @@ namespace troupe::detail {
 template <class T>
 using DescriptionOf = std::remove_const_t<decltype(actor<T>)>;
 
-// Compared as types: the addresses of inline functions are no constants for every compiler setting.
+// Methods are compared as types, because addresses of inline functions are not constants with all flags.
 template <auto M>
 struct MethodTag;
 template <auto A, auto B>
@@ -48,7 +48,7 @@ Invocation* decode_exit_watch(Reader& args);
 
 [[noreturn]] void no_such_constructor(const char* class_name, const std::string& structure);
 
-// ---- what other builds must know ----
+// ---- metadata for other builds ----
 
 template <class T>
 inline constexpr bool is_shared = actor<T>.is_shared || Savable<T>;
@@ -107,7 +107,7 @@ ClassInterface interface_of() {
   return interface_with<T>(typename DescriptionOf<T>::Listed{});
 }
 
-// Whoever names the entry makes the class known by name, in all processes of the program.
+// Referring to the entry registers the class by name in all processes of the program.
 template <class T>
 struct Named {
   static inline const InterfaceEntry entry{actor<T>.name, &interface_of<T>};
@@ -123,9 +123,9 @@ constexpr const InterfaceEntry* shared_interface() {
 template <class T>
 inline constexpr ClassFace face_of{actor<T>.name, shared_interface<T>()};
 
-// A constructor's arguments lie in the control store as long as the actor lives, and may be read by a later
-// build: those of shared classes begin with this and their structure. The lower bits give the size of the
-// member names, which follow the arguments.
+// A constructor's arguments stay in the control store while the actor lives, and a later build may read them.
+// For shared classes, they therefore begin with this flag and their structure. The lower bits give the size
+// of the member names, which follow the arguments.
 inline constexpr std::uint16_t kByStructure = 0x8000;
 
 // Writes what precedes the arguments, and returns what must follow them.
@@ -139,7 +139,7 @@ struct WantedConstructor {
   void check_names(const member_names::Types& here) const;
   std::uint16_t number = 0;
   std::string structure;
-  std::string names;  // encoded
+  std::string names;  // Encoded.
 };
 
 template <class T>
@@ -179,7 +179,7 @@ constexpr bool all_at_once(MethodList<M...>) {
   return (Outcome<typename MethodTraits<decltype(M)>::Returned>::at_once && ...);
 }
 
-// What a class must be to be spawned durable.
+// The requirements for the class of a durable actor.
 template <class T>
 constexpr bool check_durable() {
   static_assert(

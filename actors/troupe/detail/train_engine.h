@@ -58,7 +58,7 @@ struct Slice {
 
 // The ranks form a grid. Those of a shard group hold one copy of the state between them, and those of a
 // replica group hold the same shard. A group of one rank is Group(). If the model is divided, the engine
-// forms its own groups, and `shard` only tells which ranks hold the same slices.
+// forms its own groups, and `shard` only identifies the ranks that hold the same slices.
 struct Topology {
   // Returns the part of `all` that has this rank's color, given the colors of all ranks. The first call with
   // each division is collective, unless the division is trivial.
@@ -134,8 +134,7 @@ struct StepTotals {
   double busy_seconds = 0;
   std::uint64_t samples = 0;
   Metrics values = {}, sums = {};
-  // The sum of digest_of() over the samples that only this rank counts. It is unknown with a flexible
-  // context.
+  // The sum of digest_of() over the samples that only this rank counts. Unknown with a flexible context.
   std::optional<std::uint64_t> sample_digest = std::nullopt;
 };
 
@@ -168,7 +167,7 @@ class Engine {
   // These require initialize() or allocate(). A slice may be part of one that slices() returns, and `memory`
   // is host memory with any alignment.
   virtual std::vector<Slice> slices() const = 0;
-  // Has an element for each tensor if the model is divided. Otherwise, the topology tells the copies.
+  // Has an element for each tensor if the model is divided. Otherwise, the topology determines the copies.
   virtual std::vector<Copy> copies() const { return {}; }
   virtual void read(const Slice& slice, void* memory) = 0;
   virtual void write(const Slice& slice, const void* memory) = 0;

@@ -127,7 +127,7 @@ class PackedLayout {
   }
 
   std::vector<Group> groups_;
-  // The token at each padded place, and the place of each token. Both are undefined if they are the identity.
+  // Map padded positions to tokens, and tokens to padded positions. Both are undefined for the identity.
   at::Tensor sources_, places_;
   at::Tensor cos_, signed_sin_;
 };

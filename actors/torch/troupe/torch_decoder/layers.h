@@ -26,7 +26,7 @@ struct DecoderOptions {
 
 namespace detail {
 
-// A module that creates its parameters as the options say.
+// A module that creates its parameters according to the options.
 class DecoderPart : public torch::nn::Module {
  public:
   DecoderPart(const DecoderConfig& config, const DecoderOptions& options)

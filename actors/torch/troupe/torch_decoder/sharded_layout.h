@@ -39,8 +39,7 @@ class ShardedLayout : public PackedLayout {
 
   at::Tensor own_tokens(const PackedBatch& batch) const { return on_device(own_items(batch.tokens)); }
 
-  // Returns the indices, among this context rank's tokens, of those that predict something, and their
-  // targets.
+  // Returns the indices, among this context rank's tokens, of those that have a target, and the targets.
   std::pair<at::Tensor, at::Tensor> own_targets(const PackedBatch& batch) const {
     std::vector<std::int64_t> rows;
     std::vector<std::int64_t> targets;
@@ -83,8 +82,7 @@ class ShardedLayout : public PackedLayout {
     return items;
   }
 
-  // The loss of a step is divided by the number of targets, so each document counts as often as it has
-  // targets.
+  // A step's loss is divided by the number of targets, so each document is weighted by its targets.
   void weigh_documents(const PackedBatch& batch) {
     std::vector<std::int64_t> documents;
     for (std::size_t i = 0; i < lengths_.size(); ++i)

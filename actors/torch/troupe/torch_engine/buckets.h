@@ -80,7 +80,7 @@ struct Weight : NamedTensor {
   at::Tensor placeholder;   // Replaces the view while a block is not gathered.
 };
 
-// The elements of a weight that lie in the rank's shard.
+// The elements of a weight that are in the rank's shard.
 struct Overlap {
   std::int64_t in_weight = 0, in_shard = 0, count = 0;
 };

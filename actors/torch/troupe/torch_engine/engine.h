@@ -274,8 +274,7 @@ class TorchEngine : public Engine {
     return versions;
   }
 
-  // The forward pass has written to the weight, as Embedding's max_norm does. Like a buffer, it follows rank
-  // 0.
+  // The forward pass has modified the weight, as Embedding's max_norm does, so rank 0's values win.
   void adopt_modification(const Weight& weight) {
     if (settings_.parallel.divides_model())
       reject("with parallel(), the forward pass must not change the parameter " + weight.name());

@@ -110,7 +110,7 @@ class TrainingModes {
   std::vector<std::pair<ModulePointer, bool>> modes_;
 };
 
-// Sets `block` for the parameters whose names all lie in the same block.
+// Sets `block` for the parameters whose names are all in the same block.
 inline void assign_blocks(torch::nn::Module& root, const std::vector<ModulePointer>& blocks,
                           std::vector<NamedTensor>& parameters) {
   std::vector<std::pair<std::string, std::size_t>> prefixes;

@@ -21,8 +21,7 @@ class ShardOptimizer {
     options_ = options_of_parameters(settings, names);
   }
 
-  // Returns the sum of squares of this rank's part of the gradients. The replicas of a shard divide it among
-  // them.
+  // Returns the sum of squares of this rank's part of the gradients. A shard's replicas divide the work.
   at::Tensor partial_squared_norm() const {
     constexpr std::int64_t kRow = 2048;  // Short f32 sums lose no precision.
     at::Tensor sum = at::zeros({}, at::TensorOptions(at::kDouble).device(state_.device));

@@ -39,8 +39,7 @@ class PassRunner : private PassRunnerParts {
       : PassRunnerParts(parts),
         mesh_(*hooks.mesh),
         batches_(std::move(batches)),
-        // All tensor ranks have the same loss, and the collective operations differentiate the sum over the
-        // ranks.
+        // All tensor ranks have the same loss, and the collectives differentiate the sum over the ranks.
         scale_(scale / mesh_.layout().tensor),
         following_(std::move(following)) {}
 

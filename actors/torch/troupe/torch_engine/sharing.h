@@ -1,4 +1,4 @@
-// Tells which ranks hold the same part of a parameter, and how ZeRO divides it among them.
+// Determines which ranks hold the same part of a parameter, and how ZeRO divides it among them.
 //
 // Owner: the engine. Thread: the rank's. Errors: CollectiveError.
 #pragma once

@@ -1,5 +1,5 @@
-// Moves activations and their gradients between the stages of a pipeline. The shape of each activation
-// travels ahead of it over the CPU group, because it can change with every micro-batch.
+// Moves activations and their gradients between the stages of a pipeline. The shape of each activation is
+// sent ahead of it over the CPU group, because it can change with every micro-batch.
 //
 // Owner: the model and the engine. Thread: the rank's. Errors: CollectiveError and InvalidArgument.
 #pragma once

@@ -15,7 +15,7 @@ namespace troupe::train::detail {
 
 class StepSums {
  public:
-  // The flags travel with the scalars: afterward, each of them is set if any rank had set it.
+  // The flags are reduced with the scalars: afterward, each of them is set if any rank had set it.
   struct Flags {
     std::vector<bool> used, modified;  // By weight.
     bool stops = false;

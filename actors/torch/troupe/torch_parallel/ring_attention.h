@@ -26,8 +26,8 @@ inline std::vector<std::int64_t> striped_tokens(const MeshGroup& group, std::int
 
 namespace detail {
 
-// Inside, queries have the shape [key heads, tokens, queries per key head, head_dim]. Keys and values travel
-// together as [2, key heads, tokens, head_dim].
+// Inside, queries have the shape [key heads, tokens, queries per key head, head_dim]. Keys and values are
+// sent together as [2, key heads, tokens, head_dim].
 class RingAttention {
  public:
   RingAttention(MeshGroup group, const at::Tensor& queries, const at::Tensor& keys, const at::Tensor& values,
@@ -73,7 +73,7 @@ class RingAttention {
     return output_;
   }
 
-  // The gradients of the keys and values follow them around the ring, and one more hop takes them home.
+  // The gradients of the keys and values follow them around the ring, and a last hop returns them.
   TensorList backward(const at::Tensor& output_gradient) const {
     at::Tensor queries = by_key_head(queries_) * scale_;
     at::Tensor gradient = by_key_head(output_gradient);
