@@ -29,7 +29,7 @@ using ClaimCheck = std::function<bool(const std::string& claim)>;
 struct PeerIdentity {
   std::string claim;
   bool is_encrypted = false;
-  bool has_certificate = false;  // Of a client. A client with an untrusted certificate is refused.
+  bool has_certificate = false;  // Whether the client has one. An untrusted certificate is refused.
 };
 
 class Handshake {
@@ -65,7 +65,7 @@ class Handshake {
   std::string greeting_;
   std::size_t missing_verdict_ = kProofVerdictBytes;
   std::string pending_;
-  std::optional<Error> refusal_;  // It is reported when the peer has been told.
+  std::optional<Error> refusal_;  // It is reported after the peer has been notified.
 };
 
 }  // namespace troupe

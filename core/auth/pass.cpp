@@ -16,9 +16,9 @@ std::string hex(const std::uint8_t* bytes, std::size_t size) {
   return fmt::format("{:02x}", fmt::join(bytes, bytes + size, ""));
 }
 
-Result<std::string> mac(const Token& token, std::string_view purpose, std::string_view said) {
+Result<std::string> mac(const Token& token, std::string_view purpose, std::string_view payload) {
   Result<HmacCode> code =
-      hmac_sha256(token.bytes(), "pass " + std::string(purpose) + " " + std::string(said));
+      hmac_sha256(token.bytes(), "pass " + std::string(purpose) + " " + std::string(payload));
   if (!code) return code.error();
   return hex(code->data(), code->size());
 }
@@ -28,10 +28,10 @@ Result<std::string> mac(const Token& token, std::string_view purpose, std::strin
 Result<std::string> make_pass(const Token& token, std::string_view purpose, std::int64_t until) {
   std::array<std::uint8_t, 16> nonce{};
   if (auto made = random_bytes(nonce); !made) return made.error();
-  std::string said = std::to_string(until) + "." + hex(nonce.data(), nonce.size());
-  Result<std::string> proof = mac(token, purpose, said);
+  std::string payload = std::to_string(until) + "." + hex(nonce.data(), nonce.size());
+  Result<std::string> proof = mac(token, purpose, payload);
   if (!proof) return proof.error();
-  return said + "." + *proof;
+  return payload + "." + *proof;
 }
 
 bool is_pass(const Token& token, std::string_view purpose, std::string_view pass, std::int64_t now) {

@@ -1,7 +1,7 @@
-// Passes: words that show that somebody who holds the cluster's token has let their bearer in, for one
-// purpose and until some time: "1700000060.NONCE.MAC", with HMAC-SHA256. They give the token away to nobody.
+// A pass proves that a holder of the cluster token has admitted its bearer, for one purpose and until it
+// expires. Its text is "1700000060.NONCE.MAC", with HMAC-SHA256. It does not reveal the token.
 //
-// Pure but for the random nonce; any thread.
+// Thread-safe, and pure except for the random nonce.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 namespace troupe {
 
 Result<std::string> make_pass(const Token& token, std::string_view purpose, std::int64_t until);
-// In constant time; `now` in Unix seconds.
+// Compares in constant time. `now` is in Unix seconds.
 bool is_pass(const Token& token, std::string_view purpose, std::string_view pass, std::int64_t now);
 
 }  // namespace troupe

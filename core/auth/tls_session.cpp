@@ -14,7 +14,7 @@ namespace troupe {
 namespace {
 
 constexpr std::size_t kTlsRecordBytes = 16 << 10;
-constexpr std::size_t kTlsBatchBytes = 128 << 10;  // Of one system call.
+constexpr std::size_t kTlsBatchBytes = 128 << 10;  // The size of one system call.
 // RFC 8446 limits AES-GCM to about 380 GB for each key.
 constexpr std::uint64_t kMaxBytesPerKey = std::uint64_t{64} << 30;
 

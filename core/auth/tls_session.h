@@ -31,7 +31,7 @@ class TlsSession {
   // Never blocks, and returns IoWait::none when the handshake is complete. It fails with unavailable if the
   // connection ends, and otherwise with unauthenticated.
   Result<IoWait> handshake();
-  // Returns a secret that both ends share only if nobody is between them (RFC 9266).
+  // Returns a secret that both ends share only if there is no intermediary (RFC 9266).
   Result<std::string> binding() const;
   bool has_peer_certificate() const;
   // Returns why the peer's certificate is not trusted, or an empty string.

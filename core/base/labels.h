@@ -1,7 +1,5 @@
-// Labels of nodes, such as "zone=a". A label is a resource of that name which never runs out, so that all who
-// decide about places heed it without knowing of it. Each node has "node=NAME".
-//
-// Pure; any thread.
+// Node labels, such as "zone=a". A label is a resource of that name which never runs out, so all placement
+// code respects it without special cases. Each node has "node=NAME". Pure and thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +12,7 @@
 
 namespace troupe {
 
-inline constexpr std::int64_t kLabelOfNode = 1'000'000'000;  // how much of it a node has
+inline constexpr std::int64_t kLabelOfNode = 1'000'000'000;  // The amount that a node offers.
 
 inline bool is_label(std::string_view resource) { return resource.find('=') != resource.npos; }
 inline std::string name_label(const std::string& node) { return "node=" + node; }
@@ -25,7 +23,7 @@ inline Resources with_label(Resources of_node, const std::string& label) {
   return of_node;
 }
 
-// What is wrong with one that somebody has written; empty: nothing.
+// Returns why the label is invalid, or an empty string.
 inline std::string fault_of_label(const std::string& label) {
   auto fits = [](unsigned char c) {
     return std::isalnum(c) != 0 ||

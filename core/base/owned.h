@@ -1,5 +1,5 @@
-// In std::unique_ptr's place, for members in the headers that every program includes: each kind of unique_ptr
-// there adds 10 ms to compiling. It is made from one. Thread: its owner's.
+// Replaces std::unique_ptr for members in the headers that every program includes, where each instantiation
+// adds 10 ms of compile time. It is constructed from a unique_ptr. Thread: its owner's.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The program itself as one of those that take part, where its actors do: as a rank of a group. It has the
-// number that no actor of it has.
+// Identifies a driver where an actor is expected, as a rank of a group. It uses an actor number that none of
+// the driver's actors has.
 #pragma once
 
 #include "core/base/ids.h"

@@ -126,7 +126,7 @@ Result<std::string> BlobDirectory::read_piece(const std::string& blob, std::uint
 
 Result<std::string> BlobDirectory::read(const std::string& blob) const {
   auto bytes = read_range(blob, 0, UINT64_MAX);
-  // A bad sector is damage, like wrong content: reading again would not help.
+  // A bad sector counts as corruption, like wrong content, because a retry would not help.
   if (!bytes && bytes.error().kind == ErrorKind::unavailable)
     return Error(ErrorKind::mismatch, bytes.error().message);
   if (bytes && hash_of(*bytes) != blob)
@@ -135,7 +135,7 @@ Result<std::string> BlobDirectory::read(const std::string& blob) const {
   return bytes;
 }
 
-Result<std::string> BlobDirectory::place_of(const std::string& name) const {
+Result<std::string> BlobDirectory::path_of_name(const std::string& name) const {
   auto path = to_path(name);
   return path ? Result<std::string>(path_ + "/names/" + *path) : path;
 }
@@ -143,11 +143,11 @@ Result<std::string> BlobDirectory::place_of(const std::string& name) const {
 Result<void> BlobDirectory::bind(const std::string& name, const std::string& blob,
                                  const std::optional<std::string>& before,
                                  const std::vector<std::string>& needed) const {
-  auto place = place_of(name);
-  if (!place) return place.error();
+  auto name_path = path_of_name(name);
+  if (!name_path) return name_path.error();
   UniqueFd locked = lock(path_);
   if (before) {
-    auto now = read_name(*place);
+    auto now = read_name(*name_path);
     if (!now) return now.error();
     if (*now != *before)
       return Error(ErrorKind::already_exists,
@@ -158,48 +158,50 @@ Result<void> BlobDirectory::bind(const std::string& name, const std::string& blo
   std::istringstream all(text);
   for (std::string one; std::getline(all, one);)
     if (!has(one)) return Error(ErrorKind::not_found, fmt::format("blob {} not found in {}", one, path_));
-  return write_name(path_, *place, text);
+  return write_name(path_, *name_path, text);
 }
 
 Result<void> BlobDirectory::bind_ahead(const std::string& name, const std::vector<std::string>& blobs) const {
-  auto place = place_of(name);
-  if (!place) return place.error();
+  auto name_path = path_of_name(name);
+  if (!name_path) return name_path.error();
   std::string text;
   for (const std::string& one : blobs) (text += text.empty() ? "" : "\n") += one;
   UniqueFd locked = lock(path_);
-  return write_name(path_, *place, text);
+  return write_name(path_, *name_path, text);
 }
 
 Result<void> BlobDirectory::unbind(const std::string& name) const {
-  auto place = place_of(name);
-  if (!place) return place.error();
+  auto name_path = path_of_name(name);
+  if (!name_path) return name_path.error();
   UniqueFd locked = lock(path_);
-  if (::unlink(place->c_str()) != 0) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
+  if (::unlink(name_path->c_str()) != 0)
+    return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return {};
 }
 
 Result<std::string> BlobDirectory::find(const std::string& name) const {
-  auto place = place_of(name);
-  if (!place) return place.error();
-  auto blob = read_name(*place);
+  auto name_path = path_of_name(name);
+  if (!name_path) return name_path.error();
+  auto blob = read_name(*name_path);
   if (blob && blob->empty()) return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return blob;
 }
 
 Result<std::vector<std::pair<std::string, std::string>>> BlobDirectory::list(
     const std::string& directory) const {
-  auto place = place_of(directory);
-  if (!place) return place.error();
+  auto name_path = path_of_name(directory);
+  if (!name_path) return name_path.error();
   std::vector<std::pair<std::string, std::string>> out;
   std::error_code error;
-  for (fs::recursive_directory_iterator at(*place, error), end; !error && at != end; at.increment(error)) {
+  for (fs::recursive_directory_iterator at(*name_path, error), end; !error && at != end;
+       at.increment(error)) {
     if (std::error_code unknown; !at->is_regular_file(unknown) && !unknown) continue;
-    std::string name = directory + "/" + from_path(fs::relative(at->path(), *place, error).string());
+    std::string name = directory + "/" + from_path(fs::relative(at->path(), *name_path, error).string());
     auto blob = read_name(at->path().string());
     if (!blob) return blob.error();
     if (!blob->empty()) out.emplace_back(name, *blob);
   }
-  if (error && !is_absent(error.value())) return system_error(error.value(), "cannot list " + *place);
+  if (error && !is_absent(error.value())) return system_error(error.value(), "cannot list " + *name_path);
   std::sort(out.begin(), out.end());
   return out;
 }
@@ -223,9 +225,9 @@ Result<std::uint64_t> BlobDirectory::collect(const std::vector<std::string>& at_
   using namespace std::chrono_literals;
   UniqueFd locked = lock(path_);
   auto kept = needed();
-  if (!kept) return kept.error();  // anything may be needed
+  if (!kept) return kept.error();  // Any blob may still be referenced.
   std::set<std::string> now(at_once.begin(), at_once.end());
-  auto young = fs::file_time_type::clock::now() - 24h;
+  auto cutoff = fs::file_time_type::clock::now() - 24h;
   std::uint64_t sum = 0;
   std::error_code error, none;
   std::vector<fs::path> gone;
@@ -233,13 +235,13 @@ Result<std::uint64_t> BlobDirectory::collect(const std::vector<std::string>& at_
        at.increment(error)) {
     std::string blob = at->path().parent_path().filename().string() + at->path().filename().string();
     if (!is_hash(blob) || kept->count(blob) > 0) continue;
-    if (now.count(blob) > 0 || at->last_write_time(none) < young) gone.push_back(at->path());
+    if (now.count(blob) > 0 || at->last_write_time(none) < cutoff) gone.push_back(at->path());
   }
   if (error) return system_error(error.value(), fmt::format("cannot list {}", path_));
-  // Of writers that were killed.
+  // Killed writers leave partial files behind.
   for (fs::directory_iterator at(path_ + "/new", error), end; !error && at != end; at.increment(error)) {
     if (!at->path().filename().string().starts_with(kPartialBlobPrefix)) continue;
-    if (at->last_write_time(none) < young && !none) gone.push_back(at->path());
+    if (at->last_write_time(none) < cutoff && !none) gone.push_back(at->path());
   }
   for (const fs::path& file : gone) {
     std::uint64_t size = fs::file_size(file, none);

@@ -1,12 +1,12 @@
-// Files by the hash of their content, and names for some of them, in a folder:
+// A content-addressed store of files, with optional names, in a directory:
 //
-//   FOLDER/format       "troupe blobs 1"
-//   FOLDER/files/ab/…   a blob, called by its SHA-256 in hexadecimal digits
-//   FOLDER/names/…      a name such as models/digits/versions/1, and in it the blob's hash, then those of others that
-//                       it needs, a line each
+//   DIR/format       "troupe blobs 1"
+//   DIR/files/ab/…   a blob, named by its SHA-256 in hexadecimal
+//   DIR/names/…      a name such as models/digits/versions/1; the file has the blob's hash, followed by
+//                    the hashes of its dependencies, one per line
 //
-// A blob never changes, so it may be copied anywhere and kept. Thread: any; several processes may use one
-// folder. Lifetime: the folder's. What was added is on the disk.
+// Blobs are immutable, so they can be copied and cached. Thread-safe, and several processes may share a
+// directory. Blobs live as long as the directory, and are on disk once they have been added.
 #pragma once
 
 #include <cstdint>
@@ -30,23 +30,23 @@ Result<std::string> blobs_path_of(const std::string& user);
 
 class BlobDirectory : public BlobStore {
  public:
-  // Makes the folder if there is none. mismatch: it was written by a newer version.
+  // Creates the directory if necessary. Fails with mismatch if a newer version wrote it.
   static Result<BlobDirectory> open(const std::string& path);
 
   Result<std::string> add(std::string_view bytes) const override;
   Result<std::string> add_file(const std::string& path) const override;
-  Result<BlobWriter> write() const { return BlobWriter::begin(path_); }  // one that comes piece by piece
+  Result<BlobWriter> write() const { return BlobWriter::begin(path_); }  // Adds a blob in chunks.
   bool has(const std::string& blob) const override;
   std::string path_of(const std::string& blob) const;
   Result<std::string> read(const std::string& blob) const override;
-  // From there on; the last one is smaller than the others.
+  // The chunk size of read_piece(). The last chunk of a blob is smaller.
   static constexpr std::size_t kPiece = std::size_t{1} << 20;
   Result<std::string> read_piece(const std::string& blob, std::uint64_t at) const;
 
   Result<void> bind(const std::string& name, const std::string& blob,
                     const std::optional<std::string>& before = std::nullopt,
                     const std::vector<std::string>& needed = {}) const override;
-  // The same for blobs that may be yet to come: nobody removes them then.
+  // Like bind(), but the blobs may be added later. The name protects them from garbage collection.
   Result<void> bind_ahead(const std::string& name, const std::vector<std::string>& blobs) const;
   Result<void> unbind(const std::string& name) const override;
   Result<std::string> find(const std::string& name) const override;
@@ -55,7 +55,7 @@ class BlobDirectory : public BlobStore {
 
  private:
   explicit BlobDirectory(std::string path) : path_(std::move(path)) {}
-  Result<std::string> place_of(const std::string& name) const;
+  Result<std::string> path_of_name(const std::string& name) const;
   Result<std::string> read_range(const std::string& blob, std::uint64_t offset, std::uint64_t max_size) const;
   Result<std::set<std::string>> needed() const;
 

@@ -20,7 +20,7 @@ std::vector<std::string> strings(capnp::List<capnp::Text>::Reader from) {
   return out;
 }
 
-// It looks at every file, so not after each name.
+// Garbage collection scans every file, so it does not run after each change of a name.
 void collect_now_and_then(const BlobDirectory& directory, const std::string& user) {
   constexpr std::time_t kEvery = 3600;
   static std::mutex mutex;

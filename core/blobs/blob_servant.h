@@ -1,7 +1,6 @@
-// The files that the head keeps for all nodes, or a node has fetched: its own user's folder of blobs.
+// Serves one user's blob directory: the blobs that the head stores for all nodes, or that a node has fetched.
 //
-// Owner: the peers that hold the capability. Thread: the control thread; files are read and written on
-// another.
+// Owner: the peers that hold the capability. Thread: the control thread. File I/O runs on another thread.
 #pragma once
 
 #include <memory>

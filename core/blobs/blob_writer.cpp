@@ -18,7 +18,7 @@ namespace fs = std::filesystem;
 
 namespace {
 
-// With those above it; what fails shows when something is put there. A new one is on the disk.
+// Also creates the parents, and syncs new directories. A failure surfaces at the first write.
 void make_directory(const fs::path& directory) {
   constexpr mode_t kAll = 0777;
   bool is_new = ::mkdir(directory.c_str(), kAll) == 0;
@@ -70,17 +70,18 @@ Result<void> BlobWriter::add(std::string_view bytes) {
 
 Result<std::string> BlobWriter::end() {
   std::string blob = state_->hash.digits();
-  std::string place = path_of_blob(state_->directory, blob);
-  if (::utimensat(AT_FDCWD, place.c_str(), nullptr, 0) == 0) return blob;
-  auto moved = commit_with_directories(state_->file, place);
+  std::string destination = path_of_blob(state_->directory, blob);
+  if (::utimensat(AT_FDCWD, destination.c_str(), nullptr, 0) == 0) return blob;
+  auto moved = commit_with_directories(state_->file, destination);
   return moved ? Result<std::string>(blob) : moved.error();
 }
 
-Result<void> write_name(const std::string& directory, const std::string& place, const std::string& text) {
+Result<void> write_name(const std::string& directory, const std::string& destination,
+                        const std::string& text) {
   auto file = begin_partial_file(directory);
   if (!file) return file.error();
   if (auto added = file->append(text); !added) return added;
-  return commit_with_directories(*file, place);
+  return commit_with_directories(*file, destination);
 }
 
 }  // namespace troupe

@@ -1,7 +1,6 @@
-// A blob that comes piece by piece: it is in the folder when it has ended, whole and on the disk, and nothing
-// of it before.
+// Writes a blob in chunks. The blob appears in the directory, complete and synced, only when end() succeeds.
 //
-// Owner: whoever adds. Thread: one at a time. Dropped before its end it leaves nothing.
+// Owner: the caller. Thread: one at a time. A writer that is destroyed before end() leaves no file.
 #pragma once
 
 #include <memory>
@@ -20,7 +19,7 @@ class BlobWriter {
   ~BlobWriter();
 
   Result<void> add(std::string_view bytes);
-  Result<std::string> end();  // its name; one that is there already is as young as a new one then
+  Result<std::string> end();  // Returns the hash. If the blob already exists, its age is reset.
 
  private:
   struct State;
@@ -28,10 +27,10 @@ class BlobWriter {
   std::unique_ptr<State> state_;
 };
 
-// Text that appears at a place in the folder, or takes that of another: whole and on the disk, or not at all.
-Result<void> write_name(const std::string& directory, const std::string& place, const std::string& text);
+// Atomically and durably creates or replaces a text file in the blob directory.
+Result<void> write_name(const std::string& directory, const std::string& destination,
+                        const std::string& text);
 
-// Where a blob lies in a folder.
 std::string path_of_blob(const std::string& directory, const std::string& blob);
 
 }  // namespace troupe

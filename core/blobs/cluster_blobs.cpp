@@ -17,7 +17,7 @@ namespace {
 using Store = wire::BlobStore::Client;
 using Work = std::function<Result<void>(wire::Door::Client&, ControlLoop&)>;
 
-// On a thread of its own, since the caller's may have an event loop already.
+// Runs on a separate thread, because the caller's thread may already have an event loop.
 Result<void> with_head(const std::optional<std::string>& address, const Work& work) {
   Result<void> out;
   thread_without_signals([&] {

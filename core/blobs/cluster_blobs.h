@@ -1,7 +1,7 @@
-// The files that the head of the current cluster keeps for all nodes. What a machine lacks it fetches from
-// there or from other nodes (fetch.h), and keeps it in its own folder.
+// The blobs that the current cluster's head stores for all nodes. A machine fetches missing blobs from the
+// head or from other nodes (fetch.h), and caches them in its own directory.
 //
-// Thread: any that may wait; each call makes a connection of its own. Errors: unavailable, not_found.
+// Thread: any that may block. Each call opens its own connection. Errors: unavailable, not_found.
 #pragma once
 
 #include <string>
@@ -18,9 +18,9 @@ class ClusterBlobs {
       : here_(here), head_(std::move(head)) {}
 
   Result<void> fetch(const std::string& blob) const;
-  // Sends those that the head lacks. They stay there as long as the name does.
+  // Uploads the blobs that the head lacks. The head retains them as long as the name exists.
   Result<void> share(const std::string& name, const std::vector<std::string>& blobs) const;
-  Result<void> unshare(const std::string& name) const;  // and all names below it
+  Result<void> unshare(const std::string& name) const;  // Also removes all names below it.
 
  private:
   const BlobDirectory& here_;

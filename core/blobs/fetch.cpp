@@ -13,8 +13,8 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMaxAsked = 8;                                             // nodes
-constexpr auto kNodeTimeout = 2 * kj::SECONDS, kHeadTimeout = 60 * kj::SECONDS;  // with each answer
+constexpr std::size_t kMaxNodesTried = 8;
+constexpr auto kNodeTimeout = 2 * kj::SECONDS, kHeadTimeout = 60 * kj::SECONDS;  // For each response.
 
 auto read_piece(ControlLoop& loop, wire::BlobStore::Client& from, const std::string& blob, std::uint64_t at,
                 kj::Duration timeout) {
@@ -51,7 +51,7 @@ std::vector<Address> some_nodes(ControlLoop& loop, wire::Door::Client& head) {
     if (node.getAlive() && node.getObjectsPort() != 0)
       out.push_back({node.getAddress(), node.getObjectsPort(), {}});
   std::shuffle(out.begin(), out.end(), std::minstd_rand(std::random_device()()));
-  out.resize(std::min(out.size(), kMaxAsked));
+  out.resize(std::min(out.size(), kMaxNodesTried));
   return out;
 }
 
@@ -64,7 +64,7 @@ bool fetch_from_node(ControlLoop& loop, const Address& node, const std::string& 
   auto store = connection->bootstrap().castAs<wire::NodeDoor>().blobsRequest().send().getStore();
   return static_cast<bool>(copy_blob(loop, store, blob, to, kNodeTimeout, is_canceled));
 } catch (const kj::Exception&) {
-  return false;  // it lacks the blob, or is gone
+  return false;  // The node lacks the blob, or is unreachable.
 }
 
 }  // namespace

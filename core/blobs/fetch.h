@@ -1,9 +1,8 @@
-// Fetches a blob: a small one from the head; a large one from a node that has it, so that a model for a
-// hundred nodes does not leave the head a hundred times. The head steps in for a node that fails or whose
-// copy is damaged.
+// Fetches a small blob from the head, and a large blob from a node that has it, so that the head does not
+// send a model to each of a hundred nodes. It falls back to the head if a node fails or its copy is corrupt.
 //
-// Thread: the loop's, on which it waits. Errors: unavailable, not_found, mismatch, and cancelled if
-// `is_canceled` returns true between two pieces.
+// Thread: the loop's, which it blocks. Errors: unavailable, not_found, mismatch, and cancelled if
+// `is_canceled` returns true between two chunks.
 #pragma once
 
 #include <functional>

@@ -16,7 +16,7 @@ class Hash {
   Hash(const Hash&) = delete;
   Hash& operator=(const Hash&) = delete;
   void add(std::string_view bytes);
-  std::string digits();  // once
+  std::string digits();  // Call it only once.
 
  private:
   struct State;
@@ -26,6 +26,6 @@ class Hash {
 std::string hash_of(std::string_view bytes);
 Result<std::string> hash_of_file(const std::string& path);
 Result<std::string> hash_of_file(int descriptor);  // It does not use the file position.
-bool is_hash(std::string_view text);               // 64 digits, in small letters
+bool is_hash(std::string_view text);               // Accepts 64 lowercase digits.
 
 }  // namespace troupe

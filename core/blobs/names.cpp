@@ -9,7 +9,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kLongestPart = 200;  // file systems take 255 bytes
+constexpr std::size_t kLongestPart = 200;  // File systems allow 255 bytes.
 
 bool is_plain(char c) { return static_cast<unsigned char>(c) >= 0x20 && c != '%' && c != 0x7f; }
 
@@ -17,7 +17,7 @@ std::string to_file_name(std::string_view part) {
   std::string out;
   for (char c : part) {
     if (out.empty() && c == '.')
-      out = "%2E";  // which a URL may have
+      out = "%2E";  // It is valid in a URL.
     else if (is_plain(c))
       out += c;
     else

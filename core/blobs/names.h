@@ -1,4 +1,4 @@
-// Names of blobs as parts of paths: nothing in them climbs, hides or breaks a line. Pure.
+// Escapes blob names for use in paths, so that they have no "..", hidden files or line breaks. Pure.
 #pragma once
 
 #include <string>
@@ -11,7 +11,7 @@ namespace troupe {
 // Starts the name of a blob's file while it is written. Other files in that directory may be the user's.
 inline constexpr const char* kPartialBlobPrefix = "troupe-partial-";
 
-// With slashes between its parts. invalid_argument: a part is empty, or longer than file systems take.
+// Slashes separate the components. Fails with invalid_argument if a component is empty or too long.
 Result<std::string> to_path(const std::string& name);
 std::string from_path(std::string_view path);
 

@@ -26,7 +26,7 @@ struct JobSpec {
   std::string workdir;
   std::vector<std::string> environment;  // The head erases it when the submission's last job has finished.
   std::string tree, upload_name;
-  Resources resources;  // Of each bundle.
+  Resources resources;  // For each bundle.
   std::uint32_t nodes = 1;
   JobLaunch launch = JobLaunch::once;
   std::string queue;  // If it is empty, the head chooses.

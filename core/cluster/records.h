@@ -1,4 +1,4 @@
-// What the head and the processes both know of actors: plain values. wire.h turns them into messages.
+// The actor records that the head and other processes share. They are plain values, which wire.h serializes.
 #pragma once
 
 #include <cstdint>
@@ -8,11 +8,11 @@
 
 namespace troupe {
 
-// Numbers are on the wire and in the store.
+// The numeric values are part of the wire and store formats.
 enum class ActorPhase : std::uint8_t { pending, starting, alive, restarting, dead };
 const char* to_string(ActorPhase phase);
 
-// A lane of some process, where calls for the actors on it go.
+// The lane of a process to which calls for its actors are sent.
 struct Endpoint {
   ProcessId process;
   NodeId node;
@@ -20,14 +20,14 @@ struct Endpoint {
   std::string unix_path;
   std::string tcp_host;
   std::uint16_t tcp_port = 0;
-  std::uint16_t lane = 0;   // of the process
-  std::int32_t pid = 0;     // on its host
+  std::uint16_t lane = 0;   // The index within the process.
+  std::int32_t pid = 0;     // On `host`.
   std::string key = {};     // As in wire::Endpoint.
   bool is_foreign = false;  // As in wire::Endpoint.
   bool operator==(const Endpoint&) const = default;
 };
 
-// Who holds a rank in one generation of a group.
+// The member that holds a rank in one generation of a group.
 struct GroupRank {
   ActorId actor;
   std::uint32_t incarnation = 0;

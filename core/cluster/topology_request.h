@@ -1,4 +1,4 @@
-// Tells how close the nodes of a gang must be. It is plain data, which any thread may use.
+// Specifies how close the nodes of a gang must be. It is plain data, which any thread may use.
 #pragma once
 
 #include <cstdint>

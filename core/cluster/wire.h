@@ -1,4 +1,4 @@
-// The records of this folder as messages, and back. Any thread.
+// Converts the records of this directory to and from messages. Thread-safe.
 #pragma once
 
 #include "core/base/resources.h"

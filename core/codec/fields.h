@@ -1,5 +1,5 @@
-// The fields of plain aggregates: Boost.PFR's, and also those that are arrays, which it takes for as many
-// fields as they have elements.
+// Enumerates the fields of plain aggregates. It extends Boost.PFR to C arrays, for which PFR counts each
+// element as a field.
 #pragma once
 
 #include <cstddef>
@@ -13,7 +13,7 @@ namespace troupe {
 
 namespace fields_internal {
 
-// Stand for an initialiser of whatever type a field has; the second for types that cannot be copied.
+// These convert to the type of any field. The second is for types that cannot be copied.
 struct AnyReference {
   template <class T>
   operator T&() const noexcept;
@@ -28,7 +28,7 @@ using Any = std::conditional_t<std::is_copy_constructible_v<T>, AnyReference, An
 template <class A, std::size_t>
 using Repeat = A;
 
-// Whether T{…, {…}, …} is well formed, with so many initialisers before, in and after the inner braces.
+// Whether T{…, {…}, …} is well formed with this many initializers before, in and after the inner braces.
 template <class T, std::size_t... Before, std::size_t... In, std::size_t... After>
 constexpr bool fits(std::index_sequence<Before...>, std::index_sequence<In...>,
                     std::index_sequence<After...>) {
@@ -38,8 +38,8 @@ template <class T, std::size_t Before, std::size_t In, std::size_t After>
 inline constexpr bool kFits = fits<T>(std::make_index_sequence<Before>(), std::make_index_sequence<In>(),
                                       std::make_index_sequence<After>());
 
-// Without inner braces T takes `Total` initialisers. An array at place `At` takes as many of them as it has
-// elements; put into braces, they leave room for exactly the rest.
+// Without inner braces, T takes `Total` initializers. An array at position `At` consumes one for each
+// element, so with these in braces, exactly the remaining initializers fit.
 template <class T, std::size_t Total, std::size_t At, std::size_t Size = 2>
 constexpr std::size_t initializers_at() {
   if constexpr (At + Size > Total) {

@@ -1,5 +1,5 @@
-// What is taken from Boost.PFR: how many initialisers an aggregate takes, and its fields where it has as
-// many. Pure; any thread.
+// The parts of Boost.PFR that Troupe uses: the number of initializers of an aggregate, and access to its
+// fields if there is one for each initializer. Pure and thread-safe.
 #pragma once
 
 #include <boost/pfr/core.hpp>
@@ -12,8 +12,8 @@ namespace troupe::fields_internal {
 
 #if __GNUC__ == 12 && !__has_include(<boost/pfr/core_name.hpp>)
 
-// g++ 12 crashes on PFR's `sizeof(T{})` where a field is like `std::vector<std::string> tags{"a"}`. These are
-// the steps of PFR before 1.84 without that one.
+// g++ 12 crashes on PFR's `sizeof(T{})` if a field is like `std::vector<std::string> tags{"a"}`. This is the
+// algorithm of PFR before 1.84, without that step.
 template <class T>
 constexpr std::size_t initializers() {
   namespace steps = boost::pfr::detail;
@@ -24,7 +24,7 @@ constexpr std::size_t initializers() {
       steps::assert_first_not_base<T>(std::make_index_sequence<kCount>());
       return kCount;
     } else {
-      return boost::pfr::tuple_size_v<T>;  // says what is wrong
+      return boost::pfr::tuple_size_v<T>;  // Produces PFR's diagnostic.
     }
   } else {
     return boost::pfr::tuple_size_v<T>;

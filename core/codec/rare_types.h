@@ -1,6 +1,6 @@
-// Standard types that few programs pass, without their headers, which all programs would have to compile.
-// They are known by their names. The bytes are those of cereal's own functions, which are preferred where a
-// program includes them. Pure; any thread.
+// Serializes rarely used standard types without including their headers, which every program would have to
+// compile. The types are recognized by name. The encoding matches that of cereal's own functions, which take
+// precedence if a program includes them. Pure and thread-safe.
 #pragma once
 
 #include <cereal/cereal.hpp>
@@ -20,7 +20,7 @@ class OutArchive;
 
 namespace troupe::rare_types {
 
-// Also inside of the library's inline namespaces.
+// Also matches types in the standard library's inline namespaces.
 template <class T>
 constexpr bool is_std(std::string_view name) {
   std::string_view own = __PRETTY_FUNCTION__;
@@ -29,7 +29,7 @@ constexpr bool is_std(std::string_view name) {
   return own.starts_with("std::") && own.ends_with(name);
 }
 
-// A member first: most types fail there, which is quicker.
+// A member is tested first, because that rejects most types faster.
 template <class T>
 concept Complex = requires(const T& value) {
   value.imag();
@@ -53,11 +53,11 @@ concept Queue = requires {
 template <class T>
 concept Any = Complex<T> || Bitset<T> || List<T> || Queue<T>;
 
-// A program may have written its own.
+// A program may define its own serialization.
 template <class T, class Archive>
 concept LeftToUs = !cereal::traits::has_non_member_serialize<T, Archive>::value;
 
-// The standard names a queue's members, for derived classes.
+// The standard specifies the protected members of a queue, so a derived class can access them.
 template <class T>
 struct Opened : T {
   template <class Archive, class Q>
@@ -67,8 +67,7 @@ struct Opened : T {
   }
 };
 
-inline constexpr std::uint8_t kPackedBits =
-    3;  // cereal's mark for it: eight in a byte, the first one highest
+inline constexpr std::uint8_t kPackedBits = 3;  // cereal's tag for 8 bits per byte, most significant first.
 
 }  // namespace troupe::rare_types
 

@@ -1,8 +1,8 @@
-// What a type's encoding looks like, as text: "{text: int64}", "(int32, [float32])". Two builds of a program
-// compare it before one reads what the other has written, and people read it when it differs.
+// Describes a type's encoding as text, such as "{text: int64}" or "(int32, [float32])". Two builds of a
+// program compare these before they exchange data, and errors show them if they differ.
 //
-// Numbers, texts, standard containers and plain aggregates are taken apart. A type that brings its own
-// serialisation counts by its name alone, and answers for its versions itself. Any thread; pure.
+// Numbers, strings, standard containers and plain aggregates are described recursively. A type with custom
+// serialization is identified only by name, and must handle its own versioning. Pure and thread-safe.
 #pragma once
 
 #include <algorithm>
@@ -18,12 +18,12 @@
 
 namespace troupe {
 
-// "troupe::Tensor", out of what the compiler calls a function template with the argument T.
+// Extracts a name such as "troupe::Tensor" from the __PRETTY_FUNCTION__ of a template with the argument T.
 std::string type_in(const char* function);
 
 class Structure {
  public:
-  // Of several types: with commas between.
+  // Returns the descriptions of several types, separated by commas.
   template <class... T>
   static std::string of() {
     Structure made;
@@ -154,13 +154,13 @@ class Structure {
   void note_names() {
     note(member_names::of<T>(type_in(function<T>())));
   }
-  void note(member_names::Type type);  // of the type whose text comes next
-  bool enter(const void* aggregate);   // false: it is open, as in a tree, and the text says so
+  void note(member_names::Type type);  // Records the type that is described next.
+  bool enter(const void* aggregate);   // Returns false, and writes a marker, for a recursive type.
   void leave();
 
   std::string text_;
   member_names::Types names_;
-  std::vector<const void*> open_;  // aggregates around this place
+  std::vector<const void*> open_;  // The enclosing aggregates.
 };
 
 }  // namespace troupe

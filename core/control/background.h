@@ -1,7 +1,6 @@
-// A thread for what may block, such as files, so that the control thread does not.
+// A thread for blocking work, such as file I/O, which the control thread must not do.
 //
-// Owner: whoever lives on the control thread. Made, used and destroyed there; work that has been handed over
-// is done before the destructor returns.
+// Only the control thread may create, use and destroy it. The destructor waits for all submitted work.
 #pragma once
 
 #include <kj/async.h>
@@ -17,7 +16,7 @@
 namespace troupe {
 
 // Returns a promise for the calling thread, and a task that any thread can run once to resolve it with the
-// result of `work`. The result travels in a std::future, because ThreadSanitizer does not see the
+// result of `work`. The result is passed in a std::future, because ThreadSanitizer does not see the
 // synchronization inside libkj.
 template <class R>
 std::pair<kj::Promise<R>, std::function<void()>> cross_thread_task(std::function<R()> work) {
@@ -38,7 +37,7 @@ class Background {
   Background(const Background&) = delete;
   Background& operator=(const Background&) = delete;
 
-  // In the order in which they come. `work` does not throw.
+  // Work runs in submission order, and must not throw.
   template <class R>
   kj::Promise<R> run(std::function<R()> work) {
     auto [promise, task] = cross_thread_task(std::move(work));
@@ -54,7 +53,7 @@ class Background {
   std::condition_variable has_work_;
   std::queue<std::function<void()>> waiting_;
   bool ends_ = false;
-  std::thread thread_;  // last, as it uses the others
+  std::thread thread_;  // It is last because it uses the other members.
 };
 
 }  // namespace troupe

@@ -1,4 +1,4 @@
-// One of several addresses: "localhost" is ::1 too, where often nobody listens. Thread: the control thread.
+// Tries several addresses, as "localhost" includes ::1, which often has no listener. Control thread only.
 #pragma once
 
 #include <vector>
@@ -11,7 +11,7 @@
 
 namespace troupe {
 
-// The first that answers. There is one at least.
+// Returns the first connection that succeeds. `addresses` must not be empty.
 kj::Promise<kj::Own<SocketStream>> connect_to_any(ControlLoop& loop, std::vector<Address> addresses,
                                                   const Token& token, ServerKind server = ServerKind::daemon);
 

@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kWorthWriting = std::size_t{64} << 10;
 constexpr off_t kMaxBytes = off_t{100} << 20;
 
-// Clients choose these: they end neither the line nor the quotes.
+// Clients control this text, so line breaks and quotes are escaped.
 void append_quoted(std::string& out, std::string_view text) {
   constexpr char kDigits[] = "0123456789ABCDEF";
   if (text.empty()) text = "-";
@@ -94,7 +94,7 @@ void AccessLog::write() {
   while (!rest.empty()) {
     ssize_t size = ::write(file_.get(), rest.data(), rest.size());
     if (size < 0 && errno == EINTR) continue;
-    if (size <= 0) break;  // the disk is full, perhaps: clients are served all the same
+    if (size <= 0) break;  // The disk may be full, which must not stop the server.
     rest.remove_prefix(static_cast<std::size_t>(size));
   }
   lines_.clear();

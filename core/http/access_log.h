@@ -1,8 +1,8 @@
-// What an HTTP server was asked and what it answered, a line each: the "combined" format that nginx and
-// Apache write and many programs read, then the seconds that it took and the request's id.
+// Logs one line for each HTTP request: the "combined" format of nginx and Apache, followed by the duration in
+// seconds and the request ID.
 //
-// Owner: the server. Thread: any. The file is opened again when somebody has moved it away, as logrotate
-// does; at 100 MiB it becomes FILE.1 by itself.
+// Owner: the server. Thread-safe. The file is reopened after it has been moved, as by logrotate. At 100 MiB,
+// it is rotated to FILE.1 automatically.
 #pragma once
 
 #include <cstdint>
@@ -26,16 +26,16 @@ class AccessLog {
   struct Entry {
     std::string_view client, method, target, agent, referer, id;
     int status = 0;
-    std::size_t bytes = 0;  // of the answer's body
+    std::size_t bytes = 0;  // The size of the response body.
     double seconds = 0;
   };
   void add(const Entry& entry);
-  // Writes what it has; once a second is enough.
+  // Writes the buffered lines. One call per second is enough.
   void flush();
 
  private:
   explicit AccessLog(std::string path) : path_(std::move(path)) {}
-  Result<void> open_file();  // under the lock, as are the next
+  Result<void> open_file();  // This and the following methods require the lock.
   void write();
   void make_room();
 

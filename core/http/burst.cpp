@@ -1,4 +1,4 @@
-// How answers get from other threads to that of their connection.
+// Passes responses from other threads to the thread of their connection.
 #include <algorithm>
 #include <asio/post.hpp>
 #include <string>
@@ -15,7 +15,7 @@ thread_local HttpBurst* present_burst = nullptr;
 }  // namespace
 
 struct HttpBurst::Answers {
-  HttpLoop* loop;  // its connections keep it
+  HttpLoop* loop;  // Its connections keep it alive.
   std::vector<std::pair<std::shared_ptr<HttpConnection>, std::string>> all;
 };
 
@@ -24,8 +24,8 @@ HttpBurst::HttpBurst() : outer_(std::exchange(present_burst, this)) {}
 HttpBurst::~HttpBurst() {
   present_burst = outer_;
   for (Answers& some : held_) {
-    auto home = some.all.front().first->home_;  // they may all be gone before post() returns
-    home->post([all = std::move(some.all)] {
+    auto owner = some.all.front().first->owning_loop_;  // The connections may be destroyed during post().
+    owner->post([all = std::move(some.all)] {
       for (const auto& [connection, bytes] : all) connection->take(bytes, true);
     });
   }

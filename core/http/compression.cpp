@@ -8,16 +8,16 @@
 namespace troupe {
 namespace {
 
-constexpr int kGzip = 16;    // with zlib's window bits: its own header and trailer
-constexpr int kWindow = 15;  // bits
-constexpr int kQuick = 1;    // level: what is answered is waited for
+constexpr int kGzip = 16;    // Added to zlib's window bits, it selects the gzip format.
+constexpr int kWindow = 15;  // In bits.
+constexpr int kQuick = 1;    // The fastest level, because a client is waiting.
 constexpr std::size_t kStep = std::size_t{64} << 10;
 
 Bytef* bytes_of(std::string_view text) {
   return reinterpret_cast<Bytef*>(const_cast<char*>(text.data()));  // zlib only reads them
 }
 
-// "gzip;q=0" is refused by the client.
+// "gzip;q=0" means that the client refuses gzip.
 bool allows(std::string_view accepted, std::string_view name) {
   for (std::size_t at = 0; (at = accepted.find(name, at)) != accepted.npos; at += name.size()) {
     std::string_view rest = accepted.substr(at + name.size());
@@ -36,7 +36,7 @@ Result<std::string> decompress(std::string_view packed, std::string_view encodin
     return Error(ErrorKind::not_found,
                  fmt::format("unsupported Content-Encoding {}: expected gzip or deflate", encoding));
   std::string out;
-  // What is called deflate has zlib's header, and from some clients none.
+  // "deflate" has a zlib header, but some clients omit it.
   for (int window : {is_gzip ? kWindow + kGzip : kWindow, -kWindow}) {
     z_stream stream{};
     if (::inflateInit2(&stream, window) != Z_OK)

@@ -1,4 +1,4 @@
-// Bodies that travel compressed: gzip and deflate. Any thread.
+// Compresses and decompresses HTTP bodies with gzip and deflate. Thread-safe.
 #pragma once
 
 #include <string>
@@ -8,11 +8,11 @@
 
 namespace troupe {
 
-// `encoding` is the value of Content-Encoding. not_found: it is another one; resource_exhausted: more than
-// `most` bytes come out; invalid_argument: the bytes are damaged.
+// `encoding` is the value of Content-Encoding. Fails with not_found for an unsupported encoding, with
+// resource_exhausted if the result exceeds `max` bytes, and with invalid_argument for corrupt input.
 Result<std::string> decompress(std::string_view packed, std::string_view encoding, std::size_t max);
 
-// gzip or deflate, where the value of Accept-Encoding allows one of them; empty: it does not.
+// Returns "gzip" or "deflate" if the value of Accept-Encoding allows it, or else an empty string.
 std::string_view accepted_encoding(std::string_view accepted);
 std::string compress(std::string_view plain, std::string_view encoding);
 

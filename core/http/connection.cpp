@@ -15,10 +15,10 @@ using namespace std::chrono_literals;
 
 constexpr std::size_t kBuffer = std::size_t{16} << 10;
 constexpr std::size_t kMaxUnsent = std::size_t{1} << 20;
-constexpr std::size_t kWorthPacking = 1024;  // bytes
+constexpr std::size_t kWorthPacking = 1024;  // In bytes.
 constexpr std::size_t kUsualHead = 192;
 constexpr auto kHalfClosing = 100ms;
-constexpr auto kLingering = 2s;  // so that a client that still sends reads why it was refused
+constexpr auto kLingering = 2s;  // Lets a client that is still sending read the error.
 
 std::string error_body(std::string_view why) {
   std::string out = "{\"error\":\"";
@@ -29,7 +29,7 @@ std::string error_body(std::string_view why) {
   return out += "\"}";
 }
 
-// Clients choose it: only what can stand in a header and a log.
+// Clients choose the request ID, so it is limited to characters that are safe in a header and a log.
 bool is_name(std::string_view text) {
   constexpr std::size_t kLongest = 128;
   return !text.empty() && text.size() <= kLongest &&
@@ -44,8 +44,8 @@ HttpLoop*& HttpLoop::current() {
 }
 
 HttpConnection::HttpConnection(std::shared_ptr<HttpLoop> loop, asio::ip::tcp::socket socket)
-    : home_(std::move(loop)),
-      loop_(*home_),
+    : owning_loop_(std::move(loop)),
+      loop_(*owning_loop_),
       options_(loop_.shared->options),
       socket_(std::move(socket)),
       parser_(options_.limits),
@@ -76,19 +76,19 @@ void HttpConnection::read() {
     begin_ = 0;
     if (end_ == in_.size()) {
       std::size_t max = options_.limits.header + kBuffer;
-      if (is_busy_ || in_.size() >= max) return;  // the next requests wait in the client
+      if (is_busy_ || in_.size() >= max) return;  // Further requests wait in the client.
       in_.resize(std::min(2 * in_.size(), max));
     }
   }
   is_reading_ = true;
-  auto room = tls_ ? asio::buffer(sealed_) : asio::buffer(in_.data() + end_, in_.size() - end_);
-  socket_.async_read_some(room, [self = shared_from_this()](std::error_code error, std::size_t size) {
+  auto free_space = tls_ ? asio::buffer(sealed_) : asio::buffer(in_.data() + end_, in_.size() - end_);
+  socket_.async_read_some(free_space, [self = shared_from_this()](std::error_code error, std::size_t size) {
     self->is_reading_ = false;
     self->has_read(size, error == asio::error::eof, error && error != asio::error::eof);
   });
 }
 
-// Keeps what was said in it.
+// Decrypts the bytes and buffers the plaintext.
 Tls::State HttpConnection::unseal(std::string_view sealed) {
   std::string plain;
   Tls::State state = tls_->open(sealed, plain);
@@ -105,7 +105,7 @@ Tls::State HttpConnection::unseal(std::string_view sealed) {
 void HttpConnection::has_read(std::size_t size, bool has_ended, bool has_failed) {
   if (is_gone()) return;
   if (tls_ && size > 0 && !closes_) {
-    if (!std::exchange(has_spoken_, true) && !Tls::begins_with(sealed_[0])) {
+    if (!std::exchange(has_received_, true) && !Tls::begins_with(sealed_[0])) {
       tls_.reset();
       refuse(400, "this port requires HTTPS: use https://");
       return flush();
@@ -113,14 +113,14 @@ void HttpConnection::has_read(std::size_t size, bool has_ended, bool has_failed)
     Tls::State state = unseal({sealed_.data(), std::exchange(size, 0)});
     has_ended = has_ended || state == Tls::State::ended;
     closes_ = state == Tls::State::failed;
-    if (closes_) return flush();  // it says why
+    if (closes_) return flush();  // Sends the reason.
   }
   has_ended_ = has_ended;
   end_ += size;
-  // A client that closes its side with the request waits for the answer on the other.
+  // A client that half-closes the connection right after its request is still waiting for the response.
   if (has_ended && is_busy_ && HttpLoop::Clock::now() - asked_at_ > kHalfClosing) has_left_ = true;
   if (has_failed) return close();
-  if (closes_) {  // it is not listened to any more
+  if (closes_) {  // Further input is discarded.
     begin_ = end_ = 0;
     return has_ended_ && left_to_send() == 0 ? close() : read();
   }
@@ -140,7 +140,7 @@ void HttpConnection::turn() {
     } else if (parser_.state() == HttpParser::State::complete) {
       serve();
     } else {
-      if (parser_.awaits_word()) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
+      if (parser_.expects_continue()) out_ += "HTTP/1.1 100 Continue\r\n\r\n";
       if (used == 0) break;
     }
   }

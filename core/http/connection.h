@@ -1,6 +1,6 @@
-// One client of the HTTP server, and the loop that it lives on.
+// A client connection of the HTTP server, and the event loop that runs it.
 //
-// Owner of a connection: its loop, and the replies that are out. Thread: the loop's, but where it says any.
+// Owner of a connection: its loop, and its outstanding replies. Thread: the loop's, unless noted otherwise.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -20,14 +20,14 @@
 
 namespace troupe {
 
-// What the loops of a server share.
+// The state that the loops of a server share.
 struct HttpShared {
   HttpOptions options;
   HttpHandler handler;
-  std::atomic<std::size_t> open{0};  // connections
+  std::atomic<std::size_t> open{0};  // The number of connections.
   std::atomic<bool> is_draining{false};
-  std::unique_ptr<AccessLog> log;  // null: none is kept
-  // Null: clients speak plain HTTP. Thread: the first loop's.
+  std::unique_ptr<AccessLog> log;  // It is null if logging is off.
+  // It is null for plain HTTP. Only the first loop's thread uses it.
   std::shared_ptr<const TlsIdentity> identity;
 };
 
@@ -35,7 +35,7 @@ struct HttpLoop {
   using Clock = std::chrono::steady_clock;
 
   explicit HttpLoop(std::shared_ptr<HttpShared> with) : shared(std::move(with)) {}
-  // That of the calling thread; null: it is none of them.
+  // Returns the loop of the calling thread, or null.
   static HttpLoop*& current();
   // Any thread. Once the server has ended, the work is dropped, because its connections would keep the loop
   // alive.
@@ -48,7 +48,7 @@ struct HttpLoop {
   std::shared_ptr<HttpShared> shared;
   asio::io_context io{1};
   std::unordered_set<std::shared_ptr<HttpConnection>> connections;
-  Clock::time_point now = Clock::now();  // to a second
+  Clock::time_point now = Clock::now();  // It is accurate to a second.
   std::mutex posting;
   bool has_ended = false;  // Guarded by `posting`.
 };
@@ -61,11 +61,11 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   HttpConnection& operator=(const HttpConnection&) = delete;
 
   void start();
-  void check_time();  // once a second
-  void leave();       // closes, unless a request is being answered
-  void close();       // whatever it does
+  void check_time();  // Call it once a second.
+  void leave();       // Closes the connection unless a request is in progress.
+  void close();       // Closes it unconditionally.
 
-  // Any thread; between a request and the end of its answer.
+  // Any thread may call these between a request and the end of its response.
   void add_header(const HttpField& field);
   void answer(int status, std::string_view body, std::string_view type, HttpFields fields);
   void begin_stream(std::string_view type, HttpFields fields);
@@ -81,48 +81,48 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   void read();
   void has_read(std::size_t size, bool has_ended, bool has_failed);
   Tls::State unseal(std::string_view sealed);
-  bool fill_wire();  // false: nothing is to be sent
-  void turn();       // looks at what has come, as far as that goes
-  void serve();      // a whole request
+  bool fill_wire();  // Returns false if there is nothing to send.
+  void turn();       // Processes as much buffered input as possible.
+  void serve();      // Handles a complete request.
   void refuse(int status, const std::string& why);
-  void send(std::string bytes, bool is_last);  // any thread
+  void send(std::string bytes, bool is_last);  // Thread-safe.
   void take(std::string_view bytes, bool is_last);
   void flush();
   void has_written();
   bool has_key() const;
   void name_request();
   void insert_added_headers(std::string& head);
-  void note(int status, std::size_t bytes);  // in the access log
+  void note(int status, std::size_t bytes);  // Writes to the access log.
   std::size_t left_to_send() const { return out_.size() + wire_.size() - sent_; }
 
-  std::shared_ptr<HttpLoop> home_;
+  std::shared_ptr<HttpLoop> owning_loop_;
   HttpLoop& loop_;
   const HttpOptions& options_;
   asio::ip::tcp::socket socket_;
   HttpParser parser_;
   HttpRequest request_;
   std::vector<char> in_;
-  std::size_t begin_ = 0, end_ = 0;  // of what has come and was not looked at
-  std::string out_;                  // what is to be said next
-  std::string wire_;                 // what is being sent, as the socket takes it
-  std::size_t sent_ = 0;             // of that
+  std::size_t begin_ = 0, end_ = 0;  // The unparsed range of `in_`.
+  std::string out_;                  // The output that is sent next.
+  std::string wire_;                 // The bytes that are being written to the socket.
+  std::size_t sent_ = 0;             // The offset in `wire_`.
   std::unique_ptr<Tls> tls_;
-  std::vector<char> sealed_;   // what has come for it
-  std::string client_;         // its address, for the log
+  std::vector<char> sealed_;   // The received ciphertext.
+  std::string client_;         // The client's address, for the log.
   std::string added_headers_;  // Fields for the current response, each after a line break.
   bool is_encoded_ = false;    // They include Content-Encoding.
-  std::size_t streamed_ = 0;   // bytes of the present answer
+  std::size_t streamed_ = 0;   // The bytes of the current response so far.
   HttpLoop::Clock::time_point limit_, asked_at_;
-  HttpEnd after_ = HttpEnd::stays;  // the present answer
-  bool is_head_ = false;            // its request was HEAD
+  HttpEnd after_ = HttpEnd::stays;  // What follows the current response.
+  bool is_head_ = false;            // The current request is HEAD.
   bool is_chunked_ = false;
   bool is_reading_ = false, is_writing_ = false, is_in_turn_ = false;
-  bool is_busy_ = false;     // a request is being answered
-  bool has_ended_ = false;   // the client sends nothing more
-  bool closes_ = false;      // when all is sent
-  bool has_spoken_ = false;  // TLS, as it should
+  bool is_busy_ = false;       // A request is in progress.
+  bool has_ended_ = false;     // The client sends no more data.
+  bool closes_ = false;        // The connection closes after all output is sent.
+  bool has_received_ = false;  // The first byte was checked for TLS.
   std::atomic<bool> is_gone_{false}, has_left_{false};
-  std::atomic<std::size_t> unsent_{0};  // of a stream
+  std::atomic<std::size_t> unsent_{0};  // The buffered bytes of a streamed response.
 };
 
 }  // namespace troupe

@@ -21,7 +21,7 @@ void append_number(std::string& out, std::int64_t number) {
   out.append(text, static_cast<std::size_t>(end - text));
 }
 
-// "Sun, 06 Nov 1994 08:49:37 GMT"; made once a second.
+// Returns a date such as "Sun, 06 Nov 1994 08:49:37 GMT". It is cached for a second.
 std::string_view date() {
   thread_local std::time_t made = 0;
   thread_local char text[40];
@@ -32,7 +32,7 @@ std::string_view date() {
                                        "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"};
     std::tm parts{};
     ::gmtime_r(&now, &parts);
-    // Not strftime's names of days, which follow the locale.
+    // strftime's day names would depend on the locale.
     std::string format =
         std::string(kDays[parts.tm_wday]) + ", %d " + kMonths[parts.tm_mon] + " %Y %H:%M:%S GMT";
     size = std::strftime(text, sizeof text, format.c_str(), &parts);
@@ -63,7 +63,7 @@ HttpRequest::Span HttpRequest::keep(std::string_view part) {
 }
 
 void HttpRequest::clear() {
-  constexpr std::size_t kKept = 1 << 20;  // a large body's memory is not held for small ones
+  constexpr std::size_t kKept = 1 << 20;  // The buffer of a larger body is not reused.
   text_.clear();
   fields_.clear();
   method_ = path_ = query_ = {};

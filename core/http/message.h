@@ -1,6 +1,6 @@
-// A request that has come, and what an answer is made of.
+// An HTTP request, and the parts of a response.
 //
-// Plain data; HttpRequest belongs to its connection and is valid until it has been answered.
+// These are plain data. An HttpRequest belongs to its connection, and is valid until the response is sent.
 #pragma once
 
 #include <cstdint>
@@ -12,21 +12,21 @@
 
 namespace troupe {
 
-inline constexpr std::size_t kHttpPadding = 64;  // bytes after a body that may be read, for fast parsers
+inline constexpr std::size_t kHttpPadding = 64;  // Readable bytes after a body, for fast parsers.
 
 class HttpRequest {
  public:
   std::string_view method() const { return at(method_); }
-  std::string_view path() const { return at(path_); }    // as it was sent, without the query
-  std::string_view query() const { return at(query_); }  // what stands after the question mark
-  // Of the first field with this name, in small or capital letters; empty: there is none.
+  std::string_view path() const { return at(path_); }    // Not decoded, and without the query.
+  std::string_view query() const { return at(query_); }  // The text after the question mark.
+  // Returns the value of the first field with this case-insensitive name, or an empty string.
   std::string_view header(std::string_view name) const;
   // Returns the names and values of all header fields, in the order in which they were sent.
   std::vector<std::pair<std::string_view, std::string_view>> headers() const;
-  // Without its transfer and content encoding.
+  // Returns the body after transfer and content decoding.
   std::string& body() { return body_; }
   const std::string& body() const { return body_; }
-  // The client's X-Request-Id, else one that was made up. The answer has it too.
+  // Returns the client's X-Request-Id, or else a generated ID. The response has the same ID.
   const std::string& id() const { return id_; }
 
  private:
@@ -45,14 +45,14 @@ class HttpRequest {
 };
 
 struct HttpField {
-  std::string_view name, value;  // line breaks in a value become spaces
+  std::string_view name, value;  // Line breaks in a value become spaces.
 };
 using HttpFields = std::initializer_list<HttpField>;
 
-// What a key in a path or a query means: "a%20b" is "a b". A broken escape stays as it is.
+// Decodes percent escapes: "a%20b" becomes "a b". An invalid escape is left unchanged.
 std::string decode_url(std::string_view text);
 
-// The other way, for a part of a path: "a b" is "a%20b".
+// Encodes a path component: "a b" becomes "a%20b".
 std::string encode_url(std::string_view text);
 
 const char* http_reason(int status);
@@ -67,11 +67,11 @@ bool has_bearer_key(std::string_view authorization, std::string_view key);
 // Appends a line break and the field. Control characters in the value become spaces.
 void append_http_field(std::string& out, const HttpField& field);
 
-// Whether the connection stays, and how the client is told: HTTP/1.0 has it the other way round.
+// Whether the connection stays open, and how the response signals it. HTTP/1.0 closes by default.
 enum class HttpEnd : unsigned char { stays, stays_as_asked, closes };
 
-// Appends the head of an answer. `size`: -1: it comes in chunks; -2: its end is that of the connection. `id`:
-// that of the request; empty: it has none.
+// Appends the head of a response. A `size` of -1 selects chunked encoding, and with -2 the body ends when the
+// connection closes. `id` is the request ID, or empty.
 void append_http_head(std::string& out, int status, std::string_view type, std::int64_t size, HttpEnd end,
                       HttpFields fields, std::string_view id = {});
 inline constexpr std::int64_t kInChunks = -1, kUntilTheEnd = -2;

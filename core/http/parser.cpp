@@ -16,8 +16,7 @@ using boost::beast::error_code;
 using boost::beast::string_view;
 
 constexpr std::size_t kMaxFields = 256;
-constexpr std::size_t kTrusted = std::size_t{1}
-                                 << 20;  // of an announced length: the rest is believed when it comes
+constexpr std::size_t kTrusted = std::size_t{1} << 20;  // The most that is preallocated.
 
 std::string_view view(string_view text) { return {text.data(), text.size()}; }
 
@@ -39,7 +38,7 @@ class HttpParser::Reading final {
     HttpRequest* request;
     bool is_old;
 
-    // Not in their declarations, which clang reads too late for std::optional.
+    // Clang reads default member initializers too late for std::optional.
     Events() : request(nullptr), is_old(false) {}  // NOLINT(modernize-use-default-member-init)
 
     void on_request_impl(http::verb, string_view method, string_view target, int version,
@@ -86,7 +85,7 @@ void HttpParser::fail(int status, std::string why) {
 
 std::size_t HttpParser::feed(std::string_view bytes, HttpRequest& request) {
   if (state_ == State::idle) {
-    // Empty lines between requests mean nothing.
+    // Empty lines between requests are ignored.
     std::size_t skipped = std::min(bytes.find_first_not_of("\r\n"), bytes.size());
     if (skipped == bytes.size()) return skipped;
     reading_->events.emplace();
@@ -145,7 +144,7 @@ HttpEnd HttpParser::end() const {
   return is_old() ? HttpEnd::stays_as_asked : HttpEnd::stays;
 }
 
-bool HttpParser::awaits_word() {
+bool HttpParser::expects_continue() {
   if (state_ != State::body || reading_->was_asked) return false;
   reading_->was_asked = true;
   return equals_ignoring_case(reading_->events->request->header("expect"), "100-continue");

@@ -1,6 +1,6 @@
-// Reads requests off a connection's bytes, each whole: limits, chunks, compressed bodies.
+// Parses complete requests from a connection's bytes. It enforces limits, joins chunks and decompresses.
 //
-// Owner: the connection. Thread: one.
+// Owner and thread: the connection's.
 #pragma once
 
 #include <cstddef>
@@ -13,32 +13,32 @@
 namespace troupe {
 
 struct HttpLimits {
-  std::size_t header = std::size_t{64} << 10;  // bytes of the request line and all fields
-  std::size_t body = std::size_t{256} << 20;   // bytes, unpacked
+  std::size_t header = std::size_t{64} << 10;  // The bytes of the request line and all fields.
+  std::size_t body = std::size_t{256} << 20;   // The bytes after decompression.
 };
 
 class HttpParser {
  public:
   enum class State {
-    idle,      // nothing of the next request has come
-    header,    // a part
-    body,      // the header, and not all of the body
-    complete,  // call next() when it is answered
-    failed,    // refuse it with status() and why(), and close: where the next one begins is not known
+    idle,      // No byte of the next request has arrived.
+    header,    // The header is incomplete.
+    body,      // The body is incomplete.
+    complete,  // Call next() after responding.
+    failed,    // Respond with status() and why(), and close, because the framing is lost.
   };
 
   explicit HttpParser(HttpLimits limits);
   ~HttpParser();
 
-  // Takes a part of the bytes, and says how many. The rest must come again, with more after it.
+  // Returns the number of bytes consumed. Pass the remainder again, followed by new input.
   std::size_t feed(std::string_view bytes, HttpRequest& request);
   void next(HttpRequest& request);
 
   State state() const { return state_; }
-  HttpEnd end() const;  // what the client wants to come after the answer
-  bool is_old() const;  // HTTP/1.0, which knows no chunks
-  // The client waits for a word before it sends the body; asked once.
-  bool awaits_word();
+  HttpEnd end() const;  // Whether the client wants to keep the connection.
+  bool is_old() const;  // HTTP/1.0, which has no chunked encoding.
+  // Returns true once if the client waits for "100 Continue" before it sends the body.
+  bool expects_continue();
   int status() const { return status_; }
   const std::string& why() const { return why_; }
 

@@ -31,7 +31,7 @@ class HttpServer::Impl {
     if (error || found.empty())
       return Error(ErrorKind::invalid_argument,
                    fmt::format("cannot resolve host {} to listen on", options_.host));
-    // "localhost" is 127.0.0.1 to most clients.
+    // Most clients resolve "localhost" to 127.0.0.1.
     tcp::endpoint at = found.begin()->endpoint();
     for (const auto& one : found)
       if (one.endpoint().address().is_v4() && !at.address().is_v4()) at = one.endpoint();
@@ -76,7 +76,7 @@ class HttpServer::Impl {
     for (auto& thread : threads_) thread.join();
     std::error_code none;
     acceptor_.close(none);
-    // Replies that are still out find their connection gone.
+    // Outstanding replies will find their connection closed.
     for (auto& loop : loops_) {
       HttpLoop::current() = loop.get();
       each(*loop, &HttpConnection::close);
@@ -85,7 +85,7 @@ class HttpServer::Impl {
         loop->has_ended = true;
       }
       loop->io.restart();
-      loop->io.poll();  // what has been posted since holds connections
+      loop->io.poll();  // Handlers that were posted in the meantime hold connections.
     }
     HttpLoop::current() = nullptr;
   }
@@ -103,7 +103,7 @@ class HttpServer::Impl {
   HttpLoop& first() { return *loops_.front(); }
 
   static void each(HttpLoop& loop, void (HttpConnection::*what)()) {
-    // Some leave the set meanwhile.
+    // Connections may remove themselves from the set during the loop.
     std::vector<std::shared_ptr<HttpConnection>> all(loop.connections.begin(), loop.connections.end());
     for (auto& connection : all) ((*connection).*what)();
   }
@@ -113,21 +113,21 @@ class HttpServer::Impl {
     timer->async_wait([this, &loop, timer](std::error_code error) {
       if (error) return;
       loop.now = HttpLoop::Clock::now();
-      if (&loop == &first()) look_after_files();
+      if (&loop == &first()) maintain_files();
       each(loop, &HttpConnection::check_time);
       tick(loop, timer);
     });
   }
 
-  void look_after_files() {
+  void maintain_files() {
     if (shared_->log) shared_->log->flush();
     if (!shared_->identity || !shared_->identity->is_outdated()) return;
-    // One that is half written is read again in a second.
+    // If a file is only partly written, loading is retried in a second.
     if (auto renewed = TlsIdentity::load({options_.certificate, options_.certificate_key}))
       shared_->identity = std::move(*renewed);
   }
 
-  // Asio's own sockets stay open in programs that this process starts: no client would see one closed.
+  // Asio's own sockets would leak into child processes, so that clients would never see them close.
   static constexpr int kSocketFlags = SOCK_CLOEXEC | SOCK_NONBLOCK;
   template <class Socket>
   std::error_code adopt(Socket& into, int descriptor) const {
@@ -138,7 +138,7 @@ class HttpServer::Impl {
     return error;
   }
 
-  // The loops take turns.
+  // Connections are assigned to the loops round-robin.
   void accept() {
     acceptor_.async_wait(tcp::acceptor::wait_read, [this](std::error_code error) {
       if (error == asio::error::operation_aborted || !acceptor_.is_open()) return;
@@ -153,7 +153,7 @@ class HttpServer::Impl {
       }
       if (!error || error == asio::error::would_block || error == asio::error::connection_aborted)
         return accept();
-      // There is no descriptor for this client: it waits until another has gone.
+      // The process is out of descriptors, so this client waits until another disconnects.
       pause_.expires_after(100ms);
       pause_.async_wait([this](std::error_code stopped) {
         if (!stopped) accept();
@@ -173,8 +173,8 @@ class HttpServer::Impl {
       return;
     }
     auto connection = std::make_shared<HttpConnection>(loop, std::move(socket));
-    asio::post(loop->io, [&home = *loop, connection] {
-      home.connections.insert(connection);
+    asio::post(loop->io, [&owner = *loop, connection] {
+      owner.connections.insert(connection);
       connection->start();
     });
   }

@@ -1,12 +1,11 @@
-// The one HTTP server of the house: keep-alive, pipelining, chunks, compressed bodies, events that are
-// streamed.
+// An HTTP server with keep-alive, pipelining, chunked encoding, compression and streamed events.
 //
 //   auto server = HttpServer::start({.port = 8000}, [](const HttpRequest& request, HttpReply reply) {
 //     reply.send(200, "{\"path\":\"" + std::string(request.path()) + "\"}");
 //   });
 //
-// The handler runs on one of the server's threads, which serve many clients each: it answers at once, or
-// keeps the reply and answers later, from any thread. What takes longer than a millisecond belongs elsewhere.
+// The handler runs on a server thread that serves many clients. It either responds at once, or keeps the
+// reply and responds later from any thread. Move work that takes over a millisecond to another thread.
 #pragma once
 
 #include <chrono>
@@ -25,14 +24,14 @@ namespace troupe {
 
 class HttpConnection;
 
-// An answer that comes bit by bit. Move-only; any thread, one at a time. It ends with this object.
+// A streamed response, which ends when this object is destroyed. Move-only. Thread: any, one at a time.
 class HttpStream {
  public:
   explicit HttpStream(std::shared_ptr<HttpConnection> connection) : connection_(std::move(connection)) {}
   HttpStream(HttpStream&&) noexcept = default;
   HttpStream& operator=(HttpStream&&) noexcept = default;
   ~HttpStream();
-  // Waits while the client has a megabyte to read still. False: it has gone.
+  // Blocks while a megabyte is unsent. Returns false if the client has disconnected.
   bool write(std::string_view part);
   // Never waits. The caller limits the memory with unsent().
   void append(std::string_view part);
@@ -43,7 +42,7 @@ class HttpStream {
   std::shared_ptr<HttpConnection> connection_;
 };
 
-// The right to answer one request. Move-only, any thread. One that nobody used answers 500.
+// Responds to one request. Move-only, and any thread may use it. An unused reply responds with status 500.
 class HttpReply {
  public:
   explicit HttpReply(std::shared_ptr<HttpConnection> connection) : connection_(std::move(connection)) {}
@@ -53,19 +52,19 @@ class HttpReply {
 
   // Adds a header field to the response. A Content-Encoding field turns the server's own compression off.
   void add_header(std::string_view name, std::string_view value);
-  // The request is gone after this.
+  // Invalidates the request.
   void send(int status, std::string_view body, std::string_view type = "application/json",
             HttpFields fields = {});
   HttpStream stream(std::string_view type = "text/event-stream", HttpFields fields = {});
-  // The client has closed its connection: nobody will read the answer.
+  // Returns whether the client has disconnected, so that it will not read the response.
   bool is_unwanted() const;
 
  private:
   std::shared_ptr<HttpConnection> connection_;
 };
 
-// Answers that this thread gives meanwhile leave when it ends: each of the server's threads is woken once for
-// all of them. Owner: a scope in which nothing waits.
+// Batches the responses that this thread sends in its scope, so that each server thread is woken only once,
+// by the destructor. The scope must not block.
 class HttpBurst {
  public:
   HttpBurst();
@@ -75,7 +74,7 @@ class HttpBurst {
 
  private:
   friend class HttpConnection;
-  struct Answers;  // for one thread
+  struct Answers;  // The responses for one server thread.
   std::vector<Answers> held_;
   HttpBurst* outer_;
 };
@@ -83,34 +82,33 @@ class HttpBurst {
 using HttpHandler = std::function<void(const HttpRequest&, HttpReply)>;
 
 struct HttpOptions {
-  std::string host = "127.0.0.1";  // a name or an address; "0.0.0.0": reached from everywhere
-  std::uint16_t port = 0;          // 0: any that is free
+  std::string host = "127.0.0.1";  // A name or an address. "0.0.0.0" listens on all interfaces.
+  std::uint16_t port = 0;          // With 0, a free port is chosen.
   int threads = 1;
-  std::string key{};              // asked for as "Authorization: Bearer KEY"; empty: none is
-  std::string certificate{};      // a file in PEM: clients speak HTTPS; read again when it is renewed
-  std::string certificate_key{};  // the file of its private key; empty: the same one
-  std::string access_log{};       // a file with a line for each request; empty: none is written
+  std::string key{};              // If it is set, clients must send "Authorization: Bearer KEY".
+  std::string certificate{};      // A PEM file that enables HTTPS. It is reloaded when it changes.
+  std::string certificate_key{};  // The private key's file, unless `certificate` has the key.
+  std::string access_log{};       // If it is set, this file gets a line for each request.
   HttpLimits limits{};
-  std::size_t connections = 10'000;   // at a time; more are answered 503
-  std::chrono::seconds idle{75};      // a connection without a request is closed after this
-  std::chrono::seconds patience{30};  // with a client that sends or reads nothing, or no end of its header
+  std::size_t connections = 10'000;   // The maximum number. Further clients get status 503.
+  std::chrono::seconds idle{75};      // An idle connection is closed after this time.
+  std::chrono::seconds patience{30};  // The timeout for a stalled client or an unfinished header.
   // Returns the JSON for a request that the server itself rejects, or an empty string for {"error": why}. The
   // path is empty if it has not been read.
   std::function<std::string(std::string_view path, int status, const std::string& why)> format_error{};
 };
 
-// Owner: whoever serves; the destructor ends all connections at once. Thread: any.
+// The destructor closes all connections at once. Thread-safe.
 class HttpServer {
  public:
-  // already_exists: the port is taken; invalid_argument: there is no such host, or a file is not what it
-  // should be.
+  // Fails with already_exists if the port is in use, and with invalid_argument for a bad host or file.
   static Result<std::unique_ptr<HttpServer>> start(HttpOptions options, HttpHandler handler);
   ~HttpServer();
   HttpServer(const HttpServer&) = delete;
   HttpServer& operator=(const HttpServer&) = delete;
 
   std::uint16_t port() const;
-  // Takes no new clients, answers what has come, and returns when that is done or the time is over.
+  // Stops accepting clients, and waits up to `limit` for the requests in progress.
   void drain(std::chrono::milliseconds limit);
 
  private:

@@ -17,7 +17,7 @@ std::string last_reason() {
   return reason != nullptr ? reason : "it cannot be read";
 }
 
-// Clients that offer HTTP/2 as well hear that this is HTTP/1.1.
+// Selects HTTP/1.1, also for clients that offer HTTP/2.
 int choose_protocol(SSL*, const unsigned char** out, unsigned char* size, const unsigned char* offered,
                     unsigned offered_size, void*) {
   static constexpr unsigned char kOurs[] = "\x08http/1.1";
@@ -81,7 +81,7 @@ Result<std::shared_ptr<const TlsIdentity>> TlsIdentity::load(const TlsFiles& fil
 struct Tls::Parts {
   SSL* ssl = nullptr;
   BIO *in = ::BIO_new(::BIO_s_mem()), *out = ::BIO_new(::BIO_s_mem());
-  ~Parts() { ::SSL_free(ssl); }  // with both
+  ~Parts() { ::SSL_free(ssl); }  // Also frees both BIOs.
 };
 
 Tls::Tls(const TlsIdentity& identity) : parts_(std::make_unique<Parts>()) {
@@ -112,7 +112,7 @@ void Tls::seal(std::string_view plain, std::string& wire) {
   constexpr std::size_t kMax = std::size_t{1} << 30;
   while (!plain.empty()) {
     int size = ::SSL_write(parts_->ssl, plain.data(), static_cast<int>(std::min(plain.size(), kMax)));
-    if (size <= 0) break;  // the connection is no more: its next read tells
+    if (size <= 0) break;  // The session has failed, which the next read reports.
     plain.remove_prefix(static_cast<std::size_t>(size));
   }
   take(wire);

@@ -1,5 +1,4 @@
-// TLS for the HTTP server: certificates, and one client's layer between the bytes of its socket and those of
-// HTTP.
+// TLS for the HTTP server: certificates, and the encryption layer of one connection.
 #pragma once
 
 #include <ctime>
@@ -12,13 +11,13 @@
 namespace troupe {
 
 struct TlsFiles {
-  std::string certificate;  // PEM, with those that vouch for it behind it
-  std::string key;          // PEM; empty: it is in the certificate's file
+  std::string certificate;  // A PEM file with the certificate, followed by its chain.
+  std::string key;          // A PEM file. If it is empty, the key is in the certificate's file.
 };
 
 class TlsIdentity;
 
-// One client's. Owner and thread: its connection.
+// The TLS session of one client. Owner and thread: its connection.
 class Tls {
  public:
   explicit Tls(const TlsIdentity& identity);
@@ -27,30 +26,30 @@ class Tls {
   Tls& operator=(const Tls&) = delete;
 
   enum class State { open, ended, failed };
-  // Appends what these bytes of the socket say.
+  // Decrypts bytes from the socket, and appends the plaintext.
   State open(std::string_view wire, std::string& plain);
-  // Appends what is to be sent for these, and what the protocol itself has to say.
+  // Encrypts the plaintext, and appends it together with pending protocol messages.
   void seal(std::string_view plain, std::string& wire);
-  // The last words: without them a client cannot tell an end from a cut.
+  // Returns the close_notify alert, without which a client cannot distinguish a close from truncation.
   std::string end();
-  // Whether a client that begins so speaks TLS at all.
+  // Returns whether a connection's first byte starts a TLS handshake.
   static bool begins_with(char first) { return first == 0x16; }
 
  private:
   struct Parts;
-  void take(std::string& wire);  // what is to be sent
+  void take(std::string& wire);  // Appends the pending output.
   std::unique_ptr<Parts> parts_;
 };
 
-// Files that a server shows its clients. Immutable; any thread.
+// A server's certificate and key. Immutable and thread-safe.
 class TlsIdentity {
  public:
-  // invalid_argument: which file is wrong, and how.
+  // Fails with invalid_argument, and names the file and the problem.
   static Result<std::shared_ptr<const TlsIdentity>> load(const TlsFiles& files);
   ~TlsIdentity();
   TlsIdentity(const TlsIdentity&) = delete;
   TlsIdentity& operator=(const TlsIdentity&) = delete;
-  // The files have been written since: certificates are renewed.
+  // Returns whether the files have changed since load(), as after a renewal.
   bool is_outdated() const;
 
  private:

@@ -114,7 +114,7 @@ FileAccessAs::FileAccessAs(const std::optional<Account>& account) : is_active_(a
   bool has_changed = ::getgroups(static_cast<int>(groups_.size()), groups_.data()) >= 0 &&
                      set_thread_groups(account->groups) && set_thread_identity(account->uid, account->gid) &&
                      set_thread_capabilities(false);
-  if (!has_changed) std::abort();  // Going on would give the account the permissions of root.
+  if (!has_changed) std::abort();  // Continuing would give the account the permissions of root.
 }
 
 FileAccessAs::~FileAccessAs() {

@@ -1,4 +1,4 @@
-// Which CPUs a process may run on. Any thread.
+// Reads and sets CPU affinity. Thread-safe.
 #pragma once
 
 #include <string>
@@ -6,13 +6,13 @@
 
 namespace troupe {
 
-std::vector<int> own_cpus();  // of the calling thread, in order
+std::vector<int> own_cpus();  // Returns the calling thread's CPUs, sorted.
 
-// "0,1,5", as it travels to a worker; what is no number in it is left out.
+// Converts to and from the form "0,1,5", in which workers receive CPUs. Invalid entries are skipped.
 std::string cpu_list(const std::vector<int>& cpus);
 std::vector<int> parse_cpu_list(const std::string& text);
 
-// The calling thread, and those that it starts from now on. False: none of them is to be had.
+// Pins the calling thread, and threads that it starts later. Returns false if none of the CPUs is available.
 bool run_on_cpus(const std::vector<int>& cpus);
 
 }  // namespace troupe

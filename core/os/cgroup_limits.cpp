@@ -19,7 +19,7 @@ bool names(const std::string& list, const std::string& one) {
   return std::find(parts.begin(), parts.end(), one) != parts.end();
 }
 
-// mountinfo writes blanks and the like as \040.
+// mountinfo escapes whitespace in octal, as in \040.
 std::string unescaped(const std::string& text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); ++i) {
@@ -33,7 +33,7 @@ std::string unescaped(const std::string& text) {
   return out;
 }
 
-// Of a file that holds one number; "max" and a missing file are none, and so is what version 1 writes for it.
+// Reads a file with one number. Returns nothing for a missing file, "max", or version 1's value for no limit.
 std::optional<std::uint64_t> limit_in(const std::string& path) {
   constexpr std::uint64_t kNone = std::uint64_t{1} << 60;
   std::uint64_t number = 0;
@@ -51,7 +51,7 @@ std::uint64_t field_in(const std::string& path, const std::string& name) {
   return 0;
 }
 
-// "max 100000", or "150000 100000": microseconds of each period.
+// The file has "max 100000" or "150000 100000": the quota and the period in microseconds.
 std::optional<double> quota_in(const std::string& path) {
   double quota = 0, period = 0;
   if (!(std::ifstream(path) >> quota >> period) || quota <= 0 || period <= 0) return std::nullopt;
@@ -60,7 +60,7 @@ std::optional<double> quota_in(const std::string& path) {
 
 std::optional<double> old_quota_in(const std::string& directory) {
   double quota = 0, period = 0;
-  std::ifstream(directory + "/cpu.cfs_quota_us") >> quota;  // -1: none
+  std::ifstream(directory + "/cpu.cfs_quota_us") >> quota;  // -1 means no quota.
   std::ifstream(directory + "/cpu.cfs_period_us") >> period;
   if (quota <= 0 || period <= 0) return std::nullopt;
   return quota / period;
@@ -73,7 +73,7 @@ ControlGroups::ControlGroups(const std::string& root)
 
 std::vector<ControlGroups::Group> ControlGroups::with(const std::string& controller,
                                                       const std::string& root) {
-  std::string unified, old;  // this process's group in either
+  std::string unified, old;  // This process's cgroup in version 2 and version 1.
   std::ifstream groups(root + "/proc/self/cgroup");
   for (std::string line; std::getline(groups, line);) {
     auto first = line.find(':'), second = line.find(':', first + 1);
@@ -93,7 +93,7 @@ std::vector<ControlGroups::Group> ControlGroups::with(const std::string& control
     if (before.size() < 5 || after.size() < 3) continue;
     bool is_unified = after[0] == "cgroup2";
     if (!is_unified && (after[0] != "cgroup" || !names(after[2], controller))) continue;
-    // In a container the mount may begin at its own group; a path that leads out of it cannot be followed.
+    // In a container, the mount may be rooted at its own cgroup. A path outside the mount is unreachable.
     std::string begins = unescaped(before[3]), own = is_unified ? unified : old;
     if (begins != "/" && own.rfind(begins, 0) == 0) own.erase(0, begins.size());
     if (own == "/" || own.rfind("/..", 0) == 0 || own.rfind('/', 0) != 0) own.clear();

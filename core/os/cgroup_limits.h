@@ -1,8 +1,7 @@
-// The limits that containers, services and batch systems set: those of this process's control groups, version
-// 1 and 2, and of all groups above them that can be seen. Docker, Kubernetes, Slurm and systemd all set them
-// so.
+// Reads the limits of this process's cgroups, version 1 and 2, and of their visible ancestors. Docker,
+// Kubernetes, Slurm and systemd all set their limits this way.
 //
-// Any thread. Where the groups lie is looked up once, their files are read each time.
+// Thread-safe. The cgroups are located once, and their files are read on each call.
 #pragma once
 
 #include <cstdint>
@@ -14,21 +13,21 @@ namespace troupe {
 
 class ControlGroups {
  public:
-  explicit ControlGroups(const std::string& root = "");  // what stands for "/", for tests
+  explicit ControlGroups(const std::string& root = "");  // `root` replaces "/" in tests.
 
-  // How many CPUs' worth of time the tightest quota grants.
+  // Returns the tightest quota, in CPUs.
   std::optional<double> cpus() const;
 
   struct Memory {
-    std::uint64_t limit = 0, used = 0;  // bytes; without the cache that is given back when it is needed
+    std::uint64_t limit = 0, used = 0;  // In bytes, without reclaimable cache.
   };
-  std::vector<Memory> memory() const;  // of each group that has a limit
+  std::vector<Memory> memory() const;  // Returns an entry for each cgroup that has a limit.
 
   struct Group {
     bool unified = false;  // version 2
     std::string directory;
   };
-  // This process's and all above it, in each hierarchy with that controller.
+  // Returns this process's cgroup and its ancestors, in each hierarchy that has the controller.
   static std::vector<Group> with(const std::string& controller, const std::string& root);
 
  private:

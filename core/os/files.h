@@ -36,8 +36,8 @@ struct ReplaceOptions {
 };
 inline constexpr mode_t kSharedFileMode = 0666;
 
-// A temporary file that takes the place of another in commit(), and is otherwise removed. One thread at a
-// time may use it. Several threads and processes may replace the same file at once.
+// A temporary file that replaces another in commit(), and is otherwise removed. One thread at a time may use
+// it. Several threads and processes may replace the same file at once.
 class FileReplacement {
  public:
   // The temporary file's path starts with `prefix`, which must be on the file system of the final path.

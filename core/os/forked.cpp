@@ -12,19 +12,19 @@
 namespace troupe {
 namespace {
 
-// By descriptor, the socket's number (inode): the place may be another file's by the time of a fork.
+// The table maps descriptors to socket inodes, because a descriptor may be reused before a fork.
 constexpr int kMaxDescriptors = 1 << 16;
 std::array<std::atomic<std::uint64_t>, kMaxDescriptors> sockets;
 std::atomic<int> highest{-1};
 std::array<std::atomic<void (*)()>, 8> handlers;
 
-// 0: it is none.
+// Returns the inode, or 0 if the descriptor is not a socket.
 std::uint64_t socket_at(int fd) {
   struct stat info {};
   return ::fstat(fd, &info) == 0 && S_ISSOCK(info.st_mode) ? info.st_ino : 0;
 }
 
-// Their numbers stay taken, so that nothing here can write to what the child opens next.
+// The descriptors stay allocated, so that the library cannot write to a file that the child opens later.
 void give_up_sockets() {
   int null = ::open("/dev/null", O_RDWR | O_CLOEXEC);
   for (int fd = 0; fd <= highest; ++fd) {

@@ -1,16 +1,16 @@
-// Children that the program forks, and that execute no other program, have copies of all that the library
-// holds. Its connections must not live on in them: their other ends would take a program that has died for
-// alive. And nothing there may use what belongs to the parent.
+// A child that the program forks without exec inherits all of the library's state. It must not keep the
+// connections open, because their peers would consider a dead parent alive, and it must not use resources
+// that belong to the parent.
 //
-// Any thread. Children made by vfork, posix_spawn and system execute a program at once, which closes all.
+// Thread-safe. Children of vfork, posix_spawn and system call exec at once, which closes the connections.
 #pragma once
 
 namespace troupe {
 
-// A socket, which such children give up at once.
+// Registers a socket that such children close immediately.
 void keep_from_forks(int fd);
 
-// Runs in each such child, before fork() returns there. At most eight, for the life of the process.
+// Registers a function that runs in each such child before fork() returns. A process can register eight.
 void in_forked_children(void (*run)());
 
 }  // namespace troupe

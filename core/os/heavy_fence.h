@@ -1,17 +1,16 @@
-// A fence with two unequal sides (membarrier(2)): many light ones, which cost nothing, against a rare heavy
-// one, which makes every running thread of the process pass a full fence. Where the kernel does not offer it,
-// both are full ones.
+// An asymmetric memory fence (membarrier(2)). The frequent light side is free, and the rare heavy side makes
+// every running thread of the process execute a full fence. Without kernel support, both are full fences.
 //
-// Any thread.
+// Thread-safe.
 #pragma once
 
 #include <atomic>
 
 namespace troupe {
 
-extern const bool kHeavyFences;  // whether the light side may be light
+extern const bool kHeavyFences;  // Whether the kernel supports the asymmetric fence.
 
-// Between a store and a load that must not change places.
+// Keeps a store and a following load from being reordered.
 inline void light_fence() {
   if (kHeavyFences)
     std::atomic_signal_fence(std::memory_order_seq_cst);

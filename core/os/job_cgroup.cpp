@@ -24,8 +24,8 @@ namespace {
 constexpr std::int64_t kCpuPeriodUs = 100'000;
 constexpr std::int64_t kMinCpuQuotaUs = 1'000;
 
-// The umask may be a user's. Nobody else may create groups here, and a job must be able to read its limits.
-// Returns false with errno set.
+// The umask may be a user's. Other accounts must not create groups here, and a job must be able to read its
+// limits. Returns false with errno set.
 bool create_group_directory(const std::filesystem::path& path) {
   constexpr mode_t kMode = 0755;
   if (::access(path.parent_path().c_str(), F_OK) != 0 && !create_group_directory(path.parent_path()))

@@ -1,5 +1,5 @@
-// The usual soft limit of 1,024 open files is for programs that use select(). Here each connection takes one,
-// each link two, and each worker three of its agent. Any thread.
+// Raises the soft limit of 1,024 open files, which exists for programs that use select(). Each connection
+// needs one descriptor, each link two, and each worker three in its agent. Thread-safe.
 #pragma once
 
 #include <sys/resource.h>
@@ -8,7 +8,7 @@
 
 namespace troupe {
 
-// Not to a hard limit of a billion: children inherit it, and some close every number up to it.
+// The limit is capped, because children inherit it, and some close every descriptor up to it.
 inline void allow_many_open_files() {
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) != 0) return;

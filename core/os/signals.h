@@ -1,5 +1,5 @@
-// Signals that are sent to the process are the program's: the threads of the runtime take none, so that the
-// program can wait for them with sigwait or a signalfd. Any thread.
+// Process-directed signals belong to the program. The runtime's threads block them, so that the program can
+// use sigwait or a signalfd. Thread-safe.
 #pragma once
 
 #include <csignal>
@@ -8,8 +8,8 @@
 
 namespace troupe {
 
-// For its lifetime, on this thread and those that it starts. What a thread causes itself, a crash or a broken
-// pipe, still reaches it, and so does a profiler.
+// Blocks signals during its lifetime, in this thread and the threads that it starts. Signals that a thread
+// causes itself, such as a crash or a broken pipe, and profiling signals are still delivered.
 class SignalsBlocked {
  public:
   SignalsBlocked();
@@ -27,7 +27,7 @@ std::thread thread_without_signals(F work) {
   return std::thread(std::move(work));
 }
 
-// For a thread that runs the program's code, whose child processes inherit what it blocks.
+// Unblocks signals in a thread that runs user code, because child processes inherit its mask.
 void take_signals();
 
 }  // namespace troupe

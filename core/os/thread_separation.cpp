@@ -32,14 +32,14 @@ int spare_cpus() {
 
 bool move_to_idle_cpu() {
   constexpr std::int64_t kShortest = 500'000, kLongest = 128'000'000;
-  constexpr std::int64_t kQuick = 1'000'000;  // for those waits; who waits longer gains nothing by polling
+  constexpr std::int64_t kQuick = 1'000'000;  // Polling does not help with slower waits.
   static thread_local std::int64_t asked = 0, next = 0, pause = 0;
   waits_on_one_cpu = 0;
   std::int64_t now = steady_ns();
   if (now - std::exchange(asked, now) > kQuick || now < next) return false;
   pause = now - next > kLongest / 4 ? kShortest : std::min(2 * pause, kLongest);
   next = now + pause;
-  if (spare_cpus() < 0) return false;  // the other one may be runnable, behind this
+  if (spare_cpus() < 0) return false;  // The peer may be runnable behind this thread.
   std::vector<int> all = own_cpus(), others = all;
   std::erase(others, ::sched_getcpu());
   return !others.empty() && run_on_cpus(others) && run_on_cpus(all);

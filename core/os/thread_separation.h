@@ -1,21 +1,21 @@
-// Two threads that wake each other in turns are kept on one CPU by the kernel, though another is idle: each
-// sees one runnable thread. There polling finds nothing, and a call costs two switches. So one of them steps
-// aside.
+// The kernel keeps two threads that alternately wake each other on one CPU even if another is idle, because
+// only one is runnable at a time. Polling then finds nothing, and each call costs two context switches. So
+// one of the threads migrates.
 //
-// Any thread; all state is the calling thread's own.
+// Thread-safe: all state is thread-local.
 #pragma once
 
 namespace troupe {
 
-// How many waits in a row this thread has shared its CPU with the other end of a link, which counts them.
+// The number of consecutive waits in which this thread shared its CPU with a link's peer. Links update it.
 extern constinit thread_local int waits_on_one_cpu;
 inline constexpr int kWaitsBeforeStepping = 8;
 
-// Moves this thread to another of its CPUs, and leaves it free to run on all of them. False: none is spare,
-// or it was tried just now; tries that do not last come ever more seldom.
+// Moves this thread to another of its CPUs without changing its affinity. Returns false if no CPU is idle or
+// the last attempt was too recent. Attempts without a lasting effect back off exponentially.
 bool move_to_idle_cpu();
 
-// Of the machine at this instant: CPUs less runnable threads, the caller among them.
+// Returns the machine's CPUs minus its currently runnable threads, including the caller.
 int spare_cpus();
 
 }  // namespace troupe

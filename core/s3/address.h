@@ -14,7 +14,7 @@ namespace troupe::s3 {
 enum class AddressingStyle { automatic, path, virtual_hosted };
 
 struct Address {
-  std::string bucket, prefix;  // without slashes at the ends; "" or "runs/7"
+  std::string bucket, prefix;  // Without leading or trailing slashes, as in "" or "runs/7".
   std::string endpoint;        // https://s3.eu-central-1.amazonaws.com
   std::string region;
   bool has_custom_endpoint = false;
@@ -34,9 +34,9 @@ std::string object_url(const Address& address, const std::string& key);
 // Changes the region, and the endpoint unless the user configured it.
 void set_region(Address& address, const std::string& region);
 
-// A part of a URL, percent-encoded as signatures need it; slashes stay.
+// Percent-encodes a part of a URL as signatures require.
 std::string encoded(std::string_view text, bool keeps_slashes);
-// Names and values in order, encoded: "list-type=2&prefix=a%2Fb".
+// Returns the sorted and encoded fields, as in "list-type=2&prefix=a%2Fb".
 std::string query(std::vector<std::pair<std::string, std::string>> fields);
 
 }  // namespace troupe::s3

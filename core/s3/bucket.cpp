@@ -11,9 +11,9 @@ namespace troupe::s3 {
 namespace {
 
 constexpr const char* kBucketFormat = "troupe blobs 1\n";
-constexpr std::uint64_t kMaxBytes = 5'000'000'000;        // of one upload
-constexpr std::int64_t kYoung = std::int64_t{24} * 3600;  // seconds
-constexpr std::size_t kFewBlobs = 4;                      // one by one they are found sooner than in a list
+constexpr std::uint64_t kMaxBytes = 5'000'000'000;                  // The limit of one upload.
+constexpr std::int64_t kMinAgeToCollect = std::int64_t{24} * 3600;  // In seconds.
+constexpr std::size_t kFewBlobs = 4;                                // Up to this count, listing is slower.
 
 std::string key_of(const std::string& blob) { return "files/" + blob.substr(0, 2) + "/" + blob.substr(2); }
 
@@ -49,7 +49,7 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
   return std::move(answer->body);
 }
 
-// What is young enough to stay until it has a name is not written again.
+// An existing blob is not uploaded again if it is too recent to be collected before it gets a name.
 Result<std::string> Bucket::add(std::string_view bytes) const {
   if (bytes.size() > kMaxBytes)
     return Error(ErrorKind::invalid_argument,
@@ -57,7 +57,7 @@ Result<std::string> Bucket::add(std::string_view bytes) const {
   std::string blob = hash_of(bytes);
   auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
   if (!there) return there.error();
-  if (there->status == 200 && there->modified > std::time(nullptr) - kYoung / 2) return blob;
+  if (there->status == 200 && there->modified > std::time(nullptr) - kMinAgeToCollect / 2) return blob;
   auto written = client_->ask({"PUT", key_of(blob), {}, bytes, blob, {}});
   if (!written) return written.error();
   if (written->status != 200) return Error(ErrorKind::not_found, "the bucket no longer exists");
@@ -82,7 +82,7 @@ Result<std::string> Bucket::read(const std::string& blob) const {
   return bytes;
 }
 
-// not_found: one of them is not there.
+// Fails with not_found if a blob is missing.
 Result<void> Bucket::expect(const std::vector<std::string>& blobs) const {
   auto missing = [&](const std::string& blob) {
     return Error(ErrorKind::not_found,
@@ -115,7 +115,7 @@ Result<std::vector<Object>> Bucket::objects(const std::string& directory) const 
 }
 
 Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) const {
-  auto files = objects("files/"), names = objects("names/");  // in this order: a name may come meanwhile
+  auto files = objects("files/"), names = objects("names/");  // Files first, as names may be added meanwhile.
   if (!files) return files.error();
   if (!names) return names.error();
   std::set<std::string> kept, now(at_once.begin(), at_once.end());
@@ -126,10 +126,10 @@ Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) c
     for (std::string line; std::getline(lines, line);) kept.insert(line);
   }
   std::uint64_t sum = 0;
-  std::int64_t young = std::time(nullptr) - kYoung;
+  std::int64_t cutoff = std::time(nullptr) - kMinAgeToCollect;
   for (const Object& one : *files) {
     std::string blob = blob_of(one.key);
-    if (!is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > young)) continue;
+    if (!is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > cutoff)) continue;
     if (auto gone = client_->ask({"DELETE", one.key, {}, {}, {}, {}}); !gone) return gone.error();
     sum += one.size;
   }

@@ -1,7 +1,7 @@
-// Blobs in a bucket, below a prefix, with the same names as in a folder: files/ab/…, names/….
+// A blob store below a prefix of an S3 bucket, with the layout of a blob directory: files/ab/…, names/….
 //
-// Thread: any, one request at a time; make one for each thread that should not wait. A blob has 5 GB at most.
-// Names are changed on the condition that nobody else has changed them.
+// Thread-safe, but requests run one at a time, so use one object per thread for concurrency. A blob has at
+// most 5 GB. Names are updated with conditional writes, which detect concurrent changes.
 #pragma once
 
 #include <memory>
@@ -18,8 +18,8 @@ namespace troupe::s3 {
 
 class Bucket : public BlobStore {
  public:
-  // invalid_argument: the address or the variables are wrong; not_found: there is no such bucket; mismatch:
-  // it was written by a newer version.
+  // Fails with invalid_argument for a bad address or setting, with not_found if the bucket does not exist,
+  // and with mismatch if a newer version wrote it.
   static Result<std::shared_ptr<const Bucket>> open(const std::string& address);
 
   Result<std::string> add(std::string_view bytes) const override;

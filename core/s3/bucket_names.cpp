@@ -1,4 +1,4 @@
-// The names of a bucket: each is an object that lists its blob, and the others that it needs.
+// The names in a bucket. Each is an object that lists its blob and that blob's dependencies.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -42,7 +42,7 @@ Result<void> Bucket::bind(const std::string& name, const std::string& blob,
   if (written->status < 300) return {};
   if (!before)
     return Error(ErrorKind::not_found, fmt::format("bucket {} no longer exists", client_->address().bucket));
-  if (written->is_repeated) {  // the condition may have failed on what the first try has written
+  if (written->is_repeated) {  // The first attempt's own write may have failed the condition.
     auto now = text_of("names/" + *path);
     if (!now && now.error().kind != ErrorKind::not_found) return now.error();
     if (now && *now == text) return {};

@@ -14,7 +14,7 @@
 namespace troupe::s3 {
 namespace {
 
-constexpr std::size_t kMaxAnswer = std::size_t{6} << 30;
+constexpr std::size_t kMaxResponseBytes = std::size_t{6} << 30;
 
 // The cache is never destroyed, because a thread may still be saving while the process exits.
 CredentialCache& process_credentials() {
@@ -81,7 +81,7 @@ Result<Answer> Client::send(const Request& request, const std::string& hash, con
   call.url = object_url(target_, request.key);
   if (!request.fields.empty()) call.url += "?" + query(request.fields);
   call.body = request.body;
-  call.max_response_bytes = kMaxAnswer;
+  call.max_response_bytes = kMaxResponseBytes;
   auto answer = with_retries(retries_, [&] {
     // Each attempt gets a new signature, because signatures expire.
     call.headers = signed_headers({call.method, call.url, hash, request.condition}, credentials,

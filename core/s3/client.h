@@ -20,11 +20,11 @@ namespace troupe::s3 {
 
 struct Request {
   const char* method = "GET";
-  std::string key;  // of the object, below the prefix; empty: the bucket
+  std::string key;  // The object's key below the prefix, or empty for the bucket.
   std::vector<std::pair<std::string, std::string>> fields;
   std::string_view body;
-  std::string hash;       // of the body, if it is known already
-  std::string condition;  // a header: "If-None-Match: *"
+  std::string hash;       // The hash of the body, if it is already known.
+  std::string condition;  // A header such as "If-None-Match: *".
 };
 
 class Client {

@@ -74,7 +74,7 @@ Result<CredentialSource> credential_process(const Setting& command) {
   return CredentialSource{command.origin, CredentialProcess{*words}};
 }
 
-// The authorization token and the credentials may travel unencrypted only on this machine.
+// The authorization token and the credentials may be sent unencrypted only within this machine.
 bool is_container_host(const std::string& host) {
   return host == "localhost" || host == "[::1]" || (host.starts_with("127.") && is_ip_address(host)) ||
          host == "169.254.170.2" || host == "169.254.170.23" || host == "[fd00:ec2::23]";

@@ -1,4 +1,4 @@
-// What a bucket says of its objects. Pure.
+// Lists the objects of a bucket. Pure.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct Page {
   std::string next_token;  // The continuation token of the next page.
 };
 
-// A ListBucketResult that was asked for with encoding-type=url. invalid_argument: it is none.
+// Parses a ListBucketResult that was requested with encoding-type=url. Fails with invalid_argument.
 Result<Page> parse_page(const std::string& text);
 
 // Returns the response for a continuation token, which is empty for the first page.

@@ -17,7 +17,7 @@ void add_line(std::string& out, const std::string& name, const std::string& labe
 void add_title(std::string& out, const Sample& of) {
   constexpr const char* kKinds[] = {" counter\n", " gauge\n", " histogram\n"};
   std::string help = of.help.empty() ? of.name : of.help;
-  std::erase(help, '"');  // it is not escaped here
+  std::erase(help, '"');  // Quotes are not escaped in help text.
   help = quote_label(help);
   out += "# HELP " + of.name + " " + help.substr(1, help.size() - 2) + "\n# TYPE " + of.name +
          kKinds[static_cast<int>(of.kind)];
@@ -36,7 +36,7 @@ void add_histogram(std::string& out, const Sample& of) {
 
 }  // namespace
 
-// The lines of a histogram have names of their own.
+// A histogram also occupies its name with suffixes.
 bool MetricTable::clashes(const Sample& update) const {
   auto first_of = [&](const std::string& name) {
     auto at = entries_.lower_bound({name, ""});

@@ -1,7 +1,6 @@
-// The metrics of many processes, added up, and their text for Prometheus.
+// Aggregates the metrics of many processes, and formats them for Prometheus.
 //
-// Pure. Counters and histograms outlive those who counted; a gauge is the sum over the sources that are
-// there.
+// Pure. Counters and histograms outlive their sources. A gauge is the sum over the live sources.
 #pragma once
 
 #include <map>
@@ -14,9 +13,9 @@ namespace troupe::telemetry {
 
 class MetricTable {
  public:
-  static constexpr std::size_t kMaxLines = 200'000;  // of the text
+  static constexpr std::size_t kMaxLines = 200'000;  // The limit of the formatted text.
 
-  // False: there is no room, or its name has another kind or other bounds.
+  // Returns false if the table is full, or if the name already has another kind or other bounds.
   bool add(const Sample& update, std::uint64_t source = 0);
   void forget(std::uint64_t source);
   std::string text() const;
@@ -25,7 +24,7 @@ class MetricTable {
   using Key = std::pair<std::string, std::string>;  // name, labels
   struct Entry {
     Sample sum;
-    std::map<std::uint64_t, double> parts;  // of a gauge
+    std::map<std::uint64_t, double> parts;  // A gauge's value by source.
   };
   bool clashes(const Sample& update) const;
   void forget(const Key& key, std::uint64_t source);
@@ -35,6 +34,6 @@ class MetricTable {
   std::size_t lines_ = 0;
 };
 
-std::string own_metrics();  // the text of this process's series
+std::string own_metrics();  // Returns this process's series in Prometheus format.
 
 }  // namespace troupe::telemetry

@@ -9,7 +9,7 @@
 namespace troupe::telemetry {
 namespace {
 
-constexpr std::size_t kMaxNoted = std::size_t{16} << 20, kMaxEndings = 1000;
+constexpr std::size_t kMaxNoteBytes = std::size_t{16} << 20, kMaxEndings = 1000;
 
 struct Noted {
   using Key = std::pair<std::string, std::string>;
@@ -38,7 +38,7 @@ void post(Note note) {
   auto old = now.all.find(key);
   if (old == now.all.end() ? note.text.empty() : old->second.text == note.text) return;
   std::size_t bytes = now.bytes + bytes_of(note) - (old == now.all.end() ? 0 : bytes_of(old->second));
-  if (bytes > kMaxNoted) return;
+  if (bytes > kMaxNoteBytes) return;
   now.bytes = bytes;
   now.all[key] = std::move(note);
   now.changed.insert(std::move(key));
@@ -49,8 +49,8 @@ void post(Ending ending) {
   if (noted().endings.size() < kMaxEndings) noted().endings.push_back(std::move(ending));
 }
 
-void post_alert(const std::string& cause, const std::string& of, const std::string& words) {
-  post(Note{kAlertBoard, cause + ":" + of, words.empty() ? "" : quote(words)});
+void post_alert(const std::string& cause, const std::string& of, const std::string& message) {
+  post(Note{kAlertBoard, cause + ":" + of, message.empty() ? "" : quote(message)});
 }
 
 void take_notes(Report& to) {

@@ -1,7 +1,7 @@
-// This process's notes and endings (report.h), on their way to the head. Notes are kept, for a head that
-// begins anew.
+// Queues this process's notes and endings (report.h) for the head. Notes are retained, so that they can be
+// sent again to a restarted head.
 //
-// Thread: any. Beyond 16 MiB of notes, and 1,000 endings that wait, new ones are dropped.
+// Thread-safe. New entries are dropped beyond 16 MiB of notes or 1,000 pending endings.
 #pragma once
 
 #include <string>
@@ -10,14 +10,14 @@
 
 namespace troupe::telemetry {
 
-inline constexpr const char* kAlertBoard = "alarms";  // keys begin with the cause and a colon
+inline constexpr const char* kAlertBoard = "alarms";  // Its keys start with "CAUSE:".
 
 void post(Note note);
 void post(Ending ending);
 void post_alert(const std::string& cause, const std::string& of,
-                const std::string& words);  // no words: it is over
+                const std::string& message);  // Empty text clears the alert.
 
-void take_notes(Report& to);  // those that have changed
+void take_notes(Report& to);  // Adds the notes that have changed.
 void repeat_notes();
 
 }  // namespace troupe::telemetry

@@ -10,7 +10,7 @@
 namespace troupe::telemetry {
 namespace {
 
-// A process that is killed takes along what it has not told.
+// A process that is killed loses its unreported data.
 constexpr auto kRound = 1 * kj::SECONDS, kWhileRecording = 100 * kj::MILLISECONDS;
 
 }  // namespace
@@ -28,7 +28,7 @@ Reporter::Reporter(Executor& loop, std::function<Head()> head, std::function<voi
   running_ = run().eagerlyEvaluate(nullptr);
 }
 
-// One report at a time: a head that hangs gets no more.
+// Only one report is in flight, so a hanging head gets no more.
 kj::Promise<void> Reporter::run() {
   return loop_.timer()
       .afterDelay(is_recording() ? kWhileRecording : kRound)
@@ -49,27 +49,27 @@ kj::Promise<void> Reporter::flush(bool last) {
 }
 
 void Reporter::add_samples(Report& to, bool is_new_head) {
-  static auto& told = *new std::vector<Sample>;  // as the series, it outlives a Runtime
+  static auto& reported = *new std::vector<Sample>;  // Like the series, it outlives a Runtime.
   std::vector<Sample> all = read_series();
   for (std::size_t i = 0; i < all.size(); ++i) {
     Sample update = all[i];
-    if (i < told.size()) {
+    if (i < reported.size()) {
       bool is_same =
-          std::bit_cast<std::uint64_t>(update.value) == std::bit_cast<std::uint64_t>(told[i].value) &&
-          update.counts == told[i].counts;
+          std::bit_cast<std::uint64_t>(update.value) == std::bit_cast<std::uint64_t>(reported[i].value) &&
+          update.counts == reported[i].counts;
       if (is_same && !is_new_head) continue;
-      if (update.kind != Kind::gauge) update.value -= told[i].value;
-      for (std::size_t n = 0; n < update.counts.size(); ++n) update.counts[n] -= told[i].counts[n];
+      if (update.kind != Kind::gauge) update.value -= reported[i].value;
+      for (std::size_t n = 0; n < update.counts.size(); ++n) update.counts[n] -= reported[i].counts[n];
     }
     to.samples.push_back(std::move(update));
   }
-  told = std::move(all);
+  reported = std::move(all);
 }
 
 kj::Promise<void> Reporter::send(bool last) {
   Head head = head_();
   KJ_IF_MAYBE (observed, head.observed) {
-    bool is_new_head = std::exchange(told_head_, head.number) != head.number;
+    bool is_new_head = std::exchange(reported_head_, head.number) != head.number;
     if (is_new_head) repeat_notes();
     Report report;
     report.last = last;

@@ -1,7 +1,7 @@
-// Tells the head what is new in this process: each second, more often while a timeline is recorded, and not
-// at all while nothing is. A report that gets lost is not repeated; gauges and notes are, to a new head.
+// Sends this process's telemetry to the head: each second, more often while a timeline is recorded, and only
+// if something has changed. A lost report is not retried, but a new head receives all gauges and notes.
 //
-// Owner: a process or a node agent, one for each. Thread: the control thread.
+// Owner: a process or a node agent, each of which has one. Thread: the control thread.
 #pragma once
 
 #include <capnp/capability.h>
@@ -17,14 +17,14 @@ namespace troupe::telemetry {
 class Reporter {
  public:
   struct Head {
-    kj::Maybe<capnp::Capability::Client> observed;  // a wire::Observed; none: it is away
-    std::uint64_t number;                           // another for each connection
+    kj::Maybe<capnp::Capability::Client> observed;  // A wire::Observed, or null while disconnected.
+    std::uint64_t number;                           // It is different for each connection.
   };
-  // `prepare` runs before the series are read. `records`: a timeline, whatever the head wants.
+  // `prepare` runs before the series are read. With `records`, a timeline is recorded unconditionally.
   Reporter(Executor& loop, std::function<Head()> head, std::function<void(Report&)> prepare, bool records);
   Reporter(const Reporter&) = delete;
 
-  // Now. Resolves when the head has it, or after a moment; never rejected. `last`: as in Report.
+  // Sends a report now. Resolves when the head has it or after a short timeout. It is never rejected.
   kj::Promise<void> flush(bool last);
 
  private:
@@ -36,9 +36,9 @@ class Reporter {
   std::function<Head()> head_;
   std::function<void(Report&)> prepare_;
   const bool records_;
-  std::uint64_t told_head_ = 0;
+  std::uint64_t reported_head_ = 0;
   kj::TimePoint round_, record_until_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();  // what flush() returns may outlive this
+  std::shared_ptr<int> alive_ = std::make_shared<int>();  // The promise of flush() may outlive this object.
   kj::Promise<void> running_;
 };
 

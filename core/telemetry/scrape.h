@@ -1,4 +1,4 @@
-// The route /metrics, as head, nodes and gateways have it. Any thread.
+// The /metrics route of heads, nodes and gateways. Thread-safe.
 #pragma once
 
 #include "core/auth/token.h"
@@ -8,7 +8,7 @@ namespace troupe::telemetry {
 
 inline constexpr const char* kMetricsType = "text/plain; version=0.0.4; charset=utf-8";
 
-// False: it does not show the token, and has been told so.
+// Returns false, after sending an error response, if the request lacks the token.
 bool admit_scraper(const HttpRequest& request, HttpReply& reply, const Token& token);
 
 }  // namespace troupe::telemetry

@@ -27,7 +27,7 @@ struct Registry {
 };
 
 Registry& registry() {
-  static auto* const kept = new Registry;  // threads may count while the program ends
+  static auto* const kept = new Registry;  // Threads may use it while the process exits.
   return *kept;
 }
 

@@ -1,6 +1,6 @@
 // The metrics of this process.
 //
-// Owner: the process; a series lives as long as that. Thread: any. To find one takes a lock, to use it none.
+// A series lives as long as the process. Thread-safe. Finding a series takes a lock, and using it does not.
 #pragma once
 
 #include <atomic>
@@ -29,13 +29,13 @@ class alignas(64) Series {
 };
 
 inline constexpr std::size_t kMaxSeries = 1000;
-const std::vector<double>& usual_seconds();  // bounds from a microsecond to 1,000 s
+const std::vector<double>& usual_seconds();  // Bucket bounds from 1 µs to 1,000 s.
 
-// The same for the same name and labels. Those beyond kMostSeries go nowhere, and are counted.
-// invalid_argument: Prometheus allows no such name, or it has another kind or other bounds already.
+// Returns the same series for the same name and labels. Series beyond kMaxSeries are dropped and counted.
+// Fails with invalid_argument if Prometheus forbids the name, or if it has another kind or other bounds.
 Result<Series*> find_series(Kind kind, const std::string& name, const std::string& help,
                             const Labels& labels = {}, const std::vector<double>& bounds = {});
-std::vector<Sample> read_series();  // in the order in which they were made
+std::vector<Sample> read_series();  // In order of creation.
 
 std::string write_labels(Labels labels);
 

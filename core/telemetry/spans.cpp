@@ -46,7 +46,7 @@ std::vector<Slice> take_slices() {
 }
 
 void Span::begin(std::string_view name, std::string_view kind, bool surely) {
-  // By name, more or less: a flood of one does not hide the few of another.
+  // Names are spread over several samplers, so that a frequent name rarely hides an infrequent one.
   thread_local Sampler samplers[7];
   if (!surely && samplers[std::hash<std::string_view>()(name) % std::size(samplers)].next() == 0) return;
   slice_ = std::make_unique<Slice>(Slice{std::string(name), std::string(kind), {}, unix_ns(), 0, ::gettid()});

@@ -1,6 +1,6 @@
-// This process's part of a timeline. While none is recorded all of it costs one load.
+// Records this process's part of a timeline. While recording is off, a span costs one load.
 //
-// Thread: any. Slices wait here for the next report; what finds no room is dropped.
+// Thread-safe. Slices are buffered until the next report, and are dropped if the buffer is full.
 #pragma once
 
 #include <atomic>
@@ -15,14 +15,14 @@ namespace troupe::telemetry {
 inline constinit std::atomic<bool> recording{false};
 inline bool is_recording() { return recording.load(std::memory_order_relaxed); }
 
-// Chooses the first kFirst of each round, a second or so, and of the others one in kStride.
-// Owner: one thread, or one lane.
+// Samples the first kFirst events of each round, which lasts about a second, and then one in kStride. Owner:
+// one thread or lane.
 class Sampler {
  public:
-  static constexpr std::uint32_t kFirst = 500, kStride = 1021;  // a prime: loops do not fall into step
+  static constexpr std::uint32_t kFirst = 500, kStride = 1021;  // A prime avoids aliasing with loops.
   static void next_round() { round_.fetch_add(1, std::memory_order_relaxed); }
 
-  // For how many this one stands; 0: it is not chosen.
+  // Returns the number of events that this event represents, or 0 if it is not sampled.
   std::uint32_t next() {
     if (std::uint32_t round = round_.load(std::memory_order_relaxed); round != mine_) [[unlikely]] {
       mine_ = round;
@@ -30,7 +30,7 @@ class Sampler {
     }
     if (first_ > 0) [[unlikely]]
       return --first_, 1;
-    return --skip_ > 0 ? 0 : skip_ = kStride;  // counts on from round to round
+    return --skip_ > 0 ? 0 : skip_ = kStride;  // The count carries over to the next round.
   }
 
  private:
@@ -39,11 +39,11 @@ class Sampler {
 };
 
 std::int64_t unix_ns();
-std::uint64_t new_arrow();  // at random, never 0
-void record(Slice slice);   // of this thread, unless it names one
+std::uint64_t new_arrow();  // Returns a random nonzero ID.
+void record(Slice slice);   // The slice's thread defaults to the calling thread.
 std::vector<Slice> take_slices();
 
-// From here to its end, if a timeline is recorded and its thread's sampler chooses it, or `surely`.
+// Records its own lifetime if a timeline is being recorded, and if it is sampled or `surely` is set.
 class [[nodiscard]] Span {
  public:
   Span() = default;
@@ -57,7 +57,7 @@ class [[nodiscard]] Span {
       end();
   }
 
-  explicit operator bool() const { return slice_ != nullptr; }  // it will be in the timeline
+  explicit operator bool() const { return slice_ != nullptr; }  // Whether the span is recorded.
   void describe(std::string_view detail) {
     if (slice_) slice_->detail = detail;
   }

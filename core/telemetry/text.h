@@ -11,8 +11,8 @@ std::string quote(std::string_view text, std::size_t max_bytes = 2000);
 // Returns them as a Prometheus label value. That format has no escape for other control characters than the
 // newline, so they become spaces. Invalid UTF-8 becomes "?", because it would fail the whole scrape.
 std::string quote_label(std::string_view text, std::size_t max_bytes = 2000);
-std::string number(double value);  // the shortest that reads back; "inf" and "nan" are no JSON
-// Whether `words` occur, in small or capital letters.
+std::string number(double value);  // The shortest exact form. "inf" and "nan" are not valid JSON.
+// Returns whether `text` contains `words`, ignoring case.
 bool mentions(std::string_view text, std::string_view words);
 
 }  // namespace troupe::telemetry

@@ -1,4 +1,4 @@
-// Reports on the wire. Pure.
+// Converts reports to and from messages. Pure.
 #pragma once
 
 #include "core/protocol/telemetry.capnp.h"

@@ -11,9 +11,8 @@
 namespace troupe {
 namespace {
 
-// A float between `value` and zero whose last bit says whether anything was left out. It has more than two
-// bits beyond those of the 16-bit types, so that rounding it to one of these gives what rounding `value`
-// would.
+// Rounds to odd: truncates toward zero, and sets the last bit if the result is inexact. A float has over two
+// bits more than the 16-bit types, so rounding it to one of them equals rounding `value` directly.
 float to_odd(double value) {
   auto near = static_cast<float>(value);
   if (std::isnan(value) || static_cast<double>(near) == value) return near;
@@ -22,7 +21,7 @@ float to_odd(double value) {
   return std::bit_cast<float>((beyond ? bits - 1 : bits) | 1u);
 }
 
-// The same; 64 bits are too many for a double, so the last of the first 32 says what follows them.
+// The same for integers. 64 bits do not fit into a double, so the last of the first 32 is a sticky bit.
 template <class T>
 float integer_to_odd(T value) {
   bool negative = value < T(0);

@@ -1,4 +1,4 @@
-// Elements of one dtype as those of another: Tensor::to(), which states the rules. Any thread.
+// Converts elements between dtypes, by the rules of Tensor::to(). Thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -7,7 +7,7 @@
 
 namespace troupe {
 
-// `count` packed elements; the two may not overlap.
+// Converts `count` contiguous elements. The buffers must not overlap.
 void convert(DType to_type, void* to, DType from_type, const void* from, std::size_t count);
 
 }  // namespace troupe

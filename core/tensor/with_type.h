@@ -1,4 +1,4 @@
-// From a dtype, known when the program runs, to the C++ type of its elements. Any thread.
+// Dispatches from a run-time dtype to the C++ type of its elements. Thread-safe.
 #pragma once
 
 #include "core/tensor/dtype.h"

@@ -1,4 +1,4 @@
-// The records of instances, and what engines say of them.
+// Maintains the instance records, and applies the providers' responses.
 #include "gcs/autoscaler/autoscaler.h"
 
 #include <algorithm>
@@ -20,16 +20,16 @@ bool Autoscaler::advance(Known& one, InstanceTrigger trigger, Time now, Orders& 
     record.since = now;
     one.is_listed = false;
     one.machine.reset();
-    one.rests = 0;
+    one.idle_since = 0;
   }
   if (!why.empty()) record.why = std::move(why);
-  one.told = now;
+  one.ordered_at = now;
   out.write.insert(record.number);
   switch (next->duty) {
     case InstanceDuty::none:
       break;
     case InstanceDuty::launch:
-      one.is_asked_for = true;
+      one.is_launching = true;
       out.launch.push_back(record.number);
       break;
     case InstanceDuty::close:
@@ -54,7 +54,7 @@ void Autoscaler::launch(const NodeType& type, std::string why, Time now, Orders&
   one.record = {
       number, type.name,     type.engine, type.name + "-" + std::to_string(number), InstancePhase::wanted,
       now,    std::move(why)};
-  one.is_asked_for = true;
+  one.is_launching = true;
   out.write.insert(number);
   out.launch.push_back(number);
 }
@@ -62,19 +62,19 @@ void Autoscaler::launch(const NodeType& type, std::string why, Time now, Orders&
 void Autoscaler::launched(std::uint64_t number, Time now, Orders& out) {
   auto at = known_.find(number);
   if (at == known_.end()) return;
-  at->second.is_asked_for = false;
+  at->second.is_launching = false;
   advance(at->second, InstanceTrigger::taken, now, out);
 }
 
 void Autoscaler::refused(std::uint64_t number, const std::string& why, Time now, Orders& out) {
   auto at = known_.find(number);
   if (at == known_.end()) return;
-  at->second.is_asked_for = false;
-  if (advance(at->second, InstanceTrigger::refused, now, out, why)) blame(at->second, why, now);
+  at->second.is_launching = false;
+  if (advance(at->second, InstanceTrigger::refused, now, out, why)) back_off(at->second, why, now);
 }
 
 void Autoscaler::unsure(std::uint64_t number) {
-  if (auto at = known_.find(number); at != known_.end()) at->second.is_asked_for = false;
+  if (auto at = known_.find(number); at != known_.end()) at->second.is_launching = false;
 }
 
 void Autoscaler::listed(const std::string& engine, const std::vector<Machine>& machines, Time asked,
@@ -85,32 +85,32 @@ void Autoscaler::listed(const std::string& engine, const std::vector<Machine>& m
     if (one.record.engine != engine || one.record.phase == InstancePhase::gone) continue;
     auto found = by_name.find(one.record.name);
     bool is_there = found != by_name.end();
-    if (!one.is_asked_for && asked > one.record.since) {
+    if (!one.is_launching && asked > one.record.since) {
       one.is_listed = true;
       one.machine = is_there ? std::optional(*found->second) : std::nullopt;
     }
     if (is_there) by_name.erase(found);
   }
-  // Of a launch that was given up, or whose record was lost with the store.
+  // These machines belong to abandoned launches, or their records were lost with the store.
   for (const auto& [name, machine] : by_name) out.end.push_back({engine, name});
 }
 
-void Autoscaler::decide(const FleetSnapshot& sight, Time now, Orders& out) {
+void Autoscaler::decide(const FleetSnapshot& snapshot, Time now, Orders& out) {
   if (began_ == 0) began_ = now;
   Nodes nodes;
-  for (const SeenNode& node : sight.nodes) nodes[node.name] = &node;
+  for (const SeenNode& node : snapshot.nodes) nodes[node.name] = &node;
   for (auto& [number, one] : known_) {
     auto node = nodes.find(one.record.name);
     // Ending the machine of an agent that has merely stalled would kill its jobs.
     bool has_ended = one.is_listed && (!one.machine || one.machine->state == Machine::State::ended);
-    if (node == nodes.end() && sight.missing.contains(one.record.name) && !has_ended) continue;
+    if (node == nodes.end() && snapshot.missing.contains(one.record.name) && !has_ended) continue;
     follow(one, node == nodes.end() ? nullptr : node->second, now, out);
   }
   if (!ends_) {
-    grow(sight, nodes, now, out);
+    grow(snapshot, nodes, now, out);
     shrink(nodes, now, out);
   }
-  // The newest record stays: numbers go on from it.
+  // The newest record is retained, because numbering continues from it.
   std::size_t gone = 0;
   for (const auto& [number, one] : known_) gone += one.record.phase == InstancePhase::gone;
   for (auto at = known_.begin(); gone > rules_.gone;) {

@@ -1,13 +1,13 @@
-// How many nodes there should be, and the life of each that comes and goes by itself. Pure: no I/O, no clock,
-// no randomness; the same calls give the same orders.
+// Decides how many nodes the fleet needs, and tracks the life cycle of each. It is pure and deterministic: it
+// uses no I/O, clock or randomness.
 //
-// What waits is served by nodes that are there, then by those on their way, then by new ones of the cheapest
-// types. A node goes when it was not needed for a while: since nobody worked there, or since fewer nodes
-// would have done at every moment of that time. First it takes nothing new; when nobody and no object that
-// somebody holds is left there, the engine ends it. What fails is tried again after pauses that grow.
+// Pending work is assigned to existing nodes, then to starting nodes, then to new nodes of the cheapest
+// types. A node is removed if it was idle, or fewer nodes would have sufficed, for the whole idle timeout. It
+// is first closed to new work, and the provider terminates it once it has no actors and no referenced
+// objects. Failures are retried with exponential backoff.
 //
-// Owner: Fleet (gcs/head), or a simulation. Thread: the owner's. Errors: none; what engines refuse comes as
-// an event, and shows in notes().
+// Owner: Fleet (gcs/head), or a simulation. Thread: the owner's. No method fails: a provider's refusal is an
+// input, and appears in notes().
 #pragma once
 
 #include <deque>
@@ -22,46 +22,45 @@
 
 namespace troupe::gcs {
 
-// A node of the cluster, whoever started it.
+// A node of the cluster, which the autoscaler may or may not have launched.
 struct SeenNode {
   std::string name;
   const NodeSlots* slots = nullptr;
-  bool is_open = true;  // takes what is new
-  bool works = false;   // somebody is there, and not just asleep
+  bool is_open = true;  // It accepts new work.
+  bool works = false;   // It has work other than sleeping actors.
   bool is_empty = true;
-  std::optional<std::uint64_t>
-      held;  // objects there that somebody holds; none: not known since it was closed
+  std::optional<std::uint64_t> held;  // Its referenced objects, if counted since it was closed.
   Time time_left = NodePlan::kUnlimited;
   std::string fault = {};  // The reason why it is out of service, if it is.
 };
 
 struct FleetSnapshot {
   std::vector<SeenNode> nodes;
-  std::vector<Wish> wishes;            // the rarest resources first
+  std::vector<Wish> wishes;            // The rarest resources are first.
   std::set<std::string> missing = {};  // Lost nodes whose jobs may still be running.
 };
 
 struct FleetRules {
-  Time idle = 300'000;                            // after which a node that nobody needs goes
-  std::uint32_t batch = 100;                      // launches at once
-  Time first_pause = 2'000, max_pause = 300'000;  // of a type whose nodes do not come
-  Time young = 60'000;                            // a node that is lost before has failed to come
-  std::size_t gone = 20;                          // records kept of what has ended
+  Time idle = 300'000;                            // An unneeded node is removed after this time.
+  std::uint32_t batch = 100;                      // The maximum number of launches at once.
+  Time first_pause = 2'000, max_pause = 300'000;  // The backoff of a type whose launches fail.
+  Time young = 60'000;                            // A node that is lost sooner is a failed launch.
+  std::size_t gone = 20;                          // The number of finished records to retain.
 };
 
-// To be carried out in this order. Records are written before the engine hears of a launch.
+// The owner executes these in field order, so records are stored before the provider receives a launch.
 struct Orders {
   struct Close {
     std::string node;
-    bool moves = false;  // who sleeps there is woken elsewhere
+    bool moves = false;  // Its sleeping actors are restarted on other nodes.
   };
   struct End {
     std::string engine, name;
   };
-  std::set<std::uint64_t> write;  // changed instances; one that is not known any more is forgotten
+  std::set<std::uint64_t> write;  // Changed instances. The record of an unknown instance is erased.
   std::vector<std::uint64_t> launch;
   std::vector<Close> close;
-  std::vector<std::string> reopen, remove;  // nodes
+  std::vector<std::string> reopen, remove;  // Node names.
   std::vector<End> end;
 };
 
@@ -69,57 +68,57 @@ class Autoscaler {
  public:
   Autoscaler(std::vector<NodeType> types, FleetRules rules);
 
-  void restore(std::vector<Instance> known);  // once, before all else
+  void restore(std::vector<Instance> known);  // Call it once, first.
 
-  // What the engines say. A launch whose outcome nobody knows has neither been taken nor refused.
+  // These pass on the providers' responses. A launch with an unknown outcome is neither accepted nor refused.
   void launched(std::uint64_t number, Time now, Orders& out);
   void refused(std::uint64_t number, const std::string& why, Time now, Orders& out);
   void unsure(std::uint64_t number);
-  // All machines of an engine, as it answered a question of that time.
+  // Passes all machines of a provider, as listed by a request that was sent at the time `asked`.
   void listed(const std::string& engine, const std::vector<Machine>& machines, Time asked, Orders& out);
 
-  void decide(const FleetSnapshot& sight, Time now, Orders& out);
-  void end() { ends_ = true; }  // nothing comes any more, and all of them go
+  void decide(const FleetSnapshot& snapshot, Time now, Orders& out);
+  void end() { ends_ = true; }  // Stops launching, and terminates all instances.
   bool has_ended() const;
 
   const Instance* instance(std::uint64_t number) const;
   const NodeType* type(const std::string& name) const;
   const std::vector<NodeType>& types() const { return types_; }
-  std::vector<const Instance*> instances() const;      // by number
-  std::string describe(const Instance& record) const;  // what it waits for, or why it is there
-  // What waits and why no node comes for it; types whose nodes do not come.
+  std::vector<const Instance*> instances() const;      // Sorted by number.
+  std::string describe(const Instance& record) const;  // Returns its pending state or its purpose.
+  // Explains why pending work gets no node, and which node types fail to launch.
   std::vector<std::string> notes(Time now) const;
 
  private:
   struct Known {
     Instance record;
-    bool is_asked_for = false;       // a launch is under way
-    bool is_listed = false;          // the engine has spoken since the last step
-    bool is_drained = false;         // by somebody else: it is not opened again
-    std::optional<Machine> machine;  // what it said
-    Time started = 0;                // it runs there
-    Time rests = 0;                  // since then nobody needs it; 0: somebody does
-    Time told = 0;                   // when the last order about it was given
+    bool is_launching = false;       // A launch request is in flight.
+    bool is_listed = false;          // The provider has listed its machines since the last step.
+    bool is_drained = false;         // It was drained externally, so it is not reopened.
+    std::optional<Machine> machine;  // The provider's latest view.
+    Time started = 0;                // When the provider first showed it as running.
+    Time idle_since = 0;             // It is 0 while the node is needed.
+    Time ordered_at = 0;             // When the last order for it was issued.
   };
   struct Pause {
     std::uint32_t failures = 0;
     Time until = 0;
     std::string why;
   };
-  using Peaks = std::deque<std::pair<Time, std::uint32_t>>;  // falling; the first is that of the last while
+  using Peaks = std::deque<std::pair<Time, std::uint32_t>>;  // Descending. The first is the recent maximum.
   using Nodes = std::map<std::string, const SeenNode*>;
 
   bool advance(Known& one, InstanceTrigger trigger, Time now, Orders& out, std::string why = {});
   void launch(const NodeType& type, std::string why, Time now, Orders& out);
 
   // instance_lifecycle.cpp
-  void blame(const Known& one, const std::string& why, Time now);
+  void back_off(const Known& one, const std::string& why, Time now);
   void follow(Known& one, const SeenNode* node, Time now, Orders& out);
-  void follow_one_that_comes(Known& one, Time now, Orders& out);
-  void follow_one_that_leaves(Known& one, const SeenNode& node, Time now, Orders& out);
+  void follow_starting(Known& one, Time now, Orders& out);
+  void follow_leaving(Known& one, const SeenNode& node, Time now, Orders& out);
 
   // growth.cpp
-  void grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, Orders& out);
+  void grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time now, Orders& out);
   void shrink(const Nodes& nodes, Time now, Orders& out);
   void close_surplus(const NodeType& type, const Nodes& nodes, Time now, Orders& out);
   void explain(const Wish& wish, std::uint64_t left);
@@ -129,7 +128,7 @@ class Autoscaler {
   FleetRules rules_;
   std::map<std::uint64_t, Known> known_;
   std::map<std::string, Pause> pauses_;  // by type
-  std::map<std::string, Peaks> peaks_;   // of nodes that the load of a type would have needed
+  std::map<std::string, Peaks> peaks_;   // The number of nodes that each type's load required.
   std::vector<std::string> unserved_;
   Time began_ = 0;
   bool ends_ = false;

@@ -1,4 +1,4 @@
-// How many nodes there should be: launches for what waits, and who is not needed any more.
+// Scales the fleet up for pending work, and down when nodes are no longer needed.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -11,9 +11,9 @@ namespace troupe::gcs {
 namespace {
 
 constexpr std::size_t kMaxNotes = 20;
-constexpr double kSpare = 1.25;  // nodes, against those that would just do
+constexpr double kSpare = 1.25;  // The factor of headroom over the required number of nodes.
 
-// So many nodes of the type would hold what these have taken.
+// Returns the fraction of a node of this type that the node's work occupies.
 double load_of(const NodeType& type, const SeenNode& node) {
   double load = 0;
   for (const auto& [name, units] : type.resources.all()) {
@@ -47,7 +47,7 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
     if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)
       what += ", " + std::to_string(wish.bundles.size()) + " times on one node";
     for (const auto& wanted : never->all()) {
-      if (is_name_label(wanted.first)) return;  // it waits for that node, not for a new one
+      if (is_name_label(wanted.first)) return;  // It waits for that node, not for a new one.
       auto names = [&](const NodeType& type) { return type.resources.units(wanted.first) > 0; };
       if (std::none_of(types_.begin(), types_.end(), names))
         what += fmt::format("; no node type provides {}", wanted.first);
@@ -69,7 +69,7 @@ void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
     unserved_.push_back(fmt::format("{}: it needs more nodes than the maximum allows{}", what, limits));
 }
 
-void Autoscaler::grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, Orders& out) {
+void Autoscaler::grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time now, Orders& out) {
   NodePlan plan;
   unserved_.clear();
   std::uint32_t batch = rules_.batch;
@@ -77,33 +77,34 @@ void Autoscaler::grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, 
     std::uint32_t there = count(type, false);
     auto pause = pauses_.find(type.name);
     bool waits = pause != pauses_.end() && now < pause->second.until;
-    std::uint32_t room = waits || there >= type.max ? 0 : type.max - there;
-    for (std::uint32_t stay = count(type, true); stay < type.min && room > 0 && batch > 0;
-         ++stay, --room, --batch)
+    std::uint32_t launches_left = waits || there >= type.max ? 0 : type.max - there;
+    for (std::uint32_t stay = count(type, true); stay < type.min && launches_left > 0 && batch > 0;
+         ++stay, --launches_left, --batch)
       launch(type, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
-    plan.offer(type, room);
+    plan.offer(type, launches_left);
   }
   std::map<std::string, std::size_t> places;
-  for (const SeenNode& node : sight.nodes) {
+  for (const SeenNode& node : snapshot.nodes) {
     if (node.is_open) places[node.name] = plan.add(*node.slots, node.time_left) + 1;
   }
-  // Those that are on their way, then those that are about to go.
+  // Starting nodes are used before nodes that are draining.
   for (InstancePhase last : {InstancePhase::launched, InstancePhase::leaving}) {
     for (auto& [number, one] : known_) {
-      bool comes = one.record.phase <= InstancePhase::launched;
-      if (comes != (last == InstancePhase::launched) || (!comes && one.record.phase != last)) continue;
+      bool is_starting = one.record.phase <= InstancePhase::launched;
+      if (is_starting != (last == InstancePhase::launched) || (!is_starting && one.record.phase != last))
+        continue;
       if (places.count(one.record.name) != 0 || one.is_drained) continue;
       const NodeType* type = this->type(one.record.type);
       auto node = nodes.find(one.record.name);
       if (node != nodes.end())
         places[one.record.name] = plan.add(*node->second->slots, node->second->time_left) + 1;
-      else if (comes && type != nullptr)
+      else if (is_starting && type != nullptr)
         places[one.record.name] =
             plan.add(NodeSlots(type->resources), type->lifetime > 0 ? type->lifetime : NodePlan::kUnlimited) +
             1;
     }
   }
-  for (const Wish& wish : sight.wishes) {
+  for (const Wish& wish : snapshot.wishes) {
     std::uint64_t served = plan.serve(wish);
     for (const NodeType* type : plan.take_launches()) {
       if (batch == 0) break;
@@ -118,9 +119,9 @@ void Autoscaler::grow(const FleetSnapshot& sight, const Nodes& nodes, Time now, 
     if (place == places.end() && node == nodes.end()) continue;
     bool is_needed = place != places.end() && plan.is_used(place->second - 1);
     if (is_needed || (node != nodes.end() && node->second->works))
-      one.rests = 0;
-    else if (one.rests == 0)
-      one.rests = now;
+      one.idle_since = 0;
+    else if (one.idle_since == 0)
+      one.idle_since = now;
     if (is_needed) advance(one, InstanceTrigger::needed, now, out);
   }
 }
@@ -130,9 +131,9 @@ void Autoscaler::shrink(const Nodes& nodes, Time now, Orders& out) {
   for (const NodeType& type : types_) stay[type.name] = count(type, true);
   for (auto& [number, one] : known_) {
     const NodeType* type = this->type(one.record.type);
-    bool rests =
-        one.rests != 0 && !one.is_asked_for && now - one.rests >= (type == nullptr ? 0 : rules_.idle);
-    if (!rests || (type != nullptr && stay[type->name] <= type->min)) continue;
+    bool is_idle = one.idle_since != 0 && !one.is_launching &&
+                   now - one.idle_since >= (type == nullptr ? 0 : rules_.idle);
+    if (!is_idle || (type != nullptr && stay[type->name] <= type->min)) continue;
     std::string why = fmt::format("idle for {} s", rules_.idle / 1000);
     if (type == nullptr) why = fmt::format("node type {} is no longer configured", one.record.type);
     if (advance(one, InstanceTrigger::unneeded, now, out, why) && type != nullptr) --stay[type->name];
@@ -140,8 +141,8 @@ void Autoscaler::shrink(const Nodes& nodes, Time now, Orders& out) {
   for (const NodeType& type : types_) close_surplus(type, nodes, now, out);
 }
 
-// Work that is spread over many nodes leaves none of them idle, though fewer would do. Those with the least
-// work take nothing new, and go when it has ended; what waits opens them again.
+// Work that is spread over many nodes leaves none idle, although fewer would suffice. The least loaded nodes
+// are closed, and are removed when their work has finished. Pending work reopens them.
 void Autoscaler::close_surplus(const NodeType& type, const Nodes& nodes, Time now, Orders& out) {
   std::vector<std::pair<double, Known*>> there;
   double load = 0;
@@ -164,7 +165,7 @@ void Autoscaler::close_surplus(const NodeType& type, const Nodes& nodes, Time no
   std::sort(there.begin(), there.end(), [](const auto& a, const auto& b) { return a.first < b.first; });
   there.resize(there.size() - enough);
   for (const auto& [own, one] : there) {
-    // One that has come lately was wanted, and one that was opened again too.
+    // A node that has recently joined or been reopened was needed.
     if (now - one->record.since < rules_.idle) continue;
     advance(*one, InstanceTrigger::unneeded, now, out, "the current load fits on fewer nodes");
   }

@@ -19,7 +19,7 @@ std::optional<InstanceStep> step(InstancePhase phase, InstanceTrigger trigger) {
   static constexpr Entry kTable[] = {
       {Phase::wanted, Trigger::taken, {Phase::launched}},
       {Phase::wanted, Trigger::refused, {Phase::gone}},
-      {Phase::wanted, Trigger::vanished, {Phase::wanted, Duty::launch}},  // the head ended before it asked
+      {Phase::wanted, Trigger::vanished, {Phase::wanted, Duty::launch}},  // The request was never sent.
       {Phase::wanted, Trigger::joined, {Phase::joined}},
       {Phase::wanted, Trigger::unneeded, {Phase::ending, Duty::end}},
       {Phase::launched, Trigger::vanished, {Phase::gone}},

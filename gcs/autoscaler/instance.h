@@ -1,6 +1,4 @@
-// Nodes that come and go by themselves: their types, and the life of each one, from the wish to its end.
-//
-// Plain data and a pure table; any thread.
+// Node types, and the state machine of an autoscaled node. They are plain data and a pure, thread-safe table.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +14,14 @@ namespace troupe::gcs {
 
 struct NodeType {
   std::string name;
-  std::string engine;                           // that starts them: "local", "slurm"
-  Resources resources;                          // of each
-  double cost = 1;                              // against that of the others
-  std::uint32_t min = 0;                        // that are there whatever is wanted
-  std::uint32_t max = 0;                        // at once
-  Time join = 120'000;                          // from its start until it must be in the cluster
-  std::map<std::string, std::string> settings;  // for the engine
-  std::vector<std::string> options;             // the same, as its own command takes them
+  std::string engine;     // The provider, such as "local" or "slurm".
+  Resources resources;    // For each node.
+  double cost = 1;        // Relative to the other types.
+  std::uint32_t min = 0;  // These nodes run regardless of demand.
+  std::uint32_t max = 0;
+  Time join = 120'000;                          // The timeout from a node's start until it joins.
+  std::map<std::string, std::string> settings;  // For the provider.
+  std::vector<std::string> options;             // Arguments for the provider's own command.
   Time lifetime = 0;  // From a node's start until it is told to shut down, or 0 if it has no time limit.
 
   // Returns whether a new node still has this much time left once work can be placed on it.
@@ -33,42 +31,42 @@ struct NodeType {
   }
 };
 
-// Its record is written before the engine hears of it, so that a head which starts anew knows all there may
-// be. Each step may be taken again.
+// The record is stored before the provider is called, so a restarted head knows every instance that may
+// exist. Each step is idempotent.
 enum class InstancePhase : std::uint8_t {
-  wanted,    // the engine is asked for it, or is about to be
-  launched,  // the engine has it; it has not joined
-  joined,    // it is a node of the cluster
-  leaving,   // takes nothing new; what is there goes elsewhere or ends
-  ending,    // the engine is told to end it
+  wanted,    // The launch is being requested, or is about to be.
+  launched,  // The provider has accepted it, but it has not joined.
+  joined,    // It is a node of the cluster.
+  leaving,   // It accepts no new work, and its work moves or finishes.
+  ending,    // The provider is asked to terminate it.
   gone
 };
 inline constexpr int kInstancePhases = 6;
 const char* to_string(InstancePhase phase);
 
 struct Instance {
-  std::uint64_t number = 0;  // each is given once
+  std::uint64_t number = 0;  // Numbers are never reused.
   std::string type, engine;
-  std::string name;  // of its node, and at its engine
+  std::string name;  // The name of both the node and the provider's machine.
   InstancePhase phase = InstancePhase::wanted;
-  Time since = 0;   // it is in that phase
-  std::string why;  // it is wanted, or had to go
+  Time since = 0;   // When it entered this phase.
+  std::string why;  // The reason for its launch or removal.
   bool operator==(const Instance&) const = default;
 };
 
 enum class InstanceTrigger : std::uint8_t {
-  taken,     // the engine has it
-  refused,   // the engine will not start it
-  vanished,  // the engine does not know it
-  joined,    // its node is in the cluster
-  failed,    // it has ended before it joined, or is late
-  lost,      // its node has left the cluster
+  taken,     // The provider has accepted the launch.
+  refused,   // The provider will not start it.
+  vanished,  // The provider does not know it.
+  joined,    // Its node has joined the cluster.
+  failed,    // It exited before joining, or timed out.
+  lost,      // Its node has left the cluster.
   unneeded,
-  needed,  // again
-  emptied  // nobody and nothing is left there
+  needed,  // It is needed again.
+  emptied  // It has no actors or objects left.
 };
 
-// What is to be done about it, besides writing it down.
+// The action that a transition requires, besides storing the record.
 enum class InstanceDuty : std::uint8_t { none, launch, close, reopen, remove, end };
 
 struct InstanceStep {
@@ -76,15 +74,15 @@ struct InstanceStep {
   InstanceDuty duty = InstanceDuty::none;
 };
 
-// None: the trigger is stale, and changes nothing.
+// Returns nothing if the trigger is stale.
 std::optional<InstanceStep> step(InstancePhase phase, InstanceTrigger trigger);
 
-// A machine as its engine shows it.
+// A machine as its provider reports it.
 struct Machine {
   enum class State : std::uint8_t { queued, running, ended };
   std::string name;
   State state = State::running;
-  std::string note;  // why it waits or has ended; what the engine calls it
+  std::string note;  // The provider's name for it, and why it is pending or has exited.
 };
 
 }  // namespace troupe::gcs

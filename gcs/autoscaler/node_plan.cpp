@@ -33,8 +33,8 @@ const Resources* find_impossible(const std::vector<NodeType>& types, const Wish&
   return nullptr;
 }
 
-void NodePlan::offer(const NodeType& type, std::uint32_t room) {
-  offers_.push_back({&type, NodeSlots(type.resources), room});
+void NodePlan::offer(const NodeType& type, std::uint32_t launches_left) {
+  offers_.push_back({&type, NodeSlots(type.resources), launches_left});
 }
 
 std::size_t NodePlan::add(const NodeSlots& free, Time time_left) {
@@ -44,7 +44,7 @@ std::size_t NodePlan::add(const NodeSlots& free, Time time_left) {
 
 std::uint64_t NodePlan::serve(const Wish& wish) {
   std::uint64_t served = 0;
-  std::size_t from = 0;  // what had no room for one has none for the next
+  std::size_t from = 0;  // Nodes that did not fit one request do not fit the next.
   while (served < wish.count) {
     ++turn_;
     bool is_placed =
@@ -131,13 +131,13 @@ bool NodePlan::lasts(const Node& node, Time duration) const {
                                 : duration == 0 || duration < node.time_left;
 }
 
-// The type that costs least for each of them. `alike`: how many want such bundles.
+// Chooses the type with the lowest cost per request. `alike` is the number of identical requests.
 bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike, Time duration) {
   std::size_t best = kNoOffer;
   double lowest = 0;
   for (std::size_t i = 0; i < offers_.size(); ++i) {
     const Offer& offer = offers_[i];
-    if (offer.room == 0 || !offer.type->lasts(duration) || !is_in_domain(offer.empty)) continue;
+    if (offer.launches_left == 0 || !offer.type->lasts(duration) || !is_in_domain(offer.empty)) continue;
     std::int64_t max = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
     std::int64_t fit =
         bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], max) : holds_all(offer.empty, bundles);
@@ -148,7 +148,7 @@ bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike
     lowest = price;
   }
   if (best == kNoOffer) return false;
-  --offers_[best].room;
+  --offers_[best].launches_left;
   nodes_.push_back({offers_[best].empty, best});
   return true;
 }
@@ -165,13 +165,13 @@ void NodePlan::undo(const std::vector<Taken>& taken, std::size_t nodes) {
     nodes_[one.node].free.give_back(*one.bundle, one.gpus);
     --nodes_[one.node].uses;
   }
-  for (; nodes_.size() > nodes; nodes_.pop_back()) ++offers_[nodes_.back().offer].room;
+  for (; nodes_.size() > nodes; nodes_.pop_back()) ++offers_[nodes_.back().offer].launches_left;
 }
 
 std::vector<const NodeType*> NodePlan::take_launches() {
   std::vector<const NodeType*> all;
-  for (; told_ < nodes_.size(); ++told_) {
-    if (nodes_[told_].offer != kNoOffer) all.push_back(offers_[nodes_[told_].offer].type);
+  for (; taken_launches_ < nodes_.size(); ++taken_launches_) {
+    if (nodes_[taken_launches_].offer != kNoOffer) all.push_back(offers_[nodes_[taken_launches_].offer].type);
   }
   return all;
 }

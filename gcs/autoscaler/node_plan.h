@@ -1,8 +1,8 @@
-// Which nodes would serve what waits: those that are there or on their way first, then the cheapest that may
-// be added. Pure; the same calls give the same plan.
+// Assigns pending work to nodes: first to existing and starting nodes, then to the cheapest nodes that may be
+// launched. It is pure and deterministic.
 //
-// First fit, with the rarest resource first if the caller orders the wishes so. Owner and thread: the
-// caller's. Errors: none.
+// It uses first fit, so the caller should order the requests by the rarest resource. Owner and thread: the
+// caller's. No method fails.
 #pragma once
 
 #include <cstdint>
@@ -14,12 +14,12 @@
 
 namespace troupe::gcs {
 
-// Somebody waits for places that are had together; or many wait for a place each, and ask for the same.
+// A pending request: either the bundles of one gang, or `count` identical requests for one bundle each.
 struct Wish {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
   std::uint64_t count = 1;
-  std::string who;             // for people
+  std::string who;             // Describes the requester in messages.
   Time duration = 0;           // Its nodes must last this long.
   std::string level = {};      // Unless it is empty, all its nodes are in one domain of this level.
   TopologyLevels levels = {};  // They are set together with `level`.
@@ -29,30 +29,30 @@ class NodePlan {
  public:
   static constexpr Time kUnlimited = INT64_MAX;
 
-  // `room`: how many more of the type may be launched now. Types outlive the plan.
-  void offer(const NodeType& type, std::uint32_t room);
-  // One that is there or will be, with what is free on it. Those that are added first are used first.
-  // `time_left` is the time until it expires.
+  // Allows up to `launches_left` launches of the type, which must outlive the plan.
+  void offer(const NodeType& type, std::uint32_t launches_left);
+  // Adds an existing or starting node with its free resources. Nodes are used in the order of these calls.
+  // `time_left` is the time until the node expires.
   std::size_t add(const NodeSlots& free, Time time_left = kUnlimited);
 
-  // How many of its `count` have places now. Those who have none have taken nothing.
+  // Returns how many of its `count` requests were placed. The others reserve nothing.
   std::uint64_t serve(const Wish& wish);
 
   bool is_used(std::size_t node) const { return nodes_[node].uses != 0; }
-  // Nodes to be launched that were found to be needed since the last call.
+  // Returns the launches that were planned since the last call.
   std::vector<const NodeType*> take_launches();
 
  private:
   struct Offer {
     const NodeType* type;
     NodeSlots empty;
-    std::uint32_t room;
+    std::uint32_t launches_left;
   };
   struct Node {
     NodeSlots free;
-    std::size_t offer;  // kNoOffer: it was added
+    std::size_t offer;  // It is kNoOffer for a node from add().
     std::uint32_t uses = 0;
-    std::uint64_t last = 0;  // the turn that used it
+    std::uint64_t last = 0;  // The last turn that used it.
     Time time_left = kUnlimited;
   };
   struct Taken {
@@ -77,10 +77,10 @@ class NodePlan {
   std::uint64_t turn_ = 0;
   const Wish* confined_ = nullptr;  // While it is set, only nodes in `domain_` are used.
   std::string domain_;
-  std::size_t told_ = 0;  // of nodes_, by take_launches()
+  std::size_t taken_launches_ = 0;  // The nodes that take_launches() has already covered.
 };
 
-// What of the wish no node of these types could ever hold, even if it were empty; none: they could.
+// Returns a bundle of the request that no empty node of these types could hold, or null.
 const Resources* find_impossible(const std::vector<NodeType>& types, const Wish& wish);
 
 }  // namespace troupe::gcs

@@ -101,7 +101,7 @@ struct Reply {
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
   std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
-               RunTask, StopTask, DropUpload, JobNews, CheckProgram>
+               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram>
       what;
 };
 using Actions = std::vector<Action>;

@@ -111,7 +111,7 @@ void ControlStore::carry_out(ReleaseGang& effect, Actions& out) {
 
 void ControlStore::carry_out(RunTask& effect, Actions& out) { out.push_back({turn_, effect}); }
 void ControlStore::carry_out(DropUpload& effect, Actions& out) { out.push_back({turn_, std::move(effect)}); }
-void ControlStore::carry_out(JobNews& effect, Actions& out) { out.push_back({0, std::move(effect)}); }
+void ControlStore::carry_out(JobUpdate& effect, Actions& out) { out.push_back({0, std::move(effect)}); }
 
 void ControlStore::carry_out(StopTask& effect, Actions& out) {
   const BatchJob* job = batch_.job(effect.task.job);

@@ -171,7 +171,7 @@ class ControlStore {
   void carry_out(RunTask& effect, Actions& out);
   void carry_out(StopTask& effect, Actions& out);
   void carry_out(DropUpload& effect, Actions& out);
-  void carry_out(JobNews& effect, Actions& out);
+  void carry_out(JobUpdate& effect, Actions& out);
   const BatchJob* batch_job_of(GangId gang) const;
   void kill_batch_job(const JobEnd& e, Actions& out);
   void start_batch_job(const Start& start);

@@ -1,4 +1,4 @@
-// How actors are asked to leave, and a node becomes empty.
+// Drains nodes: warns their actors, and then evicts them.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -47,10 +47,10 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   if (notice == 0) return empty_node(id, out);
   drained_.insert({node.leave_by, id});
   for (ProcessId process : node.processes) {
-    // Those with a seat in a gang have been told with it.
-    bool is_told = processes_.at(process).hosted.any(
+    // Members of a gang were already warned with their gang.
+    bool is_warned = processes_.at(process).hosted.any(
         [](const ActorRecord& record) { return record.bundle != kAnyBundle; });
-    if (!is_told) out.push_back({0, Warn{process, notice, why}});
+    if (!is_warned) out.push_back({0, Warn{process, notice, why}});
   }
   end_drain_if_alone(id, out);
 }
@@ -67,7 +67,7 @@ void ControlStore::empty_node(NodeId id, Actions& out) {
   for (ActorRecord* record : there) move_out(*record, why_emptied(node), out);
 }
 
-// Others may need it while they save their work: it leaves after them.
+// Other actors may need such an actor to save their work, so it is evicted after them.
 bool ControlStore::serves_others(const ActorRecord& record) {
   return record.spec->durability && record.bundle == kAnyBundle;
 }
@@ -83,7 +83,7 @@ void ControlStore::end_drain_if_alone(NodeId id, Actions& out) {
   empty_node(id, out);
 }
 
-// Who may not be made again uses its time to the end.
+// An actor that cannot be restarted keeps running for its whole grace period.
 void ControlStore::on(Ready& e, Actions& out) {
   auto process = processes_.find(e.process);
   if (process == processes_.end() || !process->second.node) return;

@@ -1,5 +1,5 @@
-// Actors of a submitted job that want more than it has reserved: further demand in its queue. The
-// actors that users start outside of a submitted job wait in a queue in the same way.
+// Actors that exceed their batch job's reservation become extra demand in the job's queue. The actors that
+// users start outside of a batch job wait in a queue in the same way.
 #include <utility>
 
 #include "core/base/labels.h"
@@ -9,7 +9,7 @@ namespace troupe::gcs {
 
 void ControlStore::submit(ActorRecord& record, const GangRecord* of) {
   Demand demand;
-  demand.id = {record.spec->actor.value};  // no gang has it: they are numbered together
+  demand.id = {record.spec->actor.value};  // It is unique, as actors and gangs share one ID space.
   demand.bundles = {record.spec->resources};
   if (const std::string& node = record.home.empty() ? record.spec->node : record.home; !node.empty())
     demand.bundles.front().set_units(name_label(node), Resources::kOne);
@@ -29,7 +29,7 @@ void ControlStore::submit(ActorRecord& record, const GangRecord* of) {
   settled_changes_ = ~std::uint64_t{0};
 }
 
-// Those for whom their gang had no room.
+// Submits the actors that did not fit into their gang.
 void ControlStore::submit_beyond(Actions& out) {
   if (beyond_.empty()) return;
   for (ActorId id : std::exchange(beyond_, {})) {
@@ -39,7 +39,7 @@ void ControlStore::submit_beyond(Actions& out) {
         of != nullptr || !at->second.spec->queue.empty())
       submit(at->second, of);
     else
-      enqueue(at->second);  // as if it had never had one
+      enqueue(at->second);  // It is placed as if it had no gang.
   }
   settle_gangs(out);
 }

@@ -1,4 +1,4 @@
-// How gangs come to their places, and leave them: for others, or since a node was lost.
+// Places gangs, and evicts them after a preemption or the loss of a node.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -10,7 +10,7 @@
 
 namespace troupe::gcs {
 
-// The cluster as it would be if nothing ran there.
+// A view of the cluster without any load.
 class ControlStore::Emptied {
  public:
   explicit Emptied(const ControlStore& core)
@@ -35,7 +35,7 @@ class ControlStore::Emptied {
       std::erase_if(all, [&](const Host& host) { return host.slots->total().units(name_label(name)) > 0; });
     if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
     if (types_.empty()) return Chance::never;
-    std::uint64_t number = ~std::uint64_t{0};  // no node has it
+    std::uint64_t number = ~std::uint64_t{0};  // It is not the ID of any node.
     for (const auto& [slots, max] : types_) {
       for (std::size_t i = std::min<std::size_t>(max, demand.bundles.size()); i > 0; --i)
         all.push_back({{number--}, &slots, 0});
@@ -53,7 +53,7 @@ class ControlStore::Emptied {
   const TopologyLevels& levels_;
   std::vector<std::pair<NodeId, NodeSlots>> slots_;
   std::vector<Host> hosts_;
-  std::vector<std::pair<NodeSlots, std::uint32_t>> types_;  // that may come, and how many
+  std::vector<std::pair<NodeSlots, std::uint32_t>> types_;  // The launchable node types and their counts.
 };
 
 namespace {
@@ -65,7 +65,7 @@ bool alike(const GangSpec& a, const GangSpec& b) {
 
 }  // namespace
 
-// One that the cluster cannot hold as it is is kept from the scheduler, whose reservation it would take.
+// An infeasible gang is withheld from the scheduler, because it would occupy the reservation.
 void ControlStore::judge_gangs(Actions& out) {
   Emptied cluster(*this);
   list_limited_nodes();
@@ -79,7 +79,7 @@ void ControlStore::judge_gangs(Actions& out) {
   }
 }
 
-// Those that come one after the other are often alike.
+// Consecutive gangs often have the same shape.
 void ControlStore::judge_new(GangRecord& record, Actions& out) {
   if (judged_ == nullptr || !alike(*judged_, *record.spec))
     judged_chance_ = Emptied(*this).judge(*record.spec);
@@ -149,7 +149,7 @@ void ControlStore::place_gang(const Start& start, Actions& out) {
   announce(record, out);
 }
 
-// Its actors have until then to save their work.
+// The gang's actors can save their work during the grace period.
 void ControlStore::warn_gang(GangRecord& record, Time notice, std::string why, Actions& out) {
   if (record.phase != GangPhase::placed || record.removed) return;
   if (!record.unchecked_nodes.empty())  // Its members have not been sent to their nodes.
@@ -188,7 +188,7 @@ void ControlStore::empty_gang(GangRecord& record, Actions& out) {
   gang_left(id, out);
 }
 
-// It is made again where its gang comes to be, if it may be at all; nothing has failed.
+// The actor restarts with its gang, if it is restartable. This does not count as a failure.
 void ControlStore::move_out(ActorRecord& record, const std::string& why, Actions& out) {
   if (record.phase != ActorPhase::starting && record.phase != ActorPhase::alive) return;
   incarnation_over(record, failure(ErrorKind::actor_died, fmt::format("it was evicted: {}", why), record),
@@ -200,7 +200,7 @@ void ControlStore::gang_left(GangId id, Actions& out) {
   if (at == gangs_.end() || placement_.bundles().live(id) != 0) return;
   GangRecord& record = at->second;
   if (record.removed) {
-    if (!record.actors.empty()) return;  // they are about to end
+    if (!record.actors.empty()) return;  // They are about to terminate.
     leaving_.erase({record.leave_by, id});
     placement_.remove_gang(id);
     scheduler_.ended(id, now_);
@@ -211,7 +211,7 @@ void ControlStore::gang_left(GangId id, Actions& out) {
     placement_.leave_gang(id);
     scheduler_.yielded(id, now_);
     record.phase = GangPhase::waiting;
-    nodes_changed_ = true;  // it may be without a place for good
+    nodes_changed_ = true;  // It may have become infeasible.
   } else {
     return;
   }

@@ -1,4 +1,4 @@
-// What is asked about gangs, places that are had together or not at all, and their queues.
+// Handles the requests about gangs and their queues.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -47,7 +47,7 @@ GangState ControlStore::state_of(const GangRecord& record) const {
   GangId id = record.spec->demand.id;
   GangState state{id, record.phase, record.epoch, {}, {}, nullptr};
   for (const Part& part : *placement_.bundles().parts(id)) {
-    const NodeRecord* there = node(part.node);  // forgotten, if it was lost while the gang was leaving
+    const NodeRecord* there = node(part.node);  // It is null if it was lost during the gang's eviction.
     state.nodes.push_back(there == nullptr ? to_string(part.node) : there->info.name);
   }
   if (record.phase == GangPhase::leaving) state.waiting = record.why;
@@ -111,7 +111,7 @@ void ControlStore::on(GangCreate& e, Actions& out) {
   record.spec = e.spec;
   record.job = from->second.job;
   record.submitted = now_;
-  record.infeasible = true;  // until it was judged
+  record.infeasible = true;  // It has not been judged yet.
   if (!spec.name.empty()) gang_names_[spec.full_name()] = id;
   placement_.add_gang(id, spec.demand.bundles);
   judge_new(record, out);
@@ -145,7 +145,7 @@ void ControlStore::on(GangRemove& e, Actions& out) {
   reply(e.request, Done{"gang " + to_string(ActorId{e.gang.value})}, turn_, out);
 }
 
-// Its actors go with it; what it holds is free when they have gone.
+// Terminates the gang's actors. Its resources are released when they have exited.
 void ControlStore::remove_gang(GangId id, const std::string& why, Actions& out) {
   auto at = gangs_.find(id);
   if (at == gangs_.end() || at->second.removed) return;

@@ -83,7 +83,7 @@ struct PrintAction {
     return "stop " + task(a.node, a.task) + " in=" + std::to_string(a.grace);
   }
   std::string operator()(const DropUpload& a) const { return "drop " + a.name; }
-  std::string operator()(const JobNews& a) const { return "news " + to_string(a.job) + " " + a.cause; }
+  std::string operator()(const JobUpdate& a) const { return "news " + to_string(a.job) + " " + a.cause; }
   std::string operator()(const Reply& a) const {
     return "reply " + std::to_string(a.request) + " " + std::visit(PrintAnswer{}, a.answer);
   }

@@ -1,4 +1,4 @@
-// How jobs share what there is: CPUs of actors that wait, and turns.
+// Shares resources between jobs: waiting actors lend their CPUs, and jobs give way to each other.
 #include <algorithm>
 #include <map>
 
@@ -32,13 +32,13 @@ bool ControlStore::can_sleep(const ActorRecord& record) const {
   bool keeps = spec.durability && spec.durability->place != Durability::Place::node;
   if (!spec.detached || !keeps || spec.max_restarts == 0) return false;
   if (!spec.resources.empty() || !record.children.empty()) return false;
-  if (processes_.count(spawner_of(spec.actor)) != 0) return false;  // it hears of it without asking
+  if (processes_.count(spawner_of(spec.actor)) != 0) return false;  // A live spawner is notified implicitly.
   auto asked = waiters_.find(spec.actor);
   return asked == waiters_.end() ||
          std::all_of(asked->second.begin(), asked->second.end(), [](const Waiter& one) { return one.over; });
 }
 
-// By the gang that its actors belong to; none: they wait in no queue.
+// Returns the gang of the job's actors, or null if they are in no queue.
 const GangRecord* ControlStore::gang_of(const JobRecord& job) const {
   const GangRecord* found = nullptr;
   (void)job.actors.any([&](const ActorRecord& record) {
@@ -48,10 +48,10 @@ const GangRecord* ControlStore::gang_of(const JobRecord& job) const {
   return found;
 }
 
-// What each queue has, against what its weight gives it.
+// Returns each queue's current share and the share to which its weight entitles it.
 std::map<std::string, ControlStore::Standing> ControlStore::standings() const {
   std::map<std::string, Standing> all;
-  std::map<std::string, double> weights;  // of all in a queue together
+  std::map<std::string, double> weights;  // The total weight of each queue's children.
   auto queues = scheduler_.queues();
   for (const QueueView& queue : queues) weights[queue.parent] += queue.weight;
   for (const QueueView& queue : queues) {
@@ -81,13 +81,13 @@ bool ControlStore::should_give_way(JobId id) const {
     const GangRecord* gang = own_gang == nullptr ? nullptr : gang_of(job);
     bool has_less = leases + 2 <= own || leases == 0;
     if (gang != nullptr && gang->spec->demand.queue != own_gang->spec->demand.queue) {
-      // Between queues weights count: with one actor less here, and one more there.
+      // Compares the weighted shares that the queues would have if one actor moved between them.
       const Standing &here = queues[own_gang->spec->demand.queue], &there = queues[gang->spec->demand.queue];
       double one = here.share / own;
       has_less = (here.share - one) * there.due >= (there.share + one) * here.due;
     }
     if (!has_less) continue;
-    // Some that are not placed back off, or could never be.
+    // Unplaced actors that are backing off or are infeasible do not count.
     if (job.actors.any([&](const ActorRecord& record) {
           return placement_.waits(record.spec->actor) && !placement_.needs_another_node(record.spec->actor);
         }))

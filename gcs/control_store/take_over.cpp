@@ -1,4 +1,4 @@
-// How an actor goes from the job that made it to another, whose build it runs from then on.
+// Transfers an actor to another job, whose build it runs from then on.
 #include <fmt/core.h>
 
 #include <utility>
@@ -30,7 +30,7 @@ void ControlStore::on(TakeOver& e, Actions& out) {
   if (record.job != heir && record.heir != heir) {
     over = record.incarnation;
     name_heir(record, heir);
-    record.history = {};  // what failed was the old build's
+    record.history = {};  // Earlier failures belong to the old build.
     record.failure = nullptr;
     persist(record, out);
     if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
@@ -45,7 +45,7 @@ void ControlStore::on(TakeOver& e, Actions& out) {
   reply(e.request, Done{"actor " + to_string(e.actor), over}, record.written, out);
 }
 
-// A job stays known while it is one.
+// A job's record is retained while the job is the heir of an actor.
 void ControlStore::name_heir(ActorRecord& record, JobId heir) {
   JobId before = std::exchange(record.heir, heir);
   if (heir) ++jobs_.at(heir).heirs;
@@ -54,7 +54,7 @@ void ControlStore::name_heir(ActorRecord& record, JobId heir) {
   close_job_if_gone(before);
 }
 
-// Once nothing of the old job's is left that it runs on.
+// Completes the transfer once the actor no longer runs in a process of the old job.
 void ControlStore::inherit(ActorRecord& record, Actions& out) {
   if (!record.heir || record.phase == ActorPhase::dead) return;
   JobId from = record.job;

@@ -1,5 +1,5 @@
-// The head's knowledge of who is who: it identifies callers, looks up their access to jobs and actors, issues
-// the tokens of jobs and links, and stores the users. See docs/design/security.md.
+// The head's access control: it identifies callers, looks up their access to jobs and actors, issues the
+// tokens of jobs and links, and stores the users. See docs/design/security.md.
 //
 // Owner: HeadState. Thread: the control thread.
 #pragma once

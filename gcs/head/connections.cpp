@@ -11,7 +11,7 @@
 
 namespace troupe::gcs {
 
-// A node is dead when it was silent for too long. Time in which the head itself did not run does not count.
+// A node is dead after the heartbeat timeout. Time in which the head itself did not run does not count.
 kj::Promise<void> Connections::watch_nodes() {
   kj::TimePoint before = head_.timer().now();
   kj::Duration step = head_.options().heartbeat_timeout / 10;
@@ -58,15 +58,15 @@ void Connections::add_node(NodeId id, wire::Agent::Client agent) {
 
 void Connections::node_gone(NodeId id, const NodeOutbox* peer, const std::string& reason) {
   if (head_.closed() || peer == nullptr || node(id) != peer) return;
-  nodes_to_drop_.insert(id);  // at the end of the turn: its own callbacks may be running
+  nodes_to_drop_.insert(id);  // Deferred, because the peer's own callbacks may be running.
   head_.apply_later(NodeLost{id, reason});
-  // It may go on unseen: nobody may take its word any more. But it may also have gone over to a head that
-  // took this one's place; then the store never confirms its loss (NodeGone).
-  if (head_.sure()) tell_loss(id);
+  // The node may still be running, so clients must fence it. But it may also have joined a head that has
+  // replaced this one, in which case the store never confirms the loss (NodeGone).
+  if (head_.sure()) notify_node_lost(id);
 }
 
 void Connections::seen(NodeId id) {
-  // It is about to be told to end. Told that it is lost, it would join anew, and miss that.
+  // The node is about to be shut down. If it learned that it is lost, it would rejoin and miss that order.
   if (head_.core().ending()) return;
   NodeOutbox* peer = node(id);
   const NodeRecord* record = head_.core().node(id);
@@ -74,8 +74,7 @@ void Connections::seen(NodeId id) {
     peer->silence.heard(head_.timer().now());
     return;
   }
-  // Until its loss is written down the next head may not know of it, and would take the node back with all
-  // that it runs: no verdict.
+  // Until the loss is durable, the next head could readmit the node with its workers, so it is not reported.
   if (head_.turns().loss_waits(id)) return;
   kj::throwFatalException(kj_exception(
       Error(ErrorKind::not_found,
@@ -95,14 +94,14 @@ NodeOutbox* Connections::command(NodeId id) {
 
 void Connections::shut_down(NodeId id, const std::string& reason) {
   nodes_to_drop_.insert(id);
-  if (NodeOutbox* peer = command(id)) farewells_.add(peer->shut_down(reason));
+  if (NodeOutbox* peer = command(id)) shutdowns_.add(peer->shut_down(reason));
 }
 
 void Connections::shut_down_all(const std::string& reason) {
-  for (auto& [id, peer] : nodes_) farewells_.add(peer->shut_down(reason));
+  for (auto& [id, peer] : nodes_) shutdowns_.add(peer->shut_down(reason));
 }
 
-kj::Promise<void> Connections::farewells() { return kj::joinPromises(farewells_.releaseAsArray()); }
+kj::Promise<void> Connections::shutdowns_delivered() { return kj::joinPromises(shutdowns_.releaseAsArray()); }
 
 std::uint64_t Connections::add_client(ProcessId process, wire::JobClient::Client client) {
   std::uint64_t generation = ++last_generation_;
@@ -141,11 +140,11 @@ void Connections::flush_client(ProcessId process) {
   head_.schedule();
 }
 
-void Connections::tell_loss(NodeId node) {
+void Connections::notify_node_lost(NodeId node) {
   for (auto& [process, peer] : clients_) peer->node_lost(node);
 }
 
-void Connections::tell(ProcessId process, ActorState state) {
+void Connections::notify(ProcessId process, ActorState state) {
   ClientOutbox* peer = client(process);
   if (peer == nullptr) return;
   peer->changed(std::move(state));

@@ -1,9 +1,8 @@
-// The agents and the processes that are connected to the head: who they are, whether they still live, and
-// what is to be sent to them at the end of this turn.
+// Tracks the agents and processes that are connected to the head: their identity, their liveness, and the
+// messages to send them at the end of this turn.
 //
-// Owner: HeadState. Thread: the control thread. Lifetime: that of its owner; forget_all() ends every peer. A
-// peer is found until the end of the turn in which it was lost. What it learns of them goes to the control
-// store as events.
+// Owner: HeadState. Thread: the control thread. forget_all() drops every peer. A lost peer can be found until
+// the end of the turn. Changes of the peers' state are passed to the control store as events.
 #pragma once
 
 #include <kj/async.h>
@@ -23,25 +22,25 @@ class Connections {
  public:
   explicit Connections(HeadState& head) : head_(head) {}
 
-  kj::Promise<void> watch_nodes();  // for silence; until it is dropped
-  void flush();                     // the end of a turn
+  kj::Promise<void> watch_nodes();  // Checks heartbeats until the promise is dropped.
+  void flush();                     // Call it at the end of a turn.
   void forget_all();
 
   void add_node(NodeId id, wire::Agent::Client agent);
-  void node_gone(NodeId id, const NodeOutbox* peer, const std::string& reason);  // if `peer` is still the one
-  void seen(NodeId id);  // throws if it was declared lost for good
+  void node_gone(NodeId id, const NodeOutbox* peer, const std::string& reason);  // Ignores a replaced `peer`.
+  void seen(NodeId id);  // Throws if the node was definitively declared lost.
   NodeOutbox* node(NodeId id);
-  NodeOutbox* command(NodeId id);  // the same; what it is told leaves with the turn
+  NodeOutbox* command(NodeId id);  // Like node(), and flushes the outbox at the end of the turn.
   void shut_down(NodeId id, const std::string& reason);
   void shut_down_all(const std::string& reason);
-  kj::Promise<void> farewells();  // those who were told to end have heard it
+  kj::Promise<void> shutdowns_delivered();  // Resolves when the nodes have received shut_down().
 
   std::uint64_t add_client(ProcessId process, wire::JobClient::Client client);
   void client_gone(ProcessId process, std::uint64_t generation);
   ClientOutbox* client(ProcessId process);
   void flush_client(ProcessId process);
-  void tell_loss(NodeId node);  // to all clients
-  void tell(ProcessId process, ActorState state);
+  void notify_node_lost(NodeId node);  // Notifies all clients.
+  void notify(ProcessId process, ActorState state);
 
  private:
   HeadState& head_;
@@ -51,7 +50,7 @@ class Connections {
   std::set<NodeId> nodes_to_flush_;
   std::set<NodeId> nodes_to_drop_;
   std::set<ProcessId> clients_to_flush_;
-  kj::Vector<kj::Promise<void>> farewells_;
+  kj::Vector<kj::Promise<void>> shutdowns_;
 };
 
 }  // namespace troupe::gcs

@@ -15,7 +15,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr auto kCountObjects = 1 * kj::SECONDS;
-constexpr auto kLastTimeout = 12 * kj::SECONDS;  // less than `troupe down` has
+constexpr auto kLastTimeout = 12 * kj::SECONDS;  // `troupe down` waits longer.
 
 }  // namespace
 
@@ -31,7 +31,7 @@ void Fleet::begin() {
 
 kj::Promise<void> Fleet::watch() {
   return head_.timer().afterDelay(options_.look).then([this] {
-    // One that another head has replaced must not touch what is that one's.
+    // A head that was replaced must not touch its successor's nodes.
     if (head_.sure()) turn();
     return watch();
   });
@@ -43,19 +43,19 @@ void Fleet::turn() {
   }
   ask_for_objects();
   Orders out;
-  // Of an engine that the file names no more: its nodes end by themselves when they are removed.
+  // A provider may no longer be configured. Its nodes exit by themselves when they are removed.
   for (const Instance* one : scaler_.instances()) {
     if (one->phase != InstancePhase::gone && !options_.engines.contains(one->engine))
       scaler_.listed(one->engine, {}, head_.now(), out);
   }
-  // Who was at work when the cluster ended must be there once, to take it up.
-  FleetSnapshot sight = look_at(head_.core(), held_, !has_had_node_, head_.now());
-  has_had_node_ |= !sight.nodes.empty();
-  scaler_.decide(sight, head_.now(), out);
+  // Actors that were working when the cluster shut down need a node once, to resume their work.
+  FleetSnapshot snapshot = take_fleet_snapshot(head_.core(), held_, !has_had_node_, head_.now());
+  has_had_node_ |= !snapshot.nodes.empty();
+  scaler_.decide(snapshot, head_.now(), out);
   carry_out(out);
 }
 
-// It has nodes, or may have.
+// Returns whether the provider has nodes or may get some.
 bool Fleet::needs(const std::string& engine) const {
   auto known = scaler_.instances();
   return std::any_of(options_.types.begin(), options_.types.end(),
@@ -71,15 +71,15 @@ void Fleet::ask(const std::string& name, Provider& provider) {
   engine.is_asked = true;
   Time asked = head_.now();
   auto listed = [this, name, asked](const std::vector<Machine>& machines) {
-    engines_[name].trouble.clear();
+    engines_[name].problem.clear();
     Orders out;
     scaler_.listed(name, machines, asked, out);
     carry_out(out);
   };
   auto failed = [this, name](kj::Exception&& failure) {
     std::string why = error_of(failure).message;
-    if (engines_[name].trouble != why) log(Level::warning, fmt::format("provider {}: {}", name, why));
-    engines_[name].trouble = std::move(why);
+    if (engines_[name].problem != why) log(Level::warning, fmt::format("provider {}: {}", name, why));
+    engines_[name].problem = std::move(why);
   };
   head_.background(
       provider.list().then(kj::mv(listed), kj::mv(failed)).then([this, name, pause = provider.pause()] {
@@ -88,7 +88,7 @@ void Fleet::ask(const std::string& name, Provider& provider) {
       }));
 }
 
-// Of nodes that are about to go: what is only there and held by somebody keeps them until it has moved.
+// Referenced objects that exist only on a draining node keep it running until they have moved.
 void Fleet::ask_for_objects() {
   if (head_.timer().now() < next_count_) return;
   next_count_ = head_.timer().now() + kCountObjects;
@@ -97,7 +97,7 @@ void Fleet::ask_for_objects() {
     if (instance->phase != InstancePhase::leaving) continue;
     NodeId id = head_.core().node_named(instance->name);
     const NodeRecord* node = head_.core().node(id);
-    // Who is still there may put more.
+    // Remaining actors may create more objects.
     if (node == nullptr || !node->draining || head_.core().placement().live(id) != 0) continue;
     leaving.insert(instance->name);
     if (!options_.vacate || node->info.objects_port == 0) {
@@ -106,7 +106,7 @@ void Fleet::ask_for_objects() {
     }
     head_.background(options_.vacate(node->info)
                          .then([this, name = instance->name](std::uint64_t count) { held_[name] = count; },
-                               [](kj::Exception&&) {}));  // it is asked again, or lost
+                               [](kj::Exception&&) {}));  // The request is retried unless the node is lost.
   }
   std::erase_if(held_, [&](const auto& one) { return leaving.count(one.first) == 0; });
 }

@@ -1,8 +1,7 @@
-// Carries out what the autoscaler decides: engines start and end nodes, the control store drains them, and
-// each step is written down before an engine hears of it.
+// Executes the autoscaler's decisions: providers launch and terminate nodes, and the control store drains
+// them. Each step is stored before the provider is called.
 //
-// Owner: HeadState. Thread: the control thread. Lifetime: that of its owner. An engine that fails is asked
-// again; view() says so.
+// Owner: HeadState. Thread: the control thread. Failed provider calls are retried, and appear in view().
 #pragma once
 
 #include <kj/async.h>
@@ -25,8 +24,8 @@ class HeadState;
 struct FleetOptions {
   std::vector<NodeType> types;
   FleetRules rules;
-  std::map<std::string, std::shared_ptr<Provider>> engines;  // by name; all that a type may ever have named
-  // Has the node move its objects to those who hold them: how many are left. None: nodes keep no objects.
+  std::map<std::string, std::shared_ptr<Provider>> engines;  // Every provider that may have nodes, by name.
+  // Moves a node's objects to their holders, and returns how many remain. It is null without object stores.
   std::function<kj::Promise<std::uint64_t>(const NodeInfo& node)> vacate = {};
   kj::Duration look = 500 * kj::MILLISECONDS;
 };
@@ -35,15 +34,15 @@ class Fleet {
  public:
   Fleet(HeadState& head, FleetOptions options);
 
-  void begin();             // once the control store is restored, and nodes can find the head
-  kj::Promise<void> end();  // of all that it has started; resolves when they are gone, or do not go in time
+  void begin();             // Call it once the control store is restored and nodes can join.
+  kj::Promise<void> end();  // Terminates all launched nodes, and waits for them up to a timeout.
   void view(wire::FleetView::Builder to) const;
 
  private:
   struct Engine {
     bool is_asked = false;
     kj::TimePoint next = kj::origin<kj::TimePoint>();
-    std::string trouble;
+    std::string problem;
   };
   kj::Promise<void> watch();
   kj::Promise<void> when_gone(kj::TimePoint limit);
@@ -61,7 +60,7 @@ class Fleet {
   FleetOptions options_;
   Autoscaler scaler_;
   std::map<std::string, Engine> engines_;
-  std::map<std::string, std::uint64_t> held_;  // objects, by node, since it was closed
+  std::map<std::string, std::uint64_t> held_;  // The referenced objects of each closed node.
   bool has_had_node_ = false;
   kj::TimePoint next_count_ = kj::origin<kj::TimePoint>();
 };

@@ -1,4 +1,4 @@
-// How the orders of the autoscaler reach the control store and the engines.
+// Passes the autoscaler's orders to the control store and the providers.
 #include <fmt/core.h>
 
 #include "core/base/log.h"
@@ -9,7 +9,7 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr Time kNotice = 10'000;  // for who is woken elsewhere
+constexpr Time kNotice = 10'000;  // The grace period of sleeping actors that are moved.
 
 }  // namespace
 
@@ -29,7 +29,7 @@ void Fleet::carry_out(const Orders& orders) {
     written.erase(number);
     head_.background(launched.catch_([this, number](kj::Exception&&) { scaler_.unsure(number); }));
   }
-  // A record that was not written is written with the next batch (Turns).
+  // A failed write is retried with the next batch (Turns).
   for (auto& [number, done] : written) head_.background(done.catch_([](kj::Exception&&) {}));
   for (const Orders::Close& close : orders.close) {
     held_.erase(close.node);
@@ -66,7 +66,7 @@ void Fleet::end_machine(const Orders::End& end) {
   if (engine == options_.engines.end()) return;
   head_.background(engine->second->end(end.name).catch_([name = end.name](kj::Exception&& failure) {
     log(Level::warning,
-        fmt::format("cannot terminate {}: {}", name, error_of(failure).message));  // it is told again
+        fmt::format("cannot terminate {}: {}", name, error_of(failure).message));  // It is retried.
   }));
 }
 

@@ -7,10 +7,10 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kMaxWishes = 10'000;  // in one look
+constexpr std::size_t kMaxWishes = 10'000;  // In one snapshot.
 constexpr Time kPlacementMargin = 1'000;    // The scheduler stops using a node this long before it must.
 
-// What queues may still have: what waits beyond that needs no node.
+// The remaining limits of the queues. Work beyond a limit needs no node.
 class QueueCapacity {
  public:
   explicit QueueCapacity(const ControlStore& core) {
@@ -21,7 +21,7 @@ class QueueCapacity {
     }
   }
 
-  // How many of them may run there, and do from now on.
+  // Returns how many of `count` requests fit within the queue's limit, and charges them to it.
   std::uint64_t take(const std::string& name, const Resources& each, std::uint64_t count) {
     for (auto at = queues_.find(name); at != queues_.end(); at = queues_.find(at->second.queue->parent)) {
       for (const auto& [resource, units] : each.all()) {
@@ -47,7 +47,7 @@ class QueueCapacity {
     const Queue* queue;
     Resources used;
   };
-  static std::int64_t limit(const Queue& queue, const std::string& resource) {  // 0: none
+  static std::int64_t limit(const Queue& queue, const std::string& resource) {  // 0 means no limit.
     std::int64_t max = queue.limit.units(resource), quota = queue.quota.units(resource);
     if (queue.borrows || quota == 0) return max;
     return max == 0 ? quota : std::min(max, quota);
@@ -55,8 +55,9 @@ class QueueCapacity {
   std::map<std::string, Known> queues_;
 };
 
-// The head sees no calls. A program that runs may be making some to the sleepers of its own executable.
-bool has_company(const ControlStore& core, const NodeRecord& node, const std::set<std::string>& running) {
+// The head sees no calls, so it assumes that a running program calls the sleeping actors of its executable.
+bool has_active_actors(const ControlStore& core, const NodeRecord& node,
+                       const std::set<std::string>& running) {
   return std::any_of(node.processes.begin(), node.processes.end(), [&](ProcessId id) {
     return core.process(id)->hosted.any([&](const ActorRecord& one) {
       return !core.can_sleep(one) || running.contains(core.job(one.job)->info.executable);
@@ -70,27 +71,27 @@ std::string name_of(const GangRecord& gang) {
   return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
-void add_gangs(const ControlStore& core, QueueCapacity& room, std::vector<Wish>& out) {
+void add_gangs(const ControlStore& core, QueueCapacity& capacity, std::vector<Wish>& out) {
   for (const auto& [id, record] : core.gangs()) {
     if (record.phase != GangPhase::waiting || record.removed || out.size() >= kMaxWishes) continue;
     const Demand& demand = record.spec->demand;
     Resources all;
     for (const Resources& bundle : demand.bundles) all.add(bundle);
-    if (room.take(demand.queue, all, 1) == 0) continue;
+    if (capacity.take(demand.queue, all, 1) == 0) continue;
     out.push_back({demand.bundles, demand.strategy, 1, name_of(record), core.required_lifetime(id)});
     out.back().level = demand.topology.required;
     if (!out.back().level.empty()) out.back().levels = core.topology_levels();
   }
 }
 
-void add_actors(const ControlStore& core, bool wakes, QueueCapacity& room, std::vector<Wish>& out) {
+void add_actors(const ControlStore& core, bool wakes, QueueCapacity& capacity, std::vector<Wish>& out) {
   for (const Placement::Line& line : core.placement().lines()) {
-    // A node of that name, or a place in a gang, is not had by adding nodes.
+    // Adding nodes does not help an actor that needs a specific node or a bundle of a gang.
     if (!line.affinity.empty() || (line.seat.gang && !line.seat.elsewhere)) continue;
     if (out.size() >= kMaxWishes) return;
     std::uint64_t count = line.actors.size();
     const ActorRecord* first = core.actor(line.actors.begin()->second);
-    if (line.wanted.empty()) {  // any node does for all of them
+    if (line.wanted.empty()) {  // Any one node can host all of them.
       auto awake = std::find_if(line.actors.begin(), line.actors.end(), [&](const auto& one) {
         return wakes || !core.can_sleep(*core.actor(one.second));
       });
@@ -100,7 +101,7 @@ void add_actors(const ControlStore& core, bool wakes, QueueCapacity& room, std::
     }
     const GangRecord* of = core.gang(line.seat.gang);
     const std::string& queue = of != nullptr ? of->spec->demand.queue : first->spec->queue;
-    if (!queue.empty()) count = room.take(queue, line.wanted, count);
+    if (!queue.empty()) count = capacity.take(queue, line.wanted, count);
     if (count == 0) continue;
     std::string who = "actor " + to_string(first->spec->actor);
     if (first->spec->user.empty()) who += " (" + first->spec->class_name + ")";  // Everybody can read this.
@@ -117,36 +118,36 @@ std::pair<std::int64_t, std::int64_t> size_of(const Wish& wish) {
 
 }  // namespace
 
-FleetSnapshot look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held, bool wakes,
-                      Time now) {
-  FleetSnapshot sight;
-  sight.missing = core.missing_nodes();
+FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::string, std::uint64_t>& held,
+                                  bool wakes, Time now) {
+  FleetSnapshot snapshot;
+  snapshot.missing = core.missing_nodes();
   std::set<std::string> running;
   for (const auto& [id, job] : core.jobs()) {
     if (!job.ended) running.insert(job.info.executable);
   }
-  std::set<std::string> awaited;  // by actors that cannot be elsewhere
+  std::set<std::string> awaited;  // The nodes to which waiting actors are bound.
   for (const Placement::Line& line : core.placement().lines()) awaited.insert(line.affinity);
   for (const auto& [id, node] : core.nodes()) {
     const NodeSlots* slots = core.placement().node(id);
     if (node.phase == NodePhase::dead || slots == nullptr) continue;
     SeenNode seen{node.info.name, slots};
-    // One that has not come back yet, after a restart of the head, will take what waits.
+    // A node that has not yet reconnected after a restart of the head will still accept pending work.
     seen.is_open = core.accepts_work(node);
     if (!node.faults.empty()) seen.fault = node.faults.front().describe(node.info.name);
     bool is_free = slots->free() == slots->total();
-    seen.works = !is_free || awaited.count(node.info.name) != 0 || has_company(core, node, running);
+    seen.works = !is_free || awaited.count(node.info.name) != 0 || has_active_actors(core, node, running);
     seen.is_empty = is_free && core.placement().live(id) == 0;
     if (auto at = held.find(node.info.name); at != held.end()) seen.held = at->second;
     if (node.info.expires != 0) seen.time_left = node.info.expires - now - kPlacementMargin;
-    sight.nodes.push_back(std::move(seen));
+    snapshot.nodes.push_back(std::move(seen));
   }
-  QueueCapacity room(core);
-  add_gangs(core, room, sight.wishes);
-  add_actors(core, wakes, room, sight.wishes);
-  std::stable_sort(sight.wishes.begin(), sight.wishes.end(),
+  QueueCapacity capacity(core);
+  add_gangs(core, capacity, snapshot.wishes);
+  add_actors(core, wakes, capacity, snapshot.wishes);
+  std::stable_sort(snapshot.wishes.begin(), snapshot.wishes.end(),
                    [](const Wish& a, const Wish& b) { return size_of(a) > size_of(b); });
-  return sight;
+  return snapshot;
 }
 
 }  // namespace troupe::gcs

@@ -1,6 +1,6 @@
-// What the autoscaler sees of the cluster: who waits for nodes, and who needs those that are there.
+// The autoscaler's view of the cluster: the pending work, and the use of the existing nodes.
 //
-// Thread: the control thread. The sight points into the control store, and holds until its next event.
+// Thread: the control thread. The snapshot points into the control store, and is valid until its next event.
 #pragma once
 
 #include <cstdint>
@@ -12,9 +12,9 @@
 
 namespace troupe::gcs {
 
-// `held`: by a node's name, how many of its objects somebody holds; of others that is not known.
-// `wakes`: who sleeps wants a node too.
-FleetSnapshot look_at(const ControlStore& core, const std::map<std::string, std::uint64_t>& held,
-                      bool wakes = false, Time now = 0);
+// `held` has the number of referenced objects by node name, where that is known. With `wakes`, sleeping
+// actors also request a node.
+FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::string, std::uint64_t>& held,
+                                  bool wakes = false, Time now = 0);
 
 }  // namespace troupe::gcs

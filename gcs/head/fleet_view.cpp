@@ -1,4 +1,4 @@
-// What `troupe status` is told of the nodes that come and go.
+// Describes the autoscaled nodes for `troupe status`.
 #include <fmt/core.h>
 
 #include "gcs/head/fleet.h"
@@ -16,8 +16,8 @@ void Fleet::view(wire::FleetView::Builder to) const {
     instances[i].setName(text(from.name));
     instances[i].setType(text(from.type));
     instances[i].setEngine(text(from.engine));
-    bool comes = from.phase < InstancePhase::joined;
-    bool is_there = comes && head_.core().node_named(from.name);  // since the last look
+    bool is_starting = from.phase < InstancePhase::joined;
+    bool is_there = is_starting && head_.core().node_named(from.name);  // It has joined since the last poll.
     instances[i].setPhase(to_string(is_there ? InstancePhase::joined : from.phase));
     instances[i].setSinceUnix(from.since / 1000);
     std::string note = scaler_.describe(from);
@@ -41,8 +41,8 @@ void Fleet::view(wire::FleetView::Builder to) const {
   }
   std::vector<std::string> notes = scaler_.notes(head_.now());
   for (const auto& [name, engine] : engines_) {
-    if (!engine.trouble.empty())
-      notes.push_back(fmt::format("provider {} is not responding: {}", name, engine.trouble));
+    if (!engine.problem.empty())
+      notes.push_back(fmt::format("provider {} is not responding: {}", name, engine.problem));
   }
   auto list = to.initNotes(static_cast<unsigned>(notes.size()));
   for (unsigned i = 0; i < list.size(); ++i) list.set(i, text(notes[i]));

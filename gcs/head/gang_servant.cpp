@@ -1,4 +1,4 @@
-// Gangs, as a process's session offers them.
+// The session's calls for gangs.
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"

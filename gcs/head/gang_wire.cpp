@@ -1,4 +1,4 @@
-// Gangs between wire types and the control store's plain ones. Bundles that are alike travel once.
+// Converts gangs between wire types and the control store's types. Identical bundles are sent only once.
 #include "core/control/kj_error.h"
 #include "gcs/head/wire.h"
 #include "gcs/queue/bundle_bytes.h"
@@ -9,7 +9,7 @@ namespace {
 static_assert(static_cast<int>(wire::Strategy::STRICT_SPREAD) == static_cast<int>(Strategy::strict_spread));
 static_assert(static_cast<int>(wire::GangPhase::LEAVING) == static_cast<int>(GangPhase::leaving));
 
-constexpr std::size_t kMaxBundles = 100'000;  // read of a message: more is refused afterwards
+constexpr std::size_t kMaxBundles = 100'000;  // Reading stops here, and larger gangs are rejected later.
 
 }  // namespace
 

@@ -7,7 +7,7 @@
 namespace troupe::gcs {
 namespace {
 
-// Of an end that cannot be written down; the write that fails has taken 10 s by then.
+// Applies if the shutdown cannot be stored. The failed write has already taken 10 s by then.
 constexpr auto kStoreTimeout = 5 * kj::SECONDS;
 
 }  // namespace
@@ -38,7 +38,7 @@ void HeadShutdown::shut_down(kj::TimePoint until, bool forget) {
     kj::Timer& timer = head_.timer();
     if (timer.now() < until)
       return timer.afterDelay(1 * kj::SECONDS).then([this, until, forget] { shut_down(until, forget); });
-    // The store stays away. The next head finds records of nodes that do not come back.
+    // The store is still unavailable. The next head will find records of nodes that never reconnect.
     log(Level::warning, "shutting down the cluster while its store is unavailable");
     head_.peers().shut_down_all("the cluster was shut down");
     return farewell();
@@ -51,7 +51,7 @@ void HeadShutdown::shut_down(kj::TimePoint until, bool forget) {
 
 kj::Promise<void> HeadShutdown::farewell() {
   return head_.peers()
-      .farewells()
+      .shutdowns_delivered()
       .exclusiveJoin(head_.timer().afterDelay(2 * kj::SECONDS))
       .then([this]() -> kj::Promise<void> {
         if (Fleet* fleet = head_.fleet()) return fleet->end();

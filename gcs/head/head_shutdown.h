@@ -1,6 +1,6 @@
-// How a head ends: with its whole cluster, alone, or because another head has taken the store over.
+// Shuts a head down: with its whole cluster, alone, or because another head has taken over the store.
 //
-// Owner: HeadState. Thread: the control thread. Lifetime: that of its owner.
+// Owner: HeadState. Thread: the control thread.
 #pragma once
 
 #include <kj/async.h>
@@ -16,13 +16,13 @@ class HeadShutdown {
  public:
   explicit HeadShutdown(HeadState& head);
 
-  // Fulfilled when everybody was told; rejected when another head has the store.
+  // Resolves when all peers have been notified. It is rejected if another head has taken over the store.
   kj::Promise<void> reached() { return reached_.addBranch(); }
 
-  void with_cluster(bool forget);  // with a store that is away, after a while without it
+  void with_cluster(bool forget);  // Continues after a timeout if the store is unavailable.
   void alone();
   bool is_alone() const { return alone_; }
-  void if_fenced(const Result<void>& result);  // the store's answer to a write
+  void if_fenced(const Result<void>& result);  // `result` is that of a write to the store.
 
  private:
   void shut_down(kj::TimePoint until, bool forget);

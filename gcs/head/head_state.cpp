@@ -128,7 +128,7 @@ void HeadState::carry_out(Action action) {
   } else if (auto* end = std::get_if<EndJob>(&action.what)) {
     if (NodeOutbox* peer = peers_.command(end->node)) peer->end_job(end->job, end->order);
   } else if (auto* gone = std::get_if<NodeGone>(&action.what)) {
-    peers_.tell_loss(gone->node);
+    peers_.notify_node_lost(gone->node);
   } else if (auto* shutdown = std::get_if<ShutdownNode>(&action.what)) {
     peers_.shut_down(shutdown->node, shutdown->reason);
   } else if (auto* warning = std::get_if<Warn>(&action.what)) {
@@ -137,7 +137,7 @@ void HeadState::carry_out(Action action) {
     else
       apply_later(Ready{warning->process});
   } else if (auto* notify = std::get_if<Notify>(&action.what)) {
-    peers_.tell(notify->session, std::move(notify->state));
+    peers_.notify(notify->session, std::move(notify->state));
   } else if (auto* run = std::get_if<RunTask>(&action.what)) {
     send_order(*this, *run);
   } else if (auto* stop = std::get_if<StopTask>(&action.what)) {

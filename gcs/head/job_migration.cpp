@@ -11,26 +11,26 @@
 namespace troupe::gcs {
 
 kj::Promise<void> migrate_jobs(HeadState& head) {
-  const ActorRecord* record = head.core().actor(head.core().named(kLegacyKeeper));
+  const ActorRecord* record = head.core().actor(head.core().named(kLegacyManagerName));
   if (record == nullptr || record->spec->class_name != "troupe::jobs::JobKeeper" ||
       !head.options().read_legacy_jobs)
     return kj::READY_NOW;
-  ActorId keeper = record->spec->actor;
+  ActorId manager = record->spec->actor;
   auto pair = kj::newPromiseAndFulfiller<Result<std::vector<Entry>>>();
   auto done = std::make_shared<decltype(pair.fulfiller)>(kj::mv(pair.fulfiller));
   head.writable_store().read_journal(
-      std::to_string(keeper.value),
+      std::to_string(manager.value),
       [done](Result<std::vector<Entry>> journal) { (*done)->fulfill(std::move(journal)); });
-  return pair.promise.then([&head, keeper](const Result<std::vector<Entry>>& journal) {
+  return pair.promise.then([&head, manager](const Result<std::vector<Entry>>& journal) {
     if (!journal) kj::throwFatalException(kj_exception(journal.error()));
     auto jobs = head.options().read_legacy_jobs(*journal);
     if (!jobs)
       return log(Level::error,
                  fmt::format("cannot migrate the earlier release's jobs, which stay in the journal of "
                              "actor {}: {}",
-                             kLegacyKeeper, jobs.error().message));
+                             kLegacyManagerName, jobs.error().message));
     log(Level::info, fmt::format("migrating {} jobs of the earlier release", jobs->size()));
-    head.apply(ImportJobs{keeper, std::move(*jobs)});
+    head.apply(ImportJobs{manager, std::move(*jobs)});
   });
 }
 

@@ -9,9 +9,8 @@ namespace troupe::gcs {
 
 class HeadState;
 
-// Imports the table of that release's job keeper, if the store has one. It must resolve before nodes can
-// join. A table that cannot be read stays in the store, with a warning. It is rejected if the store is
-// unavailable.
+// Imports the table of that release's job manager, if the store has one. It must resolve before nodes can
+// join. An unreadable table stays in the store, with a warning. It is rejected if the store is unavailable.
 kj::Promise<void> migrate_jobs(HeadState& head);
 // That release's runners report the end of their command as telemetry. This removes and applies those
 // reports.

@@ -19,7 +19,7 @@ namespace troupe::gcs {
 namespace {
 
 constexpr std::size_t kMaxListedJobs = 20'000;
-constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;  // Of the commands in one reply.
+constexpr std::size_t kMaxListedBytes = std::size_t{16} << 20;  // For the commands in one reply.
 constexpr std::size_t kBytesPerWord = 16;  // The pointer and padding of a word in a message.
 constexpr auto kFirstJobPoll = 2 * kj::MILLISECONDS, kSlowestJobPoll = 50 * kj::MILLISECONDS;
 constexpr auto kNodeLogTimeout = 10 * kj::SECONDS;

@@ -1,4 +1,4 @@
-// The servers' calls that go to the observer (core/protocol/telemetry.capnp).
+// The head's calls that the observer handles (core/protocol/telemetry.capnp).
 #include "core/control/kj_error.h"
 #include "core/telemetry/wire.h"
 #include "gcs/head/job_migration.h"

@@ -1,8 +1,7 @@
-// The requests to the control store that await an answer. The answer to a change comes when that is durable
-// (turns.h).
+// The requests to the control store that await a reply. A change is answered once it is durable (turns.h).
 //
-// Owner: HeadState. Thread: the control thread. Lifetime: a request lives until it is answered; one whose
-// asker has gone is answered into the void. Errors are rejections (kj_exception).
+// Owner: HeadState. Thread: the control thread. A request lives until its reply, which is discarded if the
+// caller has disconnected. Errors are rejections (kj_exception).
 #pragma once
 
 #include <kj/async.h>
@@ -17,8 +16,8 @@ namespace troupe::gcs {
 
 class HeadState;
 
-// What a head that no longer owns the store tells its clients: to them as if the connection broke, so that
-// they ask the same of the next head.
+// The error of a head that no longer owns the store. Clients treat it as a disconnect, and so retry their
+// requests with the next head.
 kj::Exception replaced_head(const Store& store);
 
 class PendingRequests {
@@ -29,11 +28,11 @@ class PendingRequests {
     RequestId request;
     kj::Promise<kj::Own<Answer>> answer;
   };
-  // `at_once` runs with the answer, before anything that follows from it is sent; not with an Error.
+  // `at_once` runs on a successful reply, before any resulting message is sent.
   Begun begin(kj::Function<void(const Answer&)> at_once);
 
   void answer(RequestId request, Answer answer);
-  // The change may or may not survive; what only the asker could have used is taken back.
+  // The change may or may not persist. Effects that only the caller could have used are rolled back.
   void refuse(Reply reply, const Error& error);
   void forget_all() { asks_.clear(); }
 

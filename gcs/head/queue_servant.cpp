@@ -1,4 +1,4 @@
-// Queues, and nodes that are to be empty, as operators see them.
+// The operators' calls for queues and for draining nodes.
 #include <fmt/format.h>
 
 #include "core/control/kj_error.h"
@@ -13,7 +13,7 @@ namespace {
 constexpr auto kDrainPollInterval = 50 * kj::MILLISECONDS;
 constexpr std::size_t kMaxWaitingJobsShown = 100;
 
-// When nothing runs there any more, or that time has come.
+// Resolves when the node is empty, or at the time `end`.
 kj::Promise<void> when_empty(const std::weak_ptr<HeadState>& weak, NodeId node, kj::TimePoint end) {
   auto head = weak.lock();
   if (!head || head->core().placement().live(node) == 0 || head->timer().now() >= end) return kj::READY_NOW;

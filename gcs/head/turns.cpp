@@ -12,7 +12,7 @@
 namespace troupe::gcs {
 namespace {
 
-// A little more than a lease lives (RedisLease::kLife): until then no standby takes over.
+// Slightly longer than a lease (RedisLease::kLife), during which no standby takes over.
 constexpr auto kSure = 2 * kj::SECONDS;
 
 FaultPoint write_lost("head.store.lose_request"), write_answer_lost("head.store.lose_reply");
@@ -49,8 +49,8 @@ void Turns::take(Actions& actions) {
 
 void Turns::write_batch() {
   if (writing_) return;
-  // Acknowledgements and commands with nothing left to write go to the store all the same: only it knows
-  // whether another head has taken over.
+  // Even a turn without changes writes to the store before its replies and commands are sent, because only
+  // the store knows whether another head has taken over.
   if (dirty_.empty() && waiting_.empty()) return;
   writing_ = true;
   std::vector<Key> keys(dirty_.begin(), dirty_.end());
@@ -81,7 +81,7 @@ Batch Turns::encode_changes(const std::vector<Key>& keys) {
   for (const auto& [table, id] : keys) {
     batch.push_back(encode(core_, table, id));
     if (table != Table::actors) continue;
-    // A durable actor's journal in the store goes with its life, though its record may be forgotten already.
+    // A durable actor's journal is deleted when the actor is dead, even if its record was already removed.
     const ActorRecord* actor = core_.actor({id});
     bool dead = actor == nullptr || actor->phase == ActorPhase::dead;
     if (actor != nullptr && journal_in_store(*actor)) journals_.insert({id});
@@ -101,7 +101,7 @@ void Turns::written(Turn turn, const std::vector<Key>& keys, const Result<void>&
     return;
   }
   for (const auto& [table, id] : keys) {
-    // One that was forgotten meanwhile goes with the next batch.
+    // If the record was removed in the meantime, the next batch deletes the journal.
     if (table == Table::actors && core_.actor({id}) == nullptr && dirty_.count({table, id}) == 0)
       journals_.erase({id});
   }
@@ -110,7 +110,7 @@ void Turns::written(Turn turn, const std::vector<Key>& keys, const Result<void>&
   head_.schedule();
 }
 
-// What waited for that turn.
+// Executes the actions that waited for this turn.
 void Turns::release(Turn turn, const Result<void>& result) {
   std::deque<Action> due;
   std::deque<Action> rest;
@@ -125,11 +125,11 @@ void Turns::release(Turn turn, const Result<void>& result) {
     if (result) {
       head_.carry_out(std::move(action));
     } else if (reply != nullptr) {
-      // Of a head that was replaced, its successor may still do it: "cancelled" would tell that nobody will.
+      // The successor of a replaced head may still apply the change, so "cancelled" would be wrong.
       head_.refuse(std::move(*reply),
                    store_.fenced() ? Error(ErrorKind::unavailable, result.error().message) : result.error());
     } else {
-      action.after = turn_;  // an obligation: with the next batch that is durable
+      action.after = turn_;  // The action is required, so it waits for the next durable batch.
       kept.push_back(std::move(action));
     }
   }
@@ -146,7 +146,7 @@ void Turns::write_again(const std::vector<Key>& keys) {
   }
   for (const Key& key : keys) dirty_.insert(key);
   if (store_.fenced()) return;
-  // `writing_` stays set: the next attempt, with all that came meanwhile, after a pause.
+  // `writing_` stays set. The retry follows after a delay, and includes all newer changes.
   head_.background(head_.timer().afterDelay(head_.options().retry).then([this] {
     writing_ = false;
     head_.schedule();
@@ -164,7 +164,7 @@ bool Turns::sure() const {
   return head_.options().ownership_check == 0 * kj::SECONDS || head_.timer().now() - confirmed_ < kSure;
 }
 
-// A head that writes nothing would not find out that it was replaced.
+// An idle head must poll the store to detect that it was replaced.
 kj::Promise<void> Turns::watch_ownership() {
   return head_.timer().afterDelay(head_.options().ownership_check).then([this] {
     if (!writing_) {

@@ -1,9 +1,9 @@
-// The order between the store and the world: what changes in one turn of the loop becomes one batch in the
-// store, and what follows from it (answers, commands, news) waits until that batch is durable.
+// Orders external effects after writes to the store. The changes of one turn of the event loop form one
+// batch, and the resulting replies, commands and notifications wait until that batch is durable.
 //
-// Owner: HeadState, which carries out what is due. Thread: the control thread. Lifetime: that of its owner;
-// the store may answer later, and is not heard. A batch that fails is written again, with all that came
-// meanwhile; who asked for its changes is refused, and commands wait for the next.
+// Owner: HeadState, which executes the due actions. Thread: the control thread. Responses of the store after
+// destruction are ignored. A failed batch is retried together with all newer changes. Its requests are
+// rejected, and its commands wait for the retry.
 #pragma once
 
 #include <kj/async.h>
@@ -25,15 +25,15 @@ class Turns {
  public:
   Turns(HeadState& head, ControlStore& core, Store& store);
 
-  void begin();                 // the core has what the store had
-  void take(Actions& actions);  // carries out what needs no batch, or has it
-  void write_batch();           // ends the turn, unless the batch of an earlier one is being written
+  void begin();                 // Call it once the control store is restored.
+  void take(Actions& actions);  // Executes the actions that need not wait for a batch.
+  void write_batch();           // Ends the turn, unless an earlier batch is in flight.
 
   bool nothing_waits() const { return waiting_.empty(); }
   std::size_t waiting_replies() const { return waiting_replies_; }
-  bool loss_waits(NodeId node) const;  // to be told, as it is not durable yet
-  // That no other head has taken over, as far as the store has lately confirmed. One that is cut off from a
-  // shared store must not keep the nodes that another one waits for.
+  bool loss_waits(NodeId node) const;  // The node's loss is not durable yet.
+  // Returns whether the store has recently confirmed that no other head has taken over. A head that is cut
+  // off from a shared store must not keep the nodes for which another head is waiting.
   bool sure() const;
 
  private:
@@ -48,14 +48,14 @@ class Turns {
   HeadState& head_;
   ControlStore& core_;
   Store& store_;
-  Turn turn_ = 1;  // what changes now belongs to it
+  Turn turn_ = 1;  // The turn to which new changes belong.
   Turn durable_ = 0;
   bool writing_ = false;
   std::set<Key> dirty_;
-  std::deque<Action> waiting_;  // for a batch, in order
+  std::deque<Action> waiting_;  // The actions that wait for a batch, in order.
   std::size_t waiting_replies_ = 0;
-  std::set<ActorId> journals_;  // in the store, of actors that have a record or had one when it last wrote
-  kj::TimePoint confirmed_ = kj::origin<kj::TimePoint>();  // when what the store confirmed last was sent
+  std::set<ActorId> journals_;  // The stored journals of actors that have a record, or had one at last write.
+  kj::TimePoint confirmed_ = kj::origin<kj::TimePoint>();  // When the last confirmed write was sent.
 };
 
 }  // namespace troupe::gcs

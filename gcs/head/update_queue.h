@@ -1,5 +1,5 @@
-// News of actors that wait to be told, one of each: newer takes the place of older, where that stood. All
-// takes constant time, however many wait: a program may spawn a million actors at once.
+// A queue of pending actor updates with one entry per actor: a newer update replaces the older one in place.
+// All operations take constant time, because a program may spawn a million actors at once.
 //
 // A pure value. Owner: ClientOutbox. `State` has the member `actor`.
 #pragma once
@@ -26,7 +26,7 @@ class UpdateQueue {
     else
       states_[at->second - taken_] = std::move(state);
   }
-  // The oldest; there is one.
+  // Removes and returns the oldest update. The queue must not be empty.
   State take() {
     State state = std::move(states_.front());
     states_.pop_front();
@@ -37,7 +37,7 @@ class UpdateQueue {
 
  private:
   std::deque<State> states_;
-  std::unordered_map<ActorId, std::uint64_t> place_;  // counted from the first that was ever added
+  std::unordered_map<ActorId, std::uint64_t> place_;  // Counted from the first entry that was ever added.
   std::uint64_t taken_ = 0;
 };
 

@@ -1,4 +1,4 @@
-// The life of a batch job's running attempt: its tasks, its nodes, and what follows from its end.
+// The life cycle of a batch job's running attempt: its tasks, its nodes, and the effects of its end.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -259,8 +259,8 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
   job.state = JobState::waiting;
   job.note = fmt::format("attempt {}: {}", attempt.number, how);
   save(JobRecordKind::job, job.id);
-  effects_.emplace_back(JobNews{job.id, true, !is_eviction(attempt.cause), job.note,
-                                attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node});
+  effects_.emplace_back(JobUpdate{job.id, true, !is_eviction(attempt.cause), job.note,
+                                  attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node});
   make_ready(job, now);
   admit(submissions_.at(job.submission));
 }

@@ -1,5 +1,5 @@
-// Tells a broken node from broken jobs. A node is at fault if several submissions have failed only there, and
-// have then succeeded elsewhere, while nothing succeeded on it.
+// Distinguishes a broken node from broken jobs. A node is at fault if several submissions have failed only
+// there, and have then succeeded elsewhere, while nothing succeeded on it.
 //
 // It is pure, and is not stored. The control store owns it, and only the control thread uses it.
 #pragma once

@@ -1,4 +1,4 @@
-// The questions that the job table answers.
+// The queries of the job table.
 #include <fmt/core.h>
 
 #include <algorithm>

@@ -210,7 +210,7 @@ void JobTable::finish(BatchJob& job, JobState state, std::string note, Time now)
   finished_.push_back(job.id);
   save(JobRecordKind::job, job.id);
   for (JobId shortened : tails_.finish(job.id)) save(JobRecordKind::output, shortened);
-  JobNews update{job.id, false, state == JobState::failed && !job.was_killed, name_of(state), ""};
+  JobUpdate update{job.id, false, state == JobState::failed && !job.was_killed, name_of(state), ""};
   if (!job.note.empty()) update.cause += ": " + job.note;
   if (!job.history.empty()) {
     const JobAttempt& attempt = job.history.back();

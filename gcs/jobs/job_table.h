@@ -49,13 +49,13 @@ struct DropUpload {
   std::string owner;
 };
 // A job has finished, or an attempt has ended and another will follow.
-struct JobNews {
+struct JobUpdate {
   JobId job;
   bool restarts = false, failed = false;
   std::string cause, node;
 };
 using JobEffect =
-    std::variant<SaveJobRecord, ReserveGang, ReleaseGang, RunTask, StopTask, DropUpload, JobNews>;
+    std::variant<SaveJobRecord, ReserveGang, ReleaseGang, RunTask, StopTask, DropUpload, JobUpdate>;
 
 struct StoredJobs {
   std::vector<Submission> submissions;

@@ -7,7 +7,7 @@
 
 namespace troupe::gcs {
 
-inline constexpr const char* kLegacyKeeper = "troupe.jobs";
+inline constexpr const char* kLegacyManagerName = "troupe.jobs";
 inline std::string legacy_runner_name(JobId job) { return "troupe.job/" + to_string(job); }
 
 struct LegacyJob {

@@ -11,8 +11,8 @@ constexpr std::uint32_t kMaxTailAttempts = 50;
 std::size_t shorten(std::vector<LogTail>& tails, std::size_t limit) {
   std::size_t kept = 0;
   for (LogTail& tail : tails) {
-    if (std::size_t room = limit - kept; tail.bytes.size() > room)
-      tail.bytes = tail.bytes.substr(tail.bytes.size() - room);
+    if (std::size_t remaining = limit - kept; tail.bytes.size() > remaining)
+      tail.bytes = tail.bytes.substr(tail.bytes.size() - remaining);
     kept += tail.bytes.size();
   }
   return kept;

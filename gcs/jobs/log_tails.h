@@ -15,7 +15,7 @@ namespace troupe::gcs {
 
 struct LogTail {
   std::uint32_t attempt = 0, rank = 0;
-  std::uint64_t size = 0;  // Of the whole log.
+  std::uint64_t size = 0;  // The size of the whole log.
   std::string bytes;       // They end at `size`.
 };
 

@@ -81,7 +81,7 @@ struct BatchJob {
   std::vector<TaskPlace> places;
   std::uint16_t port = 0;
   bool backfilled = false;
-  Time grace = 0;  // Of an attempt that is being stopped.
+  Time grace = 0;  // The grace period of an attempt that is being stopped.
   ActorId runner;  // If it is set, this actor of release 0.2 runs the attempt instead of a node agent.
   std::uint32_t runner_incarnation = 0;
 

@@ -1,4 +1,4 @@
-// A page of actors, found in the head's own table: a list of all is never made. Pure.
+// Returns a page of actors directly from the head's table, without building a list of all actors. Pure.
 #pragma once
 
 #include "gcs/observer/observer.h"
@@ -10,8 +10,8 @@ struct FoundActors {
   std::size_t total = 0;
 };
 
-// Keys: name, class, phase, job, node, pid, restarts, cpu, memory, actor. Without one: those that wait, those
-// that live, the dead.
+// The sort keys are name, class, phase, job, node, pid, restarts, cpu, memory and actor. The default order is
+// pending, then live, then dead actors.
 FoundActors find_actors(const ControlStore& core, const Observer& observer, const Query& wanted,
                         const Visibility& visibility = {});
 

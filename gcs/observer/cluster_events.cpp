@@ -1,4 +1,4 @@
-// The observer's events: read off what the control store writes and ends.
+// Derives the observer's events from the control store's changes.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -10,20 +10,20 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kLongestWords = 1000, kMaxCauses = 8, kMaxWatched = 10'000, kMaxLoops = 20;
-constexpr std::uint32_t kLoop = 3;  // failures in a row
-constexpr Time kLoopIsTold = 60'000;
+constexpr std::size_t kMaxTextBytes = 1000, kMaxCauses = 8, kMaxWatched = 10'000, kMaxLoops = 20;
+constexpr std::uint32_t kLoop = 3;  // This many consecutive failures are a crash loop.
+constexpr Time kCrashLoopAlertDuration = 60'000;
 constexpr std::int64_t kNsOfMs = 1'000'000;
 
 std::string variable_of(const JobInfo& job, const std::string& name) {
   for (const std::string& entry : job.environment)
-    if (entry.starts_with(name + "=")) return entry.substr(name.size() + 1, kLongestWords);
+    if (entry.starts_with(name + "=")) return entry.substr(name.size() + 1, kMaxTextBytes);
   return {};
 }
 
 std::string title_of(const ActorRecord& actor) {
   return "actor " + to_string(actor.spec->actor) + " (" + actor.spec->class_name +
-         (actor.spec->name.empty() ? "" : " " + actor.spec->name.substr(0, kLongestWords)) + ")";
+         (actor.spec->name.empty() ? "" : " " + actor.spec->name.substr(0, kMaxTextBytes)) + ")";
 }
 
 }  // namespace
@@ -47,11 +47,11 @@ std::string command_of(const ControlStore& core, JobId id) {
   return command_text(words);
 }
 
-void Observer::tell(ClusterEvent event) {
+void Observer::record_event(ClusterEvent event) {
   event.user = user_of(core_, {event.job});
   if (const std::string* owner = core_.owner_of({event.job})) event.owner = *owner;
   event.command = command_of(core_, {event.job});
-  for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kLongestWords));
+  for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kMaxTextBytes));
   std::string line = events_.add(event),
               why = event.causes.empty() ? "" : ": " + event.causes[0].substr(0, event.causes[0].find('\n'));
   file_.add(line);
@@ -64,7 +64,7 @@ void Observer::tell(ClusterEvent event) {
                     event.causes.empty() ? "" : event.causes[0], event.time * kNsOfMs}});
 }
 
-void Observer::look_at_faults(const NodeRecord& node, SeenNode& seen, Time now) {
+void Observer::check_faults(const NodeRecord& node, SeenNode& seen, Time now) {
   const std::string& name = node.info.name;
   for (const NodeFault& fault : node.faults) {
     auto is_same = [&](const NodeFault& other) {
@@ -73,23 +73,23 @@ void Observer::look_at_faults(const NodeRecord& node, SeenNode& seen, Time now) 
     if (std::any_of(seen.faults.begin(), seen.faults.end(), is_same)) continue;
     count("troupe_node_faults_total", "Faults that took a node or a GPU out of service.",
           {{"cause", fault.cause}});
-    tell({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name});
+    record_event({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name});
   }
-  std::set<std::int32_t> told;
-  for (const NodeFault& fault : node.faults) told.insert(fault.gpu);
+  std::set<std::int32_t> reported;
+  for (const NodeFault& fault : node.faults) reported.insert(fault.gpu);
   for (const NodeFault& fault : seen.faults) {
-    if (told.insert(fault.gpu).second)
-      tell({now, "node", fault.subject(name), "is back in service", false, {}, name});
+    if (reported.insert(fault.gpu).second)
+      record_event({now, "node", fault.subject(name), "is back in service", false, {}, name});
   }
   seen.faults = node.faults;
 }
 
-void Observer::look_at(NodeId id, Time now) {
+void Observer::check_changes(NodeId id, Time now) {
   const NodeRecord* node = core_.node(id);
   if (node != nullptr && node->phase != NodePhase::dead) {
     if (nodes_.try_emplace(id).second)
-      tell({now, "node", "node " + node->info.name, "has joined", false, {}, node->info.name});
-    look_at_faults(*node, nodes_.at(id), now);
+      record_event({now, "node", "node " + node->info.name, "has joined", false, {}, node->info.name});
+    check_faults(*node, nodes_.at(id), now);
     return;
   }
   auto seen = nodes_.extract(id);
@@ -99,31 +99,31 @@ void Observer::look_at(NodeId id, Time now) {
   if (node == nullptr) return;
   bool failed = node->end_cause == EndCause::lost && !seen.mapped().leaves;
   if (failed) count("troupe_nodes_lost_total", "Nodes that were lost unexpectedly.");
-  tell({now,
-        "node",
-        "node " + node->info.name,
-        failed ? "is lost" : "has left",
-        failed,
-        {node->reason},
-        node->info.name});
+  record_event({now,
+                "node",
+                "node " + node->info.name,
+                failed ? "is lost" : "has left",
+                failed,
+                {node->reason},
+                node->info.name});
 }
 
-void Observer::look_at(JobId id, Time now) {
+void Observer::check_changes(JobId id, Time now) {
   const JobRecord* job = core_.job(id);
   if (job != nullptr && !job->ended) {
     if (running_.insert(id).second && variable_of(job->info, "TROUPE_TIMELINE") == "1") recorded_.insert(id);
   } else if (running_.erase(id) > 0 && job != nullptr) {
     bool failed = job->end_cause == EndCause::lost;
-    tell({now,
-          "job",
-          "job " + to_string(id),
-          failed          ? "has failed"
-          : job->live > 0 ? "goes on detached"  // wording: a stored value
-                          : "has ended",
-          failed,
-          {job->reason},
-          "",
-          id.value});
+    record_event({now,
+                  "job",
+                  "job " + to_string(id),
+                  failed          ? "has failed"
+                  : job->live > 0 ? "goes on detached"  // wording: a stored value
+                                  : "has ended",
+                  failed,
+                  {job->reason},
+                  "",
+                  id.value});
   }
 }
 
@@ -131,7 +131,7 @@ void Observer::ended(const IncarnationOver& over, Time now) {
   unplaced_.erase(over.actor);
   if (over.final) looping_.erase(over.actor);
   const ActorRecord* actor = core_.actor(over.actor);
-  if (actor == nullptr || !over.why) return;  // a program; or one of so many that it is forgotten already
+  if (actor == nullptr || !over.why) return;  // It is a driver, or its record was already removed.
   bool failed = over.why->kind != ErrorKind::cancelled && !core_.ending();
   if (!over.final)
     count("troupe_actor_restarts_total", "Actor restarts.", {{"class", actor->spec->class_name}});
@@ -141,11 +141,11 @@ void Observer::ended(const IncarnationOver& over, Time now) {
   if (failed && !over.final && actor->history.strikes >= kLoop &&
       (looping_.size() < kMaxLoops || looping_.contains(over.actor)))
     looping_[over.actor] = {
-        now + kLoopIsTold,
+        now + kCrashLoopAlertDuration,
         fmt::format("{} is in a restart loop after {} consecutive failures: {}", title_of(*actor),
                     actor->history.strikes,
-                    over.why->message.substr(0, std::min(kLongestWords, over.why->message.find('\n'))))};
-  if (!events_.has_room(actor->job.value, failed)) return;
+                    over.why->message.substr(0, std::min(kMaxTextBytes, over.why->message.find('\n'))))};
+  if (!events_.admit(actor->job.value, failed)) return;
   ClusterEvent event{now, "actor", title_of(*actor),
                      !over.final ? "restarts"
                      : failed    ? "has failed"
@@ -154,35 +154,35 @@ void Observer::ended(const IncarnationOver& over, Time now) {
   event.job = actor->job.value;
   for (const Error* why = over.why.get(); why != nullptr && event.causes.size() < kMaxCauses;
        why = why->cause.get())
-    event.causes.push_back(why->message.substr(0, kLongestWords));
+    event.causes.push_back(why->message.substr(0, kMaxTextBytes));
   if (const NodeRecord* node = core_.node(over.why->node ? over.why->node : actor->history.suspect))
     event.node = node->info.name;
-  tell(std::move(event));
+  record_event(std::move(event));
 }
 
 void Observer::applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now) {
-  auto each = [&](Table table, auto look) {
+  auto each = [&](Table table, auto visit) {
     for (const Action& action : actions)
       if (const auto* change = std::get_if<Persist>(&action.what);
           change != nullptr && change->table == table)
-        look(change->id);
+        visit(change->id);
   };
-  each(Table::nodes, [&](std::uint64_t id) { look_at(NodeId{*due_[0].insert(id).first}, now); });
-  each(Table::jobs, [&](std::uint64_t id) { look_at(JobId{*due_[1].insert(id).first}, now); });
+  each(Table::nodes, [&](std::uint64_t id) { check_changes(NodeId{*due_[0].insert(id).first}, now); });
+  each(Table::jobs, [&](std::uint64_t id) { check_changes(JobId{*due_[1].insert(id).first}, now); });
   for (const IncarnationOver& one : over) ended(one, now);
   for (const Action& action : actions) {
-    const auto* update = std::get_if<JobNews>(&action.what);
+    const auto* update = std::get_if<JobUpdate>(&action.what);
     if (update == nullptr) continue;
     if (update->failed) count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
     const char* what = update->restarts ? "restarts" : update->failed ? "has failed" : "has ended";
-    tell({now,
-          "job",
-          "job " + to_string(update->job),
-          what,
-          update->failed,
-          {update->cause},
-          update->node,
-          update->job.value});
+    record_event({now,
+                  "job",
+                  "job " + to_string(update->job),
+                  what,
+                  update->failed,
+                  {update->cause},
+                  update->node,
+                  update->job.value});
   }
   if (recorded_.empty() && now >= record_until_) return;
   each(Table::actors, [&](std::uint64_t id) {

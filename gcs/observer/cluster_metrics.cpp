@@ -1,5 +1,4 @@
-// What the observer reads off the head's tables. Names and units are promises: users' dashboards stand on
-// them.
+// Derives metrics from the head's tables. Their names and units are stable, as users' dashboards use them.
 #include <algorithm>
 
 #include "core/telemetry/series.h"
@@ -10,7 +9,7 @@ namespace {
 
 constexpr Time kCostRetention = 3'600'000;  // After a batch job has finished.
 
-// Of the resource of which it takes most.
+// Returns the share of the dominant resource.
 double part_of(const Resources& wanted, const Resources& total) {
   double out = 0;
   for (const auto& [name, units] : wanted.all())
@@ -26,7 +25,7 @@ void Observer::add_costs(Time passed) {
     bool is_recent = batch != nullptr && (!batch->is_finished() || ticked_ - batch->ended < kCostRetention);
     return core_.job(one.first) == nullptr && !is_recent;
   });
-  std::map<std::string, std::pair<const Resources*, double>> priced;  // by name; what all of it has cost
+  std::map<std::string, std::pair<const Resources*, double>> priced;  // Each node's total cost, by name.
   for (const auto& [id, seen] : nodes_) {
     const NodeRecord* node = core_.node(id);
     if (seen.price <= 0 || node == nullptr) continue;

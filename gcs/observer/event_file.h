@@ -1,6 +1,6 @@
-// The events as a log file, a line of JSON each, from which the next head on this state begins.
+// Persists the events as JSON lines, from which the next head with the same state restores them.
 //
-// Owner: the observer. Thread: the control thread. A disk that is full loses lines, and nothing else.
+// Owner: the observer. Thread: the control thread. A full disk only loses lines.
 #pragma once
 
 #include <fstream>
@@ -12,11 +12,11 @@ namespace troupe::gcs {
 
 class EventFile {
  public:
-  EventFile(std::string path, EventLog& log);  // restores it
-  void add(const std::string& line);           // one that the log has just kept
+  EventFile(std::string path, EventLog& log);  // Restores `log` from the file.
+  void add(const std::string& line);           // Appends a line that was just added to the log.
 
  private:
-  void write_anew();
+  void rewrite();
 
   std::string path_;
   const EventLog& log_;

@@ -11,7 +11,7 @@ namespace troupe::gcs {
 NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ClusterEvent, time, kind, who, what, failed, causes, node, job, user,
                                    command, others)
 
-bool EventLog::has_room(std::uint64_t job, bool failed) {
+bool EventLog::admit(std::uint64_t job, bool failed) {
   auto flood = floods_.find({job, failed});
   if (flood != floods_.end()) ++flood->second.others;
   return flood == floods_.end();
@@ -47,7 +47,7 @@ void EventLog::restore(const std::string& line) try {
   event.owner = all.value("owner", "");
   keep(event);
 } catch (const nlohmann::json::exception&) {
-  return;  // its head was killed while it wrote
+  return;  // The head was killed while it wrote this line.
 }
 
 std::vector<const EventLog::Entry*> EventLog::in_order() const {

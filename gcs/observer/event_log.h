@@ -1,7 +1,7 @@
-// Ends and restarts of jobs, actors and nodes: the last failures, and apart from them the last others, so
-// that a busy night does not push out what went wrong. Of a flood of equal ones one stands for all.
+// The recent exits and restarts of jobs, actors and nodes. Failures are kept separately, so that routine
+// events do not evict them. A burst of similar events is coalesced into one.
 //
-// Pure. An event in JSON has the fields of Happening, and "format": 1.
+// Pure. An event in JSON has the fields of ClusterEvent, and "format": 1.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +19,15 @@ struct ClusterEvent {
   std::string kind;       // job, actor, node
   std::string who, what;  // "actor 3.1 (Trainer)", "restarts"
   bool failed = false;
-  std::vector<std::string> causes;  // each because of the next
+  std::vector<std::string> causes;  // Each is caused by the next.
   std::string node;
   std::uint64_t job = 0;
   std::string user, command;
-  std::uint64_t others = 0;  // of the same job in the same second, which have no line
+  std::uint64_t others = 0;  // The coalesced events of the same job in the same second.
   std::string owner = {};    // The JSON omits it if it is empty.
 };
 
-// As wire::Search.
+// Mirrors wire::Search.
 struct Query {
   std::string words, state, node, sort;
   std::uint64_t job = 0;
@@ -37,17 +37,17 @@ struct Query {
 
 class EventLog {
  public:
-  static constexpr std::size_t kKept = 5000, kEachSecond = 100;  // of both kinds each
+  static constexpr std::size_t kKept = 5000, kEachSecond = 100;  // Each applies to both kinds separately.
 
-  // False: it was counted with another one of this second, and is not to be added.
-  bool has_room(std::uint64_t job, bool failed);
-  std::string add(const ClusterEvent& event);  // its line; empty: that comes at the second's end
-  std::vector<std::string> end_second();       // the lines of those that stand for others
-  void restore(const std::string& line);       // one that cannot be read is passed over
+  // Returns false if the event was coalesced with another of this second, and must not be added.
+  bool admit(std::uint64_t job, bool failed);
+  std::string add(const ClusterEvent& event);  // Returns its line, or "" if end_second() will.
+  std::vector<std::string> end_second();       // Returns the lines of coalesced events.
+  void restore(const std::string& line);       // Skips an unreadable line.
 
-  // {"total": 12, "rows": […]}, the newest first. States: "failed".
+  // Returns {"total": 12, "rows": […]}, with the newest first. The only state filter is "failed".
   std::string find(const Query& wanted, const Visibility& visibility = {}) const;
-  std::vector<std::string> lines() const;  // all
+  std::vector<std::string> lines() const;
 
  private:
   struct Entry {
@@ -60,7 +60,7 @@ class EventLog {
   std::string keep(const ClusterEvent& event);
   std::vector<const Entry*> in_order() const;
 
-  std::deque<Entry> kept_[2];  // by `failed`
+  std::deque<Entry> kept_[2];  // Indexed by `failed`.
   std::size_t this_second_[2] = {};
   std::map<std::pair<std::uint64_t, bool>, ClusterEvent> floods_;
   std::uint64_t number_ = 0;

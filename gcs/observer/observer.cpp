@@ -10,7 +10,7 @@ namespace {
 
 constexpr Time kSlowWrite = 500, kWritesCount = 60'000;
 constexpr std::size_t kSlowWrites = 3;
-constexpr Time kLastSlices = 5'000;  // may come after a job's end
+constexpr Time kLastSlices = 5'000;  // Slices may arrive this long after a job's end.
 
 }  // namespace
 
@@ -21,7 +21,7 @@ Observer::Observer(const ControlStore& core, const std::string& events_file, Tim
       ticked_(now) {
   for (const auto& [id, node] : core.nodes())
     if (node.phase != NodePhase::dead) nodes_[id].faults = node.faults;
-  for (const auto& [id, job] : core.jobs()) look_at(id, now);
+  for (const auto& [id, job] : core.jobs()) check_changes(id, now);
 }
 
 void Observer::count(const char* name, const char* help, const telemetry::Labels& labels) {
@@ -45,14 +45,14 @@ Time Observer::report(ProcessId from, const Author& author, telemetry::Report up
   const NodeRecord* node = core_.node(process->node);
   std::string where = node != nullptr ? node->info.name : "";
   for (const auto& ending : update.endings)
-    tell({now,
-          "job",
-          ending.what,
-          ending.failed ? "has failed" : "has ended",
-          ending.failed,
-          {ending.why},
-          where,
-          process->job.value});
+    record_event({now,
+                  "job",
+                  ending.what,
+                  ending.failed ? "has failed" : "has ended",
+                  ending.failed,
+                  {ending.why},
+                  where,
+                  process->job.value});
   if (!update.slices.empty()) {
     const ActorRecord* actor = process->light ? nullptr : process->hosted.first();
     std::string what =
@@ -95,9 +95,9 @@ void Observer::store_took(Time time, Time now) {
 }
 
 void Observer::tick(Time now) {
-  // A record is written once in a turn, also when it begins and ends in that.
-  for (std::uint64_t id : std::exchange(due_[0], {})) look_at(NodeId{id}, now);
-  for (std::uint64_t id : std::exchange(due_[1], {})) look_at(JobId{id}, now);
+  // A record is written only once per turn, even if it is created and finished in that turn.
+  for (std::uint64_t id : std::exchange(due_[0], {})) check_changes(NodeId{id}, now);
+  for (std::uint64_t id : std::exchange(due_[1], {})) check_changes(JobId{id}, now);
   for (const std::string& line : events_.end_second()) file_.add(line);
   std::erase_if(looping_, [&](const auto& one) { return one.second.first <= now; });
   std::erase_if(recorded_, [&](JobId id) {

@@ -1,8 +1,7 @@
-// What the head knows for people rather than for its decisions: metrics, events, notes, alarms, the timeline,
-// costs. It reads the control store and never changes it; nothing of it is in the store, and nothing waits
-// for it.
+// The head's monitoring data: metrics, events, notes, alerts, the timeline and costs. It only reads the
+// control store. Its data is not in the store, and no decision of the head depends on it.
 //
-// Owner: HeadState. Thread: the control thread. Pure but for the head's log and the file of events.
+// Owner: HeadState. Thread: the control thread. It is pure, except for the head's log and the event file.
 #pragma once
 
 #include <map>
@@ -23,24 +22,24 @@ std::string command_of(const ControlStore& core, JobId id);
 
 class Observer {
  public:
-  // `core` has been restored, and outlives it.
+  // `core` must be restored, and must outlive this object.
   Observer(const ControlStore& core, const std::string& events_file, Time now);
 
-  // cluster_events.cpp. After each event: what it has brought.
+  // cluster_events.cpp. Call applied() with the results of each event of the control store.
   void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);
   void alive(ActorId actor, Time now);
 
-  // observer.cpp. Both say for how long a timeline is wanted.
+  // observer.cpp. Both return for how long the sender should record a timeline.
   Time report(ProcessId from, const Author& author, telemetry::Report update, Time now);
   Time report(NodeId from, telemetry::Report update, Time now);
-  bool session_gone(ProcessId process);  // true: it had said that it ends
+  bool session_gone(ProcessId process);  // Returns whether the process had announced its exit.
   void store_took(Time time, Time now);
-  void tick(Time now);  // each second
+  void tick(Time now);  // Call it once a second.
   void record_until(Time end) { record_until_ = end; }
 
   std::multimap<std::string, std::string> alarms(Time now,
-                                                 const Visibility& visibility = {}) const;  // words by cause
-  telemetry::Use use_of(const ActorRecord& actor) const;                                    // its process's
+                                                 const Visibility& visibility = {}) const;  // Text by cause.
+  telemetry::Use use_of(const ActorRecord& actor) const;  // Returns the usage of its process.
   double cost_of(JobId job) const;
   std::string metrics(Time now, bool is_store_ready) const;  // cluster_metrics.cpp
   std::string overview(Time now) const;                      // Returns the JSON that overview.cpp describes.
@@ -62,14 +61,14 @@ class Observer {
   };
   Utilization utilization(Time now) const;  // overview.cpp
   void record_utilization(Time now);
-  void look_at_faults(const NodeRecord& node, SeenNode& seen, Time now);
-  static std::uint64_t source_of(NodeId node) { return ~node.value; }  // no process has that number
+  void check_faults(const NodeRecord& node, SeenNode& seen, Time now);
+  static std::uint64_t source_of(NodeId node) { return ~node.value; }  // It is not a process ID.
   Time take(std::uint64_t source, const Author& author, const telemetry::Report& update, Time now);
   void count(const char* name, const char* help, const telemetry::Labels& labels = {});
-  void look_at(NodeId id, Time now);
-  void look_at(JobId id, Time now);
+  void check_changes(NodeId id, Time now);
+  void check_changes(JobId id, Time now);
   void ended(const IncarnationOver& over, Time now);
-  void tell(ClusterEvent event);
+  void record_event(ClusterEvent event);
   bool is_recorded(JobId job, Time now) const { return now < record_until_ || recorded_.contains(job); }
   void add_costs(Time passed);  // cluster_metrics.cpp
 
@@ -79,15 +78,15 @@ class Observer {
   EventFile file_;
   StatusStore boards_;
   Timeline timeline_;
-  std::map<NodeId, SeenNode> nodes_;  // that live
+  std::map<NodeId, SeenNode> nodes_;  // The live nodes.
   std::set<JobId> running_, recorded_;
-  std::set<std::uint64_t> due_[2];  // nodes and jobs that were changed in this second
+  std::set<std::uint64_t> due_[2];  // The nodes and the jobs that changed in this second.
   std::set<ProcessId> leaving_;
-  std::map<ActorId, Time> unplaced_;                         // of jobs that are recorded: since when
-  std::map<ActorId, std::pair<Time, std::string>> looping_;  // until when that is told, and the words
+  std::map<ActorId, Time> unplaced_;  // Since when actors of recorded jobs are pending.
+  std::map<ActorId, std::pair<Time, std::string>> looping_;  // The expiry and text of crash loop alerts.
   std::map<JobId, double> costs_;
   std::deque<Utilization> history_;
-  std::deque<Time> slow_writes_;  // when they ended
+  std::deque<Time> slow_writes_;  // Their completion times.
   std::uint64_t writes_ = 0;
   Time writing_ = 0, record_until_ = 0, ticked_;
 };

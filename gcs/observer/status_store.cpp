@@ -7,7 +7,7 @@
 namespace troupe::gcs {
 namespace {
 
-std::size_t room_for(const std::pair<std::string, std::string>& key, const std::string& text) {
+std::size_t stored_size_of(const std::pair<std::string, std::string>& key, const std::string& text) {
   constexpr std::size_t kInMaps = 200;
   return kInMaps + key.first.size() + key.second.size() + text.size();
 }
@@ -34,7 +34,7 @@ bool StatusStore::unlink(const Key& key) {
   auto board = boards_.find(key.first);
   if (board == boards_.end() || !board->second.notes.contains(key.second)) return false;
   const Entry& entry = board->second.notes.at(key.second);
-  bytes_ -= room_for(key, entry.text);
+  bytes_ -= stored_size_of(key, entry.text);
   if (auto own = by_source_.find(entry.source); own != by_source_.end()) own->second.erase(key);
   orphans_.erase(entry.version);
   return true;
@@ -50,11 +50,11 @@ void StatusStore::remove(const Key& key) {
 
 void StatusStore::put(const telemetry::Note& note, std::uint64_t source, const Author& author) {
   Key key(note.board, author.owner.empty() ? note.key : note.key + '\0' + author.owner);
-  std::size_t room = room_for(key, note.text);
-  while (bytes_ + room > max_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
-  if (bytes_ + room > max_bytes_ || !is_embeddable_json(note.text)) return remove(key);
+  std::size_t stored_size = stored_size_of(key, note.text);
+  while (bytes_ + stored_size > max_bytes_ && !orphans_.empty()) remove(Key(orphans_.begin()->second));
+  if (bytes_ + stored_size > max_bytes_ || !is_embeddable_json(note.text)) return remove(key);
   unlink(key);
-  bytes_ += room;
+  bytes_ += stored_size;
   ++version_;
   boards_.try_emplace(note.board, Board{version_, {}}).first->second.notes[key.second] = {
       note.text, source, version_, note.lasts, author};
@@ -77,12 +77,12 @@ void StatusStore::forget(std::uint64_t source) {
 std::string StatusStore::read(const std::string& board, std::uint64_t since,
                               const Visibility& visibility) const {
   auto found = boards_.find(board);
-  bool is_whole = found == boards_.end() || since < found->second.shrunk || since > version_;
+  bool is_complete = found == boards_.end() || since < found->second.shrunk || since > version_;
   std::string out = "{\"version\":" + std::to_string(version_) +
-                    ",\"whole\":" + (is_whole ? "true" : "false") + ",\"notes\":[";
+                    ",\"whole\":" + (is_complete ? "true" : "false") + ",\"notes\":[";
   if (found == boards_.end()) return out + "]}";
   for (const auto& [key, entry] : found->second.notes) {
-    if (!is_whole && entry.version <= since) continue;
+    if (!is_complete && entry.version <= since) continue;
     if (!visibility.shows(entry.author)) continue;
     const std::string& owner = entry.author.owner;
     std::string shown = owner.empty() ? key : key.substr(0, key.rfind('\0'));

@@ -1,5 +1,5 @@
-// The notes of all processes (core/telemetry/report.h). When there is no more room, those go that were
-// changed longest ago and whose process has ended. Pure.
+// The notes of all processes (core/telemetry/report.h). When it is full, it evicts the least recently changed
+// notes of processes that have exited. Pure.
 #pragma once
 
 #include <map>
@@ -13,7 +13,7 @@ namespace troupe::gcs {
 
 class StatusStore {
  public:
-  // Versions count on from `first`: those of an earlier head are below it.
+  // Versions start at `first`, which must exceed the versions of an earlier head.
   explicit StatusStore(std::uint64_t first, std::size_t max_bytes = std::size_t{64} << 20)
       : version_(first), max_bytes_(max_bytes) {}
 
@@ -21,26 +21,26 @@ class StatusStore {
   void put(const telemetry::Note& note, std::uint64_t source, const Author& author = {});
   void forget(std::uint64_t source);
 
-  // {"version": 7, "whole": false, "notes": [[key, whether its process lives, note], …]}: what has changed
-  // since a version, or all.
+  // Returns the changes since a version, or all notes, as {"version": 7, "whole": false, "notes": [[key,
+  // whether its process is alive, note], …]}.
   std::string read(const std::string& board, std::uint64_t since, const Visibility& visibility = {}) const;
   std::map<std::string, std::string> texts(
-      const std::string& board, const Visibility& visibility = {}) const;  // the notes that are strings
+      const std::string& board, const Visibility& visibility = {}) const;  // Returns the string notes.
   std::uint64_t version() const { return version_; }
 
  private:
   using Key = std::pair<std::string, std::string>;
   struct Entry {
     std::string text;
-    std::uint64_t source, version;  // source 0: it has ended
+    std::uint64_t source, version;  // The source is 0 after its process has exited.
     bool lasts;
     Author author;
   };
   struct Board {
-    std::uint64_t shrunk;  // the version in which it began, or lost a note
+    std::uint64_t shrunk;  // The version of its creation or of its last removal of a note.
     std::map<std::string, Entry> notes;
   };
-  bool unlink(const Key& key);  // from all but its board; false: there is none
+  bool unlink(const Key& key);  // Leaves the note only on its board. Returns false if it is unknown.
   void remove(const Key& key);
 
   std::map<std::string, Board> boards_;

@@ -1,4 +1,4 @@
-// Tells the observer's queries which records a caller may read. Pure.
+// Specifies which of the observer's records a caller may read. Pure.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// The places that gangs hold on nodes, and what their actors have taken of them. Pure; used by Placement
-// only.
+// Tracks the bundles that gangs hold on nodes, and their use by actors. Pure; only Placement uses it.
 #pragma once
 
 #include <cstdint>
@@ -14,16 +13,16 @@ namespace troupe::gcs {
 
 inline constexpr std::uint32_t kAnyBundle = ~std::uint32_t{0};
 
-// Where in a gang an actor belongs.
+// The position of an actor in a gang.
 struct Seat {
-  GangId gang;  // none: it is in no gang
+  GangId gang;  // It is empty for an actor outside of any gang.
   std::uint32_t bundle = kAnyBundle;
-  bool elsewhere = false;  // on any node, when the gang has no room for it
-  bool queued = false;     // which node that is, and when, is the scheduler's decision
+  bool elsewhere = false;  // The actor may run on any node if the gang is full.
+  bool queued = false;     // The scheduler decides when and on which node.
   auto operator<=>(const Seat&) const = default;
 };
 
-// What one bundle holds.
+// The resources that one bundle holds.
 struct Part {
   NodeId node;
   GpuSlots gpus;
@@ -32,21 +31,21 @@ struct Part {
 
 class Bundles {
  public:
-  void add(GangId id, std::vector<Resources> bundles);  // holds nothing yet
+  void add(GangId id, std::vector<Resources> bundles);  // The gang holds no resources yet.
   void remove(GangId id) { gangs_.erase(id); }
-  void open(GangId id, const std::vector<Part>& parts);  // its actors may come
-  void close(GangId id);                                 // no others may
+  void open(GangId id, const std::vector<Part>& parts);  // Lets actors be placed in the gang.
+  void close(GangId id);                                 // Admits no more actors.
   // Precondition: no actor is in that bundle.
   void move(GangId id, std::uint32_t bundle, NodeId node, bool opens);
-  // Forgets the parts, which the caller gives back to their nodes. Precondition: nobody is in it.
+  // Removes the parts, which the caller returns to their nodes. Precondition: the gang has no actors.
   std::vector<Part> leave(GangId id);
 
-  const std::vector<Resources>* wanted(GangId id) const;  // none: it is not known
-  std::uint32_t live(GangId id) const;                    // actors in it
+  const std::vector<Resources>* wanted(GangId id) const;  // Returns null for an unknown gang.
+  std::uint32_t live(GangId id) const;                    // Returns the number of its actors.
 
-  // For an actor. The bundle, or kAnyBundle: there is no room.
+  // Returns the bundle for an actor, or kAnyBundle if none has enough capacity.
   std::uint32_t choose(const Seat& seat, const Resources& wanted) const;
-  bool could_hold(const Seat& seat, const Resources& wanted) const;  // if nobody else were in it
+  bool could_hold(const Seat& seat, const Resources& wanted) const;  // Assumes that the gang is empty.
   GpuSlots take(GangId id, std::uint32_t bundle, const Resources& wanted);
   bool claim(GangId id, std::uint32_t bundle, const Resources& wanted, const GpuSlots& gpus);
   void give_back(GangId id, std::uint32_t bundle, const Resources& wanted, const GpuSlots& gpus);
@@ -54,7 +53,7 @@ class Bundles {
   void lend_cpu(GangId id, std::uint32_t bundle, std::int64_t units);
   void take_cpu_back(GangId id, std::uint32_t bundle, std::int64_t units);
 
-  const std::vector<Part>* parts(GangId id) const;  // empty while it waits
+  const std::vector<Part>* parts(GangId id) const;  // It is empty while the gang is pending.
   const Part* part(GangId id, std::uint32_t bundle) const;
   const NodeSlots* slots(GangId id, std::uint32_t bundle) const;
   std::string check() const;
@@ -63,7 +62,7 @@ class Bundles {
   struct Gang {
     std::vector<Resources> wanted;
     std::vector<Part> parts;
-    std::vector<NodeSlots> slots;  // of each part
+    std::vector<NodeSlots> slots;  // One for each part.
     std::uint32_t live = 0;
     bool is_open = false;
   };

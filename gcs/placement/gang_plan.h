@@ -1,7 +1,7 @@
-// Where the bundles of a gang go: all of them, or none. Pure.
+// Chooses nodes for all bundles of a gang, or for none. Pure.
 //
-// A bundle is an amount of resources on one node; several may share a node. The plan leaves the nodes as they
-// are: whoever carries it out takes the resources.
+// A bundle is an amount of resources on one node, and several may share a node. Planning does not change the
+// nodes: the caller reserves the resources.
 #pragma once
 
 #include <optional>
@@ -14,21 +14,21 @@
 namespace troupe::gcs {
 
 enum class Strategy : std::uint8_t {
-  pack,          // on as few nodes as it goes
-  spread,        // on as many
-  strict_pack,   // on one node, or not at all
-  strict_spread  // each on a node of its own, or not at all
+  pack,          // Uses as few nodes as possible.
+  spread,        // Uses as many nodes as possible.
+  strict_pack,   // Requires a single node.
+  strict_spread  // Requires a separate node for each bundle.
 };
 
 struct Host {
   NodeId id;
   const NodeSlots* slots = nullptr;
-  std::uint32_t live = 0;  // actors: of equal nodes the one with fewer is taken
+  std::uint32_t live = 0;  // Its actors. Among equal nodes, the one with fewer is chosen.
 };
 
 inline const std::string kGpuName = "gpu";
 
-// Resources::units() for loops over thousands of nodes: few names begin alike.
+// A faster Resources::units() for loops over thousands of nodes. Few names start alike.
 inline std::int64_t units_of(const Resources& all, const std::string& name) {
   for (const auto& [other, units] : all.all()) {
     if (other[0] == name[0] && other == name) return units;
@@ -36,11 +36,11 @@ inline std::int64_t units_of(const Resources& all, const std::string& name) {
   return 0;
 }
 
-// How many such bundles fit there at once, up to `most`.
+// Returns how many such bundles fit at once, up to `max`.
 std::int64_t count_fitting(const NodeSlots& slots, const Resources& bundle, std::int64_t max);
 
-// A node for each bundle; none: they do not fit together now. What fits is found where all bundles are alike
-// or the strategy is strict; bundles of several kinds that only just fit may be missed.
+// Returns a node for each bundle, or nothing if they do not fit now. The search is exact for equal bundles
+// and for strict strategies. It may miss a tight fit of mixed bundles.
 std::optional<std::vector<NodeId>> plan_gang(const std::vector<Host>& hosts,
                                              const std::vector<Resources>& bundles, Strategy strategy);
 

@@ -1,4 +1,4 @@
-// How gangs take their places on nodes, all at once, and leave them.
+// Reserves and releases all bundles of a gang at once.
 #include <algorithm>
 
 #include "gcs/placement/placement.h"

@@ -1,4 +1,4 @@
-// An engine's own command, run to its end. It blocks: not for the control thread (core/control/background.h).
+// Runs a provider's command to completion. It blocks, so use a background thread (core/control/background.h).
 #pragma once
 
 #include <chrono>

@@ -25,7 +25,7 @@ namespace fs = std::filesystem;
 constexpr std::size_t kOldDirectories = 8;
 constexpr const char *kPid = "/pid", *kLog = "/node.log";
 
-// A node locks its folder as long as it lives (tools/troupe/cluster/node.cpp).
+// A node locks its directory while it runs (tools/troupe/cluster/node.cpp).
 bool is_locked(const std::string& directory) {
   UniqueFd lock(::open((directory + "/lock").c_str(), O_RDWR | O_CLOEXEC));
   return lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0;
@@ -34,8 +34,8 @@ bool is_locked(const std::string& directory) {
 // No agent will return to this directory. Its jobs' supervisors stop their commands when the file is missing.
 void abandon_tasks(const std::string& directory) { ::unlink((directory + "/tasks/lock").c_str()); }
 
-// What it said of its end: a hint may follow.
-std::string last_words(const std::string& path) {
+// Returns the node's exit message from its log, in which a hint may follow the message.
+std::string exit_message(const std::string& path) {
   constexpr std::streamoff kTail = 4096;
   std::ifstream in(path, std::ios::ate);
   in.seekg(std::max<std::streamoff>(0, static_cast<std::streamoff>(in.tellg()) - kTail));
@@ -50,7 +50,7 @@ std::string last_words(const std::string& path) {
   return last;
 }
 
-// A node that has just been started has not locked its own yet.
+// A node that has just started has not locked its directory yet.
 void remove_old_directories(const std::string& directory, const auto& children) {
   std::vector<std::pair<fs::file_time_type, fs::path>> ended;
   std::error_code bad;
@@ -109,7 +109,7 @@ kj::Promise<void> LocalProvider::end(const std::string& name) {
   Child& child = at->second;
   reap(name, child);
   if (child.ending.empty())
-    ::kill(child.pid, std::exchange(child.is_told, true) ? SIGKILL : SIGTERM);
+    ::kill(child.pid, std::exchange(child.is_signaled, true) ? SIGKILL : SIGTERM);
   else
     children_.erase(at);
   return kj::READY_NOW;
@@ -128,7 +128,7 @@ kj::Promise<std::vector<Machine>> LocalProvider::list() {
 }
 
 void LocalProvider::find_children() {
-  if (std::exchange(has_looked_, true)) return;
+  if (std::exchange(has_scanned_, true)) return;
   std::error_code bad;
   for (fs::directory_iterator at(options_.directory, bad), end; !bad && at != end; at.increment(bad)) {
     pid_t pid = 0;
@@ -140,7 +140,7 @@ void LocalProvider::find_children() {
   }
 }
 
-// Of a head before this one it is nobody's child here: then its lock tells.
+// A node of an earlier head is not a child of this process, so its lock shows whether it is running.
 void LocalProvider::reap(const std::string& name, Child& child) {
   if (!child.ending.empty()) return;
   int status = 0;
@@ -151,7 +151,7 @@ void LocalProvider::reap(const std::string& name, Child& child) {
     child.ending = "it exited";
   if (child.ending.empty()) return;
   abandon_tasks(path(name));
-  if (std::string last = last_words(path(name) + kLog); !last.empty()) child.ending += ": " + last;
+  if (std::string last = exit_message(path(name) + kLog); !last.empty()) child.ending += ": " + last;
 }
 
 }  // namespace troupe::gcs

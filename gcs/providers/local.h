@@ -1,7 +1,7 @@
-// Nodes as processes of this machine. They outlive the head, and go on with the next one on the same state.
+// Runs nodes as processes on this machine. They outlive the head, and join the next head with the same state.
 //
-// Owner: the head command. Thread: the control thread. A node's folder, with its logs, lies below the given
-// one; those of the last eight that have ended are kept.
+// Owner: the head command. Thread: the control thread. Each node has a subdirectory with its logs. Those of
+// the last eight nodes that have exited are retained.
 #pragma once
 
 #include <sys/types.h>
@@ -16,9 +16,9 @@ namespace troupe::gcs {
 class LocalProvider final : public Provider {
  public:
   struct Options {
-    std::string executable;                                    // of the `troupe` command
-    std::string directory;                                     // is made when it is missing
-    std::function<std::vector<std::string>()> arguments = {};  // more for `troupe node`: where the head is
+    std::string executable;                                    // The path of the `troupe` command.
+    std::string directory;                                     // It is created if necessary.
+    std::function<std::vector<std::string>()> arguments = {};  // Returns the flags that locate the head.
   };
   explicit LocalProvider(Options options) : options_(std::move(options)) {}
 
@@ -30,17 +30,17 @@ class LocalProvider final : public Provider {
  private:
   struct Child {
     pid_t pid = 0;
-    bool is_told = false;  // to end
-    std::string ending;    // how it has ended; empty: it runs
+    bool is_signaled = false;
+    std::string ending;  // How it exited, or empty while it runs.
   };
   Result<pid_t> start(const std::string& name, const NodeType& type);
-  void find_children();  // of a head before this one
+  void find_children();  // Finds the nodes of an earlier head.
   void reap(const std::string& name, Child& child);
   std::string path(const std::string& name) const { return options_.directory + "/" + name; }
 
   Options options_;
   std::map<std::string, Child> children_;
-  bool has_looked_ = false;
+  bool has_scanned_ = false;
 };
 
 }  // namespace troupe::gcs

@@ -7,7 +7,7 @@
 namespace troupe::gcs {
 namespace {
 
-// Exact: 10,000 units are one.
+// Formats the amount exactly. 10,000 units equal 1.
 std::string amount(std::int64_t units) {
   std::string text = std::to_string(units / Resources::kOne);
   std::int64_t rest = units % Resources::kOne;
@@ -35,7 +35,7 @@ std::vector<std::string> node_arguments(const std::string& name, const NodeType&
       all.insert(all.end(), {"--resource", resource + "=" + amount(units)});
     }
   }
-  if (!has_gpus) all.insert(all.end(), {"--gpus", "0"});  // not what is found there
+  if (!has_gpus) all.insert(all.end(), {"--gpus", "0"});  // Disables the detection of GPUs.
   if (auto price = type.settings.find("price"); price != type.settings.end())
     all.insert(all.end(), {"--price", price->second});
   return all;
@@ -46,7 +46,7 @@ int notice_of(const NodeType& type) {
   return given == type.settings.end() ? 60 : std::stoi(given->second);
 }
 
-std::string agents_notice(const NodeType& type) {
+std::string agent_grace_period(const NodeType& type) {
   int all = notice_of(type);
   return std::to_string(all - std::min(10, all / 3)) + "s";
 }

@@ -1,5 +1,5 @@
-// How engines start a node agent: `troupe node`, without the token, which comes by the environment or a file.
-// Any thread.
+// Builds the `troupe node` command with which providers start a node agent. The token is passed separately,
+// in the environment or a file. Thread-safe.
 #pragma once
 
 #include <string>
@@ -12,8 +12,8 @@ namespace troupe::gcs {
 // "node --name NAME --cpus 4 …"
 std::vector<std::string> node_arguments(const std::string& name, const NodeType& type);
 
-// Seconds between the engine's word that a node must end, and its end.
+// Returns the grace period in seconds between the provider's termination signal and the kill.
 int notice_of(const NodeType& type);
-std::string agents_notice(const NodeType& type);  // for --notice: less, since the agent must end too
+std::string agent_grace_period(const NodeType& type);  // For --notice. It leaves the agent time to exit.
 
 }  // namespace troupe::gcs

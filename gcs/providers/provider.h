@@ -1,8 +1,8 @@
-// An engine that starts machines and ends them: processes of this machine, jobs of a batch system, pods. On
-// each it runs a node agent that joins this head under the machine's name.
+// A backend that launches and terminates machines: local processes, jobs of a batch system, or pods. Each
+// machine runs a node agent that joins this head under the machine's name.
 //
-// Owner: Fleet (gcs/head), and whoever made it. Thread: the control thread; what may block is done elsewhere.
-// Each promise ends, if need be with an Error. All may be called again for the same name.
+// Owner: Fleet (gcs/head) and the creator. Thread: the control thread; blocking work runs on another. Every
+// promise eventually resolves or is rejected with an Error. All methods are idempotent.
 #pragma once
 
 #include <kj/async.h>
@@ -19,14 +19,14 @@ class Provider {
  public:
   virtual ~Provider() = default;
 
-  // Resolves when the engine has it. Rejected as unavailable: nobody knows, list() will tell; else: it has
-  // not.
+  // Resolves when the backend has accepted the launch. After unavailable, the outcome is unknown until the
+  // next list(). After other errors, nothing was launched.
   virtual kj::Promise<void> launch(const std::string& name, const NodeType& type) = 0;
-  // Of one that is gone it forgets how it ended.
+  // For a machine that has already exited, this discards its exit status.
   virtual kj::Promise<void> end(const std::string& name) = 0;
-  // All that this head has launched, or one before it on the same state.
+  // Returns the machines launched by this head, or by an earlier head with the same state.
   virtual kj::Promise<std::vector<Machine>> list() = 0;
-  virtual kj::Duration pause() const = 0;  // between two lists
+  virtual kj::Duration pause() const = 0;  // The interval between calls of list().
 };
 
 }  // namespace troupe::gcs

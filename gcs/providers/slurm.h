@@ -1,6 +1,6 @@
-// Nodes as jobs of Slurm, by its own commands: sbatch, squeue, scancel. Only this machine needs them.
+// Runs nodes as Slurm jobs with sbatch, squeue and scancel. Only the head's machine needs these commands.
 //
-// Owner: the head command. Thread: the control thread; the commands run on one of its own.
+// Owner: the head command. Thread: the control thread. The commands run on a background thread.
 #pragma once
 
 #include <map>
@@ -16,7 +16,7 @@ namespace troupe::gcs {
 
 class SlurmProvider final : public Provider {
  public:
-  // `all` is what nodes have in common. The prefix tells this cluster's jobs from others.
+  // `all` has the settings that all nodes share, including the prefix that identifies this cluster's jobs.
   // `clusters` are the Slurm clusters whose queues are listed (see slurm_clusters).
   SlurmProvider(SlurmNode all, std::set<std::string> clusters)
       : all_(std::move(all)), clusters_(std::move(clusters)) {}

@@ -52,7 +52,7 @@ std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& t
   return command;
 }
 
-// The agent takes the shell's place, so that the notice before the time limit reaches it.
+// The script execs the agent, so that the agent receives the signal before the time limit.
 std::string batch_script(const SlurmNode& node, const NodeType& type) {
   std::string script = "#!/bin/sh\nexport TROUPE_HOME=" + quoted(node.home) + "\n" + kFindTimeLeft;
   script +=
@@ -60,7 +60,7 @@ std::string batch_script(const SlurmNode& node, const NodeType& type) {
   script += fmt::format("[ -z \"$left\" ] || lifetime=$((left > {0} ? left - {0} : 1))\n", notice_of(type));
   script += "exec " + quoted(node.executable);
   for (const std::string& word : node_arguments(node.name, type)) script += " " + quoted(word);
-  script += " --host " + quoted(node.host) + " --notice " + agents_notice(type);
+  script += " --host " + quoted(node.host) + " --notice " + agent_grace_period(type);
   return script + " ${lifetime:+--lifetime ${lifetime}s}\n";
 }
 

@@ -10,12 +10,12 @@ namespace troupe::gcs {
 
 struct SlurmNode {
   std::string name, prefix;
-  std::string executable;  // of the `troupe` command, on the node
-  std::string home;        // a folder that the node sees too, with the token and the head's address
+  std::string executable;  // The path of the `troupe` command on the node.
+  std::string home;        // A shared directory with the token and the head's address.
   std::string host;        // for `troupe node --host`
 };
 
-// `sbatch` with all it needs but the script, and the script.
+// These return the `sbatch` command without the script, and the script.
 std::vector<std::string> sbatch_command(const SlurmNode& node, const NodeType& type);
 std::string batch_script(const SlurmNode& node, const NodeType& type);
 

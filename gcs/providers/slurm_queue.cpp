@@ -9,8 +9,8 @@
 namespace troupe::gcs {
 namespace {
 
-// Slurm prints names unescaped, and they can contain newlines. This tag tells the start of a record from the
-// rest of the previous record's name.
+// Slurm prints names unescaped, and they can contain newlines. This tag distinguishes the start of a record
+// from the rest of the previous record's name.
 constexpr std::string_view kRecordTag = "troupe-job|";
 constexpr std::size_t kQuotedLength = 100;
 

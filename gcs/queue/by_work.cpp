@@ -1,5 +1,5 @@
-// Decisions of shortest and attained: all gangs are ranked anew, running ones too, and places go to the first
-// of them. One that does not fit is passed over; whoever has lost its places makes room.
+// The policies `shortest` and `attained`. Each round ranks all gangs, including running ones, and assigns
+// resources in that order. A gang that does not fit is skipped, and a displaced gang is preempted.
 #include <cmath>
 
 #include "gcs/queue/scheduler_state.h"
@@ -12,7 +12,7 @@ using queue::Gang;
 using queue::kNever;
 
 struct Candidate {
-  bool may_leave;  // those who may not keep what they have
+  bool may_leave;  // Gangs that cannot be preempted sort first.
   double work;
   queue::Rank rank;
   Gang* gang;
@@ -21,7 +21,7 @@ struct Candidate {
   }
 };
 
-// GPU-seconds.
+// Returns GPU-seconds.
 double work_of(const Gang& gang, Time time) {
   return static_cast<double>(time) / 1000 * std::max(gang.shape->width, 1e-3);
 }
@@ -51,9 +51,9 @@ void Scheduler::State::decide_by_work(const std::vector<Host>& hosts, Time now, 
     return static_cast<double>(level - levels.begin());
   };
 
-  Capacity free(hosts);  // now, less what is kept for somebody
+  Capacity free(hosts);  // The currently free resources, minus those held for waiting gangs.
   std::vector<Candidate> order;
-  Capacity all(hosts);  // with the places of all that run
+  Capacity all(hosts);  // Also includes the resources of all running gangs.
   for (auto& [id, gang] : gangs) {
     if (gang.state != Gang::State::waiting) all.give_back(*gang.shape, gang.places);
     if (gang.state == Gang::State::leaving) continue;
@@ -76,7 +76,7 @@ void Scheduler::State::decide_by_work(const std::vector<Host>& hosts, Time now, 
       continue;
     }
     nodes = all.plan(*gang.shape);
-    gang.looked_at = round;
+    gang.why_round = round;
     begin_topology_wait(gang);
     gang.why = nodes ? queue::Why::leaving : queue::Why::turn;
     if (!nodes) {

@@ -1,7 +1,7 @@
-// The places of a cluster while a decision is made: what is tried here changes no node. Internal to
+// A scratch view of the cluster's free resources during a decision. It changes no node. Internal to
 // gcs/queue.
 //
-// A room may stand on the hosts of another one, which then must outlive it and stay as it is.
+// A Capacity may overlay the hosts of another, which must then outlive it and remain unchanged.
 #pragma once
 
 #include <deque>
@@ -14,28 +14,28 @@ namespace troupe::gcs::queue {
 
 class Capacity {
  public:
-  explicit Capacity(std::vector<Host> hosts);  // in the order of their ids
-  Capacity(const Capacity& below);             // stands on it
+  explicit Capacity(std::vector<Host> hosts);  // The hosts must be sorted by ID.
+  Capacity(const Capacity& below);             // Creates an overlay.
   Capacity(Capacity&&) = default;
 
   std::optional<std::vector<NodeId>> plan(const Shape& shape) const { return shape.plan_on(hosts_); }
-  // The same, for a room that is asked often: single bundles are found by an index.
+  // Like plan(), but for frequent calls: it finds nodes for single bundles through an index.
   std::optional<std::vector<NodeId>> plan_often(const Shape& shape);
-  // Precondition: it fits there.
+  // Precondition: the shape fits on these nodes.
   std::vector<BundlePlace> take(const Shape& shape, const std::vector<NodeId>& nodes);
-  // False, and nothing is taken: it does not fit there.
+  // Returns false, and takes nothing, if the shape does not fit on these nodes.
   bool take_if_free(const Shape& shape, const std::vector<NodeId>& nodes);
-  void give_back(const Shape& shape, const std::vector<BundlePlace>& places);  // but for nodes that are gone
-  void hold(NodeId node, const Resources& wanted);                             // as much of it as is free
-  void show(NodeId node, const NodeSlots& slots);  // in place of what was there; they must outlive this
+  void give_back(const Shape& shape, const std::vector<BundlePlace>& places);  // Skips removed nodes.
+  void hold(NodeId node, const Resources& wanted);                             // Takes the part that is free.
+  void show(NodeId node, const NodeSlots& slots);  // Overrides its slots. They must outlive this object.
 
-  const NodeSlots* slots(NodeId node) const;  // null: it is gone
-  std::size_t find(NodeId node) const;        // its place among them; their number: it is gone
+  const NodeSlots* slots(NodeId node) const;  // Returns null for a removed node.
+  std::size_t find(NodeId node) const;        // Returns the node's index, or the number of hosts.
   const std::vector<Host>& hosts() const { return hosts_; }
 
  private:
   struct Tight {
-    std::int64_t gpu = 0;  // free ones
+    std::int64_t gpu = 0;  // The free GPUs.
     std::uint32_t live = 0, host = 0;
     bool operator<(const Tight& other) const {
       return std::tie(gpu, live, host) < std::tie(other.gpu, other.live, other.host);
@@ -47,16 +47,16 @@ class Capacity {
 
   std::vector<Host> hosts_;
   std::deque<NodeSlots> copies_;
-  std::vector<NodeSlots*> own_;  // of each host; null: it is not changed here
-  std::vector<Tight> keys_;      // of each host; empty: there is no index yet
-  std::vector<Tight> tightest_;  // the same, in order
-  int topology_plans_ = 0;       // Of single bundles.
+  std::vector<NodeSlots*> own_;  // The modified copy of each host's slots, or null.
+  std::vector<Tight> keys_;      // The key of each host. It is empty until the index is built.
+  std::vector<Tight> tightest_;  // The same keys, sorted.
+  int topology_plans_ = 0;       // The number of such plans for single bundles.
 };
 
-// Takes what is free of `wanted`; of GPUs whole ones.
+// Takes the free part of `wanted`. It takes only whole GPUs.
 void hold_free(NodeSlots& slots, const Resources& wanted);
 
-// What a gang takes on each node.
+// Returns the gang's total resources on each node.
 std::vector<Held> sum_by_node(const Shape& shape, const std::vector<NodeId>& nodes);
 
 }  // namespace troupe::gcs::queue

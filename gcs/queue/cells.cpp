@@ -11,7 +11,7 @@
 
 namespace troupe::gcs::cells {
 
-// Cells may be quoted, and a quote in one is written twice.
+// Cells may be quoted, and a quote within a cell is doubled.
 std::vector<std::string> split(const std::string& line, char separator) {
   std::vector<std::string> cells(1);
   bool quoted = false;
@@ -47,7 +47,7 @@ std::string plain_name(std::string name) {
 
 Result<double> read_number(const std::string& text, char separator) {
   std::string plain = text.substr(text.starts_with('+') ? 1 : 0);
-  // Where semicolons part the cells, points may part thousands.
+  // If semicolons separate the cells, a point may be a thousands separator.
   std::size_t mark = plain.find_first_of(separator == ';' ? ",." : ",");
   bool may_be_thousands = mark >= 1 && mark <= 3 && plain.size() == mark + 4 && plain[0] != '0';
   if (may_be_thousands && !(separator == ';' && plain[mark] == ','))

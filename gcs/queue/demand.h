@@ -1,6 +1,4 @@
-// What is asked of the scheduler of queued gangs: a gang's demand, and the tree of queues it is weighed by.
-//
-// Plain data; any thread.
+// The scheduler's input: the demand of a gang, and the tree of queues. Any thread may use this plain data.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +14,9 @@
 
 namespace troupe::gcs {
 
-using Time = std::int64_t;  // Unix milliseconds, never going back
+using Time = std::int64_t;  // Unix milliseconds, which never decrease.
 
-// Gangs that name no queue, or one that is gone, wait in this one. It is there unless the tree has its own.
+// Gangs without a queue, or with a removed one, wait here. It is implicit unless the tree defines it.
 inline constexpr const char* kDefaultQueue = "default";
 
 struct Demand {
@@ -26,11 +24,11 @@ struct Demand {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
   std::string queue = kDefaultQueue;
-  std::int32_t priority = 0;  // inside its queue; higher is earlier
+  std::int32_t priority = 0;  // Within its queue, a higher priority starts first.
   Time submitted = 0;
-  Time estimate = 0;  // how long it will run, in all; 0: unknown
+  Time estimate = 0;  // The total run time, or 0 if unknown.
   bool preemptible = false;
-  Time notice = 0;  // what it needs to save its work
+  Time notice = 0;  // The grace period that it needs to save its work.
   // If it is backfilled and exceeds its estimate, the work that it overtook may preempt it.
   bool gives_way = false;
   TopologyRequest topology = {};
@@ -38,12 +36,12 @@ struct Demand {
 };
 
 struct Queue {
-  std::string name;                         // unique in the tree
-  std::string parent;                       // empty: at the top
-  double weight = 1;                        // beside its siblings
-  Resources quota;                          // its own: served before those who borrow, and got back from them
-  Resources limit;                          // of all that runs in it and below it; what is not named has none
-  bool borrows = true;                      // uses more than its quota while others leave it free
+  std::string name;                         // It is unique in the tree.
+  std::string parent;                       // It is empty for a top-level queue.
+  double weight = 1;                        // Relative to its siblings.
+  Resources quota;                          // Has precedence over borrowers, and is reclaimed from them.
+  Resources limit;                          // Includes the descendants. Omitted resources are unlimited.
+  bool borrows = true;                      // It may exceed its quota while resources are free.
   std::vector<std::string> forbidden = {};  // The resources whose limit is 0.
   // These apply to batch jobs. With 0, the parent's value applies.
   Time default_time_limit = 0;
@@ -55,12 +53,12 @@ struct Queue {
 
 struct QueueTree {
   std::vector<Queue> queues;
-  Time half_life = 24LL * 3'600'000;  // after which past use counts half; 0: it does not count
-  // Of the policy "attained": received GPU-seconds from which on a gang comes after those with fewer.
+  Time half_life = 24LL * 3'600'000;  // The half-life of past usage. With 0, past usage is ignored.
+  // For the policy "attained": the thresholds of received GPU-seconds at which a gang is demoted.
   std::vector<double> levels = {3'250, 7'200, 18'000};
 };
 
-// Names that are missing, twice there or in a circle, and weights that are not above zero.
+// Rejects missing or duplicate names, cycles, and weights that are not positive.
 Result<void> check_queues(const QueueTree& tree);
 
 }  // namespace troupe::gcs

@@ -1,4 +1,4 @@
-// What the scheduler keeps of a gang. Internal to gcs/queue.
+// The scheduler's state for a gang. Internal to gcs/queue.
 #pragma once
 
 #include <algorithm>
@@ -15,21 +15,21 @@ namespace troupe::gcs::queue {
 
 inline constexpr Time kNever = std::numeric_limits<Time>::max();
 
-// What gangs that ask for the same have in common. A round is one decide(): free places only become fewer in
-// it.
+// The state that gangs with equal requests share. A round is one call of decide(), during which free
+// resources only decrease.
 struct Shape {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
-  std::vector<NodeId> excluded;   // No bundle is placed on these nodes.
-  std::vector<double> need;       // in all; see Shares::amounts()
-  double width = 0;               // GPUs; of those without any, CPUs
-  std::uint64_t full = 0;         // the round in which it did not fit
-  std::uint64_t too_long = 0;     // the round in which it fitted only for a while
-  std::uint64_t impossible = 0;   // the cluster that could not hold it if it were empty; see State::cluster
-  std::uint64_t possible = 0;     // the last one that could, as far as it was asked
-  TopologyRequest topology = {};  // Its wait is 0 once the gang has waited long enough.
+  std::vector<NodeId> excluded;            // No bundle is placed on these nodes.
+  std::vector<double> need;                // The total resources; see Shares::amounts().
+  double width = 0;                        // Its GPUs, or its CPUs if it has no GPUs.
+  std::uint64_t full = 0;                  // The last round in which it did not fit.
+  std::uint64_t too_long = 0;              // The last round in which it fit only for a limited time.
+  std::uint64_t impossible = 0;            // The last State::cluster in which it was infeasible.
+  std::uint64_t possible = 0;              // The last State::cluster in which it was found feasible.
+  TopologyRequest topology = {};           // Its wait is 0 once the gang has waited long enough.
   const TopologyLevels* levels = nullptr;  // It is null or empty if all nodes are alike.
-  std::size_t max_domains = 0;             // Of the preferred level while the gang waits for it, or 0.
+  std::size_t max_domains = 0;             // The limit at the preferred level while the gang waits, or 0.
   std::uint64_t measured = 0;              // The cluster for which `max_domains` was computed.
 
   bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
@@ -51,7 +51,7 @@ struct Shape {
   }
 };
 
-struct Rank {  // the smallest is first
+struct Rank {  // The smallest rank starts first.
   std::int64_t turn = 0;
   Time submitted = 0;
   GangId id;
@@ -60,47 +60,47 @@ struct Rank {  // the smallest is first
   }
 };
 
-// Why it waits, as far as the last round looked.
+// The reason why a gang waits, as of the last round.
 enum class Why : std::uint8_t {
-  turn,     // others come first
-  limit,    // its queue has all that it may have
-  places,   // they are not free, and it comes next
-  behind,   // it would delay `other`
-  leaving,  // others save their work and make room for it
+  turn,     // Other gangs are ahead of it.
+  limit,    // Its queue is at its limit.
+  places,   // It is next, but the resources are not free.
+  behind,   // It would delay `other`.
+  leaving,  // Gangs that it has preempted are saving their work.
 };
 
 struct Gang {
   enum class State : std::uint8_t { waiting, running, leaving };
 
-  Demand demand;  // its bundles are those of the shape
+  Demand demand;  // Its bundles are stored in the shape.
   std::shared_ptr<Shape> shape;
   std::size_t queue = 0;
   std::size_t user = 0;  // Shares::number_of()
   Rank rank;
-  int length = 0;  // what it has left takes from 2^(length - 1) to 2^length ms; 0: not known
+  int length = 0;  // Its remaining time is 2^(length - 1) to 2^length ms. 0 means unknown.
   State state = State::waiting;
   std::vector<BundlePlace> places;
-  Time since = 0;     // it runs
-  Time ran = 0;       // before that
-  Time leave_by = 0;  // of one that leaves
+  Time since = 0;     // The start of the current run.
+  Time ran = 0;       // The duration of earlier runs.
+  Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
-  std::vector<NodeId> promised;  // others leave these for it
+  std::vector<NodeId> promised;  // The nodes that are being preempted for it.
   Why why = Why::turn;
-  std::uint64_t looked_at = 0;  // the round that said so
+  std::uint64_t why_round = 0;  // The round that set `why`.
   GangId other;
-  Time expected = 0;           // its start; 0 or kNever: not known
+  Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }
-  // When it is expected to give back its places. One that is past its estimate may end at any moment.
+  // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;
     return demand.estimate > 0 ? start + std::max<Time>(0, demand.estimate - ran) : kNever;
   }
 };
 
-struct Victim {  // the first is the cheapest: lowest priority, then shortest at work
+struct Victim {  // The cheapest sorts first: the lowest priority, then the shortest run.
   std::int32_t priority = 0;
   Time since = 0;
   Gang* gang = nullptr;

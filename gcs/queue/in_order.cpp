@@ -1,5 +1,5 @@
-// Decisions of fifo, backfill and fair: one gang after the other in the order of turn, and a reservation for
-// the first that does not fit.
+// The policies `fifo`, `backfill` and `fair`. They consider gangs in queue order, and make a reservation for
+// the first gang that does not fit.
 #include "gcs/queue/scheduler_state.h"
 #include "gcs/queue/victims.h"
 
@@ -14,12 +14,12 @@ using queue::Reservation;
 using queue::Shape;
 using queue::Why;
 
-constexpr int kMaxSearches = 16;  // for victims, in one round
+constexpr int kMaxSearches = 16;  // The limit of victim searches per round.
 
 class InOrder {
  public:
   InOrder(Scheduler::State& state, const std::vector<Host>& hosts, Time now, Decisions& out)
-      : state_(state), now_(now), out_(out), room_(hosts), free_(state.shares.free()) {}
+      : state_(state), now_(now), out_(out), capacity_(hosts), free_(state.shares.free()) {}
 
   void run() {
     for (GangId id : std::vector(state_.promised)) keep_promise(*state_.find(id));
@@ -29,7 +29,7 @@ class InOrder {
     while (!over_) {
       std::size_t queue = state_.shares.next(candidates);
       if (queue == candidates.size()) break;
-      look_at(*state_.lines.first(queue));
+      consider(*state_.lines.first(queue));
       candidates[queue] = next_of(queue);
     }
     for (const Gang* gang : started_) state_.shares.remove(*gang);
@@ -40,7 +40,7 @@ class InOrder {
   }
 
  private:
-  // The first that may still find a place in this round.
+  // Returns the queue's first gang that may still fit in this round.
   Gang* next_of(std::size_t queue) {
     while (Gang* gang = state_.lines.choose(queue, state_.shares)) {
       bool too_long = gang->shape->too_long == state_.round;
@@ -54,45 +54,45 @@ class InOrder {
     return nullptr;
   }
 
-  // Whether it runs on when the first one is to start.
+  // Returns whether the gang would still be running when the reservation starts.
   bool outlasts(const Gang& gang) const {
     if (!reservation_) return false;
     Time ends = gang.ends(now_);
     return ends == kNever || ends > reservation_->at();
   }
 
-  // The whole line does.
+  // Returns whether that holds for every gang in this gang's line.
   bool all_outlast(const Gang& gang) const {
     return reservation_ && (gang.length == 0 || (Time{1} << (gang.length - 1)) > reservation_->at() - now_);
   }
 
-  void look_at(Gang& gang) {
+  void consider(Gang& gang) {
     Shape& shape = *gang.shape;
     if (state_.shares.beyond_limit(gang.queue, shape.need)) {
-      say(gang, Why::limit);
+      set_reason(gang, Why::limit);
       if (state_.shares.beyond_limit(gang.queue, shape.need, true)) return state_.lines.drop_line(gang.queue);
       return state_.lines.drop(gang.queue);
     }
     bool beyond = outlasts(gang);
-    Capacity& room = beyond ? reservation_->beyond() : room_;
-    if (auto nodes = may_fit(shape) ? room.plan_often(shape) : std::nullopt) {
+    Capacity& capacity = beyond ? reservation_->beyond() : capacity_;
+    if (auto nodes = may_fit(shape) ? capacity.plan_often(shape) : std::nullopt) {
       start(gang, *nodes, beyond);
       return state_.lines.pass(gang.queue);
     }
-    if (make_room(gang, room)) return state_.lines.pass(gang.queue);
+    if (preempt_for(gang, capacity)) return state_.lines.pass(gang.queue);
     if (!reservation_) reserve(gang);
     if (beyond) {
       shape.too_long = state_.round;
-      say(gang, Why::behind);
+      set_reason(gang, Why::behind);
       return state_.lines.pass(gang.queue);
     }
     shape.full = state_.round;
     state_.lines.drop_line(gang.queue);
   }
 
-  void say(Gang& gang, Why why) {
+  void set_reason(Gang& gang, Why why) {
     gang.why = why;
-    gang.looked_at = state_.round;
+    gang.why_round = state_.round;
   }
 
   bool may_fit(const Shape& shape) const {
@@ -103,7 +103,7 @@ class InOrder {
   }
 
   void start(Gang& gang, const std::vector<NodeId>& nodes, bool beyond) {
-    places_.push_back(room_.take(*gang.shape, nodes));
+    places_.push_back(capacity_.take(*gang.shape, nodes));
     endings_.push_back({gang.ends(now_), gang.shape.get(), &places_.back()});
     started_.push_back(&gang);
     state_.shares.add(gang);
@@ -112,28 +112,28 @@ class InOrder {
     out_.start.push_back({gang.demand.id, nodes, reservation_.has_value() && !beyond});
   }
 
-  // Those who left did it for this one: it goes before all others.
+  // A gang for which others were preempted has precedence over all other gangs.
   void keep_promise(Gang& gang) {
-    if (auto nodes = room_.plan(*gang.shape)) {
+    if (auto nodes = capacity_.plan(*gang.shape)) {
       start(gang, *nodes, false);
     } else if (std::any_of(state_.leaving.begin(), state_.leaving.end(),
                            [&](GangId id) { return state_.find(id)->other == gang.demand.id; })) {
       hold(gang);
-    } else {  // somebody else was quicker, or a node is gone
+    } else {  // Other work has taken the resources, or a node was lost.
       gang.promised.clear();
       std::erase(state_.promised, gang.demand.id);
     }
   }
 
   void hold(Gang& gang) {
-    say(gang, Why::leaving);
+    set_reason(gang, Why::leaving);
     for (Held& wanted : sum_by_node(*gang.shape, gang.promised)) {
-      const NodeSlots* slots = room_.slots(wanted.node);
+      const NodeSlots* slots = capacity_.slots(wanted.node);
       if (slots == nullptr) continue;
       Resources before = slots->free();
-      room_.hold(wanted.node, wanted.wanted);
+      capacity_.hold(wanted.node, wanted.wanted);
       if (reservation_) reservation_->refresh(wanted.node);
-      before.subtract(room_.slots(wanted.node)->free());
+      before.subtract(capacity_.slots(wanted.node)->free());
       state_.held.push_back(wanted);
       Held missing{wanted.node, {}};
       for (const auto& [name, units] : wanted.wanted.all())
@@ -142,8 +142,8 @@ class InOrder {
     }
   }
 
-  // Lower priorities make room, and queues that have more than their quota for those that have less. None
-  // goes below its quota for a stranger.
+  // A gang can preempt lower priorities. Within its quota, it can also preempt queues that exceed theirs. No
+  // queue is pushed below its quota by another queue.
   std::vector<Gang*> possible_victims(const Gang& gang) const {
     bool within_quota = state_.shares.within_quota(gang.queue, gang.shape->need);
     std::vector<Gang*> found;
@@ -177,12 +177,13 @@ class InOrder {
     return found;
   }
 
-  bool make_room(Gang& gang, const Capacity& room) {
+  bool preempt_for(Gang& gang, const Capacity& capacity) {
     if (state_.policy != Policy::fair || searches_ == kMaxSearches) return false;
     auto candidates = possible_victims(gang);
-    if (candidates.empty() || (!state_.leaving.empty() && room_soon().plan(*gang.shape))) return false;
+    if (candidates.empty() || (!state_.leaving.empty() && capacity_after_preemptions().plan(*gang.shape)))
+      return false;
     ++searches_;
-    auto victims = choose_victims(room, *gang.shape, candidates, now_);
+    auto victims = choose_victims(capacity, *gang.shape, candidates, now_);
     if (!victims) return false;
     for (Gang* victim : victims->gangs) state_.preempt(*victim, gang.demand.id, now_, out_);
     gang.promised = std::move(victims->nodes);
@@ -191,9 +192,9 @@ class InOrder {
     return true;
   }
 
-  // When all have left who are about to, and those for whom they do it have come.
-  Capacity room_soon() const {
-    Capacity soon(room_);
+  // Returns the capacity after the current preemptions have finished and their beneficiaries have started.
+  Capacity capacity_after_preemptions() const {
+    Capacity soon(capacity_);
     for (GangId id : state_.leaving) {
       const Gang& leaving = *state_.find(id);
       soon.give_back(*leaving.shape, leaving.places);
@@ -207,9 +208,9 @@ class InOrder {
     Time soon_at = now_;
     for (GangId id : state_.leaving) soon_at = std::max(soon_at, state_.find(id)->leave_by);
     std::optional<Capacity> soon;
-    if (!state_.leaving.empty()) soon.emplace(room_soon());
+    if (!state_.leaving.empty()) soon.emplace(capacity_after_preemptions());
     queue::Endings endings(state_.running, endings_, now_);
-    reservation_.emplace(room_, soon ? *soon : room_, soon_at, *gang.shape, std::move(endings));
+    reservation_.emplace(capacity_, soon ? *soon : capacity_, soon_at, *gang.shape, std::move(endings));
     if (reservation_->impossible()) {
       reservation_.reset();
       gang.shape->impossible = state_.cluster;
@@ -217,7 +218,7 @@ class InOrder {
     }
     state_.first = gang.demand.id;
     state_.begin_topology_wait(gang);
-    say(gang, Why::places);
+    set_reason(gang, Why::places);
     gang.expected = reservation_->at();
     if (gang.expected != kNever) state_.next_start = Expected{state_.first, gang.expected};
     over_ = state_.policy == Policy::fifo;
@@ -226,12 +227,12 @@ class InOrder {
   Scheduler::State& state_;
   Time now_;
   Decisions& out_;
-  Capacity room_;
+  Capacity capacity_;
   Amounts free_;
   std::vector<const Gang*> started_;
   std::deque<std::vector<BundlePlace>> places_;
   std::vector<queue::Ending> endings_;
-  std::vector<Held> missing_;  // what those who leave still owe
+  std::vector<Held> missing_;  // The promised resources that preempted gangs still hold.
   std::optional<Reservation> reservation_;
   int searches_ = 0;
   bool over_ = false;

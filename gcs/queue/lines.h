@@ -1,7 +1,7 @@
 // The waiting gangs of each queue, in order. Internal to gcs/queue.
 //
-// Those that ask for the same stand in one line: where the first of them finds no place, the others need not
-// try. Among equal priorities, the user with the smallest share of the queue is next.
+// Gangs with equal requests form one line: if the first does not fit, the others are not tried. Among equal
+// priorities, the user with the smallest share of the queue is next.
 #pragma once
 
 #include <map>
@@ -19,13 +19,13 @@ class Lines {
   void remove(const Gang& gang);
   std::size_t waiting(std::size_t queue) const { return queues_[queue].waiting; }
 
-  // A round looks at each gang at most once. Nothing is added or removed until it is over.
+  // Starts a round, which visits each gang at most once. No gang may be added or removed during a round.
   void begin();
   // Returns the next of the gangs that are left in this round, or null.
   Gang* choose(std::size_t queue, const Shares& shares);
   Gang* first(std::size_t queue) const;  // The gang that was chosen last.
-  void pass(std::size_t queue);          // it is done: the next one of its line comes up
-  void drop_line(std::size_t queue);     // it is done, and all of its line
+  void pass(std::size_t queue);          // Advances to the next gang of the chosen line.
+  void drop_line(std::size_t queue);     // Skips the rest of the chosen line.
   void drop(std::size_t queue) { queues_[queue].users.clear(); }
 
  private:

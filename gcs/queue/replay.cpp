@@ -67,11 +67,11 @@ class Player {
     double width = 0;
     Time left = 0;
     Time since = 0;
-    Time event = 0;  // it ends, or leaves
+    Time event = 0;  // When it finishes, or its grace period ends.
   };
   static GangId id_of(std::size_t job) { return {job + 1}; }
 
-  // On one node if one is large enough, else on whole nodes.
+  // Uses one node if one is large enough, and otherwise whole nodes.
   std::vector<Resources> bundles_of(const TraceJob& job) const {
     std::vector<Resources> bundles;
     for (double left = job.gpus; bundles.empty() || left > 0;) {
@@ -116,7 +116,7 @@ class Player {
     events_.insert({at, number});
   }
 
-  // It has ended, or leaves its places to others.
+  // The job has finished or was preempted.
   void stop(std::size_t number, Time now) {
     Job& job = jobs_[number];
     events_.erase({job.event, number});
@@ -151,7 +151,7 @@ class Player {
     if (count_domains(hosts_, nodes, levels, levels.back()) > needed->second) ++result_.split_starts;
   }
 
-  // False: nothing changed.
+  // Returns whether anything changed.
   bool settle(Time now) {
     Decisions decisions;
     scheduler_.decide(hosts_, now, decisions);
@@ -223,7 +223,7 @@ Time Replay::percentile(double part) const {
   return times[std::clamp<std::size_t>(rank, 1, times.size()) - 1];
 }
 
-double Replay::utilisation() const {
+double Replay::utilization() const {
   double busy = 0;
   for (std::size_t i = 0; i + 1 < load.size(); ++i)
     busy += load[i].used * static_cast<double>(load[i + 1].at - load[i].at);

@@ -13,7 +13,7 @@ struct ReplaySettings {
   Policy policy = Policy::fair;
   QueueTree queues;
   std::vector<Resources> nodes;
-  Time notice = 0;  // a job keeps its places so long when it makes room, and loses no work
+  Time notice = 0;  // The grace period of a preempted job, which loses no work.
   TopologyLevels levels = default_topology_levels();
   bool ignores_topology =
       false;               // The scheduler treats all nodes alike, and the levels serve only for counting.
@@ -22,15 +22,15 @@ struct ReplaySettings {
 
 struct ReplayedJob {
   Time submitted = 0;
-  Time started = 0;  // for the first time
-  Time ended = -1;   // never: the cluster, or its queue, cannot hold it
+  Time started = 0;  // The first start.
+  Time ended = -1;   // It is -1 if the job never fits into the cluster or its queue.
   int preempted = 0;
-  std::string reason;  // of one that never ended
+  std::string reason;  // Why the job never finished.
 };
 
-struct Load {  // from a moment on
+struct Load {  // The load from a point in time until the next entry.
   Time at = 0;
-  double used = 0;  // GPUs; in a cluster without any, CPUs
+  double used = 0;  // GPUs, or CPUs if the cluster has no GPUs.
   std::size_t waiting = 0;
 };
 
@@ -43,10 +43,10 @@ struct Replay {
   // they would on an idle cluster. Both are 0 if no node has a label of that level.
   std::size_t multi_node_starts = 0, split_starts = 0;
 
-  Time makespan() const;               // from the first submission to the last end
-  double average() const;              // milliseconds from submission to end
-  Time percentile(double part) const;  // of the same; 0 to 1
-  double utilisation() const;          // of the capacity over the makespan; 0 to 1
+  Time makespan() const;               // From the first submission to the last completion.
+  double average() const;              // The mean milliseconds from submission to completion.
+  Time percentile(double part) const;  // A percentile of that time. `part` is from 0 to 1.
+  double utilization() const;          // The used fraction of the capacity over the makespan.
 };
 
 Replay replay(const std::vector<TraceJob>& trace, const ReplaySettings& settings);

@@ -14,28 +14,28 @@ Resources beyond_of(const Resources& all, const Resources& part) {
   return left;
 }
 
-// Lets one ending after the other give back its places until the gang fits. Steps double while it does not,
-// then halve.
+// Releases the resources of running gangs in the order of their expected ends, until the gang fits. The step
+// size doubles while it does not fit, and then halves.
 class Search {
  public:
   Search(const Capacity& start, const Shape& shape, Endings& endings) : shape_(shape), endings_(endings) {
-    rooms_.emplace_back(start.hosts());
+    layers_.emplace_back(start.hosts());
   }
 
   bool run() {
     if (!shape_.is_confined() && std::count(shape_.bundles.begin(), shape_.bundles.end(),
                                             shape_.bundles[0]) == std::ssize(shape_.bundles))
       return run_for_alike();
-    std::size_t step = 1, enough = 0;  // so many endings are known to do; 0: none yet
+    std::size_t step = 1, enough = 0;  // This many endings are known to suffice, unless it is 0.
     while (true) {
       std::size_t count = batch(step);
       if (count == 0) return false;
-      Capacity next(rooms_.back().hosts());
+      Capacity next(layers_.back().hosts());
       for (std::size_t i = 0; i < count; ++i) next.give_back(*waiting_[i].shape, *waiting_[i].places);
       if (next.plan(shape_)) {
         if (step == 1) {
           at_ = waiting_[count - 1].at;
-          rooms_.push_back(std::move(next));
+          layers_.push_back(std::move(next));
           return true;
         }
         enough = count;
@@ -43,25 +43,25 @@ class Search {
         continue;
       }
       waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
-      rooms_.push_back(std::move(next));
+      layers_.push_back(std::move(next));
       enough -= std::min(enough, count);
       step = enough > 0 ? std::max<std::size_t>(1, std::min(step, enough / 2)) : step * 2;
     }
   }
   Time at() const { return at_; }
-  const Capacity& room() const { return rooms_.back(); }
+  const Capacity& capacity() const { return layers_.back(); }
 
  private:
-  // Where all bundles are alike, it is enough to count how many fit on the nodes where something has ended.
+  // With equal bundles, it is enough to recount how many fit on the nodes where resources were released.
   bool run_for_alike() {
-    Capacity& room = rooms_.back();
-    std::vector<std::int64_t> fitting(room.hosts().size());
+    Capacity& capacity = layers_.back();
+    std::vector<std::int64_t> fitting(capacity.hosts().size());
     std::int64_t all = std::ssize(shape_.bundles), sum = 0;
     auto judge = [&](std::size_t host) {
       std::int64_t max = shape_.strategy == Strategy::strict_spread ? 1 : all;
-      std::int64_t count = count_fitting(*room.hosts()[host].slots, shape_.bundles[0], max);
+      std::int64_t count = count_fitting(*capacity.hosts()[host].slots, shape_.bundles[0], max);
       if (shape_.strategy == Strategy::strict_pack && count < all) count = 0;
-      if (shape_.excludes(room.hosts()[host].id)) count = 0;
+      if (shape_.excludes(capacity.hosts()[host].id)) count = 0;
       sum += count - std::exchange(fitting[host], count);
     };
     for (std::size_t host = 0; host < fitting.size(); ++host) judge(host);
@@ -70,16 +70,16 @@ class Search {
       if (count == 0) return false;
       at_ = waiting_[0].at;
       for (std::size_t i = 0; i < count; ++i) {
-        room.give_back(*waiting_[i].shape, *waiting_[i].places);
+        capacity.give_back(*waiting_[i].shape, *waiting_[i].places);
         for (const BundlePlace& place : *waiting_[i].places) {
-          if (std::size_t host = room.find(place.node); host < fitting.size()) judge(host);
+          if (std::size_t host = capacity.find(place.node); host < fitting.size()) judge(host);
         }
       }
       waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
     }
     return true;
   }
-  // So many, and those that end at the same moment as the last of them.
+  // Returns `step`, extended to include the endings at the same time as the last one.
   std::size_t batch(std::size_t step) {
     std::size_t count = 0;
     while (count < step || (waiting_[count - 1].at != kNever && may_follow(count))) {
@@ -100,7 +100,7 @@ class Search {
   const Shape& shape_;
   Endings& endings_;
   std::deque<Ending> waiting_;
-  std::deque<Capacity> rooms_;  // each stands on the one before
+  std::deque<Capacity> layers_;  // Each overlays the previous one.
   Time at_ = kNever;
 };
 
@@ -135,11 +135,11 @@ Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at
   at_ = soon_at;
   if (!nodes) {
     at_ = search.run() ? std::max(soon_at, search.at()) : kNever;
-    then = &search.room();
+    then = &search.capacity();
     nodes = then->plan(shape);
   }
   std::deque<NodeSlots> empty;
-  if (!nodes) {  // others than gangs are in the way
+  if (!nodes) {  // Work outside of gangs holds the resources.
     std::vector<Host> hosts = now.hosts();
     for (Host& host : hosts) host.slots = &empty.emplace_back(host.slots->total());
     nodes = shape.plan_on(hosts);

@@ -1,5 +1,5 @@
-// When and where the first gang that does not fit will, and what others may have until then. Internal to
-// gcs/queue.
+// Computes when and where the first blocked gang will fit, and which resources other gangs may use until
+// then. Internal to gcs/queue.
 #pragma once
 
 #include <map>
@@ -9,47 +9,47 @@
 namespace troupe::gcs::queue {
 
 struct Ending {
-  Time at = 0;  // kNever: not known, and then those that began first are first
+  Time at = 0;  // It is kNever if unknown. Such gangs are ordered by their start.
   const Shape* shape = nullptr;
   const std::vector<BundlePlace>* places = nullptr;
 };
 
-// What runs, in the order in which it is expected to end: a decision mostly needs the first few.
+// Iterates lazily over the running gangs by expected end, as a decision usually needs only the first few.
 class Endings {
  public:
   using Running = std::map<std::pair<Time, Rank>, const Gang*>;
-  // `started` is what this round started. Both must outlive this.
+  // `started` has the gangs that this round has started. `running` must outlive this object.
   Endings(const Running& running, std::vector<Ending> started, Time now);
   std::optional<Ending> next();
 
  private:
   Running::const_iterator at_, end_;
-  std::vector<Ending> started_;  // the next one last
+  std::vector<Ending> started_;  // In reverse order.
   Time now_;
 };
 
 class Reservation {
  public:
-  // `now` is what is free, and must outlive this; `soon` the same at `soon_at`, when those who leave are
-  // gone.
+  // `now` is the free capacity, and must outlive this object. `soon` is the capacity at `soon_at`, when the
+  // current preemptions have finished.
   Reservation(const Capacity& now, const Capacity& soon, Time soon_at, const Shape& shape, Endings endings);
 
-  Time at() const { return at_; }                          // kNever: it is not known when
-  bool impossible() const { return then_.empty(); }        // not even in an empty cluster
-  const std::vector<Held>& held() const { return held_; }  // what must stay free now
+  Time at() const { return at_; }                          // It is kNever if unknown.
+  bool impossible() const { return then_.empty(); }        // The gang does not fit even in an empty cluster.
+  const std::vector<Held>& held() const { return held_; }  // These resources must stay free now.
 
-  // For gangs that run beyond at().
+  // Returns the capacity for gangs that run beyond at().
   Capacity& beyond() { return beyond_; }
-  // `now` has given these places to a gang.
+  // Call it after a gang has taken these nodes' resources from `now`.
   void took(const Shape& shape, const std::vector<NodeId>& nodes, bool beyond);
-  void refresh(NodeId node);  // `now` has changed there
+  void refresh(NodeId node);  // Call it after `now` has changed on this node.
   bool wants(NodeId node) const { return then_.count(node) > 0; }
 
  private:
   const Capacity& now_;
   Time at_ = kNever;
-  std::map<NodeId, NodeSlots> then_;   // of the nodes it will be on: what it leaves free there
-  std::map<NodeId, NodeSlots> views_;  // of the same: free both now and then
+  std::map<NodeId, NodeSlots> then_;   // The resources that the gang will leave free on its nodes.
+  std::map<NodeId, NodeSlots> views_;  // The resources of those nodes that are free both now and then.
   std::vector<Held> held_;
   Capacity beyond_;
 };

@@ -209,7 +209,7 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
   state.first = {};
   queue::Amounts before = state.shares.cluster();
   state.shares.begin(hosts, now);
-  std::size_t which = 0;  // nodes of the same size differ in their labels
+  std::size_t which = 0;  // Nodes of the same size differ in their labels.
   for (const Host& host : hosts) which = which * 0x9E3779B97F4A7C15u + host.id.value;
   if (std::exchange(state.hosts, which) != which || before != state.shares.cluster()) ++state.cluster;
   state.prepare_topology(hosts);

@@ -1,8 +1,8 @@
-// Which waiting gang starts next and where, and who makes room for it. Pure: no clock, no randomness; the
-// same calls give the same decisions.
+// Decides which waiting gang starts next, on which nodes, and which gangs are preempted for it. It is pure
+// and deterministic: it uses no clock or randomness.
 //
-// A gang starts with all its bundles or not at all. The first that does not fit holds a reservation; later
-// ones run only where they do not delay it. The life of a gang:
+// A gang starts with all its bundles or not at all. The first gang that does not fit holds a reservation, and
+// later gangs run only if they do not delay it. The life cycle of a gang is:
 //
 //   submit ─ decide says start ─ started ─ ended
 //                                   └─ decide says preempt ─ ended, or yielded: it waits again
@@ -22,11 +22,11 @@
 namespace troupe::gcs {
 
 enum class Policy : std::uint8_t {
-  fifo,      // first come, first served: whoever does not fit holds up all behind it
-  backfill,  // the same order, with one reservation
-  fair,      // queues by weighted dominant share, one reservation, preemption by priority and quota
-  shortest,  // least remaining work first; the rest makes room
-  attained   // least work received first, in levels; the rest makes room
+  fifo,      // First come, first served. A gang that does not fit blocks all later ones.
+  backfill,  // The same order, with one reservation.
+  fair,      // Weighted dominant shares of queues, one reservation, and preemption by priority and quota.
+  shortest,  // The least remaining work runs first, and preempts other gangs.
+  attained   // The least received work, in levels, runs first, and preempts other gangs.
 };
 
 using BundlePlace = Part;
@@ -37,7 +37,7 @@ struct Start {
   bool backfilled = false;    // It starts ahead of a waiting gang because of its estimate.
 };
 
-struct Preempt {  // said once for each victim
+struct Preempt {  // It is issued once for each victim.
   GangId victim;
   GangId in_favor_of;
   Time leave_by = 0;
@@ -45,11 +45,11 @@ struct Preempt {  // said once for each victim
 };
 
 struct Decisions {
-  std::vector<Start> start;  // in this order they fit
+  std::vector<Start> start;  // The gangs fit if they are started in this order.
   std::vector<Preempt> preempt;
 };
 
-// What must stay free on a node for a gang that comes next: others may have what is free there beyond it.
+// The resources that must stay free on a node for the next gang. Other work may use the rest.
 struct Held {
   NodeId node;
   Resources wanted;
@@ -64,9 +64,9 @@ struct QueueView {
   std::string name;
   std::string parent;
   double weight = 1;
-  std::size_t waiting = 0, running = 0;  // in it and below it
+  std::size_t waiting = 0, running = 0;  // Including its descendants.
   Resources used;
-  double share = 0;  // of the cluster, by the resource of which it has most: 0 to 1
+  double share = 0;  // Its dominant share of the cluster, from 0 to 1.
 };
 
 class Scheduler {
@@ -76,44 +76,43 @@ class Scheduler {
   Scheduler(Scheduler&&) noexcept;
   Scheduler& operator=(Scheduler&&) noexcept;
 
-  // At any time; who waits or runs stays. Queues are of `fair` only: to the other policies all are one.
-  // Precondition: check_queues(tree) finds nothing.
+  // It may be called at any time, and keeps all gangs. Only `fair` distinguishes queues. Precondition:
+  // check_queues(tree) succeeds.
   void configure(QueueTree tree, Time now);
   void set_levels(TopologyLevels levels);  // Without levels, which is the default, all nodes are alike.
-  // What is wrong with a demand, in words for whoever made it: an unknown queue, more than its limit.
+  // Fails with a message for the user if the queue is unknown or the demand exceeds its limit.
   Result<void> check_demand(const Demand& demand) const;
 
-  // Waits from now on. After a restart of the head: for each gang, then started() for those that ran.
+  // Queues the gang. A restarted head submits every gang, and then calls started() for the running ones.
   void submit(Demand demand, Time now);
   // Keeps the gang's next placements off these nodes. It has no effect on an unknown gang.
   void exclude(GangId gang, std::vector<NodeId> nodes);
-  // It has taken these places, one for each bundle. At a restart `now` may lie in the past.
+  // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
-  // It keeps running, and its places are now these.
+  // Reports that a running gang has a new allocation.
   void moved(GangId gang, std::vector<BundlePlace> places);
-  // It has given back its places for good, or was withdrawn while it waited. No effect on unknown ones.
+  // Reports that the gang has finished or was withdrawn. It has no effect on an unknown gang.
   void ended(GangId gang, Time now);
-  // It has given back its places with its work saved, and waits where it stood before.
+  // Reports that the gang has saved its work and released its resources. It regains its queue position.
   void yielded(GangId gang, Time now);
 
-  // Call it after every group of changes, and before others' actors are placed. `hosts` are the open ones as
-  // they are now, in the order of their ids. Whoever is told to start and is not reported as started waits
-  // on.
+  // Call it after every batch of changes, and before placing actors outside of gangs. `hosts` are the open
+  // nodes in their current state, sorted by ID. A gang in `out.start` keeps waiting until started().
   void decide(const std::vector<Host>& hosts, Time now, Decisions& out);
-  // Something may change then without another event.
+  // Returns when to call decide() again if no event occurs.
   std::optional<Time> wake_at() const;
 
-  const std::vector<Held>& held() const;  // since the last decide()
-  // When the gang with the reservation starts at the latest, if all estimates hold. None: nobody can tell.
+  const std::vector<Held>& held() const;  // As of the last decide().
+  // Returns the latest start of the gang with the reservation if all estimates hold, or nothing if unknown.
   std::optional<Expected> next_start() const;
-  GangId first() const;  // for whom places are kept; none: nobody
+  GangId first() const;  // Returns the gang that has the reservation, if any.
   // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
   std::string reason(GangId gang, const std::string& first_name = {}) const;
   WaitReason wait_reason(GangId gang) const;
-  std::vector<QueueView> queues() const;  // parents before their children
-  std::string check() const;              // empty, or which invariant is broken
+  std::vector<QueueView> queues() const;  // Parents precede their children.
+  std::string check() const;              // Returns the broken invariant, or an empty string.
 
-  struct State;  // of gcs/queue itself
+  struct State;  // Internal to gcs/queue.
 
  private:
   std::unique_ptr<State> state_;

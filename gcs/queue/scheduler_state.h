@@ -1,5 +1,5 @@
-// What the scheduler knows. Internal to gcs/queue; decisions in order of turn (in_order.cpp) and by work
-// (by_work.cpp) are made on it.
+// The scheduler's state, on which the policies in in_order.cpp and by_work.cpp operate. Internal to
+// gcs/queue.
 #pragma once
 
 #include <set>
@@ -24,11 +24,11 @@ struct Scheduler::State {
   // topology_waits.cpp
   void prepare_topology(const std::vector<Host>& hosts);  // At the start of a round.
   void begin_topology_wait(Gang& gang);                   // The gang is next in line and does not fit.
-  void enter(Gang& gang);                                 // its queue, in its present state
+  void enter(Gang& gang);                                 // Adds the gang to its queue in its current state.
   void leave(Gang& gang);
 
   bool impossible(queue::Shape& shape,
-                  const std::vector<Host>& hosts) const;  // on the same nodes without any load
+                  const std::vector<Host>& hosts) const;  // Assumes that the nodes have no load.
 
   void decide_in_order(const std::vector<Host>& hosts, Time now, Decisions& out);
   void decide_by_work(const std::vector<Host>& hosts, Time now, Decisions& out);
@@ -43,20 +43,20 @@ struct Scheduler::State {
   queue::Lines lines;
   std::unordered_map<GangId, Gang> gangs;
   std::unordered_multimap<std::size_t, std::shared_ptr<queue::Shape>> shapes;  // by a hash
-  std::size_t max_shapes = 64;                                                 // then unused ones are dropped
-  queue::Endings::Running running;                                             // by their ends
-  std::set<queue::Victim> victims;              // that run and may be preempted, the cheapest first
+  std::size_t max_shapes = 64;                  // Beyond this, unused shapes are dropped.
+  queue::Endings::Running running;              // Sorted by expected end.
+  std::set<queue::Victim> victims;              // The running preemptible gangs, the cheapest first.
   std::set<std::pair<Time, GangId>> estimates;  // When the backfilled gangs that give way become overdue.
-  std::vector<GangId> promised;                 // those for whom others leave, in order
+  std::vector<GangId> promised;                 // The gangs that wait for their victims, in order.
   std::set<GangId> leaving;
   std::vector<Held> held;
   std::optional<Expected> next_start;
-  GangId first;  // which has the reservation
+  GangId first;  // The gang that has the reservation.
   std::optional<Time> wake_at;
   std::uint64_t round = 0;
-  Time now = 0;               // of the last round
-  std::uint64_t cluster = 1;  // changes with the nodes
-  std::size_t hosts = 0;      // a hash of their ids
+  Time now = 0;               // The time of the last round.
+  std::uint64_t cluster = 1;  // It changes when the set of nodes does.
+  std::size_t hosts = 0;      // A hash of the node IDs.
 };
 
 }  // namespace troupe::gcs

@@ -10,7 +10,7 @@ namespace troupe::gcs::queue {
 namespace {
 
 constexpr double kOne = static_cast<double>(Resources::kOne);
-constexpr double kLittle = 1e-9;  // sums of fractions are not exact
+constexpr double kShareEpsilon = 1e-9;  // Sums of fractions are not exact.
 
 double at(const Amounts& amounts, std::size_t resource) {
   return resource < amounts.size() ? amounts[resource] : 0;
@@ -44,10 +44,10 @@ std::size_t Shares::find(const std::string& name) const {
 }
 
 void Shares::add_to(Amounts& sum, const Resources& more) {
-  std::size_t guess = 0;  // most nodes and gangs have the same resources
+  std::size_t guess = 0;  // Most nodes and gangs have the same resources.
   for (const auto& [name, units] : more.all()) {
     if (guess >= resources_.size() || resources_[guess] != name) {
-      if (is_label(name)) continue;  // nobody has a share of those
+      if (is_label(name)) continue;  // Labels do not count toward shares.
       auto known = std::find(resources_.begin(), resources_.end(), name);
       guess = static_cast<std::size_t>(known - resources_.begin());
       if (known == resources_.end()) resources_.push_back(name);
@@ -133,7 +133,7 @@ bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) co
       if (at(node.forbidden, i) > 0) return true;
       double max = at(node.limit, i), quota = at(node.quota, i);
       if (!node.settings.borrows && quota > 0) max = max > 0 ? std::min(max, quota) : quota;
-      if (max > 0 && (alone ? 0 : at(node.used, i)) + need[i] > max + kLittle) return true;
+      if (max > 0 && (alone ? 0 : at(node.used, i)) + need[i] > max + kShareEpsilon) return true;
     }
   }
   return false;
@@ -145,7 +145,7 @@ bool Shares::within_quota(std::size_t queue, const Amounts& need) const {
   for (std::size_t i = 0; i < need.size(); ++i) {
     double quota = at(node.quota, i);
     if (need[i] <= 0 || quota <= 0) continue;
-    if (at(node.used, i) + need[i] > quota + kLittle) return false;
+    if (at(node.used, i) + need[i] > quota + kShareEpsilon) return false;
     named = true;
   }
   return named;
@@ -156,7 +156,7 @@ bool Shares::borrows(std::size_t queue, const Amounts& less) const {
   bool named = false;
   for (std::size_t i = 0; i < node.quota.size(); ++i) {
     if (node.quota[i] <= 0) continue;
-    if (at(node.used, i) - at(less, i) > node.quota[i] + kLittle) return true;
+    if (at(node.used, i) - at(less, i) > node.quota[i] + kShareEpsilon) return true;
     named = true;
   }
   return !named;

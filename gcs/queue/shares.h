@@ -1,8 +1,7 @@
-// How much of the cluster each queue has and has had, and which one is next. Internal to gcs/queue.
+// Tracks the current and past usage of each queue, and chooses the next queue. Internal to gcs/queue.
 //
-// A queue's share is that of the resource of which it has most (dominant-resource fairness). What it had in
-// the past counts too, and fades. Siblings are compared by share over weight; who is within its quota goes
-// first.
+// A queue's share is its largest share of any resource (dominant resource fairness). Past usage also counts,
+// and decays. Siblings are compared by share divided by weight, and queues within their quota are first.
 #pragma once
 
 #include <string>
@@ -13,7 +12,7 @@
 
 namespace troupe::gcs::queue {
 
-using Amounts = std::vector<double>;  // by the number of a resource; what is beyond its end is 0
+using Amounts = std::vector<double>;  // Indexed by resource number. Missing entries are 0.
 
 inline void add_to(Amounts& sum, const Amounts& more, double sign = 1) {
   if (sum.size() < more.size()) sum.resize(more.size());
@@ -22,9 +21,9 @@ inline void add_to(Amounts& sum, const Amounts& more, double sign = 1) {
 
 class Shares {
  public:
-  // The numbers of queues change, and nothing is in use.
+  // Renumbers the queues, and resets their current usage.
   void configure(QueueTree tree);
-  std::size_t find(const std::string& name) const;  // the default queue for a stranger
+  std::size_t find(const std::string& name) const;  // An unknown name yields the default queue.
   std::size_t size() const { return nodes_.size(); }
   const Queue& queue(std::size_t queue) const { return nodes_[queue].settings; }
   const QueueTree& tree() const { return tree_; }
@@ -34,7 +33,7 @@ class Shares {
   bool takes_gangs(std::size_t queue) const { return nodes_[queue].children.empty(); }
 
   Amounts amounts(const Resources& resources);
-  void begin(const std::vector<Host>& hosts, Time now);  // of a round
+  void begin(const std::vector<Host>& hosts, Time now);  // Starts a round.
   void add(const Gang& gang) { change_use(gang, 1); }
   void remove(const Gang& gang) { change_use(gang, -1); }
 
@@ -42,16 +41,16 @@ class Shares {
   // Returns the user's dominant share of the cluster in this queue, including the past.
   double share_of_user(std::size_t queue, std::size_t user) const;
 
-  // Its own limit, or that of one above it; `alone`: even if nothing else ran.
+  // Checks the limits of the queue and its ancestors. With `alone`, it ignores the current usage.
   bool beyond_limit(std::size_t queue, const Amounts& need, bool alone = false) const;
-  bool within_quota(std::size_t queue, const Amounts& need) const;  // with `need` on top
-  bool borrows(std::size_t queue, const Amounts& less) const;       // has more than its quota without `less`
-  // The queue whose candidate is next; size(): there is none. Null: the queue has none.
+  bool within_quota(std::size_t queue, const Amounts& need) const;  // After adding `need`.
+  bool borrows(std::size_t queue, const Amounts& less) const;       // It exceeds its quota without `less`.
+  // Returns the queue whose candidate is next, or size(). A queue without a candidate has a null entry.
   std::size_t next(const std::vector<const Gang*>& candidates) const;
-  double share(std::size_t queue) const { return dominant(nodes_[queue].used); }  // now, of the cluster
+  double share(std::size_t queue) const { return dominant(nodes_[queue].used); }  // Its current share.
   Resources used(std::size_t queue) const;
   const Amounts& cluster() const { return cluster_; }
-  const Amounts& free() const { return free_; }  // when the round began
+  const Amounts& free() const { return free_; }  // As of the start of the round.
 
  private:
   struct UserUse {
@@ -64,7 +63,7 @@ class Shares {
     std::vector<std::size_t> children;
     Amounts quota, limit, used, past;
     Amounts forbidden = {};  // It is 1 for each resource whose limit is 0.
-    double weighed = 0;      // share with the past, over weight
+    double weighed = 0;      // The share, including past usage, divided by the weight.
     std::vector<UserUse> users = {};
   };
   struct Choice {
@@ -79,7 +78,7 @@ class Shares {
   Choice choose(std::size_t top, const std::vector<const Gang*>& candidates) const;
 
   QueueTree tree_;
-  std::vector<Node> nodes_;  // the first one holds the whole tree
+  std::vector<Node> nodes_;  // The first node is the root.
   std::unordered_map<std::string, std::size_t> by_name_;
   std::vector<std::string> resources_;
   std::unordered_map<std::string, std::size_t> users_;

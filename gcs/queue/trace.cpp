@@ -55,7 +55,7 @@ class Reader {
     if (text::trim(line).find_first_not_of(",;\t") == std::string::npos) return;
     if (columns_.empty()) return take_names(line);
     cells_ = cells::split(line, separator_);
-    if (cells_ == names_) return;  // of files that were joined
+    if (cells_ == names_) return;  // Concatenated files repeat the header.
     while (!cells_.empty() && cells_.back().empty()) cells_.pop_back();
     if (cells_.size() > names_.size())
       fail("the row has more cells than the header; quote values that contain a comma");

@@ -1,6 +1,6 @@
-// Reads a trace of jobs: a table with a line of names, and a row for each job.
+// Reads a trace of jobs: a table with a header line and a row for each job.
 //
-// Pure; any thread. Errors: InvalidArgument, with file, line and column.
+// Pure and thread-safe. Errors have the kind invalid_argument, and name the file, line and column.
 #pragma once
 
 #include <string>
@@ -13,16 +13,16 @@ namespace troupe::gcs {
 struct TraceJob {
   std::string name;           // job_id
   double gpus = 0;            // num_gpu
-  double cpus = 0;            // num_cpu; may be missing, as may be the rest
-  Time submitted = 0;         // submit_time, in seconds there
+  double cpus = 0;            // num_cpu; this and the following columns are optional
+  Time submitted = 0;         // submit_time, which is in seconds in the file
   Time duration = 0;          // duration
-  Time estimate = 0;          // estimate: what it says that it will take; else its duration
+  Time estimate = 0;          // estimate; the default is the duration
   std::string queue;          // queue
   std::int32_t priority = 0;  // priority
 };
 
-// `text` is UTF-8, cells are parted by commas, semicolons or tabs; `file` is for messages. By submission,
-// then by id.
+// `text` is UTF-8, with cells separated by commas, semicolons or tabs. `file` appears in errors. The result
+// is sorted by submission time, and then by ID.
 Result<std::vector<TraceJob>> read_trace(const std::string& text, const std::string& file);
 
 }  // namespace troupe::gcs

@@ -6,11 +6,11 @@
 namespace troupe::gcs::queue {
 namespace {
 
-constexpr std::size_t kMaxSpared = 64;  // tries to do without one of them
+constexpr std::size_t kMaxSpareAttempts = 64;  // The limit of attempts to spare a victim.
 
 struct Cost {
-  std::int32_t priority = std::numeric_limits<std::int32_t>::min();  // the highest
-  double work = 0;                                                   // lost by all
+  std::int32_t priority = std::numeric_limits<std::int32_t>::min();  // The highest among the victims.
+  double work = 0;                                                   // The total work that they lose.
   bool operator<(const Cost& other) const {
     return std::tie(priority, work) < std::tie(other.priority, other.work);
   }
@@ -32,7 +32,7 @@ Cost cost_of(const std::vector<Gang*>& gangs, Time now) {
 class Choice {
  public:
   Choice(const Capacity& free, const std::vector<Gang*>& candidates, Time now)
-      : room_(free.hosts()), now_(now) {
+      : capacity_(free.hosts()), now_(now) {
     for (Gang* gang : candidates) {
       for (const BundlePlace& place : gang->places) {
         auto& here = on_[place.node];
@@ -46,9 +46,9 @@ class Choice {
     }
   }
 
-  // Makes room for so many of them, each on the node where it costs least. False: not for all.
-  bool make_room(const Shape& shape, std::size_t count, bool on_new_nodes) {
-    options_.assign(room_.hosts().size(), {});
+  // Frees capacity for `count` bundles, each on the cheapest node. Returns false if not all of them fit.
+  bool preempt_for(const Shape& shape, std::size_t count, bool on_new_nodes) {
+    options_.assign(capacity_.hosts().size(), {});
     order_.clear();
     for (std::size_t host = 0; host < options_.size(); ++host) judge(host, shape, on_new_nodes);
     for (; count > 0; --count) {
@@ -57,12 +57,12 @@ class Choice {
       std::set<std::size_t> changed{chosen};
       for (Gang* gang : options_[chosen].leaving) {
         gone_.insert(gang->demand.id);
-        room_.give_back(*gang->shape, gang->places);
-        for (const BundlePlace& place : gang->places) changed.insert(room_.find(place.node));
+        capacity_.give_back(*gang->shape, gang->places);
+        for (const BundlePlace& place : gang->places) changed.insert(capacity_.find(place.node));
       }
-      NodeId node = room_.hosts()[chosen].id;
+      NodeId node = capacity_.hosts()[chosen].id;
       used_.insert(node);
-      if (!room_.take_if_free(shape, std::vector(shape.bundles.size(), node))) return false;
+      if (!capacity_.take_if_free(shape, std::vector(shape.bundles.size(), node))) return false;
       for (std::size_t host : changed) {
         if (host < options_.size()) judge(host, shape, on_new_nodes);
       }
@@ -73,7 +73,7 @@ class Choice {
 
  private:
   struct Option {
-    std::optional<Cost> cost;  // none: it cannot be had there
+    std::optional<Cost> cost;  // It is empty if the host cannot fit the bundle.
     std::vector<Gang*> leaving;
   };
 
@@ -81,7 +81,7 @@ class Choice {
     Option& option = options_[at];
     if (option.cost) order_.erase({*option.cost, at});
     option = {};
-    const Host& host = room_.hosts()[at];
+    const Host& host = capacity_.hosts()[at];
     if ((on_new_nodes && used_.count(host.id) > 0) || shape.excludes(host.id)) return;
     auto gangs = needed_on(host, shape);
     if (!gangs) return;
@@ -103,7 +103,7 @@ class Choice {
       if (gone_.count(gang->demand.id) > 0) continue;
       gangs.push_back(gang);
       if (!fits(gangs)) continue;
-      for (std::size_t i = gangs.size() - 1; i-- > 0;) {  // the last one is needed
+      for (std::size_t i = gangs.size() - 1; i-- > 0;) {  // The last victim is always needed.
         auto fewer = gangs;
         fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(i));
         if (fits(fewer)) gangs = std::move(fewer);
@@ -113,20 +113,20 @@ class Choice {
     return std::nullopt;
   }
 
-  Capacity room_;
+  Capacity capacity_;
   Time now_;
   std::map<NodeId, std::vector<Gang*>> on_;
   std::set<GangId> gone_;
   std::set<NodeId> used_;
-  std::vector<Option> options_;  // for each host
+  std::vector<Option> options_;  // One for each host.
   std::set<std::pair<Cost, std::size_t>> order_;
 };
 
 std::optional<std::vector<NodeId>> plan_without(const Capacity& free, const Shape& shape,
                                                 const std::vector<Gang*>& gangs) {
-  Capacity room(free.hosts());
-  for (const Gang* gang : gangs) room.give_back(*gang->shape, gang->places);
-  return room.plan(shape);
+  Capacity capacity(free.hosts());
+  for (const Gang* gang : gangs) capacity.give_back(*gang->shape, gang->places);
+  return capacity.plan(shape);
 }
 
 std::optional<Victims> choose_anywhere(const Capacity& free, const Shape& shape,
@@ -135,12 +135,12 @@ std::optional<Victims> choose_anywhere(const Capacity& free, const Shape& shape,
   Choice choice(free, candidates, now);
   bool enough = true;
   if (shape.strategy == Strategy::strict_pack) {
-    enough = choice.make_room(shape, 1, false);
+    enough = choice.preempt_for(shape, 1, false);
   } else {
     for (std::size_t i = 0, next = 0; enough && i < shape.bundles.size(); i = next) {
       while (next < shape.bundles.size() && shape.bundles[next] == shape.bundles[i]) ++next;
-      enough = choice.make_room({{shape.bundles[i]}, shape.strategy, shape.excluded}, next - i,
-                                shape.strategy == Strategy::strict_spread);
+      enough = choice.preempt_for({{shape.bundles[i]}, shape.strategy, shape.excluded}, next - i,
+                                  shape.strategy == Strategy::strict_spread);
     }
   }
   std::vector<Gang*> gangs;
@@ -148,10 +148,11 @@ std::optional<Victims> choose_anywhere(const Capacity& free, const Shape& shape,
     if (!enough || choice.gone().count(gang->demand.id) > 0) gangs.push_back(gang);
   }
   if (!plan_without(free, shape, gangs)) gangs = candidates;
-  // The dearest first: whoever need not leave stays.
+  // Tries to spare the most expensive victims first.
   std::stable_sort(gangs.begin(), gangs.end(),
                    [&](Gang* a, Gang* b) { return cost_of({b}, now) < cost_of({a}, now); });
-  for (std::size_t i = 0, tries = 0; i < gangs.size() && gangs.size() > 1 && tries < kMaxSpared; ++tries) {
+  for (std::size_t i = 0, tries = 0; i < gangs.size() && gangs.size() > 1 && tries < kMaxSpareAttempts;
+       ++tries) {
     auto fewer = gangs;
     fewer.erase(fewer.begin() + static_cast<std::ptrdiff_t>(i));
     if (plan_without(free, shape, fewer))

@@ -1,4 +1,4 @@
-// Who must leave so that a gang fits. Internal to gcs/queue.
+// Chooses the gangs to preempt so that another gang fits. Internal to gcs/queue.
 #pragma once
 
 #include "gcs/queue/capacity.h"
@@ -7,11 +7,11 @@ namespace troupe::gcs::queue {
 
 struct Victims {
   std::vector<Gang*> gangs;
-  std::vector<NodeId> nodes;  // where the gang will be, for each bundle
+  std::vector<NodeId> nodes;  // The node for each bundle of the waiting gang.
 };
 
-// The cheapest of the candidates that suffice: lowest priority, then least work lost. None: all of them
-// together would not do, and nobody need leave.
+// Returns the cheapest sufficient set of candidates, by lowest priority and then by least lost work. Returns
+// nothing if even all candidates together would not suffice.
 std::optional<Victims> choose_victims(const Capacity& free, const Shape& shape,
                                       const std::vector<Gang*>& candidates, Time now);
 

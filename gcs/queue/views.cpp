@@ -1,4 +1,4 @@
-// What the scheduler says of itself: to users, and to its tests.
+// Describes the scheduler's state for users and tests.
 #include "gcs/queue/scheduler_state.h"
 
 #include <fmt/core.h>
@@ -72,7 +72,7 @@ WaitReason Scheduler::wait_reason(GangId id) const {
   const Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return WaitReason::none;
   if (gang->shape->impossible == state_->cluster) return WaitReason::unusable_nodes;
-  bool is_at_limit = gang->looked_at == state_->round && gang->why == Why::limit;
+  bool is_at_limit = gang->why_round == state_->round && gang->why == Why::limit;
   return is_at_limit ? WaitReason::queue_limit : WaitReason::resources;
 }
 
@@ -82,7 +82,7 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
   std::string what = describe(*gang->shape), queue = state_->shares.queue(gang->queue).name;
   if (gang->shape->impossible == state_->cluster)
     return fmt::format("the cluster cannot fit {} even when idle", what);
-  Why why = gang->looked_at == state_->round ? gang->why : Why::turn;
+  Why why = gang->why_round == state_->round ? gang->why : Why::turn;
   if (why == Why::turn && gang->shape->too_long == state_->round) why = Why::behind;
   switch (why) {
     case Why::limit:

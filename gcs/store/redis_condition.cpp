@@ -49,7 +49,7 @@ RedisCondition read_condition(std::string_view info) {
   return out;
 }
 
-bool is_passing(std::string_view error) {
+bool is_transient_error(std::string_view error) {
   for (const char* begin : {"ERR max number of clients", "LOADING", "BUSY", "MASTERDOWN", "TRYAGAIN"})
     if (error.starts_with(begin)) return true;
   return false;

@@ -1,4 +1,4 @@
-// What a Redis says of itself (INFO) that decides whether records may lie there. Pure.
+// Decides from the output of INFO whether a Redis server can store the records. Pure.
 #pragma once
 
 #include <cstdint>
@@ -8,13 +8,13 @@
 namespace troupe::gcs {
 
 struct RedisCondition {
-  // It reads its data after a start and serves nobody meanwhile; `loaded` grows as long as it gets on.
+  // The server is loading its data after a start, and serves no requests. `loaded` shows its progress.
   bool loading = false;
   std::uint64_t loaded = 0;  // bytes
-  std::string percent;       // "43.2", for people
-  // It may drop records when its memory is full: the setting at fault and its cure; empty: it will not.
+  std::string percent;       // For messages, as in "43.2".
+  // If the server may evict records when its memory is full, this names the setting and the fix.
   std::string evicts;
-  // It is no plain server: what it is, and what to name instead; empty: it is one.
+  // If the server is not a plain server, this says what it is and what to use instead.
   std::string other_mode;
 
   std::string progress() const { return "it is loading its data, " + percent + " % so far"; }
@@ -22,7 +22,7 @@ struct RedisCondition {
 
 RedisCondition read_condition(std::string_view info);
 
-// Whether an error reply is about the server's state of the moment, whatever was asked.
-bool is_passing(std::string_view error);
+// Returns whether an error reply describes a temporary state of the server, regardless of the request.
+bool is_transient_error(std::string_view error);
 
 }  // namespace troupe::gcs

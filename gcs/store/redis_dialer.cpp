@@ -52,7 +52,7 @@ void RedisDialer::greet(RedisConnection& connection) {
   auto accepted = [events = events_](const char* step) {
     return [events, step](const redisReply& reply) {
       if (reply.type != REDIS_REPLY_ERROR) return;
-      if (is_passing(text_of(reply))) return events->ended(text_of(reply));
+      if (is_transient_error(text_of(reply))) return events->ended(text_of(reply));
       events->refused(std::string(step) + " was refused: " + text_of(reply));
     };
   };

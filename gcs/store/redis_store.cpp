@@ -108,7 +108,7 @@ void RedisStore::inspect(std::function<void()> sound) {
   expect_answer();
   connection_->command({"INFO"}, [this, sound = std::move(sound)](const redisReply& reply) {
     if (!in_flight_) silence_timer_.cancel();
-    if (is_passing(text_of(reply))) return lost(text_of(reply));
+    if (is_transient_error(text_of(reply))) return lost(text_of(reply));
     RedisCondition found = read_condition(text_of(reply));  // one that may not be asked says nothing
     if (found.loading) {
       if (found.loaded != std::exchange(loaded_bytes_, found.loaded) && loading_) {

@@ -12,8 +12,8 @@ namespace {
 
 std::string words_in(const redisReply& reply) { return reply.str ? std::string(reply.str, reply.len) : ""; }
 
-// How many must confirm a write so that one of those that are promoted first is among them. Sentinels choose
-// by the lowest priority but 0, and only then by who has most. Of the answer to SENTINEL REPLICAS.
+// Returns how many replicas must confirm a write to include one that would be promoted first. Sentinels
+// choose by lowest nonzero priority, and then by most data. `replicas` is the reply to SENTINEL REPLICAS.
 std::size_t confirmations_needed(const redisReply& replicas) {
   std::map<long, std::size_t> by_priority;
   std::size_t all = 0;
@@ -56,8 +56,8 @@ void Sentinels::ask(std::size_t index) {
   at.tls = address_.tls;
   auto& connection = asked_[index].connection;
   connection = std::make_unique<RedisConnection>(
-      io_, at, [this, index](const std::string& why) { heard(index, {}, ": " + why); });
-  // One that wants no password refuses it, and answers all the same.
+      io_, at, [this, index](const std::string& why) { on_reply(index, {}, ": " + why); });
+  // A sentinel without a password rejects AUTH, but still answers the query.
   auto refusal = std::make_shared<std::string>();
   if (!at.password.empty()) {
     connection->command(at.greeting(), [refusal](const redisReply& reply) {
@@ -67,21 +67,21 @@ void Sentinels::ask(std::size_t index) {
   connection->command({"SENTINEL", "get-master-addr-by-name", address_.master},
                       [this, index, refusal](const redisReply& reply) {
                         if (reply.type == REDIS_REPLY_ERROR)
-                          return heard(index, {}, ": " + (refusal->empty() ? words_in(reply) : *refusal));
+                          return on_reply(index, {}, ": " + (refusal->empty() ? words_in(reply) : *refusal));
                         if (reply.elements < 2)
-                          return heard(index, {}, " does not know a master " + address_.master);
-                        heard(index, Master(words_in(*reply.element[0]), words_in(*reply.element[1])), "");
+                          return on_reply(index, {}, " does not know a master " + address_.master);
+                        on_reply(index, Master(words_in(*reply.element[0]), words_in(*reply.element[1])), "");
                       });
 }
 
-void Sentinels::heard(std::size_t index, std::optional<Master> master, const std::string& trouble) {
+void Sentinels::on_reply(std::size_t index, std::optional<Master> master, const std::string& problem) {
   if (!found_) return;
   Asked& one = asked_[index];
-  if (one.master || !one.trouble.empty()) return;  // its connection ends after its answer
+  if (one.master || !one.problem.empty()) return;  // Its connection closes after its reply.
   one.master = std::move(master);
-  one.trouble = trouble;
+  one.problem = problem;
   if (--awaited_ == 0 || votes(one) * 2 > asked_.size()) return decide();
-  if (one.master) decide_in(timeout_ / 5);  // those that live answer at about the same time
+  if (one.master) decide_in(timeout_ / 5);  // Live sentinels reply at about the same time.
 }
 
 std::size_t Sentinels::votes(const Asked& one) const {
@@ -103,7 +103,7 @@ void Sentinels::decide() {
   for (std::size_t i = 0; i < asked_.size(); ++i) {
     if (votes(asked_[i]) > votes(*best)) best = &asked_[i];
     why += "; sentinel " + address_.sentinels[i].host + ":" + std::to_string(address_.sentinels[i].port);
-    why += asked_[i].trouble.empty() ? " is not responding" : asked_[i].trouble;
+    why += asked_[i].problem.empty() ? " is not responding" : asked_[i].problem;
   }
   Asked chosen = std::move(*best);
   Found found = std::exchange(found_, nullptr);
@@ -119,7 +119,8 @@ void Sentinels::check_priorities(std::function<void(const std::string&)> warn) {
       {"SENTINEL", "replicas", address_.master}, [this, warn = std::move(warn)](const redisReply& reply) {
         std::size_t needed = confirmations_needed(reply);
         drop();
-        if (std::exchange(told_, needed) == needed || needed <= static_cast<std::size_t>(address_.replicas))
+        if (std::exchange(warned_replicas_, needed) == needed ||
+            needed <= static_cast<std::size_t>(address_.replicas))
           return;
         warn(fmt::format(
             "its replicas differ in replica-priority, so a failover may promote a replica that lacks "

@@ -1,7 +1,7 @@
-// Asks all sentinels at once where the master is. The one that most of them name counts: a sentinel that is
-// cut off from the others names the old one, and may well be the quickest.
+// Asks all sentinels concurrently for the master, and takes the most frequent answer. A partitioned sentinel
+// names the old master, and may well reply first.
 //
-// Owner: RedisDialer. Thread: that of the io_context. Nothing is called after drop() or its end.
+// Owner: RedisDialer. Thread: that of the io_context. No callback runs after drop() or destruction.
 #pragma once
 
 #include <chrono>
@@ -27,8 +27,8 @@ class Sentinels {
       : io_(io), address_(std::move(address)), timeout_(timeout), timer_(io) {}
 
   void find_master(Found found);
-  // After a master was found: tells if a replica may be promoted that need not have confirmed a write. The
-  // same is not told twice.
+  // Warns if a replica could be promoted without having confirmed a write. Call it after a master was found.
+  // The same warning is not repeated.
   void check_priorities(std::function<void(const std::string&)> warn);
   void drop();
 
@@ -36,10 +36,10 @@ class Sentinels {
   struct Asked {
     std::unique_ptr<RedisConnection> connection;
     std::optional<Master> master;
-    std::string trouble;
+    std::string problem;
   };
   void ask(std::size_t index);
-  void heard(std::size_t index, std::optional<Master> master, const std::string& trouble);
+  void on_reply(std::size_t index, std::optional<Master> master, const std::string& problem);
   std::size_t votes(const Asked& one) const;
   void decide_in(std::chrono::milliseconds time);
   void decide();
@@ -50,11 +50,11 @@ class Sentinels {
   Found found_;
   std::vector<Asked> asked_;
   std::size_t awaited_ = 0;
-  std::size_t round_ = 0;  // in a tie each is believed in turn
+  std::size_t round_ = 0;  // Breaks ties round-robin.
   std::unique_ptr<RedisConnection> believed_;
-  std::size_t told_ = 0;  // the number of replicas that was last advised
+  std::size_t warned_replicas_ = 0;  // The number of replicas in the last warning.
   asio::steady_timer timer_;
-  std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for timers
+  std::shared_ptr<int> alive_ = std::make_shared<int>();  // Expires with this object, for timers.
 };
 
 }  // namespace troupe::gcs

@@ -106,7 +106,7 @@ void AgentState::joined(wire::Membership::Client membership) {
 void AgentState::named(std::uint64_t node, std::string name) {
   node_ = node;
   name_ = std::move(name);
-  journals_.move_to(journal_home_.folder_of(name_));
+  journals_.move_to(journal_home_.directory_of(name_));
   is_named_ = true;
   for (Command& command : std::exchange(commands_, {})) {
     auto done = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(command.done));

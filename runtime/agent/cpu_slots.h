@@ -1,4 +1,4 @@
-// Which CPUs of a node the pinned actors have.
+// Assigns a node's CPUs to pinned actors.
 //
 // Owner: AgentState. Thread: the control thread. Pure.
 #pragma once
@@ -12,13 +12,13 @@ class CpuSlots {
  public:
   explicit CpuSlots(std::vector<int> cpus) : uses_(cpus.size()), cpus_(std::move(cpus)) {}
 
-  // So many neighbours, those that the fewest have so far; all when there are not as many.
-  // Among equally used ones, it prefers the CPUs in `near`, which is sorted.
+  // Returns `count` adjacent CPUs that are least used so far, or all CPUs if there are fewer. Among equally
+  // used CPUs, it prefers those in `near`, which is sorted.
   std::vector<int> take(std::size_t count, const std::vector<int>& near = {});
   void give_back(const std::vector<int>& cpus);
 
  private:
-  std::vector<int> uses_;  // by place in cpus_
+  std::vector<int> uses_;  // Parallel to `cpus_`.
   std::vector<int> cpus_;
 };
 

@@ -1,4 +1,4 @@
-// How busy a GPU is, by NVML, which is opened when it is first needed. Thread: one that may block.
+// Reads a GPU's utilization through NVML, which is loaded on first use. Thread: any that may block.
 #pragma once
 
 #include <cstdint>
@@ -7,11 +7,11 @@
 namespace troupe {
 
 struct GpuUse {
-  double busy = 0;                    // 0 to 1, lately
+  double busy = 0;                    // The recent utilization, from 0 to 1.
   std::uint64_t used = 0, total = 0;  // bytes
 };
 
-// Of one of the node's slots; none: there is no NVML, or it does not say (an instance of MIG).
+// Returns nothing without NVML, or if NVML does not report on the slot, as for a MIG instance.
 std::optional<GpuUse> gpu_use(unsigned slot);
 
 }  // namespace troupe

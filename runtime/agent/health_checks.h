@@ -41,7 +41,7 @@ class GpuChecks {
   void* events_ = nullptr;
 };
 
-// Returns the reason if the directory's file system has no room for logs.
+// Returns the reason if the directory's file system has no space for logs.
 std::optional<std::string> find_full_disk(const std::string& directory);
 
 // Runs a shell command, and returns the reason if it fails.

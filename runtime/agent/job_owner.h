@@ -15,7 +15,7 @@ namespace troupe {
 struct JobOwner {
   std::string user;
   std::string claim;
-  std::string token;               // Of the job.
+  std::string token;               // The job's token.
   std::optional<Account> account;  // There is none if the agent does not run as root.
   // The owner's files on this node. The owner controls it, so the agent uses it only with FileAccessAs.
   std::string directory;

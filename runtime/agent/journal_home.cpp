@@ -56,7 +56,7 @@ void JournalHome::release() {
   name_.clear();
 }
 
-const std::string& JournalHome::folder_of(const std::string& name) {
+const std::string& JournalHome::directory_of(const std::string& name) {
   if (name == name_ && lock_) return directory_;
   if (take(name)) return directory_;
   if (!root_.empty()) {

@@ -1,9 +1,8 @@
-// Where the files of a node's durable actors lie: ROOT/NAME. The actors come back to a node by its name, so
-// the files outlive the folder of one run. A node without a name takes that of an earlier one that has left
-// some.
+// Locates the journals of a node's durable actors in ROOT/NAME. Actors return to a node by its name, so the
+// files outlive the directory of one run. An unnamed node adopts the name of an earlier node with journals.
 //
-// Owner: AgentState. Thread: the control thread. It holds a lock on the folder for as long as it lives;
-// machines that share a home see each other's.
+// Owner: AgentState. Thread: the control thread. The object locks the directory during its lifetime. Machines
+// that share a home directory see each other's locks.
 #pragma once
 
 #include <string>
@@ -14,20 +13,19 @@ namespace troupe {
 
 class JournalHome {
  public:
-  // Without a root all lies in `otherwise`, and so does what a node with a name in use has.
+  // `otherwise` is used if there is no root, or if the node's name is already in use.
   JournalHome(std::string root, std::string otherwise)
       : root_(std::move(root)), otherwise_(std::move(otherwise)) {}
 
-  std::string reclaim();  // a name that nobody uses and whose folder is not empty; or nothing
+  std::string reclaim();  // Returns an unused name whose directory is not empty, or an empty string.
   void release();
-  // The folder for the node of that name.
-  const std::string& folder_of(const std::string& name);
+  const std::string& directory_of(const std::string& name);
 
  private:
   bool take(const std::string& name);
 
   std::string root_, otherwise_;
-  std::string directory_, name_;  // of the lock
+  std::string directory_, name_;  // The locked directory and its node name.
   UniqueFd lock_;
 };
 

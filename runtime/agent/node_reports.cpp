@@ -11,7 +11,7 @@
 namespace troupe {
 namespace {
 
-constexpr auto kBetweenLooks = 2 * kj::SECONDS, kLongestBetweenLooks = 60 * kj::SECONDS;
+constexpr auto kSampleInterval = 2 * kj::SECONDS, kMaxSampleInterval = 60 * kj::SECONDS;
 constexpr int kPauseForWork = 500;
 
 kj::Duration thread_time() {
@@ -37,7 +37,7 @@ NodeReports::NodeReports(Executor& loop, const AgentState& state, ObjectService*
   running_ = run().eagerlyEvaluate(nullptr);
 }
 
-NodeUse::NodeSnapshot NodeReports::facts() const {
+NodeUse::NodeSnapshot NodeReports::snapshot() const {
   NodeUse::NodeSnapshot out{state_.name(), state_.options().state};
   out.gpu_idle = state_.options().gpu_idle;
   out.holders.resize(static_cast<std::size_t>(state_.options().resources.amount("gpu")));
@@ -65,16 +65,16 @@ NodeUse::NodeSnapshot NodeReports::facts() const {
 
 kj::Promise<void> NodeReports::run() {
   using Seen = std::pair<std::vector<telemetry::Use>, kj::Duration>;
-  auto seen = background_.run<Seen>([this, known = facts()] {
+  auto seen = background_.run<Seen>([this, known = snapshot()] {
     kj::Duration began = thread_time();
-    auto uses = use_.look(known);
+    auto uses = use_.sample(known);
     return Seen(std::move(uses), thread_time() - began);
   });
   return seen.then([this](Seen found) {
     uses_ = std::move(found.first);
     auto pause =
         std::clamp<kj::Duration>(kPauseForWork * std::min(found.second, std::exchange(took_, found.second)),
-                                 kBetweenLooks, kLongestBetweenLooks);
+                                 kSampleInterval, kMaxSampleInterval);
     return loop_.timer().afterDelay(pause).then([this] { return run(); });
   });
 }

@@ -17,7 +17,7 @@
 namespace troupe {
 namespace {
 
-// With those of its children, also of those that have ended: fields 14 to 17 of proc_pid_stat(5).
+// Includes the process's children, also those that have exited: fields 14 to 17 of proc_pid_stat(5).
 double processor_seconds(pid_t process) {
   double ticks = 0;
   for (pid_t one : process_tree(process)) {
@@ -30,14 +30,14 @@ double processor_seconds(pid_t process) {
   return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
 }
 
-// Busy ones, and all.
+// Returns the busy ticks and the total ticks.
 std::pair<double, double> machine_ticks() {
   std::ifstream in("/proc/stat");
   in.ignore(3);
   double busy = 0, all = 0, ticks = 0;
   for (int field = 0; field < 8 && in >> ticks; ++field) {
     all += ticks;
-    busy += field == 3 || field == 4 ? 0 : ticks;  // idle, waiting for disks
+    busy += field == 3 || field == 4 ? 0 : ticks;  // These are idle and iowait.
   }
   return {busy, all};
 }
@@ -50,39 +50,39 @@ void NodeUse::set(const char* name, const char* help, double value, telemetry::L
 }
 
 // A node that was declared lost may come back under another name.
-void NodeUse::rename(const NodeSnapshot& facts) {
+void NodeUse::rename(const NodeSnapshot& snapshot) {
   for (telemetry::Series* gauge : std::exchange(gauges_, {})) gauge->set(NAN);
   telemetry::post(telemetry::Note{"nodes", name_});
   telemetry::post_alert("disk", name_, "");
-  for (std::size_t slot = 0; slot < facts.holders.size(); ++slot)
+  for (std::size_t slot = 0; slot < snapshot.holders.size(); ++slot)
     telemetry::post_alert("idle_gpu", name_ + "/" + std::to_string(slot), "");
-  name_ = facts.name;
+  name_ = snapshot.name;
 }
 
-std::string NodeUse::look_at_gpus(const NodeSnapshot& facts) {
+std::string NodeUse::sample_gpus(const NodeSnapshot& snapshot) {
   std::string out;
-  for (unsigned slot = 0; slot < facts.holders.size(); ++slot) {
+  for (unsigned slot = 0; slot < snapshot.holders.size(); ++slot) {
     auto use = gpu_use(slot);
     if (!use) continue;
-    if (use->busy > 0 || facts.holders[slot].empty()) idle_.erase(slot);
-    auto idle = looked_ - idle_.try_emplace(slot, looked_).first->second;
+    if (use->busy > 0 || snapshot.holders[slot].empty()) idle_.erase(slot);
+    auto idle = sampled_at_ - idle_.try_emplace(slot, sampled_at_).first->second;
     std::string gpu = std::to_string(slot);
     set("troupe_gpu_busy_ratio", "Fraction of time that a GPU is busy.", use->busy, {{"gpu", gpu}});
     set("troupe_gpu_memory_used_bytes", "GPU memory in use.", use->used, {{"gpu", gpu}});
     set("troupe_gpu_idle_seconds", "Time for which a reserved GPU has been idle.",
         std::chrono::duration<double>(idle).count(), {{"gpu", gpu}});
-    std::string words = fmt::format(
+    std::string message = fmt::format(
         "GPU {} of node {} is reserved by {} but idle; check whether the job is computing on the CPU or "
         "waiting for data",
-        gpu, name_, facts.holders[slot]);
-    telemetry::post_alert("idle_gpu", name_ + "/" + gpu, idle > facts.gpu_idle ? words : "");
+        gpu, name_, snapshot.holders[slot]);
+    telemetry::post_alert("idle_gpu", name_ + "/" + gpu, idle > snapshot.gpu_idle ? message : "");
     out += (out.empty() ? "{\"slot\":" : ",{\"slot\":") + gpu + ",\"busy\":" + telemetry::number(use->busy) +
            ",\"used\":" + std::to_string(use->used) + ",\"total\":" + std::to_string(use->total) + "}";
   }
   return out;
 }
 
-void NodeUse::look_at_disk(const std::string& directory) {
+void NodeUse::sample_disk(const std::string& directory) {
   std::error_code gone;
   auto disk = std::filesystem::space(directory, gone);
   if (gone) return;
@@ -97,13 +97,13 @@ void NodeUse::look_at_disk(const std::string& directory) {
                         name_, disk.available >> 20, directory));
 }
 
-std::vector<telemetry::Use> NodeUse::look(const NodeSnapshot& facts) {
-  if (facts.name != name_) rename(facts);
-  std::chrono::duration<double> passed = Clock::now() - looked_;
-  looked_ = Clock::now();
+std::vector<telemetry::Use> NodeUse::sample(const NodeSnapshot& snapshot) {
+  if (snapshot.name != name_) rename(snapshot);
+  std::chrono::duration<double> passed = Clock::now() - sampled_at_;
+  sampled_at_ = Clock::now();
   std::vector<telemetry::Use> out;
   auto before = std::exchange(seconds_, {});
-  for (const auto& [process, pid] : facts.workers) {
+  for (const auto& [process, pid] : snapshot.workers) {
     double seconds = seconds_[process] = processor_seconds(pid);
     out.push_back({process, std::max(seconds - before[process], 0.0) / passed.count(), private_memory(pid)});
   }
@@ -113,18 +113,18 @@ std::vector<telemetry::Use> NodeUse::look(const NodeSnapshot& facts) {
   set("troupe_node_cpu_ratio", "CPU utilization of a node's machine.", cpu);
   set("troupe_node_memory_used_bytes", "Memory in use on a node's machine, or in its cgroup.",
       memory.total - memory.available);
-  set("troupe_node_workers", "Worker processes.", facts.workers.size());
-  set("troupe_objects", "Objects in a node's store.", facts.objects);
-  set("troupe_object_bytes", "Total size of the objects in a node's store.", facts.object_bytes,
+  set("troupe_node_workers", "Worker processes.", snapshot.workers.size());
+  set("troupe_objects", "Objects in a node's store.", snapshot.objects);
+  set("troupe_object_bytes", "Total size of the objects in a node's store.", snapshot.object_bytes,
       {{"in", "memory"}});
-  set("troupe_object_bytes", "Total size of the objects in a node's store.", facts.spilled_bytes,
+  set("troupe_object_bytes", "Total size of the objects in a node's store.", snapshot.spilled_bytes,
       {{"in", "disk"}});
-  look_at_disk(facts.directory);
+  sample_disk(snapshot.directory);
   telemetry::post(telemetry::Note{"nodes", name_,
                                   "{\"cpu\":" + telemetry::number(cpu) +
                                       ",\"memory\":" + std::to_string(memory.total - memory.available) +
                                       ",\"memory_total\":" + std::to_string(memory.total) + ",\"gpus\":[" +
-                                      look_at_gpus(facts) + "]}"});
+                                      sample_gpus(snapshot) + "]}"});
   return out;
 }
 

@@ -1,4 +1,4 @@
-// Looks at what a node's machine, GPUs and workers use, and makes gauges, a note and alarms of it.
+// Samples the usage of a node's machine, GPUs and workers, and publishes it as gauges, a note and alerts.
 //
 // Owner: NodeReports. Thread: one that may block.
 #pragma once
@@ -18,29 +18,29 @@ namespace troupe {
 
 class NodeUse {
  public:
-  // What the agent knows.
+  // The agent's state at the time of a sample.
   struct NodeSnapshot {
     std::string name, directory;
     std::map<std::uint64_t, pid_t> workers;  // by process
-    std::vector<std::string> holders;        // of each GPU; empty: it is free
-    std::chrono::milliseconds gpu_idle{};    // from when on that is an alarm
+    std::vector<std::string> holders;        // The holder of each GPU, or empty if it is free.
+    std::chrono::milliseconds gpu_idle{};    // A reserved GPU that is idle this long raises an alert.
     double objects = 0, object_bytes = 0, spilled_bytes = 0;
   };
-  std::vector<telemetry::Use> look(const NodeSnapshot& facts);
+  std::vector<telemetry::Use> sample(const NodeSnapshot& snapshot);
 
  private:
   using Clock = std::chrono::steady_clock;
   void set(const char* name, const char* help, double value, telemetry::Labels labels = {});
-  void rename(const NodeSnapshot& facts);
-  std::string look_at_gpus(const NodeSnapshot& facts);
-  void look_at_disk(const std::string& directory);
+  void rename(const NodeSnapshot& snapshot);
+  std::string sample_gpus(const NodeSnapshot& snapshot);
+  void sample_disk(const std::string& directory);
 
   std::string name_;
   std::set<telemetry::Series*> gauges_;
-  Clock::time_point looked_ = Clock::now();
-  double busy_ = 0, ticks_ = 0;                 // of the machine, until then
-  std::map<std::uint64_t, double> seconds_;     // of each worker
-  std::map<unsigned, Clock::time_point> idle_;  // GPUs that are reserved, since when
+  Clock::time_point sampled_at_ = Clock::now();
+  double busy_ = 0, ticks_ = 0;                 // The machine's ticks at the last sample.
+  std::map<std::uint64_t, double> seconds_;     // The CPU time of each worker.
+  std::map<unsigned, Clock::time_point> idle_;  // Since when each reserved GPU is idle.
 };
 
 }  // namespace troupe

@@ -1,4 +1,4 @@
-// NVIDIA's management library, where this machine has it. Any thread.
+// Loads NVIDIA's management library (NVML), if it is installed. Thread-safe.
 #pragma once
 
 #include <dlfcn.h>
@@ -7,7 +7,7 @@ namespace troupe {
 
 inline constexpr int kNvmlFunctionNotFound = 13, kNvmlGpuIsLost = 15;
 
-// Its header comes with the CUDA toolkit only. Each function returns 0 when it has succeeded.
+// NVML's header is only in the CUDA toolkit. Each function returns 0 on success.
 template <class... Arguments>
 int nvml_status(const char* name, Arguments... arguments) {
   static void* const library = ::dlopen("libnvidia-ml.so.1", RTLD_NOW);

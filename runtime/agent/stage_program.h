@@ -30,7 +30,7 @@ struct StagedProgram {
   std::string library_path;             // Directories with colons between them, for prepend_library_path().
   std::vector<std::string> downloaded;  // File names.
   std::string preload;                  // An entry that replaces LD_PRELOAD, or empty.
-  std::string warning;                  // Tells why the executable is not the build in the manifest.
+  std::string warning;                  // Explains why the executable is not the build in the manifest.
   std::shared_ptr<UniqueFd> pin;        // ProgramCache::pin()
 };
 
@@ -41,7 +41,7 @@ struct ProgramSource {
   std::function<bool()> is_canceled;
 };
 
-// The error tells why this node cannot run the program.
+// The error explains why this node cannot run the program.
 Result<StagedProgram> stage_program(const StageRequest& request, const ProgramSource& source);
 
 }  // namespace troupe

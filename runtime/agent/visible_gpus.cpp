@@ -10,7 +10,7 @@ namespace troupe {
 namespace {
 
 struct GpuCard {
-  std::string uuid;  // empty: not known
+  std::string uuid;  // It is empty if unknown.
   bool is_cut = false;
   std::vector<std::string> instances;
 };
@@ -31,7 +31,7 @@ GpuCard card_at(unsigned index) {
   unsigned mode = 0, pending = 0, max = 0;
   card.is_cut = nvml("nvmlDeviceGetMigMode", device, &mode, &pending) && mode == 1;
   if (card.is_cut) nvml("nvmlDeviceGetMaxMigDeviceCount", device, &max);
-  for (unsigned i = 0; i < max; ++i) {  // there may be gaps
+  for (unsigned i = 0; i < max; ++i) {  // The indexes may have gaps.
     void* instance = nullptr;
     if (nvml("nvmlDeviceGetMigDeviceHandleByIndex", device, i, &instance))
       card.instances.push_back(uuid_of(instance));
@@ -61,14 +61,14 @@ const std::vector<GpuCard>& gpu_cards() {
   return all;
 }
 
-// Beside MIG instances CUDA does not number cards as NVML does.
+// With MIG instances, CUDA numbers the cards differently from NVML.
 std::vector<std::string> gpus_of_card(std::size_t index) {
   const GpuCard& card = gpu_cards()[index];
   if (card.is_cut) return card.instances;
   return {has_mig() ? card.uuid : std::to_string(index)};
 }
 
-// An index, or the beginning of a UUID.
+// `entry` is an index or the prefix of a UUID.
 std::vector<std::string> gpus_named(const std::string& entry) {
   if (is_index(entry)) {
     std::size_t index = std::strtoul(entry.c_str(), nullptr, 10);
@@ -80,7 +80,7 @@ std::vector<std::string> gpus_named(const std::string& entry) {
     if (card.uuid.starts_with(entry)) return gpus_of_card(i);
     for (const std::string& instance : card.instances)
       if (instance.starts_with(entry)) return {instance};
-    // What cannot be checked is believed: without NVML, and the older form MIG-GPU-…/1/0.
+    // Entries that cannot be checked are accepted: all without NVML, and the older form MIG-GPU-…/1/0.
     if (card.uuid.empty() || entry.starts_with("MIG-" + card.uuid + "/")) return {entry};
   }
   return {};

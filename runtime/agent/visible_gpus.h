@@ -1,5 +1,5 @@
-// The GPUs that a node may hand out. A card that is cut into MIG instances is none; each instance is one.
-// Any thread.
+// Lists the GPUs that a node can offer. Each MIG instance counts as a GPU, and its card does not.
+// Thread-safe.
 #pragma once
 
 #include <optional>
@@ -8,10 +8,10 @@
 
 namespace troupe {
 
-// Their names for CUDA_VISIBLE_DEVICES, given the entries of this process's own (none: unset). As for CUDA,
-// that list ends before the first entry that names no GPU.
+// Returns the GPUs' names for CUDA_VISIBLE_DEVICES. `listed` is this process's own value, if it is set. As in
+// CUDA, that list ends before the first entry that names no GPU.
 std::vector<std::string> visible_gpus(const std::optional<std::vector<std::string>>& listed);
 
-bool has_mig();  // some card of this machine is cut
+bool has_mig();  // Returns whether any card of this machine has MIG instances.
 
 }  // namespace troupe

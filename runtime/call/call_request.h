@@ -1,4 +1,4 @@
-// A call as the typed layer hands it to the routes (route.h). Both parts live on the caller's stack.
+// A call as the typed layer passes it to the routes (route.h). Both parts live on the caller's stack.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@ class Writer;
 struct ClassFace;
 struct Route;
 
-// Its arguments.
+// Provides the arguments of a call.
 class CallSource {
  public:
   virtual void encode(Writer& to) = 0;
@@ -21,17 +21,17 @@ class CallSource {
 };
 
 struct CallRequest {
-  static constexpr std::uint16_t kNoPing = 0xffff;  // what becomes of a one-way message is not followed
+  static constexpr std::uint16_t kNoPing = 0xffff;  // The delivery of a one-way message is not tracked.
   std::uint16_t method = 0;
-  std::uint16_t ping = kNoPing;   // one way: kPing, which tells how far its messages have come
-  const ClassFace* of = nullptr;  // the class whose number it is; null: the actor's own
-  std::uint64_t key = 0;          // else 0: the method by its signature (interface.h), not by number
+  std::uint16_t ping = kNoPing;   // For one-way messages: kPing, which confirms their delivery.
+  const ClassFace* of = nullptr;  // The class that numbers the method, or null for the actor's own.
+  std::uint64_t key = 0;          // Unless it is 0, it identifies the method by signature (interface.h).
   int retries = 0;
-  std::int64_t deadline = 0;  // steady nanoseconds, 0: none
+  std::int64_t deadline = 0;  // In steady nanoseconds, or 0 for no deadline.
   std::uint32_t credit = 0;
   std::uint64_t trace = 0;
 
-  // The same by the number of the method where it goes.
+  // Returns a copy with the receiver's number for the method.
   CallRequest numbered(std::uint16_t number) const {
     CallRequest out = *this;
     out.method = number;

@@ -1,4 +1,4 @@
-// For whom a thread runs: all that the typed layer needs of actor_cell.h. Thread: the actor's lane.
+// A thread's execution context, which the typed layer needs from actor_cell.h. Thread: the actor's lane.
 #pragma once
 
 namespace troupe {
@@ -11,11 +11,11 @@ class Invocation;
 struct Current {
   ActorCell* cell = nullptr;
   Invocation* call = nullptr;
-  CallState* result = nullptr;  // of the continuation that runs, if one does
+  CallState* result = nullptr;  // The result of the running continuation, if any.
 };
 Current& current();
 
-// ActorCell::enter and leave; the actor may be gone after the second.
+// These call ActorCell::enter and leave. The latter may destroy the actor.
 void enter_actor(ActorCell& cell);
 void leave_actor(ActorCell& cell);
 

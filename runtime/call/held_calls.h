@@ -2,7 +2,7 @@
 //
 // Such a call reserves a slot. Later calls of the same caller are held behind the slot until it is released.
 //
-// The route owns the queues. They are used only under the baton of the route's lane.
+// The route owns the queues. They are used only under the lock of the route's lane.
 #pragma once
 
 #include <cstdint>

@@ -5,10 +5,10 @@
 namespace troupe {
 
 void HopList::grow() {
-  auto* larger = new Hop[std::size_t{room_} * 2];
+  auto* larger = new Hop[std::size_t{capacity_} * 2];
   std::copy(begin(), end(), larger);
   delete[] std::exchange(more_, larger);
-  room_ *= 2;
+  capacity_ *= 2;
 }
 
 }  // namespace troupe

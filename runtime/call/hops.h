@@ -1,4 +1,4 @@
-// Who may be waiting for a call, by which cycles are found. Plain values.
+// The chain of callers that may be waiting for a call, for deadlock detection. These are plain values.
 #pragma once
 
 #include <cstddef>
@@ -16,8 +16,7 @@ struct Hop {
   bool operator==(const Hop&) const = default;
 };
 
-// The hops of a call, outermost first. Nearly all calls have none, one or two: those need no memory of their
-// own.
+// The hops of a call, outermost first. Nearly all calls have at most two, which are stored inline.
 class HopList {
  public:
   HopList() = default;
@@ -33,7 +32,7 @@ class HopList {
   HopList& operator=(HopList&& other) noexcept {
     for (std::uint32_t i = 0; i < kFew; ++i) few_[i] = other.few_[i];
     size_ = std::exchange(other.size_, 0);
-    room_ = std::exchange(other.room_, room_);
+    capacity_ = std::exchange(other.capacity_, capacity_);
     more_ = std::exchange(other.more_, more_);
     return *this;
   }
@@ -45,7 +44,7 @@ class HopList {
   Hop& back() { return (more_ != nullptr ? more_ : few_)[size_ - 1]; }
   void clear() { size_ = 0; }
   void push_back(Hop hop) {
-    if (size_ == room_) grow();
+    if (size_ == capacity_) grow();
     (more_ != nullptr ? more_ : few_)[size_++] = hop;
   }
 
@@ -54,8 +53,8 @@ class HopList {
   void grow();
 
   Hop few_[kFew];
-  std::uint32_t size_ = 0, room_ = kFew;
-  Hop* more_ = nullptr;  // owned; a vector here would be compiled with every program
+  std::uint32_t size_ = 0, capacity_ = kFew;
+  Hop* more_ = nullptr;  // It is owned. A vector would add compile time to every program.
 };
 
 }  // namespace troupe

@@ -27,7 +27,7 @@ std::string names_of(const ClassInterface& from) {
   return text.empty() ? "none" : text;
 }
 
-// The layout of release 0.2: for each class its name, and for each method its name, takes and gives.
+// The layout of release 0.2: for each class its name, and for each method its name, parameters and result.
 using PlainInterfaces = std::vector<std::pair<std::string, std::vector<std::array<std::string, 3>>>>;
 
 constexpr std::uint8_t kExtensionVersion = 1;
@@ -99,7 +99,7 @@ auto find_counterpart(const MethodSignature& wanted, const std::vector<MethodSig
 
 std::uint64_t MethodSignature::key() const {
   std::string all = name + '\0' + takes + '\0' + gives;
-  return XXH3_64bits(all.data(), all.size()) | 1;  // 0 is none
+  return XXH3_64bits(all.data(), all.size()) | 1;  // 0 means no key.
 }
 
 std::string encode_interfaces(const Interfaces& all) {

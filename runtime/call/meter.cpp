@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMaxTimed = 32;  // at once: the end of each call looks through them
+constexpr std::size_t kMaxTimed = 32;  // At once, because the end of each call scans them.
 
 // Invocations are templates of their method or function: "…<Counter, &Counter::add>", "…<&(hits(long))>".
 const std::string& called_name(const Invocation& call) {
@@ -43,7 +43,7 @@ void CallMeter::update_series() {
   for (std::size_t lane = 0; lane < count_; ++lane) {
     for (Tally* at = all_[lane].first_; at != nullptr; at = at->next) {
       std::uint64_t calls = at->calls;
-      at->served->add(static_cast<double>(calls - std::exchange(at->told, calls)));
+      at->served->add(static_cast<double>(calls - std::exchange(at->reported, calls)));
     }
   }
 }
@@ -62,7 +62,7 @@ CallMeter::Tally& CallMeter::add(const ClassTable& table) {
 }
 
 void CallMeter::open(const Invocation& call, std::uint32_t weight) {
-  if (open_.size() == kMaxTimed) open_.pop_back();  // so that long ones do not take all places
+  if (open_.size() == kMaxTimed) open_.pop_back();  // Long calls must not occupy all entries.
   open_.push_back({&call, steady_ns(), weight});
 }
 

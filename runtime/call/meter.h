@@ -1,7 +1,7 @@
 // Counts the calls that a lane's actors serve, times some of them, and puts calls into the timeline.
 //
-// Owner: the process, one for each lane. Thread: the lane's, under its baton; so a call costs no locked
-// instruction and, unless it is chosen, no look at the clock.
+// Owner: the process, which has one for each lane. Thread: the lane's, under its lock. So a call needs no
+// locked instruction, and reads the clock only if it is sampled.
 #pragma once
 
 #include <atomic>
@@ -17,9 +17,9 @@ namespace troupe {
 
 class alignas(64) CallMeter {
  public:
-  static void make_all(std::size_t lanes);  // once, before they run
+  static void make_all(std::size_t lanes);  // Call it once, before the lanes start.
   static CallMeter* of(std::size_t lane) { return lane < count_ ? all_ + lane : nullptr; }
-  static void update_series();  // the control thread
+  static void update_series();  // Only the control thread calls it.
 
   void begin(const ClassTable& table, const Invocation& call) {
     if (call.method >= kFirstBuiltIn) return;
@@ -39,7 +39,7 @@ class alignas(64) CallMeter {
     Tally* next;
     telemetry::Series *served, *failed, *seconds;
     std::atomic<std::uint64_t> calls{0};
-    std::uint64_t told = 0;  // the control thread's
+    std::uint64_t reported = 0;  // Only the control thread uses it.
     telemetry::Sampler sampler{};
   };
   struct Open {
@@ -62,8 +62,8 @@ class alignas(64) CallMeter {
   std::vector<Open> open_;
 };
 
-// For a call that is made now: the arrow that leads to it in the timeline, whose upper half names its chain.
-// 0: it is not in there.
+// Returns the ID of the timeline arrow for a new call, or 0 if the call is not recorded. The upper half of
+// the ID identifies the call chain.
 std::uint64_t begin_arrow(ActorId callee);
 inline std::uint64_t arrow_to(ActorId callee) {
   static thread_local constinit telemetry::Sampler sampler;

@@ -11,7 +11,7 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kMaxHeld = 1 << 20;  // bytes; larger ones arrive as ActorError
+constexpr std::size_t kMaxExceptionBytes = 1 << 20;  // Larger exceptions arrive as ActorError.
 
 std::map<std::string, OwnException>& listed() {
   static auto* all = new std::map<std::string, OwnException>;  // by name; threads may outlive main
@@ -36,8 +36,8 @@ void save_exception(Error& error) {
   if (at == listed().end()) return;
   try {
     std::string held = at->second.save();
-    if (held.size() < kMaxHeld) error.exception = "=" + held;
-  } catch (...) {  // NOLINT(bugprone-empty-catch): what it says is known already
+    if (held.size() < kMaxExceptionBytes) error.exception = "=" + held;
+  } catch (...) {  // NOLINT(bugprone-empty-catch): its message is already known
   }
 }
 

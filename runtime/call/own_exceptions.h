@@ -1,6 +1,6 @@
-// Exceptions of users' types that arrive at a caller as themselves.
+// The user-defined exception types that are rethrown in the caller with their original type.
 //
-// Filled before the process has other threads; read by any.
+// They are registered before the process has other threads. Any thread may read them.
 #pragma once
 
 #include <string>
@@ -12,14 +12,14 @@ namespace troupe {
 
 struct OwnException {
   const std::type_info* type;
-  std::string (*save)();                   // in a handler of one: what it holds
-  void (*raise)(const std::string& held);  // throws one
+  std::string (*save)();                   // Serializes the exception that is being handled.
+  void (*raise)(const std::string& held);  // Deserializes and throws it.
 };
 
 void register_exception(const OwnException& exception);
-// In a handler, for an error that has the exception's type by now.
+// Call it in a catch block, with an error that already has the exception's type.
 void save_exception(Error& error);
-// Throws it, if the error has one of a type that this program lists.
+// Throws the error's exception if this program has registered its type.
 void raise_exception(const Error& error);
 
 std::string readable_type(const char* mangled);

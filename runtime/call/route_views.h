@@ -1,6 +1,6 @@
-// How callers that know an actor by another class than its own, or from another build, find its methods.
+// Resolves methods for callers that use an actor through another class, or from another build.
 //
-// Owner: a route, for as long as it leads to one place. Thread: under the baton of its lane.
+// Owner: a route, as long as its destination is unchanged. Thread: the holder of its lane's lock.
 #pragma once
 
 #include <cstdint>
@@ -16,12 +16,12 @@ struct ClassFace;
 
 class RouteViews {
  public:
-  // `theirs`: the classes of the other build; null: it is this one.
+  // `theirs` has the classes of the other build, or is null for the same build.
   RouteViews(std::string class_name, const Interfaces* theirs);
 
-  // By the number in a class of this program.
+  // Finds a method by its number in a class of this program.
   Result<std::uint16_t> find(const ClassFace& of, std::uint16_t method);
-  // By its signature.
+  // Finds a method by its signature.
   Result<std::uint16_t> find(std::uint64_t key) const;
 
  private:
@@ -29,9 +29,9 @@ class RouteViews {
 
   std::string class_name_;
   bool foreign_;
-  const ClassInterface* there_;  // null: it is neither shared nor used for callbacks
+  const ClassInterface* there_;  // It is null if the class is neither shared nor used for callbacks.
   std::vector<std::pair<const ClassFace*, MethodMap>> maps_;
-  std::vector<std::uint64_t> keys_;  // by number
+  std::vector<std::uint64_t> keys_;  // Indexed by method number.
 };
 
 }  // namespace troupe

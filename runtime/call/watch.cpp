@@ -19,7 +19,7 @@ struct Watches {
 };
 
 Watches& watches() {
-  static auto* made = new Watches;  // calls may end as the program does
+  static auto* made = new Watches;  // Calls may complete while the process exits.
   return *made;
 }
 
@@ -33,7 +33,7 @@ bool watch(CallState& state, Watcher& watcher, std::size_t tag) {
   return true;
 }
 
-// By then the state may be gone and another in its place, with a watcher of its own.
+// The state may have been destroyed, and its address reused by a state with another watcher.
 void unwatch(const CallState& state, const Watcher& watcher) {
   Watches& known = watches();
   std::lock_guard lock(known.mutex);

@@ -1,6 +1,6 @@
-// Who waits for several calls at once, and wants to hear of each as it ends.
+// Notifies a waiter for several calls as each of them completes.
 //
-// A state has one watcher at most. Any thread.
+// A state has at most one watcher. Thread-safe.
 #pragma once
 
 #include <cstddef>
@@ -11,14 +11,14 @@ class CallState;
 
 class Watcher {
  public:
-  // Told once, by whoever ends the call; unwatch() waits until this has returned. It watches nothing itself.
+  // The thread that completes the call invokes this once. unwatch() waits for it. It must not call watch().
   virtual void ended(std::size_t tag) = 0;
 
  protected:
   ~Watcher() = default;
 };
 
-// False, and the watcher is not told: it has ended already.
+// Returns false, without notifying the watcher, if the call has already completed.
 bool watch(CallState& state, Watcher& watcher, std::size_t tag);
 void unwatch(const CallState& state, const Watcher& watcher);
 

@@ -11,9 +11,9 @@
 
 namespace troupe {
 
-// If `folder`, the directory of one actor, has no journal, moves the one that an earlier node of the same
-// $TROUPE_HOME left behind there. Succeeds if there is none. Fails with already_exists while a process still
-// writes to that journal; other errors name the command that completes the move.
+// If an actor's `directory` has no journal, moves there the journal that an earlier node with the same
+// $TROUPE_HOME left behind. Succeeds if there is none. Fails with already_exists while a process still writes
+// to that journal; other errors name the command that completes the move.
 Result<void> adopt_stray_journal(const std::string& directory);
 
 }  // namespace troupe

@@ -1,5 +1,5 @@
-// The first operation of a communicator: its ranks tell each other where they are, connect, and see that they
-// are of one generation. A rank that cannot take part tells the others why, so that they do not wait for it.
+// The first operation of a communicator: the ranks exchange addresses, connect, and check that they belong to
+// the same generation. A rank that cannot take part sends the reason, so that the others do not wait for it.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -18,11 +18,11 @@
 namespace troupe {
 namespace {
 
-// What a rank says before there are connections.
+// The data that the ranks exchange before they connect.
 struct Greeting {
-  std::string mesh, path;  // their addresses
-  std::string place;       // that no other rank may share
-  std::string fault;       // why it cannot connect; empty: it can
+  std::string mesh, path;  // The addresses of the mesh and the data path.
+  std::string place;       // The GPU, which no other rank may share.
+  std::string fault;       // Why the rank cannot connect, or empty.
   std::string completion;  // the address of a GPU rank's CompletionCheck
 };
 
@@ -64,8 +64,8 @@ Result<std::string> usable_gpus(const CommunicatorOptions& options) {
   return all;
 }
 
-// Replaces a list of places with the first place that no other rank has, or else with the first place.
-// Returns its position in the list.
+// Replaces a list of GPUs with the first GPU that no other rank has, or else with the first GPU. Returns its
+// position in the list.
 int choose_place(std::vector<Greeting>& greetings, Greeting& chooser) {
   std::istringstream list(chooser.place);
   std::string first = chooser.place.substr(0, chooser.place.find(','));
@@ -80,7 +80,7 @@ int choose_place(std::vector<Greeting>& greetings, Greeting& chooser) {
   return 0;
 }
 
-// Why these ranks cannot be a group.
+// Returns why these ranks cannot form a group.
 std::optional<Error> why_not(const std::vector<Greeting>& greetings, int size, bool on_gpus) {
   if (greetings.size() != static_cast<std::size_t>(size))
     return Error(ErrorKind::internal,
@@ -136,7 +136,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
   if (!fault) keep((*path)->address(), mine.path);
   if (fault) {
     mine.fault = fault->message;
-    static_cast<void>(exchange_->all_gather(write(mine), steady_ns()));  // waits for nobody
+    static_cast<void>(exchange_->all_gather(write(mine), steady_ns()));  // It does not wait for peers.
     return {*fault, true};
   }
   auto theirs = exchange_->all_gather(write(mine), item.operation.deadline_ns);
@@ -168,7 +168,7 @@ Communicator::Outcome Communicator::connect_all(Item& item) {
     gpu_ = gpu;
     if (broken_) return {*broken_, true};
   }
-  // All have connected, and are of one generation.
+  // Verifies that all ranks have connected and belong to the same generation.
   CheckHeader header = header_of(item.operation, item.sequence, options_.rank);
   header.shape[0] = static_cast<std::int64_t>(options_.generation);
   if (!agreement_->exchange(header, {}, contributions_)) return mesh_failure(item);

@@ -1,7 +1,6 @@
-// Who carries out the operations of a communicator, and when. Mostly its own thread. A thread that waits for
-// a small one does it itself (help()), which spares two threads that wake each other. While that goes on the
-// communicator's thread dozes: it is not woken for small operations, but looks whether somebody still sees to
-// them.
+// Decides which thread executes a communicator's operations. Usually its own thread does. A caller that waits
+// for a small operation executes it itself (help()), which saves two wakeups. While callers do so, the
+// communicator's thread is not woken for small operations, but polls for any that no caller has executed.
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -13,8 +12,8 @@ namespace {
 
 constexpr auto kDoze = std::chrono::milliseconds(1);
 constexpr int kMaxWary = 1024;
-// What takes longer is done by the communicator's thread, for who waits may have more to see to.
-constexpr std::int64_t kMaxHelp = 2'000'000;  // nanoseconds
+// Longer operations move to the communicator's thread, because the caller may have other work.
+constexpr std::int64_t kMaxHelpNs = 2'000'000;
 
 }  // namespace
 
@@ -40,7 +39,7 @@ void Communicator::enqueue(Operation operation, bool joined, Item::Local local) 
   if (!dozes_) changed_.notify_all();
 }
 
-// Under the lock, as all above.
+// Requires the lock, like the functions above.
 void Communicator::call_thread() {
   called_ = true;
   changed_.notify_all();
@@ -65,7 +64,7 @@ Result<void> Communicator::run(Operation operation) {
 }
 
 void Communicator::help(const Work& work, std::int64_t limit) {
-  std::int64_t until = steady_ns() + kMaxHelp;
+  std::int64_t until = steady_ns() + kMaxHelpNs;
   if (limit != 0) until = std::min(until, limit);
   {
     std::lock_guard lock(mutex_);
@@ -94,12 +93,12 @@ void Communicator::loop() {
     if (dozes_) {
       changed_.wait_for(lock, kDoze, [&] { return !busy_ && (called_ || must()); });
       if (busy_ || (!called_ && !must() && (helps_ != seen || !has_work()))) continue;
-      // An operation that nobody has waited for: continuations do not help. The next ones are not to lie
-      // there too.
+      // No caller has waited for this operation, as with continuations. Polling is suspended, so that the
+      // next operations are not delayed too.
       if (!called_ && !must()) wary_ = wariness_ = std::min(2 * wariness_, kMaxWary);
     } else {
       changed_.wait(lock, [&] { return helps_ != seen || (!busy_ && (has_work() || must())); });
-      // Who has helped is likely to come back for the rest.
+      // A caller that has helped is likely to return for the remaining operations.
       if (busy_ || (helps_ != seen && !called_ && !must())) continue;
     }
     called_ = dozes_ = false;
@@ -111,7 +110,7 @@ void Communicator::loop() {
       if (!closed) {
         wait_for_launched(false);
         if (gpu_ != nullptr) gpu_->close();
-        // Not before the callers know: closing many connections takes a while.
+        // The callers are notified first, because closing many connections is slow.
         agreement_.reset();
         mesh_->close();
         if (completion_) completion_->mesh().close();
@@ -139,7 +138,7 @@ void Communicator::drive(const Turn& turn) {
   }
 }
 
-// Takes what is next in the queue, but for a message that came meanwhile and may be under way with others.
+// Starts the next queued operation, except for a new message that can run concurrently with others.
 bool Communicator::begin_next(bool may_block) {
   std::unique_lock lock(mutex_);
   if (broken_ || queue_.empty() || !(may_block || is_small(queue_.front().operation))) return false;
@@ -162,7 +161,7 @@ bool Communicator::begin_next(bool may_block) {
   return true;
 }
 
-// After the communicator was broken: all that is left ends with the reason.
+// Fails all remaining operations with the error that broke the communicator.
 void Communicator::fail_all() {
   Outcome why{*broken(), true};
   if (collective_) {

@@ -1,8 +1,8 @@
-// What operations end with when ranks are lost, connections break or a deadline passes (communicator.h).
+// Determines the errors of operations after a lost rank, a broken connection or a timeout (communicator.h).
 //
-// Every collective begins with an exchange between all ranks. So when a rank has ended one, all others have
-// begun it: what they begin after the rank was lost needs it, what was under way then may still succeed. The
-// ranks that are left move it on without a pause; when nothing moves, the lost one did not do its part.
+// Every collective begins with an exchange between all ranks, so once any rank has finished it, all have
+// begun it. A collective that begins after a rank was lost fails, but one in progress may still succeed. The
+// remaining ranks advance it without pausing, so a stall means that the lost rank's part is missing.
 #include <algorithm>
 
 #include "core/base/clock.h"
@@ -18,7 +18,7 @@ void Communicator::lose(int rank, const Error& why) {
   {
     std::unique_lock lock(mutex_);
     if (broken_ || lost_to(rank) != nullptr) return;
-    // Before this rank has met the others none of them can have ended anything.
+    // No rank can have finished an operation before this rank has connected.
     if (!path_ && rank != options_.rank && has_left_in_order(why) && !options_.device.is_cpu()) {
       // It may have left because of an error that this rank is about to find too, such as a shared GPU.
       lost_.push_back({rank, why});
@@ -90,22 +90,22 @@ void Communicator::end(const Operation& operation) {
   if (!lost_.empty() && lost_to_needed() == nullptr) mesh_->hurry(0);
 }
 
-// What the operation ends with after the mesh has failed.
+// Returns the outcome of an operation after the mesh has failed.
 Communicator::Outcome Communicator::mesh_failure(const Item& item) {
   std::optional<MeshFailure> failure = mesh_->failure();
   if (!failure) return {Error(ErrorKind::internal, "the mesh failed without a reason"), true};
   {
     std::unique_lock lock(mutex_);
-    // Who watches over the ranks knows why a connection is lost; give it the time to say so.
+    // The monitor of the ranks knows why a connection was lost, so this waits for its report.
     if (failure->connection_lost)
       changed_.wait_for(lock, options_.grace, [&] {
         return broken_ || lost_to_needed() != nullptr || (gpu_ != nullptr && likely_cause() != nullptr);
       });
     if (broken_) return {*broken_, true};
-    // Of a message: its peer may have ended because of another rank.
+    // The peer of a message may have exited because of another rank.
     if (const Error* why = failure->connection_lost ? likely_cause() : lost_to_needed()) return {*why, true};
   }
-  // A neighbour whose deadline passed first has closed its connections.
+  // A neighbor whose deadline passed first has closed its connections.
   bool late_too = failure->connection_lost && steady_ns() >= item.operation.deadline_ns;
   if (late_too || failure->error.kind == ErrorKind::deadline_exceeded) return {late(item, *failure), true};
   Error error = failure->error;

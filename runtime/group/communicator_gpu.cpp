@@ -51,7 +51,7 @@ bool Communicator::wait_for_turn(const Item& item) {
   return true;
 }
 
-// `must_stop` is asked only when the wait has become long.
+// `must_stop` is called only when the wait has become long.
 bool Communicator::wait_for_nccl(const std::function<bool()>& must_stop) {
   for (PollingBackoff backoff;;) {
     if (auto state = gpu_->state(); state != StreamPath::State::launching)

@@ -1,5 +1,5 @@
-// Messages where they follow one another: over Gloo. The two halves of a send_recv go together, so that a
-// ring of them moves on.
+// Executes messages sequentially, for Gloo. The two halves of a send_recv run together, so that a ring of
+// them does not deadlock.
 #include <cstring>
 
 #include "runtime/group/communicator.h"
@@ -44,7 +44,7 @@ void Communicator::carry_out_halves(Item first) {
   for (Half& half : halves) conclude(half.item, std::move(half.outcome));
 }
 
-// What this rank tells the other one of it. False: it has ended with an error of this rank alone.
+// Prepares the header for the peer. Returns false if the half has failed with a local error.
 bool Communicator::prepare(Half& half) {
   Item& item = half.item;
   const Operation& operation = item.operation;
@@ -80,7 +80,7 @@ bool Communicator::prepare(Half& half) {
   return true;
 }
 
-// Those that have not ended: agrees with the other ranks, then moves the elements, both ways at once.
+// Checks the unfinished halves with their peers, and then transfers the elements in both directions at once.
 bool Communicator::move(std::vector<Half>& halves) {
   std::vector<Agreement::Talk*> talks;
   for (Half& half : halves)

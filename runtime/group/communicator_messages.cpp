@@ -1,10 +1,10 @@
-// Sends and receives that are under way at once (messages.h).
+// Executes concurrent sends and receives (messages.h).
 #include "core/base/clock.h"
 #include "runtime/group/communicator.h"
 
 namespace troupe {
 
-// Those that are next in the queue.
+// Starts the messages at the front of the queue.
 void Communicator::begin_messages() {
   if (!messages_) return;
   std::unique_lock lock(mutex_);
@@ -32,7 +32,7 @@ void Communicator::begin_message(Item item) {
   if (outcome.error) conclude(item, std::move(outcome));
 }
 
-// False: the time is over, or the mesh has failed, which is for the communicator's thread to see to.
+// Returns false if the time is up, or if the mesh has failed, which the communicator's thread handles.
 bool Communicator::go_on_with_messages(const Turn& turn) {
   std::vector<Messages::Ended> ended;
   if (messages_->take_ended(ended)) {

@@ -14,7 +14,7 @@ namespace troupe {
 
 class HostHierarchy {
  public:
-  // Returns what this rank tells the others: its host, and whether it has opted in for floating-point types.
+  // Returns this rank's description for its peers: its host, and whether it has opted in for floating point.
   static std::string describe_rank(const std::string& host);
   // Returns nothing unless there are several hosts with the same number of ranks, which is at least two.
   static std::optional<HostHierarchy> of(const std::vector<std::string>& descriptions, int rank);

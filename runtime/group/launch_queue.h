@@ -16,7 +16,7 @@ namespace troupe {
 
 class LaunchQueue {
  public:
-  // A default-constructed ticket is always next. Destroying a ticket gives up its place.
+  // A default-constructed ticket is always next. Destroying a ticket removes it from the queue.
   class Ticket {
    public:
     bool is_next() const { return wait_for({}); }

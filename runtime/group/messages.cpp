@@ -17,9 +17,9 @@ struct Messages::Message {
   bool sends = false;
   int peer = 0;
   CheckHeader header;
-  std::vector<std::byte> note;  // the header, and what goes with it
-  Tensor packed;                // the elements, in one piece
-  OpenMesh::Transfers telling, moving;
+  std::vector<std::byte> note;  // The header and any inline elements.
+  Tensor packed;                // The contiguous elements.
+  OpenMesh::Transfers announcing, moving;
   std::optional<Error> wrong;
   bool listens = true;
   CheckHeader proposal;
@@ -111,7 +111,7 @@ void Messages::announce(Direction& direction) {
     direction.announced.push_back(std::move(direction.waiting.front()));
     direction.waiting.pop_front();
     ++direction.open;
-    mesh_.send(next.peer, OpenMesh::kNote, next.note.data(), next.note.size(), next.telling);
+    mesh_.send(next.peer, OpenMesh::kNote, next.note.data(), next.note.size(), next.announcing);
     if (direction.early.empty()) continue;
     auto note = std::move(direction.early.front());
     direction.early.pop_front();
@@ -126,7 +126,7 @@ void Messages::arrived(OpenMesh::Note note) {
     if (accept_order(note.from, theirs.header)) return;
     good = false;
   }
-  // What the other one receives is what this rank sends.
+  // The peer's receive matches this rank's send.
   Direction& direction = this->direction(good && theirs.header.kind == OpKind::recv, note.from);
   if (good && !direction.announced.empty()) return meet(direction, note.bytes);
   if (good && direction.early.size() < kMaxAnnounced) return direction.early.push_back(std::move(note.bytes));
@@ -136,7 +136,7 @@ void Messages::arrived(OpenMesh::Note note) {
                         rank_, note.from)));
 }
 
-// The oldest one that was announced, and what the other side says of it.
+// Matches the oldest announced message with the peer's note.
 void Messages::meet(Direction& direction, const std::vector<std::byte>& note) {
   Owned message = std::move(direction.announced.front());
   direction.announced.pop_front();
@@ -174,7 +174,7 @@ void Messages::propose_order(Owned message) {
   proposal.flags = CheckHeader::kOrder;
   proposal.in_count = message->timestamp;
   mesh_.send(message->peer, OpenMesh::kNote, reinterpret_cast<const std::byte*>(&proposal), sizeof proposal,
-             message->telling);
+             message->announcing);
   unlaunched_.push_back(std::move(message));
 }
 
@@ -199,7 +199,7 @@ bool Messages::take_next_launch(std::vector<Ended>& out) {
   };
   auto first = std::min_element(unlaunched_.begin(), unlaunched_.end(),
                                 [&](const Owned& a, const Owned& b) { return key(a) < key(b); });
-  if (first == unlaunched_.end() || !(*first)->is_timestamp_final || (*first)->telling.under_way != 0)
+  if (first == unlaunched_.end() || !(*first)->is_timestamp_final || (*first)->announcing.under_way != 0)
     return false;
   Owned message = std::move(*first);
   unlaunched_.erase(first);
@@ -230,11 +230,11 @@ void Messages::read_notes() {
 bool Messages::take_ended(std::vector<Ended>& out) {
   read_notes();
   bool any = false;
-  // What ends makes room for others, which may end at once.
+  // A finished message lets others be announced, which may finish at once.
   for (std::size_t i = 0; i < met_.size();) {
     Message& message = *met_[i];
-    // Its own note must have left: the other side needs it, and this one may be closed next.
-    if (message.telling.under_way != 0 || message.moving.under_way != 0) {
+    // Its own note must have been sent, because the peer needs it and this rank may close next.
+    if (message.announcing.under_way != 0 || message.moving.under_way != 0) {
       ++i;
       continue;
     }

@@ -1,16 +1,16 @@
-// Messages: the sends and receives of one rank that are under way, all at once and of any size, whatever the
-// order in which the ranks have begun them.
+// The concurrent sends and receives of one rank. They progress for any size, regardless of the order in which
+// the ranks have started them.
 //
-// Each side announces with a note what it has called; the elements of small messages travel with it. Notes
-// need no place at the receiver, so no order of calls keeps a connection from moving on. When a rank has both
-// notes it knows whether the two calls fit, as its peer does; then the elements of large ones are sent.
+// Each side announces its call with a note, which includes the elements of a small message. Notes need no
+// posted receive buffer, so no order of calls blocks a connection. With both notes, each side knows whether
+// the two calls match. The elements of a large message are sent after that.
 //
 // On GPUs, a send or receive blocks the stream until its peer runs too, so all ranks must launch their
 // messages in one global order. They find it with Skeen's algorithm: both sides of a matched message propose
 // a timestamp, the larger one is final, and a message is launched when no other message of this rank can get
 // a smaller timestamp.
 //
-// Owner and thread: the communicator's. When the mesh has failed, give_up() is all that is left to do.
+// Owner and thread: the communicator's. After the mesh has failed, only give_up() may be called.
 #pragma once
 
 #include <deque>
@@ -29,10 +29,9 @@ class StreamPath;
 
 class Messages {
  public:
-  // Elements that travel with the note.
+  // The maximum size of the elements that are sent with the note.
   static constexpr std::size_t kMaxBytes = 16 << 10;
-  // Messages of one rank to another that are announced and have not ended: what a rank keeps for others is
-  // bounded by it.
+  // The limit of announced, unfinished messages from one rank to another. It bounds the receiver's buffers.
   static constexpr std::size_t kMaxAnnounced = 16;
 
   // `gpu` is null for CPU tensors.
@@ -42,32 +41,32 @@ class Messages {
   // On a GPU: whether the message must not begin yet, because an unlaunched message uses the same elements
   // and one of the two writes them.
   bool conflicts(const Operation& operation) const;
-  // Announces it. The error is one of this rank alone: there is no such peer.
+  // Announces the message. Returns a local error if the peer does not exist.
   std::optional<Error> begin(Submission& message);
-  // Goes on with what has arrived; true when some have ended.
   struct Ended {
     Submission what;
     std::optional<Error> error;
     Tensor to_launch;  // On a GPU: the contiguous elements. The caller launches the messages in this order.
   };
+  // Processes the data that has arrived, and returns whether any message has finished.
   bool take_ended(std::vector<Ended>& out);
   // Answers the notes that have arrived, without ending any message.
   void read_notes();
 
   bool empty() const { return open_ == 0; }
-  std::int64_t deadline() const { return *deadlines_.begin(); }  // the earliest; of none: not defined
-  // The one to blame for a failure: with one of these ranks, else the one whose deadline is the earliest.
+  std::int64_t deadline() const { return *deadlines_.begin(); }  // The earliest. Requires a message.
+  // Returns the message to blame for a failure: one with a peer in `ranks`, or else the earliest to expire.
   const Submission* blamed(const std::vector<int>& ranks) const;
   std::vector<Submission> give_up();
 
  private:
   struct Message;
   using Owned = std::unique_ptr<Message>;
-  // Sends to one rank, or receives from it, in their order.
+  // The sends to one rank, or the receives from it, in order.
   struct Direction {
     std::deque<Owned> waiting, announced;
-    std::deque<std::vector<std::byte>> early;  // notes of what this rank has not announced yet
-    std::size_t open = 0;                      // announced and not ended
+    std::deque<std::vector<std::byte>> early;  // Notes for calls that this rank has not announced yet.
+    std::size_t open = 0;                      // The announced, unfinished messages.
   };
 
   Direction& direction(bool sends, int peer) {
@@ -90,10 +89,10 @@ class Messages {
   std::vector<Owned> unlaunched_;  // matched messages on a GPU
   std::int64_t clock_ = 0;         // the largest timestamp so far
   std::vector<Direction> directions_;
-  std::vector<int> with_;                  // messages that have not ended, by peer
-  std::vector<Owned> met_;                 // both sides are known
-  std::size_t open_ = 0;                   // messages that have not ended
-  std::multiset<std::int64_t> deadlines_;  // of these
+  std::vector<int> with_;                  // The number of unfinished messages by peer.
+  std::vector<Owned> met_;                 // The messages for which both notes are known.
+  std::size_t open_ = 0;                   // The number of unfinished messages.
+  std::multiset<std::int64_t> deadlines_;  // Their deadlines.
 };
 
 }  // namespace troupe

@@ -9,14 +9,14 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kAhead = 8 << 10;   // bytes read ahead: headers, and small messages with them
-constexpr std::size_t kAtOnce = 1 << 20;  // of one call: directions and peers take turns
+constexpr std::size_t kAhead = 8 << 10;   // The read-ahead buffer, for headers and small messages.
+constexpr std::size_t kAtOnce = 1 << 20;  // The limit per call, so that directions and peers take turns.
 
 }  // namespace
 
 RankSocket::RankSocket() : ahead_(std::make_unique_for_overwrite<std::byte[]>(kAhead)) {}
 
-// Several small messages leave with one system call.
+// Several small messages are sent with one system call.
 bool RankSocket::write() {
   constexpr std::size_t kParts = 32;
   std::size_t total = 0;
@@ -26,7 +26,7 @@ bool RankSocket::write() {
     for (std::size_t i = 0; i < out.size() && count + 2 <= kParts && asked < kAtOnce; ++i) {
       Outgoing& message = out[i];
       std::size_t head = sizeof(Header) - std::min(message.sent, sizeof(Header));
-      std::size_t body = message.sent + head - sizeof(Header);  // bytes of it that have left
+      std::size_t body = message.sent + head - sizeof(Header);  // The payload bytes already sent.
       if (head != 0) parts[count++] = {reinterpret_cast<char*>(&message.header) + message.sent, head};
       if (message.header.bytes != body)
         parts[count++] = {const_cast<std::byte*>(message.from) + body, message.header.bytes - body};
@@ -87,12 +87,12 @@ bool RankSocket::read(std::deque<OpenMesh::Note>& notes) {
   return moved;
 }
 
-// How many bytes there were; 0: none now, or no more for ever.
-std::size_t RankSocket::receive(std::byte* to, std::size_t room) {
+// Returns the number of bytes read, or 0 if none are available or the connection has ended.
+std::size_t RankSocket::receive(std::byte* to, std::size_t capacity) {
   if (!readable) return 0;
   ssize_t n = 0;
   do {
-    n = socket.view().receive(to, room, MSG_DONTWAIT);
+    n = socket.view().receive(to, capacity, MSG_DONTWAIT);
   } while (n < 0 && errno == EINTR);
   if (n > 0) return static_cast<std::size_t>(n);
   if (n < 0 && errno == EAGAIN)
@@ -102,13 +102,13 @@ std::size_t RankSocket::receive(std::byte* to, std::size_t room) {
   return 0;
 }
 
-// More of what may be small messages.
+// Refills the read-ahead buffer.
 bool RankSocket::read_ahead() {
   std::memmove(ahead_.get(), ahead_.get() + begin_, end_ - begin_);
   end_ -= std::exchange(begin_, 0);
-  std::size_t room = kAhead - end_, got = receive(ahead_.get() + end_, room);
-  // What comes after a read that did not fill its room is told anew, but for the end.
-  if (got != 0 && got < room) readable = closing;
+  std::size_t capacity = kAhead - end_, got = receive(ahead_.get() + end_, capacity);
+  // After a short read, epoll reports new data again, but not a close that it has already reported.
+  if (got != 0 && got < capacity) readable = closing;
   end_ += got;
   return got != 0;
 }
@@ -119,15 +119,15 @@ bool RankSocket::read_payload() {
   return got != 0;
 }
 
-// Messages of one connection arrive in the order in which both sides name them; what nobody waits for yet
-// stays where it is, and holds its sender back.
+// The messages of a connection arrive in the order in which both sides post them. A message without a posted
+// receive stays in the socket, which applies backpressure to its sender.
 bool RankSocket::begin_message() {
   std::memcpy(&header_, ahead_.get() + begin_, sizeof(Header));
   bool note = header_.tag == OpenMesh::kNote;
   auto place = std::find_if(in.begin(), in.end(), [&](auto& one) { return one.tag == header_.tag; });
   if (!note && place == in.end()) return false;
-  std::size_t room = note ? OpenMesh::kMostOfNote : place->room;
-  if (header_.bytes > room) {
+  std::size_t capacity = note ? OpenMesh::kMostOfNote : place->capacity;
+  if (header_.bytes > capacity) {
     too_large = header_.bytes;
     return false;
   }

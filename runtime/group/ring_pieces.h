@@ -1,5 +1,5 @@
-// The pieces in which blocks pass along a ring (ring.h), in their order: one travels while another is
-// combined. Plain values; any thread.
+// Splits the blocks of a ring algorithm (ring.h) into ordered chunks, so that one is transferred while
+// another is reduced. These are plain values, which any thread may use.
 #pragma once
 
 #include <algorithm>
@@ -9,12 +9,11 @@
 namespace troupe {
 
 struct Pieces {
-  // Large enough that a message's cost does not count, small enough to stay in the cache while it is
-  // combined.
+  // Large enough to amortize the cost of a message, and small enough to stay in the cache during reduction.
   static constexpr std::size_t kLargest = 256 << 10;
 
   const Ring& ring;
-  std::size_t per_block;  // at least 2, so that one travels while another is combined
+  std::size_t per_block;  // At least 2, so that transfer and reduction overlap.
   std::size_t piece;      // bytes
 
   explicit Pieces(const Ring& r, std::size_t largest_piece = kLargest) : ring(r) {
@@ -31,7 +30,7 @@ struct Pieces {
   struct Span {
     std::size_t at, bytes;
   };
-  // Of step i / per_block, when blocks pass from `first` downwards.
+  // Returns a chunk of step i / per_block, if blocks are passed in descending order from `first`.
   Span at(std::size_t i, int first) const {
     int step = static_cast<int>(i / per_block);
     auto block = static_cast<std::size_t>(((first - step) % ring.size + ring.size) % ring.size);

@@ -1,7 +1,6 @@
-// Combining 16-bit floats along a ring. What has been combined travels in f32 and is rounded once, at the
-// end: a sum that is beyond the type may still have an average, and the result does not get worse with the
-// number of ranks. A rank's own elements, the first step, travel as they are; so two ranks send no byte more
-// for it.
+// Ring reduction of 16-bit floats. Partial results are sent as f32 and rounded once at the end, so an average
+// survives a sum that overflows the type, and the error does not grow with the number of ranks. The first
+// step sends a rank's own elements unconverted, so two ranks send no extra bytes.
 #include <memory>
 
 #include "runtime/group/ring.h"
@@ -12,9 +11,9 @@ namespace troupe {
 bool Ring::reduce_scatter_short(std::byte* result, ReduceOp op, DType dtype) {
   Pieces pieces(*this, Pieces::kLargest / 2);
   int right = (rank + 1) % size, left = (rank - 1 + size) % size;
-  std::size_t count = pieces.count(), first = pieces.per_block;  // pieces, and those of the first step
+  std::size_t count = pieces.count(), first = pieces.per_block;  // All chunks, and those of the first step.
   auto arrived = std::make_unique_for_overwrite<std::byte[]>(2 * pieces.piece);
-  // Piece i arrives in, or is made in, slot i, is combined there, and leaves as piece i + first.
+  // Chunk i is received or created in slot i, is reduced there, and is sent as chunk i + first.
   std::size_t slots = size == 2 ? 2 : first + 2, in_slot = pieces.piece / 2;
   auto sums = std::make_unique_for_overwrite<float[]>(slots * in_slot);
   auto slot = [&](std::size_t i) { return i % slots * in_slot; };

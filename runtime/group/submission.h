@@ -1,5 +1,4 @@
-// An operation as the communicator keeps it: what was asked for, its place in the order, who is told of its
-// end.
+// The communicator's record of an operation: the request, its sequence number, and its completion handle.
 #pragma once
 
 #include <cstdint>
@@ -13,9 +12,9 @@ namespace troupe {
 struct Submission {
   Operation operation;
   Work work;
-  std::uint64_t record = 0;    // of the flight recorder
-  std::uint64_t sequence = 0;  // of collectives, or of messages to that peer, or from it
-  bool joined = false;         // with the next one: the halves of a send_recv
+  std::uint64_t record = 0;    // Its entry in the flight recorder.
+  std::uint64_t sequence = 0;  // Among the collectives, or the messages to or from its peer.
+  bool joined = false;         // It forms a send_recv with the next submission.
   // Local submissions involve no other rank, and have no sequence number and no record.
   enum class Local : std::uint8_t { no, marker, self_copy };
   Local local = Local::no;

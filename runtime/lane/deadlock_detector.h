@@ -1,8 +1,8 @@
-// Waits of a lane's actors that may never end: a call that they have led to waits for the same actor. A probe
-// finds out whether all in between wait too (ActorCell::waits_for). Some may have been running still when it
-// came by, so each is asked again, soon at first and then ever less often, for as long as it waits.
+// Tracks the waits of a lane's actors that may be deadlocked, because a call that they caused waits for the
+// same actor. A probe checks whether all actors in between are waiting too (ActorCell::waits_for). Some may
+// still be running at that time, so the probe is repeated with exponential backoff until the wait ends.
 //
-// Owner: the lane. Under the baton only.
+// Owner: the lane. It requires the lane's lock.
 #pragma once
 
 #include <cstdint>
@@ -17,9 +17,9 @@ class DeadlockDetector {
   static constexpr std::int64_t kFirstPause = 500'000, kLongestPause = 1'000'000'000;  // nanoseconds
 
   bool empty() const { return waits_.empty(); }
-  std::int64_t next() const;  // when somebody is to be asked; precondition: not empty
+  std::int64_t next() const;  // Returns the time of the next probe. Precondition: not empty.
   void add(ActorId actor, std::uint64_t call, std::int64_t now);
-  // Calls ask(actor, call) for each whose time has come; false: that wait has ended.
+  // Calls ask(actor, call) for each wait that is due. `ask` returns false if the wait has ended.
   template <class Ask>
   void ask(std::int64_t now, Ask ask) {
     for (std::size_t i = 0; i < waits_.size();) {
@@ -38,7 +38,7 @@ class DeadlockDetector {
  private:
   struct Wait {
     ActorId actor;
-    std::uint64_t call;  // that it waits for
+    std::uint64_t call;  // The call that the actor waits for.
     std::int64_t at, pause;
   };
   static Wait later(Wait wait, std::int64_t now);

@@ -42,7 +42,7 @@ void LaneMonitor::expect(Lane& lane, bool hurry) {
         thread_without_signals([this] { run(); }).detach();
         started_ = true;
       } catch (const std::system_error&) {
-        return;  // no room for another thread: the next one tries again, and methods look by themselves
+        return;  // No thread is available. The next call retries, and methods poll by themselves.
       }
     }
   }
@@ -55,8 +55,8 @@ void LaneMonitor::expect(Lane& lane, bool hurry) {
   futex_wake_all(calls_);
 }
 
-// Looking after a lane may take long, and others come and leave meanwhile.
-Lane::Found LaneMonitor::go_round() {
+// Serving a lane may take long, and other lanes may be added or removed meanwhile.
+Lane::Found LaneMonitor::poll_lanes() {
   auto found = Lane::Found::nobody_out;
   std::unique_lock lock(mutex_);
   for (auto at = lanes_.begin(); at != lanes_.end();) {
@@ -80,29 +80,30 @@ bool LaneMonitor::has_thread_in_user_code() {
 }
 
 void LaneMonitor::run() {
-  std::int64_t pause = hurried_.exchange(false) ? kQuick : kSlow, idle = 0, timeout = kShortIdle, rested = 0;
+  std::int64_t pause = hurried_.exchange(false) ? kQuick : kSlow, idle = 0, timeout = kShortIdle,
+               slept_at = 0;
   for (;;) {
     std::uint32_t calls = calls_.load();
-    auto found = go_round();
+    auto found = poll_lanes();
     bool quick = found == Lane::Found::something;
     bool calm = found == Lane::Found::nobody_out || found == Lane::Found::nobody_waits;
     idle = found == Lane::Found::nobody_out ? idle + pause : 0;
     pause = quick ? kQuick : std::min(2 * pause, calm ? kSlow : kQuiet);
     monitor_is_slow = pause > 2 * kQuick;
-    bool rests = idle >= timeout;
-    if (rests) {
-      // Whoever goes outside from now on calls, and who has before is seen.
+    bool sleeps = idle >= timeout;
+    if (sleeps) {
+      // A thread that enters user code from now on wakes the monitor. The check below sees earlier ones.
       monitor_is_idle = true;
       heavy_fence();
       if (has_thread_in_user_code()) {
-        monitor_is_idle = rests = false;
+        monitor_is_idle = sleeps = false;
         idle = 0;
       }
-      rested = steady_ns();
+      slept_at = steady_ns();
     }
-    futex_wait(calls_, calls, rests ? -1 : pause);
+    futex_wait(calls_, calls, sleeps ? -1 : pause);
     if (calls_.load() == calls) continue;
-    if (rests) timeout = steady_ns() - rested < kIdle ? kIdle : kShortIdle;
+    if (sleeps) timeout = steady_ns() - slept_at < kIdle ? kIdle : kShortIdle;
     bool hurry = hurried_.exchange(false);
     pause = hurry ? kQuick : kSlow;
     idle = 0;

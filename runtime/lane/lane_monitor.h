@@ -1,11 +1,11 @@
-// The attendant: one thread of the process that looks after lanes whose own threads are outside
-// (user_code_scope.h), in a method that takes long. It reads their links, takes the news that were posted,
-// sends what waits to be sent, and runs nothing of anybody's.
+// The monitor is one thread per process that serves lanes whose own threads are in a long-running method
+// (user_code_scope.h). It reads their links, applies posted updates and sends pending output. It never runs
+// user code.
 //
-// It looks every 10 ms, every 100 µs while there is something to do, and rests when nobody was outside for
-// long: after 50 ms, or a second when it was called soon after the last rest. A process that waits for calls
-// costs nothing so. Owner: the process; it begins with the first lane and never ends. Any thread; a lane
-// leaves before it is destroyed.
+// It polls every 10 ms, or every 100 µs while there is work. It sleeps when no lane has been in a long method
+// for 50 ms, or for a second if its last sleep was short, so an idle process uses no CPU. Owner: the process.
+// It starts with the first lane and never exits. Thread-safe. A lane must call leave() before it is
+// destroyed.
 #pragma once
 
 #include <atomic>
@@ -22,17 +22,17 @@ class LaneMonitor {
   static LaneMonitor& get();
 
   void leave(Lane& lane);
-  // A lane's thread has gone outside: for the first time, or while the attendant rests, or with something
-  // that has yet to leave while the attendant is slow.
+  // A lane's thread calls this when it enters user code: the first time, while the monitor sleeps, or with
+  // unsent output while the monitor polls slowly.
   void expect(Lane& lane, bool hurry);
 
  private:
   void run();
-  Lane::Found go_round();
+  Lane::Found poll_lanes();
   bool has_thread_in_user_code();
 
-  std::mutex mutex_;                      // guards what follows
-  std::map<Lane*, std::uint64_t> lanes_;  // and the number of the outing that was seen last
+  std::mutex mutex_;                      // Guards the members below.
+  std::map<Lane*, std::uint64_t> lanes_;  // The last seen value of each lane's outing().
   bool started_ = false;
 
   std::atomic<Lane*> visited_{nullptr};
@@ -40,7 +40,7 @@ class LaneMonitor {
   std::atomic<bool> hurried_{false};
 };
 
-// It begins when it is called for the first time.
+// The monitor starts at the first call of expect().
 extern constinit std::atomic<bool> monitor_is_idle, monitor_is_slow;
 
 }  // namespace troupe

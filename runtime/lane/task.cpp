@@ -3,13 +3,13 @@
 namespace troupe {
 
 #ifdef __x86_64__
-[[gnu::target("prfchw")]]  // fetches for writing; older processors pass it by
+[[gnu::target("prfchw")]]  // Prefetches for writing. Older CPUs ignore the instruction.
 #endif
 void TaskQueue::take() {
   LaneTask* list = head_.exchange(nullptr, std::memory_order_acquire);
   LaneTask *ordered = nullptr, *newest = list;
   while (list != nullptr) {
-    // Most are calls, of several cache lines that another processor has written.
+    // Most tasks are calls, which span several cache lines that another CPU has written.
     for (int line = 0; line < 4; ++line)
       __builtin_prefetch(reinterpret_cast<const char*>(list) + 64L * line, 1);
     LaneTask* next = list->next_;

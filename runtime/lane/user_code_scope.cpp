@@ -1,4 +1,4 @@
-// Where a lane's thread is: inside of it, or outside in somebody's method (user_code_scope.h).
+// Switches a lane's thread between the lane and user code (user_code_scope.h).
 #include "runtime/lane/user_code_scope.h"
 
 #include <unistd.h>
@@ -20,15 +20,16 @@ using namespace lane_internal;
 namespace {
 
 constinit thread_local Lane* outside_of = nullptr;
-constinit thread_local bool attending = false;  // this thread looks after a lane, and cannot lend it on
+constinit thread_local bool is_monitoring =
+    false;  // This thread has borrowed a lane, and cannot lend it again.
 
 }  // namespace
 
-bool is_monitor_thread() { return attending; }
+bool is_monitor_thread() { return is_monitoring; }
 
 Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; }
 
-// Inline, since each call passes here several times.
+// It is inline because it runs several times for each call.
 [[gnu::always_inline]] inline void Lane::go_outside() {
   outing_.store(outing_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
   bool known = known_to_attendant_, hurry = hurried_;
@@ -37,7 +38,7 @@ Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; 
   current_lane = nullptr;
   outside_of = this;
   outside_.store(true, std::memory_order_release);
-  light_fence();  // the attendant looks whether somebody is outside after it has said that it rests
+  light_fence();  // The monitor sets `monitor_is_idle`, and then checks for threads in user code.
   if (monitor_is_idle.load(std::memory_order_relaxed) || !known || hurry) [[unlikely]]
     call_attendant(known, hurry);
 }
@@ -46,8 +47,8 @@ void Lane::call_attendant(bool known, bool hurry) {
   if (monitor_is_idle || !known || (hurry && monitor_is_slow)) LaneMonitor::get().expect(*this, hurry);
 }
 
-// Each side stores its own flag and then looks at the other's: at least one of them sees the other. This side
-// does so for every call, the attendant once in a while, so the attendant pays for both.
+// Each side stores its own flag and then loads the other's, so at least one sees the other. This side does so
+// for every call and the monitor only occasionally, so the monitor pays for the heavy fence.
 [[gnu::always_inline]] inline void Lane::come_inside() {
   outside_.store(false, std::memory_order_relaxed);
   light_fence();
@@ -61,8 +62,8 @@ void Lane::forget_thread() { current_lane = outside_of = nullptr; }
 
 void Lane::orphan() {
   orphaned_ = true;
-  rings_ = false;   // nobody is woken
-  visited_ = true;  // who comes back from a method ends
+  rings_ = false;   // No other lane is woken.
+  visited_ = true;  // A thread that returns from a method exits.
 }
 
 void Lane::wait_for_attendant() const {
@@ -85,10 +86,10 @@ Lane::Found Lane::attend() {
   auto found = Found::nobody_out;
   if (outside_.load(std::memory_order_acquire)) {
     current_lane = this;
-    attending = true;
+    is_monitoring = true;
     bool calls = routes_->size() > 0 || backlogged_ || !dirty_.empty();
     found = look_after() ? Found::something : calls ? Found::nothing : Found::nobody_waits;
-    attending = false;
+    is_monitoring = false;
     current_lane = nullptr;
   }
   visited_.store(false, std::memory_order_release);
@@ -96,7 +97,7 @@ Lane::Found Lane::attend() {
 }
 
 Outside::Outside() : lane_(current_lane) {
-  if (lane_ != nullptr && (!lane_->lends() || attending)) [[unlikely]]
+  if (lane_ != nullptr && (!lane_->lends() || is_monitoring)) [[unlikely]]
     lane_ = nullptr;
   if (lane_ != nullptr) lane_->go_outside();
 }

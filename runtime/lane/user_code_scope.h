@@ -1,20 +1,19 @@
-// Whoever runs somebody's method goes outside of the lane meanwhile: the method may take for ever, and what
-// came of its calls must not wait for its end. The thread keeps the baton but lends it to the attendant,
-// which looks after lanes whose methods take long; each use of the library by the method takes it back for so
-// long.
+// A thread leaves its lane while it runs a user's method, because the method may run indefinitely, and the
+// I/O of its calls must not wait for it. The thread keeps the lane's lock but lends it to the monitor, which
+// serves lanes with long-running methods. Each library call of the method takes the lock back temporarily.
 //
-// Owner: a stack. Thread: the lane's. On other threads, on a lane that is stepped, and inside of one another,
-// both do nothing.
+// Both guards live on the stack of the lane's thread. They do nothing on other threads, on a lane that is
+// stepped manually, and when they are nested.
 #pragma once
 
 namespace troupe {
 
 class Lane;
 
-// Returns whether this thread is the attendant, and has borrowed a lane from a running method.
+// Returns whether this thread is the monitor, and has borrowed a lane from a running method.
 bool is_monitor_thread();
 
-// Around a method's code.
+// Encloses user code.
 class Outside {
  public:
   Outside();
@@ -26,7 +25,7 @@ class Outside {
   Lane* lane_;
 };
 
-// Around what the library does for such code.
+// Encloses library code that user code calls.
 class Inside {
  public:
   Inside();

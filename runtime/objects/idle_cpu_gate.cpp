@@ -12,7 +12,7 @@ namespace troupe {
 
 namespace {
 
-// Between threads, on all CPUs since the machine was started.
+// Returns the number of context switches on all CPUs since boot.
 std::int64_t all_switches() {
   std::ifstream in("/proc/stat");
   for (std::string line; std::getline(in, line);)
@@ -23,11 +23,11 @@ std::int64_t all_switches() {
 }  // namespace
 
 bool IdleCpuGate::now() {
-  constexpr std::int64_t kSpan = 5'000'000;  // ns; in a shorter one the asker's own switches would count
-  if (std::int64_t time = steady_ns(); time - looked_ >= kSpan) {
+  constexpr std::int64_t kSpan = 5'000'000;  // In ns. The caller's own switches would distort a shorter span.
+  if (std::int64_t time = steady_ns(); time - sampled_at_ >= kSpan) {
     std::int64_t before = std::exchange(switches_, all_switches());
-    rate_ = 1e9 * static_cast<double>(switches_ - before) / static_cast<double>(time - looked_);
-    looked_ = time;
+    rate_ = 1e9 * static_cast<double>(switches_ - before) / static_cast<double>(time - sampled_at_);
+    sampled_at_ = time;
   }
   return is_idle_cpu(spare_cpus(), rate_);
 }

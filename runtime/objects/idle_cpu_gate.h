@@ -1,17 +1,17 @@
-// Whether work that nobody waits for may take a CPU now. Whatever its priority, it takes one that the kernel
-// would else give to a thread that is woken: a caller and its actor then share another, and a call takes
-// eight times as long. Threads that only compute lose nothing.
+// Decides whether background work may use a CPU now. At any priority, such work occupies a CPU that the
+// kernel would otherwise give to a woken thread. A caller and its actor then share a CPU, and a call takes
+// eight times as long. Threads that only compute are not affected.
 //
-// Owner and thread: who asks, again and again.
+// Owner and thread: the caller, which polls it.
 #pragma once
 
 #include <cstdint>
 
 namespace troupe {
 
-// Pure. `spare`: CPUs less runnable threads, the one that asks among them.
+// Pure. `spare` is the number of CPUs minus the runnable threads, including the caller.
 constexpr bool is_idle_cpu(int spare, double switches_a_second) {
-  constexpr double kTakingTurns = 20'000;  // two that wake each other on one CPU count as one thread
+  constexpr double kTakingTurns = 20'000;  // Two threads that wake each other on one CPU count as one.
   return spare > 0 || (spare == 0 && switches_a_second < kTakingTurns);
 }
 
@@ -20,7 +20,7 @@ class IdleCpuGate {
   bool now();
 
  private:
-  std::int64_t looked_ = 0, switches_ = 0;
+  std::int64_t sampled_at_ = 0, switches_ = 0;
   double rate_ = 0;
 };
 

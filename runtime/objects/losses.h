@@ -1,4 +1,4 @@
-// Tells cheaply whether this process has ever learned that one of its objects is lost. Thread-safe.
+// Records cheaply whether this process has ever learned that one of its objects is lost. Thread-safe.
 #pragma once
 
 #include <atomic>

@@ -1,6 +1,6 @@
-// What a process holds of one object: a reference, its bytes, or the memory that it is written into.
+// A process's handles to an object: a reference, its bytes, or the memory into which it is written.
 //
-// All come from ObjectClient (object_client.h), and may outlive its attachment to the store. Any thread.
+// ObjectClient (object_client.h) creates them, and they may outlive its session with the store. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -20,14 +20,14 @@ class Lender;
 class ObjectClient;
 struct ObjectSession;  // object_session.h: one attachment to a store
 
-// An object as this process holds it: one for all its references. Its count is the process's count.
+// All references of this process to an object share one handle, which has the process's reference count.
 class ObjectHandle final : public Attachment {
  public:
   const ObjectId& id() const { return id_; }
   std::uint64_t size() const { return size_; }
-  std::shared_ptr<const Error> lost() const;  // why it cannot be read any more; null: it can
+  std::shared_ptr<const Error> lost() const;  // Returns why the object is unreadable, or null.
   Kind kind() const override { return Kind::object; }
-  // Written, and nobody knows of it yet: it is sealed when it is sent.
+  // The object is written, but still private to this process. It is sealed when it is sent.
   bool unsealed() const { return holding_ == Holding::unsealed; }
   void retain() override { count_.fetch_add(1, std::memory_order_relaxed); }
   void release() override;
@@ -38,31 +38,31 @@ class ObjectHandle final : public Attachment {
   ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
                std::uint64_t size);
   bool try_retain();
-  // Whose the memory is: the store's, which counts references; a blank of this process; lent by it; borrowed
-  // from another (lending.h).
+  // The memory is reference-counted by the store, an unsealed buffer of this process, lent by this process,
+  // or borrowed from another process (lending.h).
   enum class Holding : std::uint8_t { counted, unsealed, lent, borrowed };
 
   std::atomic<std::uint32_t> count_{1};
-  Holding holding_ = Holding::counted;  // changes while the sender's lane is its only holder
-  std::shared_ptr<Lender> lender_;      // borrowed: who gets it back
-  UnsealedBuffer blank_;                // unsealed
+  Holding holding_ = Holding::counted;  // It changes only while the sender's lane is the sole holder.
+  std::shared_ptr<Lender> lender_;      // The lender of a borrowed object.
+  UnsealedBuffer blank_;                // The buffer of an unsealed object.
   const ObjectId id_;
   const std::uint64_t size_;
   std::shared_ptr<ObjectSession> session_;
-  mutable std::mutex mutex_;  // guards what follows
+  mutable std::mutex mutex_;  // Guards the members below.
   std::uint32_t slot_, pins_ = 0;
-  bool claimed_ = false;  // the store counts a hold for it
+  bool claimed_ = false;  // The store counts a reference for this handle.
   const std::byte* bytes_ = nullptr;
   std::shared_ptr<const Error> lost_;
 };
 
-// An object's bytes, which stay while a copy of `owner` lives.
+// An object's bytes, which stay valid while a copy of `owner` exists.
 struct ObjectBytes {
   std::span<const std::byte> bytes;
   std::shared_ptr<const void> owner;
 };
 
-// Memory for an object of `size` bytes at most; sealed, or given back when it is dropped.
+// Memory for an object of at most `size` bytes. Unless it is sealed, the destructor releases it.
 class ObjectSpace {
  public:
   ObjectSpace();
@@ -72,12 +72,12 @@ class ObjectSpace {
   std::uint32_t slot() const { return blank_.slot; }
   explicit operator bool() const { return session_ != nullptr; }
   std::byte* bytes() const;
-  // Copies `from` to `at`, making memory that is new ready piece by piece.
+  // Copies `from` to the offset `at`, and prepares new memory chunk by chunk.
   void write(std::uint64_t at, std::span<const std::byte> from);
-  // With `keep`, the object is watched: `keep` is dropped, on the control thread, when no process holds the
-  // object any more, or when the store has ended.
+  // The control thread releases `keep` when no process holds the object any more, or when the store has shut
+  // down.
   Ref<ObjectHandle> seal(std::uint64_t size, std::shared_ptr<const void> keep = nullptr);
-  // For a message: sealed when that is sent.
+  // For an object in a message. It is sealed when the message is sent.
   Ref<ObjectHandle> leave_unsealed(std::uint64_t size);
 
  private:

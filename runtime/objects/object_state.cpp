@@ -480,7 +480,7 @@ void ObjectState::aborted(const ObjectId& id, const Error& why) {
 }
 
 kj::Promise<std::optional<ObjectHost::Region>> ObjectState::pin_copy(const ObjectId& id) {
-  if (succession_->homes().kept(id)) return read(id);
+  if (succession_->owners().kept(id)) return read(id);
   if (auto at = coming_.find(id); at != coming_.end())
     return kj::Promise<std::optional<Region>>(at->second.place);
   if (!core_->has(id)) return kj::Promise<std::optional<Region>>(std::optional<Region>());
@@ -510,7 +510,7 @@ kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId&
 }
 
 kj::Promise<ObjectSource> ObjectState::ask_source(const ObjectId& id, const ObjectAsker& self) {
-  return peers_.when_reached(succession_->homes().home_of(id))
+  return peers_.when_reached(succession_->owners().home_of(id))
       .then([id, self](wire::OtherStore::Client home) {
         auto call = home.sourceRequest();
         write_id(call.initId(), id);
@@ -539,7 +539,7 @@ void ObjectState::told_of(const ObjectId& id) {
 }
 
 void ObjectState::tell_fetched(const ObjectId& id, bool whole) {
-  KJ_IF_MAYBE (home, peers_.reach(succession_->homes().home_of(id))) {
+  KJ_IF_MAYBE (home, peers_.reach(succession_->owners().home_of(id))) {
     auto call = home->fetchedRequest();
     write_id(call.initId(), id);
     call.setWhole(whole);
@@ -549,7 +549,7 @@ void ObjectState::tell_fetched(const ObjectId& id, bool whole) {
 }
 
 std::optional<std::uint64_t> ObjectState::size_of(const ObjectId& id) const {
-  auto kept = succession_->homes().kept(id);
+  auto kept = succession_->owners().kept(id);
   return kept ? kept : core_->size_of(id);
 }
 
@@ -580,7 +580,7 @@ void ObjectState::fill(wire::ObjectMemory::Builder to) const {
   to.setObjects(usage.objects);
   to.setProcesses(static_cast<std::uint32_t>(clients_.size()));
   to.setWaiting(static_cast<std::uint32_t>(usage.waiting));
-  to.setSpilled(usage.spilled + succession_->homes().kept_bytes());
+  to.setSpilled(usage.spilled + succession_->owners().kept_bytes());
   to.setSpilledObjects(usage.spilled_objects);
   to.setDiskLimit(usage.disk);
   to.setSpills(usage.spills);

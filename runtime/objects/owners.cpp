@@ -16,7 +16,7 @@ void Owners::ask(const ObjectId& id, NodeId home) {
   one.is_sought = false;
 }
 
-// The first one counts: a later one may have it from here.
+// Only the first sender counts, because a later sender may have received the reference from this node.
 void Owners::sent_by(const ObjectId& id, NodeId sender) {
   if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender) at->second.sender = sender;
 }
@@ -60,7 +60,7 @@ Owners::Fates Owners::lose(NodeId gone, const std::vector<ObjectId>& borrowed, N
 NodeId Owners::home_of(const ObjectId& id) const { return entry(id).home; }
 std::optional<std::uint64_t> Owners::kept(const ObjectId& id) const { return entry(id).kept; }
 
-NodeId Owners::told_to_others(const ObjectId& id, NodeId self) const {
+NodeId Owners::advertised_owner(const ObjectId& id, NodeId self) const {
   Entry one = entry(id);
   if (one.kept) return self;
   return one.is_asked ? NodeId() : one.home;

@@ -1,9 +1,9 @@
-// Where a node borrows the objects of others, also when the node on which they were put has gone.
+// Tracks the owning node (`home`) of each borrowed object, also after the node that created it has left.
 //
-// Before a home goes in order, each borrower keeps the object; then each is a home of its own. Who gets a
-// reference later finds the first home gone, and asks the sender of the reference, who holds it until then.
+// Before an owner drains, each borrower copies the object and then becomes an owner itself. A node that gets
+// a reference later finds the first owner gone, and asks the sender, which holds the reference until then.
 //
-// Pure. Owner: Succession. Bounded by the objects of the store; one that is simply borrowed has no entry.
+// Pure. Owner: OwnershipTransfer. It has at most one entry per stored object, and none for a plain borrow.
 #pragma once
 
 #include <cstdint>
@@ -17,25 +17,25 @@ namespace troupe {
 
 class Owners {
  public:
-  void ask(const ObjectId& id, NodeId home);  // it is being borrowed there
+  void ask(const ObjectId& id, NodeId home);  // Records a pending request to borrow the object from `home`.
   void sent_by(const ObjectId& id, NodeId sender);
-  bool answered(const ObjectId& id);  // false: nobody waited for that
+  bool answered(const ObjectId& id);  // Returns false if no request was pending.
   void keep(const ObjectId& id, std::uint64_t size);
   void forget(const ObjectId& id);
 
   struct Fates {
     std::vector<ObjectId> inherited, sought, lost;
   };
-  // What becomes of those that were `borrowed` from a node that is gone. Each is sought once.
+  // Classifies the objects that were borrowed from a node that has left. Each is sought only once.
   Fates lose(NodeId gone, const std::vector<ObjectId>& borrowed, NodeId self);
 
   NodeId home_of(const ObjectId& id) const;
-  NodeId told_to_others(const ObjectId& id, NodeId self) const;  // none: it is not known yet
-  // Whom to ask for one that is sought. Nothing: nobody is left; no node: it is not known yet.
+  NodeId advertised_owner(const ObjectId& id, NodeId self) const;  // Returns no node if it is not known yet.
+  // Returns the node to ask for a sought object: nothing if that node has left, and no ID if it is not known.
   std::optional<NodeId> sender_of(const ObjectId& id) const;
-  // What is borrowed there, given those that were put there.
+  // Returns the objects that are borrowed from `home`, given those that were created there.
   std::vector<ObjectId> borrowed_from(NodeId home, std::vector<ObjectId> put_there) const;
-  std::optional<std::uint64_t> kept(const ObjectId& id) const;  // its size
+  std::optional<std::uint64_t> kept(const ObjectId& id) const;  // Returns the size of the local copy.
   std::uint64_t kept_bytes() const { return kept_bytes_; }
 
  private:

@@ -1,4 +1,4 @@
-// Borrowing from homes that may have gone.
+// Borrows objects from owners that may have left the cluster.
 #include "runtime/objects/ownership_transfer.h"
 
 #include <fmt/core.h>
@@ -23,17 +23,17 @@ void OwnershipTransfer::complain(const std::string& why) {
 }
 
 void OwnershipTransfer::borrow(const ObjectId& id, const Transit& transit) {
-  homes_.ask(id, id.node);
+  owners_.ask(id, id.node);
   claimed(id, transit);
   state_.peers().borrow(id.node, id, transit);
 }
 
 void OwnershipTransfer::claimed(const ObjectId& id, const Transit& transit) {
-  if (transit.node != state_.node()) homes_.sent_by(id, transit.node);
+  if (transit.node != state_.node()) owners_.sent_by(id, transit.node);
 }
 
 void OwnershipTransfer::borrowed(const ObjectId& id, bool known) {
-  if (!homes_.answered(id)) return;
+  if (!owners_.answered(id)) return;
   if (!known) forget(id);
   state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     core.borrowed(id, known, now, out);
@@ -41,33 +41,33 @@ void OwnershipTransfer::borrowed(const ObjectId& id, bool known) {
 }
 
 void OwnershipTransfer::give_back(const ObjectId& id) {
-  if (NodeId home = homes_.home_of(id); home != state_.node()) state_.peers().give_back(home, id);
+  if (NodeId home = owners_.home_of(id); home != state_.node()) state_.peers().give_back(home, id);
   forget(id);
 }
 
 void OwnershipTransfer::forget(const ObjectId& id) {
-  if (homes_.kept(id)) disk_.remove(id);
-  homes_.forget(id);
+  if (owners_.kept(id)) disk_.remove(id);
+  owners_.forget(id);
 }
 
 std::vector<ObjectId> OwnershipTransfer::borrowed_from(NodeId home) const {
-  return homes_.borrowed_from(home, state_.core().borrowed_from(home));
+  return owners_.borrowed_from(home, state_.core().borrowed_from(home));
 }
 
 void OwnershipTransfer::node_gone(NodeId node) {
-  Owners::Fates fates = homes_.lose(node, borrowed_from(node), state_.node());
+  Owners::Fates fates = owners_.lose(node, borrowed_from(node), state_.node());
   for (const ObjectId& id : fates.inherited) borrowed(id, true);
   for (const ObjectId& id : fates.lost) lose(id);
   state_.decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     if (core.borrowed_from(node).empty()) return core.node_gone(node, now, out);
-    // That would take those along that outlive it.
+    // StoreCore::node_gone() would also drop the objects that outlive the node.
     for (const StoreCore::View& one : core.list(0, now)) core.take_back(node, one.id, now, out);
   });
   for (const ObjectId& id : fates.sought) tasks_.add(seek(id, timer_.now() + kSeek));
 }
 
 void OwnershipTransfer::lose(const ObjectId& id) {
-  NodeId home = homes_.home_of(id);
+  NodeId home = owners_.home_of(id);
   Error why(ErrorKind::object_lost,
             "object " + to_string(id) + " was lost with node " + to_string(home) +
                 (home == id.node ? ", on which it was put" : ", to which it had been moved"));
@@ -83,26 +83,26 @@ void OwnershipTransfer::lose(const ObjectId& id) {
 }
 
 kj::Promise<void> OwnershipTransfer::seek(const ObjectId& id, kj::TimePoint until) {
-  std::optional<NodeId> sender = homes_.sender_of(id);
+  std::optional<NodeId> sender = owners_.sender_of(id);
   if (!sender || timer_.now() >= until) {
     lose(id);
     return kj::READY_NOW;
   }
-  kj::Promise<NodeId> told = NodeId();
+  kj::Promise<NodeId> reported_owner = NodeId();
   if (*sender) {
     auto answer = state_.peers().when_reached(*sender).then([id](wire::OtherStore::Client peer) {
       auto call = peer.homeRequest();
       write_id(call.initId(), id);
-      return call.send().then([](auto&& said) { return NodeId{said.getNode()}; });
+      return call.send().then([](auto&& response) { return NodeId{response.getNode()}; });
     });
-    told = timer_.timeoutAt(until, kj::mv(answer)).catch_([](kj::Exception&&) { return NodeId(); });
+    reported_owner = timer_.timeoutAt(until, kj::mv(answer)).catch_([](kj::Exception&&) { return NodeId(); });
   }
-  return told.then([this, id, until](NodeId home) -> kj::Promise<void> {
+  return reported_owner.then([this, id, until](NodeId home) -> kj::Promise<void> {
     if (!home) return timer_.afterDelay(kSeekAgain).then([this, id, until] { return seek(id, until); });
-    if (home == homes_.home_of(id) || home == state_.node()) {
+    if (home == owners_.home_of(id) || home == state_.node()) {
       lose(id);
     } else {
-      homes_.ask(id, home);
+      owners_.ask(id, home);
       state_.peers().borrow(home, id, {});
     }
     return kj::READY_NOW;

@@ -1,8 +1,8 @@
-// How objects outlive a node that goes in order: carries out what Homes decides. What a node keeps for a home
-// lies on its disk; to its store that is a remote object which is fetched from there.
+// Lets objects outlive a draining node, by executing the decisions of Owners. A borrower writes its copy to
+// disk. Its store treats the copy as a remote object that is fetched from there.
 //
-// Owner: ObjectState, one for each life of its store; what is under way ends with it. Thread: the control
-// thread. Errors: what cannot be kept is logged and counts as left, so its home stays.
+// Owner: ObjectState, which has one for each lifetime of its store. Destruction cancels pending work. Thread:
+// the control thread. A failed copy is logged and counts as remaining, so its owner keeps running.
 #pragma once
 
 #include <kj/async.h>
@@ -28,21 +28,21 @@ class OwnershipTransfer final : private kj::TaskSet::ErrorHandler {
   OwnershipTransfer(kj::Timer& timer, ObjectState& state, SpillDisk& disk)
       : timer_(timer), state_(state), disk_(disk) {}
 
-  // As a borrower.
+  // The borrower's side.
   void borrow(const ObjectId& id, const Transit& transit);
   void claimed(const ObjectId& id, const Transit& transit);
   void borrowed(const ObjectId& id, bool known);
   void give_back(const ObjectId& id);
   void node_gone(NodeId node);
   std::vector<ObjectId> borrowed_from(NodeId home) const;
-  const Owners& homes() const { return homes_; }
+  const Owners& owners() const { return owners_; }
 
   // ownership_transfer_copies.cpp; see wire::OtherStore.
   kj::Promise<std::uint64_t> vacate();
-  // Until a borrower may be answered. One that vacate() has not counted must not rely on this node.
-  kj::Promise<void> until_it_stays();
+  // Delays the reply to a new borrower, which must not rely on this node if vacate() has not counted it.
+  kj::Promise<void> wait_out_drain();
   std::uint64_t keep(capnp::List<wire::ObjectView>::Reader objects);
-  bool restore(const ObjectId& id);  // in place of a pull; false: it is not kept
+  bool restore(const ObjectId& id);  // Replaces a pull. Returns false if there is no local copy.
 
  private:
   void taskFailed(kj::Exception&& failure) override;
@@ -56,12 +56,12 @@ class OwnershipTransfer final : private kj::TaskSet::ErrorHandler {
   kj::Timer& timer_;
   ObjectState& state_;
   SpillDisk& disk_;
-  Owners homes_;
-  kj::TimePoint goes_by_ = kj::origin<kj::TimePoint>();
-  std::unordered_map<ObjectId, std::uint64_t> wanted_;  // to be kept, with their sizes
-  std::deque<ObjectId> next_;                           // those of them that nobody works on
+  Owners owners_;
+  kj::TimePoint drain_deadline_ = kj::origin<kj::TimePoint>();
+  std::unordered_map<ObjectId, std::uint64_t> wanted_;  // The objects to copy, with their sizes.
+  std::deque<ObjectId> next_;                           // The copies that have not started yet.
   std::uint64_t wanted_bytes_ = 0;
-  int keepers_ = 0;
+  int active_copies_ = 0;
   RateLimit complaints_{1, std::chrono::seconds(30)};
   kj::TaskSet tasks_{*this};
 };

@@ -1,4 +1,4 @@
-// A home that is about to go, and the borrowers that keep its objects.
+// Copies the objects of a draining node to their borrowers.
 #include <algorithm>
 #include <map>
 #include <numeric>
@@ -11,9 +11,9 @@
 namespace troupe {
 namespace {
 
-constexpr auto kGoesWithin = 15 * kj::SECONDS, kBorrowersAnswer = 4 * kj::SECONDS;
+constexpr auto kDrainTimeout = 15 * kj::SECONDS, kBorrowersAnswer = 4 * kj::SECONDS;
 constexpr auto kAfterFailure = 5 * kj::SECONDS;
-constexpr int kKeepers = 4;  // objects at once
+constexpr int kMaxConcurrentCopies = 4;
 
 using Sizes = std::vector<std::pair<ObjectId, std::uint64_t>>;
 
@@ -27,11 +27,11 @@ kj::Promise<std::uint64_t> ask_to_keep(wire::OtherStore::Client& peer, const Siz
   return call.send().then([](auto&& answer) { return answer.getLeft(); });
 }
 
-// What `begin` has the disk do with the store's memory.
+// Runs the disk operation that `begin` starts, and keeps the store's memory alive meanwhile.
 template <class F>
 kj::Promise<void> on_disk(const ObjectState& state, F begin) {
   auto pair = kj::newPromiseAndFulfiller<void>();
-  // The disk's thread may drop the last copy of what it is given: that must not own the fulfiller.
+  // The disk's thread may drop the last copy of the callback, so the callback must not own the fulfiller.
   auto done = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
   begin([weak = std::weak_ptr(done), memory = state.memory()](const Result<void>& result) {
     if (auto to = weak.lock()) result ? (*to)->fulfill() : (*to)->reject(kj_exception(result.error()));
@@ -46,10 +46,11 @@ kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
   std::map<NodeId, Sizes> lent;
   for (const StoreCore::View& one : state_.core().list(0, state_.now())) {
     held_here += one.holders != 0 || one.transits != 0;
-    for (NodeId node : one.borrowers) lent[node].emplace_back(one.id, homes_.kept(one.id).value_or(one.size));
+    for (NodeId node : one.borrowers)
+      lent[node].emplace_back(one.id, owners_.kept(one.id).value_or(one.size));
   }
-  if (held_here != 0) return held_here;  // by a program that uses this memory: copies would be of no use
-  goes_by_ = timer_.now() + kGoesWithin;
+  if (held_here != 0) return held_here;  // A local process uses the objects, so copies would not help.
+  drain_deadline_ = timer_.now() + kDrainTimeout;
   auto all = kj::heapArrayBuilder<kj::Promise<std::uint64_t>>(lent.size());
   for (auto& one : lent) {
     std::uint64_t count = one.second.size();
@@ -66,16 +67,16 @@ kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
   });
 }
 
-kj::Promise<void> OwnershipTransfer::until_it_stays() {
-  if (timer_.now() >= goes_by_) return kj::READY_NOW;
-  return timer_.atTime(goes_by_);
+kj::Promise<void> OwnershipTransfer::wait_out_drain() {
+  if (timer_.now() >= drain_deadline_) return kj::READY_NOW;
+  return timer_.atTime(drain_deadline_);
 }
 
 std::uint64_t OwnershipTransfer::keep(capnp::List<wire::ObjectView>::Reader objects) {
-  std::uint64_t left = 0, used = state_.core().usage().spilled + homes_.kept_bytes();
+  std::uint64_t left = 0, used = state_.core().usage().spilled + owners_.kept_bytes();
   for (auto object : objects) {
     ObjectId id = read_id(object.getId());
-    if (!state_.core().has(id) || homes_.kept(id)) continue;
+    if (!state_.core().has(id) || owners_.kept(id)) continue;
     ++left;
     if (wanted_.count(id) != 0) continue;
     if (used + wanted_bytes_ + object.getSize() > state_.options().disk) {
@@ -85,8 +86,8 @@ std::uint64_t OwnershipTransfer::keep(capnp::List<wire::ObjectView>::Reader obje
     wanted_bytes_ += wanted_[id] = object.getSize();
     next_.push_back(id);
   }
-  while (keepers_ < kKeepers && !next_.empty()) {
-    ++keepers_;
+  while (active_copies_ < kMaxConcurrentCopies && !next_.empty()) {
+    ++active_copies_;
     tasks_.add(keep_next());
   }
   return left;
@@ -94,7 +95,7 @@ std::uint64_t OwnershipTransfer::keep(capnp::List<wire::ObjectView>::Reader obje
 
 kj::Promise<void> OwnershipTransfer::keep_next() {
   if (next_.empty()) {
-    --keepers_;
+    --active_copies_;
     return kj::READY_NOW;
   }
   ObjectId id = next_.front();
@@ -118,18 +119,18 @@ kj::Promise<void> OwnershipTransfer::write_down(const ObjectId& id) {
         state_, [&](SpillDisk::Done done) { disk_.write(id, place.bytes, place.size, std::move(done)); });
     return written.then([this, id, place] {
       if (state_.core().copy(id))
-        homes_.keep(id, place.size);
+        owners_.keep(id, place.size);
       else
-        disk_.remove(id);  // it was dropped meanwhile
+        disk_.remove(id);  // The object was released in the meantime.
     });
   });
 }
 
 bool OwnershipTransfer::restore(const ObjectId& id) {
-  std::optional<std::uint64_t> size = homes_.kept(id);
+  std::optional<std::uint64_t> size = owners_.kept(id);
   if (!size) return false;
-  auto room = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
-  auto read = room.then([this, id](ObjectHost::Region&& place) {
+  auto reserved = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
+  auto read = reserved.then([this, id](ObjectHost::Region&& place) {
     return on_disk(state_,
                    [&](SpillDisk::Done done) { disk_.read(id, place.bytes, place.size, std::move(done)); });
   });

@@ -2,7 +2,7 @@
 // not wait for that work: a copy waits for it on the device, and the receiver of shared memory waits for an
 // event.
 //
-// Thread-safe. Waits end after Devices::kPatienceNs with deadline_exceeded.
+// Thread-safe. Waits fail with deadline_exceeded after the timeout that Devices defines.
 #pragma once
 
 #include <functional>

@@ -213,7 +213,7 @@ kj::Promise<void> OtherStoreServant::lend(BorrowContext context, int tries) {
   });
   auto list = context.getResults().initUnknown(static_cast<unsigned>(unknown.size()));
   for (unsigned i = 0; i < unknown.size(); ++i) list.set(i, unknown[i]);
-  return state->succession().until_it_stays();
+  return state->succession().wait_out_drain();
 }
 
 kj::Promise<void> OtherStoreServant::give(GiveContext context) {
@@ -276,7 +276,7 @@ kj::Promise<void> OtherStoreServant::keep(KeepContext context) {
 kj::Promise<void> OtherStoreServant::home(HomeContext context) {
   auto state = locked(state_);
   ObjectId id = read_id(context.getParams().getId());
-  context.getResults().setNode(state->succession().homes().told_to_others(id, state->node()).value);
+  context.getResults().setNode(state->succession().owners().advertised_owner(id, state->node()).value);
   return kj::READY_NOW;
 }
 

@@ -1,4 +1,4 @@
-// Memory of the arena that a process may write an object into. A plain value.
+// A range of the arena into which a process may write an object. It is a plain value.
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,6 @@
-// Gangs as this process sees them through its session. All requests may be repeated.
+// Sends this process's gang requests through its session. All requests are idempotent.
 //
-// Owner: ControlPlane. Thread: the control thread; answers come there.
+// Owner: ControlPlane. Thread: the control thread, which also runs the callbacks.
 #pragma once
 
 #include "runtime/process/gang.h"

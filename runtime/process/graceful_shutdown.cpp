@@ -7,9 +7,9 @@ void GracefulShutdown::Part::begin() {
   state_.compare_exchange_strong(state, kEnds);
 }
 
-// The last to leave is on a lane: what is left of the whole belongs to the control thread.
+// The last part leaves on a lane, but the control thread must release the shared state.
 void GracefulShutdown::Part::leave(int from) {
-  if (state_.compare_exchange_strong(from, kGone)) GracefulShutdown::leave(std::move(whole_));
+  if (state_.compare_exchange_strong(from, kGone)) GracefulShutdown::leave(std::move(shutdown_));
 }
 
 std::shared_ptr<GracefulShutdown::Part> GracefulShutdown::add() {
@@ -25,7 +25,7 @@ std::shared_ptr<GracefulShutdown::Part> GracefulShutdown::add() {
 
 kj::Promise<void> GracefulShutdown::done() {
   auto paf = kj::newPromiseAndFulfiller<void>();
-  tell_ = kj::mv(paf.fulfiller);
+  on_done_ = kj::mv(paf.fulfiller);
   loop_.spawn("waiting for actors to exit",
               loop_.timer().afterDelay(kTimeout).then([self = shared_from_this()] {
                 for (auto& weak : self->parts_) {
@@ -40,17 +40,17 @@ kj::Promise<void> GracefulShutdown::done() {
 void GracefulShutdown::detach() {
   std::lock_guard lock(mutex_);
   is_detached_ = true;
-  tell_ = nullptr;
+  on_done_ = nullptr;
 }
 
-void GracefulShutdown::leave(std::shared_ptr<GracefulShutdown> whole) {
-  GracefulShutdown& self = *whole;
-  std::shared_ptr<GracefulShutdown> keep = whole;
+void GracefulShutdown::leave(std::shared_ptr<GracefulShutdown> shutdown) {
+  GracefulShutdown& self = *shutdown;
+  std::shared_ptr<GracefulShutdown> keep = shutdown;
   std::lock_guard lock(self.mutex_);
   if (self.is_detached_) return;
   bool last = --self.left_ == 0;
-  self.loop_.post([whole = std::move(whole), last] {
-    if (last && whole->tell_.get() != nullptr) whole->tell_->fulfill();
+  self.loop_.post([shutdown = std::move(shutdown), last] {
+    if (last && shutdown->on_done_.get() != nullptr) shutdown->on_done_->fulfill();
   });
 }
 

@@ -1,8 +1,8 @@
-// The orderly end of a worker's actors, also of those that were ended just before: waits until their
-// destructors have run. An actor whose method does not come to its end, or whose lane somebody else's keeps,
-// is not waited for longer than kPatience; a destructor that runs is, to the agent's own limit.
+// Waits for the destructors of a worker's actors, including actors that were terminated just before. It waits
+// at most kTimeout for an actor that is blocked by its own method or by another method on its lane. It waits
+// for a running destructor until the agent's own timeout.
 //
-// Owner: shared by those who take part. Threads: made on the control thread; the rest by the actors' lanes.
+// The parts share ownership. The control thread creates the object, and the actors' lanes use the parts.
 #pragma once
 
 #include <kj/async.h>
@@ -20,42 +20,42 @@ class GracefulShutdown : public std::enable_shared_from_this<GracefulShutdown> {
  public:
   static constexpr auto kTimeout = 500 * kj::MILLISECONDS;
 
-  // One actor's part. Dropped when it is gone, or when nothing of it was left.
+  // Represents one actor. It is dropped when the actor has been destroyed, or had nothing left to destroy.
   class Part {
    public:
-    explicit Part(std::shared_ptr<GracefulShutdown> whole) : whole_(std::move(whole)) {}
+    explicit Part(std::shared_ptr<GracefulShutdown> shutdown) : shutdown_(std::move(shutdown)) {}
     Part(const Part&) = delete;
     Part& operator=(const Part&) = delete;
     ~Part() {
       leave(kWaits);
       leave(kEnds);
     }
-    void begin();  // its end has its turn, or its destructor begins
+    void begin();  // Call it when the actor's termination or its destructor starts.
 
    private:
     friend class GracefulShutdown;
     enum State : int { kWaits, kEnds, kGone };
     void leave(int from);
-    std::shared_ptr<GracefulShutdown> whole_;
+    std::shared_ptr<GracefulShutdown> shutdown_;
     std::atomic<int> state_{kWaits};
   };
 
   explicit GracefulShutdown(Executor& loop) : loop_(loop) {}
   std::shared_ptr<Part> add();
-  // Once: resolves when no part is waited for any more.
+  // Resolves when no part remains to wait for. Call it once.
   kj::Promise<void> done();
   // Called before the control loop is destroyed. Parts that leave later no longer report to it.
   void detach();
 
  private:
-  static void leave(std::shared_ptr<GracefulShutdown> whole);
+  static void leave(std::shared_ptr<GracefulShutdown> shutdown);
 
   Executor& loop_;
   std::mutex mutex_;
   bool is_detached_ = false;
   std::vector<std::weak_ptr<Part>> parts_;
-  std::atomic<int> left_{1};  // one is done()'s own
-  kj::Own<kj::PromiseFulfiller<void>> tell_;
+  std::atomic<int> left_{1};  // done() holds one count itself.
+  kj::Own<kj::PromiseFulfiller<void>> on_done_;
 };
 
 }  // namespace troupe

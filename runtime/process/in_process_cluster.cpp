@@ -28,7 +28,7 @@ constexpr const char* kName = "this program";
 
 }  // namespace
 
-// ---- what the worker part of the process tells its node ----
+// ---- the worker's calls to its node ----
 
 class InProcessCluster::Host final : public wire::WorkersAgent::Server {
  public:
@@ -48,7 +48,7 @@ class InProcessCluster::Host final : public wire::WorkersAgent::Server {
   InProcessCluster& of_;
 };
 
-// ---- what the program asks of the head ----
+// ---- the driver's calls to the head ----
 
 class InProcessCluster::Session final : public wire::Session::Server {
  public:
@@ -159,9 +159,9 @@ class InProcessCluster::Session final : public wire::Session::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> giveWay(GiveWayContext) override { return kj::READY_NOW; }
-  kj::Promise<void> takeOver(TakeOverContext) override { return kj::READY_NOW; }  // it is this build's
+  kj::Promise<void> takeOver(TakeOverContext) override { return kj::READY_NOW; }  // There is only one build.
   kj::Promise<void> journalLoad(JournalLoadContext) override { needs_cluster("journals in the store"); }
-  // Its actors take from what the machine has, as others do.
+  // A gang reserves nothing: its actors use the machine's resources like other actors.
   kj::Promise<void> gangCreate(GangCreateContext context) override {
     auto asked = context.getParams().getGang();
     Resources sum;
@@ -341,7 +341,7 @@ void InProcessCluster::begin(Actor& actor) {
   }
 }
 
-// Taken back they may be missing, until others give theirs.
+// Reclaiming lent CPUs may make the free count negative until other actors release theirs.
 void InProcessCluster::lend(Actor& actor, bool on) {
   if (std::exchange(actor.lends, on) == on) return;
   std::int64_t cpus = actor.resources.units("cpu");
@@ -357,7 +357,7 @@ void InProcessCluster::report(wire::NodeEvent::Reader event) {
       return;
     at->second->phase = ActorPhase::alive;
     at->second->place = std::make_shared<const Endpoint>(read_endpoint(alive.getEndpoint()));
-    tell(at->first, *at->second);
+    notify(at->first, *at->second);
   } else if (event.isActorFailed()) {
     auto failed = event.getActorFailed();
     auto at = actors_.find(failed.getOf().getActor());
@@ -391,7 +391,7 @@ void InProcessCluster::ended(std::uint64_t id, const Error& why, bool may_restar
   std::string name = actor.read().getOptions().getName().cStr();
   if (!again && !name.empty()) names_.erase(name);
   if (again && ran) waiting_.push_back(id);
-  tell(id, actor);
+  notify(id, actor);
   std::vector<std::uint64_t> owned;
   for (auto& [other, one] : actors_) {
     if (one->read().getOwner() == id && !one->read().getOptions().getDetached()) owned.push_back(other);
@@ -425,14 +425,14 @@ void InProcessCluster::write(wire::ActorState::Builder to, std::uint64_t id, Act
   if (actor.failure && actor.phase != ActorPhase::alive) write_failure(to.initFailure(), *actor.failure);
 }
 
-// The program has spawned all there are.
-void InProcessCluster::tell(std::uint64_t id, Actor& actor) {
+// The driver has spawned every actor, so it receives all updates.
+void InProcessCluster::notify(std::uint64_t id, Actor& actor) {
   auto update = participant_.plane().client().changedRequest();
   write(update.initStates(1)[0], id, actor);
   loop_.spawn("sending an actor update", update.send().ignoreResult());
   std::erase_if(actor.waiters, [&](Waiter& waiter) {
     if (!answers(actor, waiter.after, waiter.over)) return false;
-    waiter.tell->fulfill();
+    waiter.notify->fulfill();
     return true;
   });
 }

@@ -1,9 +1,9 @@
-// A cluster inside of one process, for unit tests and debuggers (RuntimeOptions::in_process): plays the head
-// towards the program, and the node towards the WorkerServant that the program then has as well. Actors run
-// on threads of the program; what they reserve is counted, on one node with the machine's CPUs and memory.
+// A cluster within one process, for unit tests and debuggers (RuntimeOptions::in_process). It acts as the
+// head for the driver, and as the node for the process's own WorkerServant. Actors run on threads of the
+// driver, and reserve resources on one node that has the machine's CPUs and memory.
 //
-// Owner: Process. Thread: the control thread. There are no groups, no journals in a store, and nobody from
-// outside: those requests fail with invalid_argument.
+// Owner: Process. Thread: the control thread. Groups, journals in a store and external clients are not
+// supported, and such requests fail with invalid_argument.
 #pragma once
 
 #include <deque>
@@ -26,13 +26,13 @@ class InProcessCluster {
   static constexpr std::uint64_t kObjectMemory = 256u << 20;
   static constexpr std::size_t kMaxDead = 10'000;
 
-  // The participant has been started, with its lanes.
+  // The participant and its lanes must be running.
   InProcessCluster(ControlLoop& loop, Participant& participant, const Token& token);
   ~InProcessCluster() noexcept(false);
   InProcessCluster(const InProcessCluster&) = delete;
 
   Result<void> start();
-  // Ends all actors in order; resolves when their destructors have run.
+  // Terminates all actors gracefully. Resolves when their destructors have run.
   kj::Promise<void> end();
 
  private:
@@ -41,16 +41,16 @@ class InProcessCluster {
   struct Waiter {
     std::uint32_t after;
     bool over;
-    kj::Own<kj::PromiseFulfiller<void>> tell;
+    kj::Own<kj::PromiseFulfiller<void>> notify;
   };
   struct Actor {
     capnp::MallocMessageBuilder spec;  // a wire::ActorSpec
     Resources resources;
     std::uint32_t incarnation = 0;
-    int restarts_left = 0;  // -1: without limit
+    int restarts_left = 0;  // With -1, there is no limit.
     ActorPhase phase = ActorPhase::pending;
-    bool holds = false;  // its resources
-    bool lends = false;  // of them its CPUs
+    bool holds = false;  // It holds its resources.
+    bool lends = false;  // It has lent its CPUs.
     std::shared_ptr<const Error> failure;
     std::shared_ptr<const Endpoint> place;
     std::vector<Waiter> waiters;
@@ -63,26 +63,26 @@ class InProcessCluster {
   void begin(Actor& actor);
   void ended(std::uint64_t id, const Error& why, bool may_restart);
   void report(wire::NodeEvent::Reader event);
-  void tell(std::uint64_t id, Actor& actor);
+  void notify(std::uint64_t id, Actor& actor);
   void lend(Actor& actor, bool on);
   static void write(wire::ActorState::Builder to, std::uint64_t id, Actor& actor);
-  static bool waits(const Actor& actor);  // is in waiting_, once
+  static bool waits(const Actor& actor);  // Such an actor is in `waiting_` exactly once.
   static bool answers(const Actor& actor, std::uint32_t after, bool over);
 
   ControlLoop& loop_;
   Participant& participant_;
   Token token_;
-  std::string directory_, socket_directory_;  // of its socket and files
+  std::string directory_, socket_directory_;  // The directories of its files and its socket.
   std::unique_ptr<ObjectService> objects_;
   std::unique_ptr<WorkerServant> host_;
   kj::Maybe<wire::Worker::Client> worker_;
   Resources total_, free_;
   std::unordered_map<std::uint64_t, std::unique_ptr<Actor>> actors_;
-  std::map<std::uint64_t, std::size_t> gangs_;  // and how many bundles each has
+  std::map<std::uint64_t, std::size_t> gangs_;  // The number of bundles of each gang.
   std::unordered_map<std::string, std::uint64_t> names_;
-  std::deque<std::uint64_t> waiting_;  // for resources, in order
+  std::deque<std::uint64_t> waiting_;  // The actors that wait for resources, in order.
   bool has_ended_ = false;             // No actor starts after end().
-  std::deque<std::uint64_t> dead_;     // the last of them are remembered
+  std::deque<std::uint64_t> dead_;     // The most recently terminated actors.
 };
 
 }  // namespace troupe

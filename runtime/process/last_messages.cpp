@@ -15,7 +15,7 @@
 namespace troupe {
 namespace {
 
-bool hides_a_loss = false;  // the exit status
+bool hides_a_loss = false;  // An exit status of 0 would hide lost messages.
 
 // After the program's own destructors, which may have files to write.
 [[gnu::destructor]] void correct_exit_status() {
@@ -36,7 +36,7 @@ bool LastMessages::is_detached(ActorId actor) {
   return detached_.contains(actor);
 }
 
-void LastMessages::see_off(Lane& lane) {
+void LastMessages::flush(Lane& lane) {
   auto limit = std::chrono::steady_clock::now() + kTimeout;
   auto ends_with_us = [&](ActorId actor) {
     return spawner_of(actor) == lane.directory().self() && !is_detached(actor);

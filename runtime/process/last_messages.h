@@ -1,5 +1,5 @@
-// One-way messages that a program has sent just before its end, to actors that live on: they wait in this
-// process until their actor is found or made, so the end waits for them.
+// Delays a driver's exit for its last one-way messages to actors that outlive it. Such messages stay in this
+// process until their actor has been located or created.
 //
 // Owner: the process. Any thread.
 #pragma once
@@ -19,9 +19,9 @@ class LastMessages {
   static constexpr std::chrono::seconds kTimeout{10};
 
   void spawned_detached(ActorId actor);
-  // While the lane runs, and not on it. What has not left in time is logged; if that is to an actor which is
-  // known to live on, an exit status of 0 becomes 1.
-  void see_off(Lane& lane);
+  // Call it from another thread while the lane runs. Messages that are not sent in time are logged. If their
+  // actor is known to outlive the driver, an exit status of 0 becomes 1.
+  void flush(Lane& lane);
 
  private:
   bool is_detached(ActorId actor);

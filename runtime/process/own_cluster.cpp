@@ -19,7 +19,7 @@ namespace troupe {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-constexpr std::chrono::seconds kStart{95};  // `troupe local` gives up before
+constexpr std::chrono::seconds kStart{95};  // `troupe local` times out earlier.
 constexpr std::chrono::minutes kShutdownTimeout{2};
 
 bool is_set(const char* variable) {
@@ -32,14 +32,14 @@ bool is_refused() {
   return (wish != nullptr && std::string(wish) == "0") || is_set("TROUPE_HEAD") || has_user_token();
 }
 
-// Its head listened on loopback.
+// Returns whether the current cluster's head listened on a loopback address.
 bool is_of_this_machine_alone() {
   auto directory = home();
   auto file = directory ? read_cluster_file(*directory) : Result<ClusterFile>(directory.error());
   return file && file->address.rfind("127.", 0) == 0 && file->address.find(',') == std::string::npos;
 }
 
-// Whoever wrote the cluster file then has ended; one that ended since may be about to be replaced.
+// A head from before the boot has certainly exited. A head that exited later may be about to be replaced.
 bool is_from_before_the_boot() {
   auto directory = home();
   struct stat file {};

@@ -17,18 +17,18 @@ std::optional<std::string> find_troupe_command();
 
 class OwnCluster {
  public:
-  // Whether nobody has named a cluster, and this user has none. A head that has ended may be about to be
-  // replaced: its cluster is waited for, unless it is from before the machine was started.
+  // Returns whether no cluster is configured and this user has none. A head that has exited may be about to
+  // be replaced, so its cluster still counts unless it is from before the last boot.
   static bool is_needed();
-  // The same when the current cluster has not answered: whether it was one of this machine alone, which is
-  // over. Then it is forgotten.
+  // Call it if the current cluster has not responded. Returns whether that was a local cluster which has shut
+  // down, and then forgets it.
   static bool is_needed_after_all();
 
-  // Starts one with these options of `troupe local`. Fails with not_found if there is no `troupe` command.
+  // Starts a cluster with these options of `troupe local`. Fails with not_found without a `troupe` command.
   static Result<std::unique_ptr<OwnCluster>> launch(const std::vector<std::string>& options = {});
-  // Launches one for a Runtime, says so on standard error, and calls make_current().
+  // Launches a cluster for a Runtime, prints a message to standard error, and calls make_current().
   static Result<std::unique_ptr<OwnCluster>> start();
-  ~OwnCluster();  // Waits until it has ended.
+  ~OwnCluster();  // Waits until the cluster has shut down.
   OwnCluster(const OwnCluster&) = delete;
   OwnCluster& operator=(const OwnCluster&) = delete;
 

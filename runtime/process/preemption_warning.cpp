@@ -22,18 +22,18 @@
 namespace troupe {
 namespace {
 
-constexpr auto kLook = 10 * kj::MILLISECONDS;
-constexpr std::chrono::seconds kUsualNotice{10};  // of whoever ends a program, if it does not say
+constexpr auto kHandlerPollInterval = 10 * kj::MILLISECONDS;
+constexpr std::chrono::seconds kDefaultGracePeriod{10};  // It applies unless TROUPE_NOTICE_MS is set.
 
 struct Handlers {
-  std::mutex mutex;  // held while they run
+  std::mutex mutex;  // It is held while the handlers run.
   std::vector<WarningHandler> all;
   std::atomic<std::size_t> count{0};
   int signal_pipe[2] = {-1, -1};
 };
 
 Handlers& handlers() {
-  static auto* const one = new Handlers;  // a warning may come while the process ends
+  static auto* const one = new Handlers;  // A warning may arrive while the process exits.
   return *one;
 }
 
@@ -57,9 +57,9 @@ void on_signal(int) {
 }
 
 std::chrono::milliseconds notice_of_programs() {
-  const char* told = std::getenv("TROUPE_NOTICE_MS");
-  long left = told == nullptr ? 0 : std::strtol(told, nullptr, 10);
-  return left > 0 ? std::chrono::milliseconds(left) : kUsualNotice;
+  const char* configured = std::getenv("TROUPE_NOTICE_MS");
+  long left = configured == nullptr ? 0 : std::strtol(configured, nullptr, 10);
+  return left > 0 ? std::chrono::milliseconds(left) : kDefaultGracePeriod;
 }
 
 void handle_signals() {
@@ -97,10 +97,10 @@ kj::Promise<void> handle_preemption_warning(Executor& loop, std::chrono::millise
     run_all(left);
     *done = true;
   }).detach();
-  // Looked for, not told: the loop may have ended by then.
+  // Completion is polled, because the event loop may end before the handlers do.
   struct Wait {
     static kj::Promise<void> until(kj::Timer& timer, const std::shared_ptr<std::atomic<bool>>& done) {
-      return timer.afterDelay(kLook).then([&timer, done]() -> kj::Promise<void> {
+      return timer.afterDelay(kHandlerPollInterval).then([&timer, done]() -> kj::Promise<void> {
         if (*done) return kj::READY_NOW;
         return until(timer, done);
       });

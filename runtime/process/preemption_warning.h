@@ -1,7 +1,7 @@
-// What this process does when it must leave its place soon: others need it, or its node is going.
+// Runs the user's handlers when this process is about to be preempted, or its node is drained.
 //
-// Any thread; the handlers run one after the other on a thread of their own, never two warnings at once. They
-// are never taken back.
+// Thread-safe. The handlers run sequentially on their own thread, for one warning at a time. They cannot be
+// removed.
 #pragma once
 
 #include <kj/async.h>
@@ -15,7 +15,7 @@ class Executor;
 
 using WarningHandler = std::function<void(std::chrono::milliseconds left)>;
 
-// In a program, SIGTERM is such a warning from now on: it ends of that signal when the handlers have run.
+// In a driver, this makes SIGTERM a warning: the signal terminates the process after the handlers have run.
 void add_warning_handler(WarningHandler handler, bool is_program);
 
 // Resolves, on the loop, when all handlers have run.

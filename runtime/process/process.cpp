@@ -124,7 +124,7 @@ class Process::Impl {
   void run_driver(const Token& token, bool in_process, std::promise<Result<void>>& ready);
   void end_inner_actors();
   void see_messages_off() {
-    if (!inner && !failed) last_messages.see_off(*participant.lanes().front());
+    if (!inner && !failed) last_messages.flush(*participant.lanes().front());
   }
   void leave();  // in order, while their lanes run
   DriverSession::Hooks way_to_head();

@@ -14,8 +14,8 @@ bool variable_is(const char* name, std::string_view value) {
   return given != nullptr && given == value;
 }
 
-// In whole milliseconds: a process that idles has seldom news. One that works has, also inside of one long
-// call, and so hears when a timeline is wanted.
+// Counts whole milliseconds, so an idle process rarely reports. A busy process reports even during one long
+// call, and so learns when to record a timeline.
 void count_processor_time() {
   static telemetry::Series& seconds = **find_series(telemetry::Kind::counter, "troupe_cpu_seconds_total",
                                                     "CPU time used by drivers and workers.");

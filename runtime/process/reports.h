@@ -1,5 +1,5 @@
-// A driver's or a worker's reports to the head. $TROUPE_TIMELINE=1: it records a timeline from its beginning;
-// $TROUPE_METRICS=0: it does not count calls.
+// Sends the telemetry of a driver or a worker to the head. TROUPE_TIMELINE=1 records a timeline from the
+// start, and TROUPE_METRICS=0 disables the counting of calls.
 //
 // Owner: Process. Thread: the control thread.
 #pragma once
@@ -11,7 +11,7 @@
 
 namespace troupe {
 
-void meter_calls(std::size_t lanes);  // before they run
+void meter_calls(std::size_t lanes);  // Call it before the lanes start.
 std::unique_ptr<telemetry::Reporter> report_through(Executor& loop, ControlPlane& plane);
 
 }  // namespace troupe

@@ -1,8 +1,8 @@
-// Spawns on their way to the head, a few calls at a time: what a head is told at once it writes down at once,
-// and of a million actors that takes longer than its store may be silent. Those that come meanwhile share a
-// call. What must not pass a spawn waits behind it.
+// Batches spawns into a few concurrent calls to the head. The head stores everything that it receives in one
+// write, which for a million actors would exceed the store's timeout. Requests that must not overtake a spawn
+// wait behind it.
 //
-// Owner: ControlPlane. Thread: the control thread. Bounded by what the program spawns.
+// Owner: ControlPlane. Thread: the control thread. Only the number of spawns bounds its size.
 #pragma once
 
 #include <deque>
@@ -17,9 +17,9 @@ namespace troupe {
 class SpawnQueue {
  public:
   static constexpr int kUnderWay = 10;
-  static constexpr std::size_t kMaxInACall = 2048, kMaxBytes = 8 << 20;
+  static constexpr std::size_t kMaxSpawnsPerCall = 2048, kMaxBytes = 8 << 20;
 
-  // `send` sends one call, whose end answered() tells.
+  // `send` sends one call. The owner reports its completion with answered().
   explicit SpawnQueue(std::function<void(std::vector<SpawnRequest>)> send) : send_(std::move(send)) {}
 
   void spawn(std::vector<SpawnRequest> requests) {
@@ -38,7 +38,7 @@ class SpawnQueue {
  private:
   struct Entry {
     SpawnRequest request;
-    std::function<void()> work;  // instead
+    std::function<void()> work;  // If it is set, it runs instead of a spawn.
   };
 
   void pump() {
@@ -60,7 +60,8 @@ class SpawnQueue {
   std::vector<SpawnRequest> take() {
     std::vector<SpawnRequest> out;
     std::size_t bytes = 0;
-    while (!waiting_.empty() && !waiting_.front().work && out.size() < kMaxInACall && bytes < kMaxBytes) {
+    while (!waiting_.empty() && !waiting_.front().work && out.size() < kMaxSpawnsPerCall &&
+           bytes < kMaxBytes) {
       bytes += waiting_.front().request.args.size();
       out.push_back(std::move(waiting_.front().request));
       waiting_.pop_front();

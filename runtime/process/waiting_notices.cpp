@@ -11,41 +11,42 @@ namespace troupe {
 
 void WaitingNotices::waits(ActorId actor) {
   auto is_it = [actor](const auto& one) { return one.second == actor; };
-  while (!told_.empty() && loop_.timer().now() - told_.front().first >= kAgain) told_.pop_front();
+  while (!logged_.empty() && loop_.timer().now() - logged_.front().first >= kRepeatInterval)
+    logged_.pop_front();
   if (waiting_.size() >= kMaxWatched || std::any_of(waiting_.begin(), waiting_.end(), is_it) ||
-      std::any_of(told_.begin(), told_.end(), is_it))
+      std::any_of(logged_.begin(), logged_.end(), is_it))
     return;
   waiting_.emplace_back(loop_.timer().now(), actor);
-  if (!looks_) look_later();
+  if (!is_polling_) schedule_poll();
 }
 
-void WaitingNotices::look_later() {
-  looks_ = true;
+void WaitingNotices::schedule_poll() {
+  is_polling_ = true;
   loop_.spawn("checking for pending actors",
-              loop_.timer().afterDelay(kLook).then([this, alive = std::weak_ptr(alive_)] {
+              loop_.timer().afterDelay(kPollInterval).then([this, alive = std::weak_ptr(alive_)] {
                 if (alive.expired()) return;
-                looks_ = false;
-                look();
-                if (!waiting_.empty()) look_later();
+                is_polling_ = false;
+                poll();
+                if (!waiting_.empty()) schedule_poll();
               }));
 }
 
-void WaitingNotices::look() {
+void WaitingNotices::poll() {
   int lines = 0, others = 0;
   while (!waiting_.empty() && loop_.timer().now() - waiting_.front().first >= kAfter) {
     ActorId actor = waiting_.front().second;
     waiting_.pop_front();
     if (!hooks_.still_waits(actor)) continue;
-    told_.emplace_back(loop_.timer().now(), actor);
+    logged_.emplace_back(loop_.timer().now(), actor);
     if (lines++ < kMaxLines)
-      tell(actor);
+      log_reason(actor);
     else
       ++others;
   }
   if (others > 0) log(Level::info, fmt::format("{} other actors are also waiting for resources", others));
 }
 
-void WaitingNotices::tell(ActorId actor) {
+void WaitingNotices::log_reason(ActorId actor) {
   session_.request(
       [this, alive = std::weak_ptr(alive_), actor](wire::Session::Client& session) {
         auto call = session.whyRequest();
@@ -56,7 +57,7 @@ void WaitingNotices::tell(ActorId actor) {
           log(Level::info, "actor " + to_string(actor) + " " + why);
         });
       },
-      [](const Error&) {});  // there is other trouble, which is told
+      [](const Error&) {});  // A connection failure is reported elsewhere.
 }
 
 }  // namespace troupe

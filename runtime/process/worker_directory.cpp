@@ -5,7 +5,7 @@
 namespace troupe {
 namespace {
 
-// Before the program's own global objects, which may change it too.
+// Runs before the program's global constructors, which may also change the directory.
 [[gnu::constructor(101)]] void note_first_directory() {
   std::error_code gone;
   worker_directory() = std::filesystem::current_path(gone).string();

@@ -1,7 +1,7 @@
-// The working folder in which this program's workers begin.
+// The working directory in which this program's workers start.
 //
-// They go through `main` as the program did, so it is the one in which that was started, not the one to which
-// it has changed since. Thread: the main one, before there is a Runtime.
+// Workers run `main` as the driver did, so this is the driver's initial directory, not its current one.
+// Thread: the main thread, before the Runtime exists.
 #pragma once
 
 #include <string>

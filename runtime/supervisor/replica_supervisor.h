@@ -1,5 +1,5 @@
-// The parent process of a replica (kKeeperArgument). It makes sure that no process of the model outlives the
-// replica or its gateway, even if the gateway is killed.
+// The parent process of a replica (kReplicaSupervisorArgument). It makes sure that no process of the model
+// outlives the replica or its gateway, even if the gateway is killed.
 //
 // Thread: the only one of the process. It exits as the replica has exited.
 #pragma once

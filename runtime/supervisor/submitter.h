@@ -1,5 +1,5 @@
-// Carries facts about the submitting process to a job's supervisor. They travel as entries of the job's
-// environment, which the supervisor removes.
+// Passes settings of the submitting process to a job's supervisor, as entries of the job's environment, which
+// the supervisor removes.
 //
 // Thread: any, except that adopt_process_settings() needs the process's only thread, because the umask and
 // the resource limits belong to the whole process.

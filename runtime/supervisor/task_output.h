@@ -70,10 +70,10 @@ class TaskOutput {
   LogWriter log_;
   bool merges_lines_;
   std::vector<Stream> streams_;
-  std::vector<std::string> tails_;  // Of each process.
+  std::vector<std::string> tails_;  // One for each process.
   File output_file_;
   File error_file_;
-  bool is_mid_line_ = false;  // Of standard error.
+  bool is_mid_line_ = false;  // Standard error ends in an incomplete line.
   std::optional<std::string> failure_;
 };
 

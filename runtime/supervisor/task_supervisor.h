@@ -72,7 +72,7 @@ class TaskSupervisor {
   bool has_noted_unkillable_ = false;
   Clock::time_point started_ = Clock::now();
   Clock::time_point memory_checked_ = started_;
-  std::optional<Clock::time_point> attach_deadline_;    // Of an interactive job.
+  std::optional<Clock::time_point> attach_deadline_;    // It is set for an interactive job.
   std::optional<Clock::time_point> leftover_deadline_;  // The command has exited.
   std::optional<Clock::time_point> kill_time_;          // The processes are being stopped.
 };

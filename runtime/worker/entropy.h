@@ -11,7 +11,7 @@ namespace troupe::entropy {
 
 // A hash of the seeds that were passed to srand, srandom and srand48 so far, or 0 if there were none.
 std::uint64_t c_seeds();
-// Tells a zygote the driver's c_seeds(). Seeds that are the same in both processes are constants.
+// Passes the driver's c_seeds() to a zygote. Seeds that are the same in both processes are constants.
 void set_driver_seeds(std::uint64_t seeds);
 
 // Whether this process has drawn entropy, or has used a seed that is not a constant. It is always true if

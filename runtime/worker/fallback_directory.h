@@ -1,5 +1,5 @@
-// Workers begin in the folder in which their program began. On a node that lacks it they begin in the one to
-// which the program has changed since, which this entry of the job's environment names.
+// Workers start in their driver's initial directory. On a node that lacks it, they start in the directory to
+// which the driver has changed since, which this entry of the job's environment names.
 #pragma once
 
 namespace troupe {

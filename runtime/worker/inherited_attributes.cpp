@@ -20,7 +20,7 @@ namespace {
 
 constexpr rlim_t kLargestThreadStack = rlim_t{256} << 20;
 
-// umask() cannot be asked without changing it for all threads.
+// umask() cannot read the mask without changing it for all threads.
 unsigned long own_umask() {
   std::ifstream status("/proc/self/status");
   for (std::string word; status >> word;) {
@@ -50,7 +50,7 @@ void set_soft_limit(int resource, rlim_t wanted) {
   ::setrlimit(resource, &limit);
 }
 
-// Methods run on threads, whose size the C library has fixed before main.
+// Methods run on threads, whose default stack size the C library has fixed before main.
 void widen_thread_stacks(rlim_t bytes) {
   pthread_attr_t usual;
   if (::pthread_getattr_default_np(&usual) != 0) return;
@@ -83,7 +83,7 @@ void adopt_attributes() {
   int nice = 0;
   rlim_t stack = 0, core = 0;
   in >> ignored >> mask >> nice >> stack >> core;
-  // SIGPIPE is never the node's: spawn_process has seen to it.
+  // SIGPIPE is never inherited from the node, because spawn_process resets it.
   std::uint32_t of_the_node = ignored_signals() & ~ignored & ~(1U << SIGPIPE);
   for (int number = 1; number < 32; ++number) {
     if ((of_the_node >> number & 1) != 0) std::signal(number, SIG_DFL);
@@ -93,7 +93,7 @@ void adopt_attributes() {
   ::umask(mask);
   if (nice > ::getpriority(PRIO_PROCESS, 0)) ::setpriority(PRIO_PROCESS, 0, nice);
   set_soft_limit(RLIMIT_CORE, core);
-  // Without a limit the threads of a worker that is executed afresh would get 2 MiB.
+  // With an unlimited stack, the threads of a newly executed worker would get only 2 MiB.
   set_soft_limit(RLIMIT_STACK, std::min(stack, kLargestThreadStack));
   widen_thread_stacks(limit_of(RLIMIT_STACK).rlim_cur);
 }

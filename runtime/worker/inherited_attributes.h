@@ -1,18 +1,18 @@
-// What a process hands down to its children besides environment and folder. Workers are children of their
-// node, and take it from their program instead: umask, nice level, the limits of stack and core files, and
-// which signals are not ignored. It travels in the job's environment. What the node's own limits forbid is
-// left as it is. It also carries a hash of the program's seeds (entropy.h).
+// Workers are children of their node agent, but adopt these attributes from their driver: the umask, the nice
+// level, the limits of the stack and core files, and which signals are not ignored. They are passed in the
+// job's environment, with a hash of the driver's seeds (entropy.h). Values beyond the node's own limits are
+// skipped.
 #pragma once
 
 #include <string>
 
 namespace troupe {
 
-// A program in whose environment it is empty hands nothing down.
+// If this variable is empty in a driver's environment, its workers adopt no attributes.
 inline constexpr const char* kAttributesVariable = "TROUPE_HERITAGE";
-inline constexpr const char* kCalledAs = "TROUPE_CALLED_AS=";  // the program's argv[0], for the agent
+inline constexpr const char* kCalledAs = "TROUPE_CALLED_AS=";  // The driver's argv[0], for the agent.
 
-std::string own_attributes();  // any thread
-void adopt_attributes();       // out of the environment; before threads are started
+std::string own_attributes();  // Thread-safe.
+void adopt_attributes();       // Reads the environment. Call it before starting threads.
 
 }  // namespace troupe

@@ -54,9 +54,9 @@ Result<Answer> Api::send(const Request& request, const std::string& token) {
   c.set(handle_, CURLOPT_USERAGENT, "troupe");
   if (!request.body.empty()) c.set(handle_, CURLOPT_POSTFIELDS, request.body.c_str());
   c.set(handle_, CURLOPT_CAINFO, access_.ca_file.c_str());
-  c.set(handle_, CURLOPT_CA_CACHE_TIMEOUT, 0L);                       // it is renewed too
-  c.set(handle_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));  // no other authority counts
-  // Only there does a request that timed out take its dead connection along.
+  c.set(handle_, CURLOPT_CA_CACHE_TIMEOUT, 0L);                       // The authority is renewed too.
+  c.set(handle_, CURLOPT_CAPATH, static_cast<const char*>(nullptr));  // No other authority is trusted.
+  // Only with HTTP/1.1 does a timeout also close the dead connection.
   c.set(handle_, CURLOPT_HTTP_VERSION, static_cast<long>(CURL_HTTP_VERSION_1_1));
   c.set(handle_, CURLOPT_NOSIGNAL, 1L);
   c.set(handle_, CURLOPT_CONNECTTIMEOUT, kConnectSeconds);

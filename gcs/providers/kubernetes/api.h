@@ -1,6 +1,6 @@
-// Requests to the API server of Kubernetes, over HTTPS by libcurl, which is loaded when it is first needed.
+// Sends HTTPS requests to the Kubernetes API server with libcurl, which is loaded on first use.
 //
-// Owner: KubernetesProvider. Thread: one at a time, and it blocks, for 20 s at most; cancel() from any.
+// Owner: KubernetesProvider. Thread: one at a time, except for cancel(). A request blocks for up to 20 s.
 #pragma once
 
 #include <atomic>
@@ -13,14 +13,14 @@ namespace troupe::gcs::kubernetes {
 
 struct Access {
   std::string server;      // "https://host:port"
-  std::string token_file;  // read for each request: Kubernetes renews it
+  std::string token_file;  // It is read for each request, because Kubernetes renews it.
   std::string ca_file;
   std::string space;  // the namespace
 };
 
 struct Request {
   const char* method;
-  std::string path;  // in the namespace: "pods?limit=5"
+  std::string path;  // Relative to the namespace, as in "pods?limit=5".
   std::string body = {};
 };
 
@@ -36,9 +36,9 @@ class Api {
   Api(const Api&) = delete;
   Api& operator=(const Api&) = delete;
 
-  // Errors: unavailable: it may have arrived; others: it has not.
+  // After unavailable, the server may have received the request. After other errors, it has not.
   Result<Answer> ask(const Request& request);
-  void cancel() { is_cancelled_ = true; }  // what is under way, and all that follows
+  void cancel() { is_cancelled_ = true; }  // Cancels the current request and all later ones.
 
  private:
   Result<Answer> send(const Request& request, const std::string& token);
@@ -46,7 +46,7 @@ class Api {
   Access access_;
   void* handle_ = nullptr;
   std::atomic<bool> is_cancelled_{false};
-  // Those that have waited behind a request without an answer fail with it, so that they do not pile up.
+  // Requests that were queued behind an unanswered request fail with it, so that they do not pile up.
   std::chrono::steady_clock::time_point silent_until_;
   std::string silence_;
 };

@@ -11,9 +11,9 @@ namespace {
 
 using nlohmann::json;
 
-constexpr std::size_t kLastWords = 300;
+constexpr std::size_t kMaxExitMessageBytes = 300;
 
-// Lists grow, so that a variable of the user's does not take the token's place; the rest is as in RFC 7386.
+// Merges as in RFC 7386, except that lists are appended, so that a user's variables do not replace the token.
 void merge(json& to, const NodeType& type, const char* setting) {
   auto text = type.settings.find(setting);
   if (text == type.settings.end()) return;
@@ -55,7 +55,7 @@ void add_shared_memory(json& spec) {
   spec["volumes"].push_back(std::move(volume));
 }
 
-// CPUs are no limit: a throttled agent would miss its heartbeats.
+// CPUs get no limit, because a throttled agent would miss its heartbeats.
 json resources_of(const Resources& has) {
   json all;
   all["requests"]["cpu"] =
@@ -69,12 +69,13 @@ json resources_of(const Resources& has) {
 std::string reason_in(const json& part) {
   std::string reason = part.value("reason", ""), message = part.value("message", "");
   message.erase(message.find_last_not_of(" \n") + 1);
-  if (message.size() > kLastWords) message.erase(0, message.find(' ', message.size() - kLastWords));
+  if (message.size() > kMaxExitMessageBytes)
+    message.erase(0, message.find(' ', message.size() - kMaxExitMessageBytes));
   std::replace(message.begin(), message.end(), '\n', ' ');
   return message.empty() ? reason : reason + ": " + message;
 }
 
-std::string trouble_of(const json& status) {
+std::string problem_of(const json& status) {
   if (status.contains("reason")) return reason_in(status);
   for (const json& container : status.value("containerStatuses", json::array())) {
     for (const json& state : container.value("state", json::object())) {
@@ -99,7 +100,7 @@ std::string secret_manifest(const Cluster& cluster) {
 
 std::string pod_manifest(const Cluster& cluster, const std::string& node, const NodeType& type) {
   std::vector<std::string> words = node_arguments(node, type);
-  words.insert(words.end(), {"--head", cluster.head, "--host", "auto", "--notice", agents_notice(type)});
+  words.insert(words.end(), {"--head", cluster.head, "--host", "auto", "--notice", agent_grace_period(type)});
   words.insert(words.end(), type.options.begin(), type.options.end());
   json token = {{"name", "TROUPE_TOKEN"}};
   token["valueFrom"]["secretKeyRef"] = {{"name", cluster.secret()}, {"key", "token"}};
@@ -129,16 +130,15 @@ std::string pod_manifest(const Cluster& cluster, const std::string& node, const 
   return pod.dump();
 }
 
-// One that is pending runs, as far as its time to join goes: nothing promises that it will ever have a
-// machine.
+// A pending pod counts as running for the join timeout, because it may never be scheduled.
 Machine machine_of(const Cluster& cluster, const json& pod) {
   std::string name = pod.at("metadata").at("name"), prefix = cluster.pod("");
   if (!name.starts_with(prefix)) return {};
   json status = pod.value("status", json::object());
-  std::string phase = status.value("phase", "Pending"), trouble = trouble_of(status);
+  std::string phase = status.value("phase", "Pending"), problem = problem_of(status);
   bool has_ended = phase == "Succeeded" || phase == "Failed";
   return {name.substr(prefix.size()), has_ended ? Machine::State::ended : Machine::State::running,
-          "pod " + name + " is " + phase + (trouble.empty() ? "" : " (" + trouble + ")")};
+          "pod " + name + " is " + phase + (problem.empty() ? "" : " (" + problem + ")")};
 }
 
 }  // namespace troupe::gcs::kubernetes

@@ -41,11 +41,11 @@ Result<void> Pods::create(const std::string& node, const NodeType& type) {
                  fmt::format("type {}: metadata, pod or container is not valid in a pod manifest: {}",
                              type.name, wrong.what()));
   }
-  // Each time, since somebody may have removed it. Whatever became of that request, there is no pod.
+  // The secret may have been deleted, so it is always created. If that fails, there is certainly no pod.
   if (auto secret = expect({"POST", "secrets", secret_manifest(cluster_)}, kThereAlready); !secret)
     return Error(ErrorKind::internal, secret.error().message);
   auto made = expect({"POST", "pods", manifest}, kThereAlready);
-  // A watch may tell of it later than the next list() must.
+  // The next list() must include the pod, even if the watch has not reported it yet.
   if (made && made->status != kThereAlready)
     known_[node] = {node, Machine::State::running, "pod " + cluster_.pod(node)};
   else
@@ -111,7 +111,7 @@ Result<void> Pods::watch() {
   for (std::string line; std::getline(lines, line);) {
     json event = json::parse(line);
     std::string type = event.at("type");
-    if (type == "ERROR") return {};  // 410 comes this way too
+    if (type == "ERROR") return {};  // Status 410 is also reported this way.
     version = event.at("object").at("metadata").at("resourceVersion");
     if (type == "BOOKMARK") continue;
     Machine machine = machine_of(cluster_, event.at("object"));

@@ -1,7 +1,7 @@
-// The pods of one cluster: listed once, in pages, and then watched from the version that was seen last.
+// The pods of one cluster. They are listed once, in pages, and then watched from the last resource version.
 //
-// Owner: KubernetesProvider. Thread: one at a time; it blocks as long as `ask` does, a watch for a second.
-// Errors: as a Provider's.
+// Owner: KubernetesProvider. Thread: one at a time. Calls block as long as `ask` does, and a watch for a
+// second. Errors: as in Provider.
 #pragma once
 
 #include <functional>
@@ -21,11 +21,11 @@ class Pods {
 
   Result<void> create(const std::string& node, const NodeType& type);
   Result<void> remove(const std::string& node);
-  Result<std::vector<Machine>> list();  // with all that were created before
+  Result<std::vector<Machine>> list();  // Includes all pods that were created before the call.
 
  private:
-  Result<Answer> expect(const Request& request, long or_else);  // success, or that status
-  // Both leave no version if the server has forgotten theirs.
+  Result<Answer> expect(const Request& request, long or_else);  // Also accepts the status `or_else`.
+  // Both clear the resource version if it has expired on the server.
   Result<void> relist();
   Result<void> watch();
   std::string selected() const;
@@ -33,7 +33,7 @@ class Pods {
   Cluster cluster_;
   Ask ask_;
   std::map<std::string, Machine> known_;
-  std::string version_;  // empty: they must be listed
+  std::string version_;  // If it is empty, the pods must be listed.
 };
 
 }  // namespace troupe::gcs::kubernetes

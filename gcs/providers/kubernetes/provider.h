@@ -1,6 +1,6 @@
-// Nodes as pods of Kubernetes.
+// Runs nodes as Kubernetes pods.
 //
-// Owner: the head command. Thread: the control thread; requests go one after the other on one of its own.
+// Owner: the head command. Thread: the control thread. Requests run sequentially on a background thread.
 #pragma once
 
 #include <set>
@@ -24,7 +24,7 @@ class KubernetesProvider final : public Provider {
  private:
   Api api_;
   Pods pods_;
-  std::set<std::string> ending_;  // each waits for the thread once
+  std::set<std::string> ending_;  // The queued deletions, so that none is queued twice.
   Background background_;
 };
 

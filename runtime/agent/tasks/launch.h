@@ -1,5 +1,5 @@
-// What the node agent tells a new supervisor. It travels in a memory file, so that no environment is written
-// to disk. Both sides are the same executable, so the encoding has no version. All functions are thread-safe.
+// The node agent's orders for a new supervisor. They are passed in a memory file, so that no environment is
+// written to disk. Both sides are the same executable, so the encoding has no version. Thread-safe.
 #pragma once
 
 #include <cstdint>

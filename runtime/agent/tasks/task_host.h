@@ -48,7 +48,7 @@ class TaskHost {
   std::map<unsigned, std::uint64_t> gpu_holders() const;
 
   // Stops all tasks with their own grace periods, up to `max_grace`, and starts no more. Resolves when the
-  // head has their results or cannot be told. Call it once.
+  // head has their results or is unreachable. Call it once.
   kj::Promise<void> shut_down(std::chrono::milliseconds max_grace);
   // Shortens the grace periods of a shutdown to 0.
   void kill_all();

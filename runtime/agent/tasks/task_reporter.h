@@ -34,7 +34,7 @@ class TaskReporter {
   // Reports everything again to this head.
   void connect(wire::Membership::Client membership);
   void disconnect();
-  // Tells the head that the node starts no more tasks.
+  // Notifies the head that the node starts no more tasks.
   void close();
   // Must be called once a second.
   void tick();

@@ -28,7 +28,7 @@ bool finalize(const NcclEnd& end) {
   ncclResult_t state = end.nccl.finalize(end.communicator);
   if (state != ncclSuccess && state != ncclInProgress) return false;
   wait_until(kForPeers, [&] {
-    while (cuda_ends) std::this_thread::sleep_for(kForPeers);  // and the process with it
+    while (cuda_ends) std::this_thread::sleep_for(kForPeers);  // The process is exiting.
     if (end.nccl.async_error(end.communicator, &state) != ncclSuccess) state = ncclInternalError;
     return state != ncclInProgress;
   });
@@ -52,7 +52,7 @@ void finish(NcclEnd& end) {
 bool gpu_groups_are_closing() { return under_way != 0; }
 
 std::shared_ptr<void> begin_closing() {
-  // CUDA's own handler, which runs after this one, takes away what these threads use.
+  // CUDA's own handler, which runs after this one, destroys the state that these threads use.
   [[maybe_unused]] static const int once = std::atexit([] {
     wait_until(kAtExit, [] { return under_way == 0; });
     cuda_ends = true;
@@ -66,7 +66,7 @@ void end_in_background(NcclEnd end) {
   try {
     thread_without_signals([shared] { finish(*shared); }).detach();
   } catch (const std::system_error&) {
-    finish(*shared);  // better late than with kernels that never end
+    finish(*shared);  // Blocking is better than leaving kernels that never finish.
   }
 }
 

@@ -1,5 +1,5 @@
-// The end of a communicator of NCCL. A healthy one waits for its peers, and ncclCommAbort for sockets and the
-// GPU, so each ends on a thread of its own. Any thread.
+// Destroys NCCL communicators. Each gets its own thread, because a healthy communicator waits for its peers,
+// and ncclCommAbort waits for sockets and the GPU. Thread-safe.
 #pragma once
 
 #include <atomic>
@@ -15,10 +15,10 @@ struct NcclEnd {
   const NcclLibrary& nccl;
   int device;
   ncclComm_t communicator;
-  std::shared_ptr<void> stream;   // that it has worked on: kept until it is gone
-  bool is_healthy;                // then what its peers still need of it is flushed; else it is aborted
-  std::shared_ptr<void> closing;  // from begin_closing(); dropped when the communicator is gone
-  std::shared_ptr<std::atomic<bool>> is_in_call;  // by the launching thread
+  std::shared_ptr<void> stream;   // It is kept alive until the communicator is destroyed.
+  bool is_healthy;                // A healthy communicator is flushed for its peers, and others are aborted.
+  std::shared_ptr<void> closing;  // The token of begin_closing(), which is released with the communicator.
+  std::shared_ptr<std::atomic<bool>> is_in_call;  // The launching thread is inside NCCL.
 };
 
 // gpu_groups_are_closing() is true, and exit() waits for a few seconds, while the returned token exists.
