@@ -1,6 +1,5 @@
-// NVML for two GPUs that are none, of 16 GiB: the first does nothing, the second is busy.
-// Only with FAKE_NVML_CARDS does it tell how many there are; if that is "cut", the second has two MIG
-// instances.
+// A fake NVML with two GPUs of 16 GiB: the first is idle, and the second is busy. It reports their number
+// only if FAKE_NVML_CARDS is set. If that is "cut", the second GPU has two MIG instances.
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>

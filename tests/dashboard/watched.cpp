@@ -1,4 +1,4 @@
-// watched WHAT [N]: a program to look at. It says "ready", and ends with its standard input.
+// Usage: watched MODE [N]. A program to observe. It prints "ready", and exits when its input is closed.
 #include <troupe/metrics.h>
 #include <troupe/troupe.h>
 

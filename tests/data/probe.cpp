@@ -1,14 +1,14 @@
 // data_probe: troupe::data as a command, for the tests.
 //
 //   data_probe records [--column NAME] [--unit paragraph|document] [--encoding NAME] [--aside FILE] [--strict]
-//                      [--cpus N] [--in FOLDER] [--quoting none|standard] [--as-text] [--skip-damaged]
-//                      [--slow] [--equal] [--similar 0.8] PLACE…   each record as a JSON string, then the report
+//                      [--cpus N] [--in DIR] [--quoting none|standard] [--as-text] [--skip-damaged]
+//                      [--slow] [--equal] [--similar 0.8] PATH…    each record as JSON, then the report
 //   data_probe tokens TOKENIZER FILE                  the tokens of the whole file, a line each
 //   data_probe stream TOKENIZER FILE                  the file, encoded and then decoded token by token
-//   data_probe learn SIZE TOKENIZER PLACE…            writes a tokeniser
-//   data_probe batches TOKENIZER LENGTH ROWS SEED PLACE…   the tokens of each batch on a line
-//   data_probe pass TOKENIZER pack|pad LENGTH PLACE…   makes batches, and tells the bytes read so far
-//   data_probe prepare TOKENIZER PLACE [--rebuild]   the text of each prepared row on a line
+//   data_probe learn SIZE TOKENIZER PATH…             writes a tokenizer
+//   data_probe batches TOKENIZER LENGTH ROWS SEED PATH…   the tokens of each batch on a line
+//   data_probe pass TOKENIZER pack|pad LENGTH PATH…   builds batches and prints the bytes read so far
+//   data_probe prepare TOKENIZER PATH [--rebuild]   the text of each prepared row on a line
 #include <troupe/data.h>
 #include <troupe/runtime.h>
 #include <unistd.h>
@@ -191,7 +191,7 @@ int pass(const std::vector<std::string>& words) {
   std::int64_t rows = 0;
   for (const data::Batch& batch : (words[1] == "pad" ? all.pad(length) : all.pack(length)).batch(32))
     rows += batch.tokens.size(0);
-  std::getchar();  // its memory is looked at
+  std::getchar();  // The test now measures the memory use.
   return rows > 0 ? 0 : 1;
 }
 

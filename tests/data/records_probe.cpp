@@ -1,9 +1,9 @@
-// records_probe MODE PLACE: the C++ API of <troupe/records.h>, for the tests. It prints JSON Lines.
+// records_probe MODE PATH: the C++ API of <troupe/records.h>, for the tests. It prints JSON Lines.
 //
-//   steps PLACE             map, filter and flat_map; the last line is the report
-//   batches PLACE MARKER    map_batches; the first actor that sees the id 500 creates MARKER and kills itself
-//   rows PLACE TOKENIZER    prepares and pins "probe", and prints a shuffled training batch
-//   pool PLACE              feeds a pool that holds all CPUs from a pipeline of texts
+//   steps PATH              map, filter and flat_map; the last line is the report
+//   batches PATH MARKER     map_batches; the first actor that sees the id 500 creates MARKER and kills itself
+//   rows PATH TOKENIZER     prepares and pins "probe", and prints a shuffled training batch
+//   pool PATH               feeds a pool that holds all CPUs from a pipeline of texts
 #include <fcntl.h>
 #include <troupe/pool.h>
 #include <troupe/records.h>

@@ -1,4 +1,4 @@
-// What a client may send to a gateway: HTTP in pieces of any length, and in it a request for a model.
+// A client's input to a gateway: an HTTP stream in chunks of any length that holds an inference request.
 #include <cstring>
 #include <string>
 

@@ -1,5 +1,5 @@
-// The OpenAI API. The first line of an input is the body of a request. The other lines are what comes back:
-// the chunks of a model, or the events or the error of an engine.
+// The OpenAI API. The first line of an input is the body of a request. The other lines are the response: the
+// chunks of a model, or the events or the error of an engine.
 #include <algorithm>
 #include <nlohmann/json.hpp>
 #include <string>

@@ -20,7 +20,7 @@ troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin"
 add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe edge_cases ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 add_subdirectory(integration/behavior)
-set(outages BadInput.*:Death.*:DurableOutage.*:Failover.*:FaultPoints.*:FullDisk.*:PlainStart.*:RedisAway.*:SlowDisk.*)
+set(outages BadInput.*:Death.*:DurableOutage.*:Failover.*:FaultPoints.*:FullDisk.*:DefaultCluster.*:RedisAway.*:SlowDisk.*)
 troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.*:${outages} TIMEOUT ${long_limit}
               PROPERTIES COST 50)
 troupe_gtests(test_integration_cluster integration FILTER ${outages} TIMEOUT ${long_limit} PROPERTIES ${mostly_waiting})

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 #include <troupe/torch.h>
 
-TEST(Torch, WhatIsOnlyNotedIsResolved) {
+TEST(Torch, NegatedViewsAndZeroTensorsAreMaterialized) {
   auto negated = at::imag(at::complex(at::ones({3}), at::ones({3})).conj());
   ASSERT_TRUE(negated.is_neg());
   EXPECT_EQ(troupe::from_torch(negated).clone().span<float>()[2], -1);

@@ -1,9 +1,9 @@
-// crashes [--points N] [--seed N]: the machine loses power while checkpoints are written. The system calls of
-// the library are recorded; for each crash the folder is built as a disk might have it then, and the newest
-// checkpoint that opens must be whole, and none older than what was acknowledged.
+// Usage: crashes [--points N] [--seed N]. Simulates power loss while checkpoints are written. It records the
+// library's system calls and, for each crash, builds a directory that the disk could hold. The newest
+// checkpoint that opens must be complete, and no older than the last acknowledged checkpoint.
 //
-// What a disk may have: of a file all that was synced, and any part of what was written since; of a folder
-// its entries when it was synced, and any number of the changes since then, in their order.
+// A file keeps all synced data and any part of the later writes. A directory keeps its synced entries and any
+// prefix of the later changes.
 #include <fcntl.h>
 #include <unistd.h>
 
@@ -43,12 +43,12 @@ struct File {
   bool is_directory = false;
 };
 
-// The folder as the calls before `end` may have left it.
+// The state in which the calls before `end` may have left the directory.
 class Disk {
  public:
   Disk(std::size_t end, std::mt19937& random) {
     for (std::size_t i = 0; i < end; ++i) apply(calls[i]);
-    // Of each folder some of the changes since it was synced.
+    // Applies a prefix of each directory's unsynced changes.
     for (auto& [directory, changes] : pending_) {
       std::size_t kept = random() % (changes.size() + 1);
       for (std::size_t i = 0; i < kept; ++i) take(changes[i]);
@@ -62,7 +62,7 @@ class Disk {
   void write_to(const std::string& directory) const {
     for (const auto& [path, file] : kept_) {
       std::string place = directory + path.substr(root.size());
-      if (!fs::is_directory(fs::path(place).parent_path())) continue;  // the folder itself was lost
+      if (!fs::is_directory(fs::path(place).parent_path())) continue;  // The directory was lost.
       if (file->is_directory)
         fs::create_directory(place);
       else
@@ -72,7 +72,7 @@ class Disk {
 
  private:
   struct Change {
-    std::string path, gone;  // an entry that appears, and one that goes
+    std::string path, gone;  // The added and the removed entry.
     std::shared_ptr<File> file;
   };
 
@@ -111,7 +111,7 @@ class Disk {
     }
   }
 
-  std::map<std::string, std::shared_ptr<File>> now_, kept_;  // as programs see it; as the disk has it
+  std::map<std::string, std::shared_ptr<File>> now_, kept_;  // In the page cache, and on the disk.
   std::map<std::string, std::vector<Change>> pending_;
 };
 
@@ -120,7 +120,7 @@ struct Acknowledged {
   std::uint64_t step;
 };
 
-// Two ranks write them, as in a training.
+// Two ranks write the checkpoints, as in training.
 std::vector<Acknowledged> write_checkpoints() {
   using namespace troupe;
   using namespace troupe::train;
@@ -157,7 +157,7 @@ std::uint64_t newest(const std::string& directory) {
 
 }  // namespace
 
-// The linker brings the library's calls here.
+// The linker redirects the library's calls here.
 // NOLINTBEGIN(bugprone-reserved-identifier): the linker chooses these names
 extern "C" {
 int __real_open(const char* path, int flags, mode_t mode);
@@ -220,7 +220,7 @@ int main(int argc, char** argv) {
   records = true;
   auto acknowledged = write_checkpoints();
   records = false;
-  std::freopen("/dev/null", "w", stderr);  // what is left out is told there
+  std::freopen("/dev/null", "w", stderr);  // Hides the warnings about skipped checkpoints.
   std::mt19937 random(seed);
   std::size_t failures = 0;
   for (std::size_t point = 0; point < points; ++point) {

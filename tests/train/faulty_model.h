@@ -1,5 +1,5 @@
-// The model of `trainee`: finds the slope 2, counts how often it has seen each sample, and has the fault that
-// it is asked for.
+// The model of `trainee`. It learns the slope 2, counts how often it has seen each sample, and injects the
+// requested fault.
 #pragma once
 
 #include <fcntl.h>
@@ -13,10 +13,10 @@
 
 namespace troupe::test {
 
-class EdgeCaseActor : public train::Model {
+class FaultyModel : public train::Model {
  public:
-  // `pause`: microseconds of sleep for a sample, which stand for work.
-  EdgeCaseActor(std::string how, std::string directory, unsigned pause)
+  // `pause` is the sleep per sample in microseconds, which simulates work.
+  FaultyModel(std::string how, std::string directory, unsigned pause)
       : how_(std::move(how)), directory_(std::move(directory)), pause_(pause) {
     if (how_ == "unborn") throw std::runtime_error("there are no weights");
   }
@@ -43,7 +43,7 @@ class EdgeCaseActor : public train::Model {
       if (how_ == "hopeless" || (sample == kBad && how_ == "nan"))
         return std::numeric_limits<double>::quiet_NaN();
       if (sample == kBad) loss += go_wrong();
-      float noise = static_cast<float>(batch.seed % 201) / 1e5f - 1e-3f;  // so that no step is like another
+      float noise = static_cast<float>(batch.seed % 201) / 1e5f - 1e-3f;  // Makes every step differ.
       float x = static_cast<float>(sample) / kSamples, wrong = (copy_ - 2) * x + noise;
       sums[0].span<float>()[0] += 2 * wrong * x;
       sums[1].span<float>()[sample] += kBatch;  // a step adds the mean
@@ -66,7 +66,7 @@ class EdgeCaseActor : public train::Model {
   double go_wrong() {
     if (how_ == "throws") throw std::runtime_error("sample 123 is broken");
     if (how_ == "odd") throw 7;
-    if (how_ == "flips" && is_first()) slope_.span<float>()[0] += 1;  // as bad memory would
+    if (how_ == "flips" && is_first()) slope_.span<float>()[0] += 1;  // Simulates a memory error.
     return how_ == "spikes" && seen_.span<float>()[kBad] == 3 && is_first() ? 1e9 : 0;
   }
   void block_last_checkpoint() const {
@@ -81,9 +81,9 @@ class EdgeCaseActor : public train::Model {
   std::string how_, directory_;
   unsigned pause_;
   Tensor slope_ = Tensor::zeros(DType::f32, {1}), seen_ = Tensor::zeros(DType::f32, {kSamples});
-  // The slope forgets a wrong bit in time; this adds up its last ones, and does not.
+  // The slope eventually recovers from a flipped bit. This sum of its low bits does not.
   Tensor trace_ = Tensor::zeros(DType::f32, {1});
-  float copy_ = 0;  // as a GPU would have one
+  float copy_ = 0;  // Simulates a copy on a GPU.
 };
 
 }  // namespace troupe::test

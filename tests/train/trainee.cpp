@@ -1,13 +1,13 @@
-// trainee [NAME=VALUE]…: troupe::train as a command, for the tests. Status 3: the library has thrown.
+// Usage: trainee [NAME=VALUE]... Runs troupe::train. The exit status is 3 if the library throws.
 //
 //   how, pause                                              the model: faulty_model.h
-//   ranks, most, cpus, batch, epochs, spike, folder, seed   the trainer
-//   accumulate, timeout, every                              the same
-//   in=FOLDER      goes there first
-//   until=FILE     reports after each epoch, and ends when that file is there
+//   ranks, most, cpus, batch, epochs, spike, seed           the trainer
+//   accumulate, timeout, every, `folder`                    the trainer
+//   in=DIR         changes to this directory first
+//   until=FILE     reports after each epoch, and stops when the file exists
 //   kill=STEP      kills the first rank in the report of that step
-//   sweep=FOLDER   trainings are the trials of a sweep
-//   bind=PLACE     trains nothing: gives a blob a name that must be new, and lists the names
+//   sweep=DIR      trains as the trials of a sweep
+//   bind=PATH      only binds a name, which must be new, to a blob and lists the names
 #include <troupe/blob.h>
 #include <troupe/runtime.h>
 #include <troupe/sweep.h>
@@ -24,7 +24,7 @@
 namespace {
 
 namespace train = troupe::train;
-using troupe::test::EdgeCaseActor;
+using troupe::test::FaultyModel;
 using Words = std::map<std::string, std::string>;
 
 void show(const train::Progress& now) {
@@ -45,13 +45,13 @@ void train_once(Words& words) {
   };
   auto trainer = train::Trainer().ranks(number("ranks", 3), number("most", 0)).spread().sgd(0.1);
   trainer.cpus(words["cpus"].empty() ? 0.25 : std::stod(words["cpus"])).spike(number("spike", 0));
-  trainer.batch(number("batch", EdgeCaseActor::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
+  trainer.batch(number("batch", FaultyModel::kBatch)).epochs(number("epochs", 15)).seed(number("seed", 1));
   trainer.gradient_accumulation(number("accumulate", 1));
   if (words.contains("timeout")) trainer.step_timeout(std::chrono::seconds(number("timeout", 0)));
   if (words.contains("every")) trainer.checkpoint_every(number("every", 0));
-  int first = 0;  // the process of that rank
+  int first = 0;  // The process ID of rank 0.
   if (!words["until"].empty())
-    trainer.report_every(EdgeCaseActor::kSamples / EdgeCaseActor::kBatch,
+    trainer.report_every(FaultyModel::kSamples / FaultyModel::kBatch,
                          [&](std::int64_t step, const train::Numbers&) {
                            if (step == number("kill", 0) && first > 0) kill_and_wait(first);
                            return !std::filesystem::exists(words["until"]);
@@ -60,7 +60,7 @@ void train_once(Words& words) {
     first = now.ranks[0].pid;
     show(now);
   });
-  auto outcome = trainer.run<EdgeCaseActor>(words["how"], words["folder"], number("pause", 0));
+  auto outcome = trainer.run<FaultyModel>(words["how"], words["folder"], number("pause", 0));
   double slope = outcome.parameters[0].value.span<float>()[0];
   auto seen = outcome.parameters[1].value.span<float>();
   auto [min, max] = std::minmax_element(seen.begin(), seen.end());
@@ -71,7 +71,7 @@ void train_once(Words& words) {
 void try_rate(troupe::sweep::Trial& trial) {
   auto trainer = train::Trainer().ranks(2).steps(90).sgd(trial.get<double>("rate"), 0).folder(trial.folder());
   trainer.report_every(10, [&](auto step, const auto& values) { return trial.report(step, values); });
-  trainer.run<EdgeCaseActor>("", "", 0U);
+  trainer.run<FaultyModel>("", "", 0U);
 }
 
 void sweep(const std::string& directory) {

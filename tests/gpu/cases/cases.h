@@ -14,7 +14,7 @@ using Scenarios = std::map<std::string, void (*)()>;
 const Scenarios& call_scenarios();
 const Scenarios& group_scenarios();
 
-// What each rank of a group scenario runs.
+// The function that each rank of a group scenario runs.
 using RankBodies = std::map<std::string, void (*)(troupe::Group& group)>;
 const RankBodies& rank_bodies();
 

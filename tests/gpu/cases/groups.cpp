@@ -76,7 +76,7 @@ std::vector<troupe::Handle<GpuActor>> ready_actors(int count) {
   return actors;
 }
 
-// With `ends_rank_0`, the process of rank 0 is ended as soon as its method has returned.
+// With `ends_rank_0`, the process of rank 0 is terminated as soon as its method has returned.
 void run_pair(const std::string& body, GroupOptions options = {}, bool ends_rank_0 = false) {
   auto actors = ready_actors(2);
   Group group = troupe::make_group(actors, options.gpu().keep_order());

@@ -1,5 +1,5 @@
-// What tests can do with the GPU emulator beyond NVIDIA's interfaces. Devices are numbered as CUDA numbers
-// them in this process. Thread-safe.
+// The emulator's interface for tests, beyond NVIDIA's interfaces. Devices are numbered as CUDA numbers them
+// in this process. Thread-safe.
 #pragma once
 
 #include <dlfcn.h>
@@ -13,7 +13,7 @@
 
 namespace gpu_emulator {
 
-// Of this process.
+// The counters of this process.
 template <class Number>
 struct BasicCounters {
   // The objects that exist now.

@@ -76,13 +76,14 @@ std::string memory_file_name() {
 }
 
 bool map_blocks(int fd, Allocation& allocation) {
-  std::size_t room = allocation.size + kBlockBytes;
-  void* reserved = ::mmap(nullptr, room, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+  std::size_t reserved_bytes = allocation.size + kBlockBytes;
+  void* reserved =
+      ::mmap(nullptr, reserved_bytes, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
   if (reserved == MAP_FAILED) return false;
   std::size_t before = -bits_of(reserved) % kBlockBytes;
   std::byte* begin = static_cast<std::byte*>(reserved) + before;
   if (::mmap(begin, allocation.size, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_FIXED, fd, 0) == MAP_FAILED) {
-    ::munmap(reserved, room);
+    ::munmap(reserved, reserved_bytes);
     return false;
   }
   auto page = static_cast<std::size_t>(::getpagesize());

@@ -46,7 +46,7 @@ namespace {
 const troupe::LibraryClasses<Summer> kClasses;
 
 void lost_arguments() {
-  // The blocker makes the second node the only place for functions.
+  // The blocker forces all functions onto the second node.
   auto blocker = troupe::spawn<Log>(troupe::ActorOptions().node("n1").cpus(2));
   blocker.ready().get();
   Block one = submit<&make_block>(1).get();

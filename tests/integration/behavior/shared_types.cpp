@@ -50,9 +50,9 @@ int main(int argc, char** argv) {
 #else
 // This class is not shared, and the service's build does not have it.
 struct Listener {
-  void hear(int value) { heard = value; }
-  int last() const { return heard; }
-  int heard = 0;
+  void hear(int value) { received = value; }
+  int last() const { return received; }
+  int received = 0;
 };
 template <>
 inline constexpr auto troupe::actor<Listener> =

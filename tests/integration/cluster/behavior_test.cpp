@@ -24,7 +24,7 @@ std::string output_on_cluster(std::vector<std::string> words) {
 
 class BehaviorOnCluster : public testing::TestWithParam<const char*> {};
 
-TEST_P(BehaviorOnCluster, Holds) {
+TEST_P(BehaviorOnCluster, Passes) {
   output_on_cluster({"--cpus", "2", "--gpus", "1", bin("behavior"), GetParam()});
 }
 INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
@@ -39,7 +39,7 @@ INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
 
 class BehaviorInProcess : public testing::TestWithParam<const char*> {};
 
-TEST_P(BehaviorInProcess, Holds) {
+TEST_P(BehaviorInProcess, Passes) {
   Scene scene;
   scene.set("TEST_DIRECTORY", scene.folder());
   scene.set("TEST_IN_PROCESS", "1");
@@ -52,7 +52,7 @@ INSTANTIATE_TEST_SUITE_P(Cases, BehaviorInProcess,
                                          "busy_caller", "lending_without_locks", "unfinished_at_exit"),
                          case_name);
 
-TEST(Lineage, AGraphOfFunctionsSurvivesANode) {
+TEST(Lineage, AGraphOfFunctionsSurvivesTheLossOfANode) {
   Scene scene;
   auto head = scene.start({bin("troupe"), "head"});
   ASSERT_TRUE(head.wait_for("listening on")) << head.seen;

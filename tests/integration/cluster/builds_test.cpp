@@ -1,4 +1,4 @@
-// Calls between programs, and services that go on in another build of theirs.
+// Calls between programs, and services that continue in another build.
 #include <gtest/gtest.h>
 #include <signal.h>
 
@@ -30,7 +30,7 @@ class Builds : public testing::Test {
     EXPECT_EQ(outcome.status, status) << outcome.output;
     return outcome.output;
   }
-  // The service's process.
+  // Returns the service's process ID.
   int pid() {
     std::string text = run("ledger_1", {"open"});
     auto at = text.find("process ");
@@ -50,9 +50,9 @@ class Builds : public testing::Test {
   Scene::Process head, node;
 };
 
-// Calls of two builds go on while the second takes the service over; its process is killed before, meanwhile
-// and afterwards.
-TEST_F(Builds, AServiceGoesOnInTheNextBuild) {
+// Two builds keep calling while the second takes the service over. The service's process is killed before,
+// during and after the takeover.
+TEST_F(Builds, AServiceContinuesInTheNextBuild) {
   EXPECT_NE(run("ledger_1", {"open"}).find("build 1"), std::string::npos);
   auto first = scene.start({bin("ledger_1"), "add", "1000000"}),
        second = scene.start({bin("ledger_2"), "add", "2000000"});
@@ -75,7 +75,7 @@ TEST_F(Builds, AServiceGoesOnInTheNextBuild) {
   EXPECT_NE(checked.find("right"), checked.npos) << checked;
 }
 
-TEST_F(Builds, ADifferenceIsNamedWithBothSides) {
+TEST_F(Builds, AMismatchErrorNamesBothSides) {
   run("ledger_2", {"open"});
   std::string output = run("ledger_1", {"misfit"}, 1);
   EXPECT_NE(output.find("count 0"), output.npos) << output;

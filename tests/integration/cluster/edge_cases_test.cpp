@@ -1,4 +1,4 @@
-// The corners of everyday use; the cases are in tests/integration/edge_cases.
+// Runs the cases of tests/integration/edge_cases.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -10,7 +10,7 @@
 namespace troupe::test {
 namespace {
 
-class Corners : public testing::Test {
+class EdgeCases : public testing::Test {
  protected:
   void add_node(const std::string& options) {
     if (daemons.empty()) {
@@ -20,7 +20,7 @@ class Corners : public testing::Test {
         scene.start({"/bin/sh", "-c", "trap '' HUP; exec \"$0\" node " + options, bin("troupe")}));
     ASSERT_TRUE(daemons.back().wait_for("node: joined")) << daemons.back().seen;
   }
-  std::string holds(const std::string& name, const std::string& before = "") {
+  std::string run_case(const std::string& name, const std::string& before = "") {
     auto outcome = scene.run({"/bin/sh", "-c", before + " \"$0\" " + name, bin("edge_cases")});
     EXPECT_EQ(outcome.status, 0) << name << ": " << outcome.output;
     return outcome.output;
@@ -29,64 +29,64 @@ class Corners : public testing::Test {
   std::list<Scene::Process> daemons;
 };
 
-class Corner : public Corners, public testing::WithParamInterface<const char*> {};
+class EdgeCase : public EdgeCases, public testing::WithParamInterface<const char*> {};
 
-TEST_P(Corner, Holds) {
+TEST_P(EdgeCase, Passes) {
   add_node("--cpus 2");
-  holds(GetParam());
+  run_case(GetParam());
 }
-INSTANTIATE_TEST_SUITE_P(Cases, Corner,
+INSTANTIATE_TEST_SUITE_P(Cases, EdgeCase,
                          testing::Values("signals", "odd_values", "call_options", "temporaries", "to_itself",
                                          "neighbours", "late_arguments", "last_items", "late_answers",
                                          "objects_in_groups"),
                          [](const auto& info) { return std::string(info.param); });
 
-TEST_F(Corners, WorkersInheritFromTheirProgramAndNotFromTheirNode) {
+TEST_F(EdgeCases, WorkersInheritFromTheirProgramAndNotFromTheirNode) {
   add_node("--cpus 2");
-  holds("heritage", "umask 027; ulimit -S -s 7000; nice -n 2 bash -c 'exec -a alias \"$0\" $1'");
-  holds("heritage", "cd /usr/share/doc; ODD_GOES_UP=1");
+  run_case("heritage", "umask 027; ulimit -S -s 7000; nice -n 2 bash -c 'exec -a alias \"$0\" $1'");
+  run_case("heritage", "cd /usr/share/doc; ODD_GOES_UP=1");
 }
 
-TEST_F(Corners, AMethodThatAsksHearsOfItsActorsEnd) {
+TEST_F(EdgeCases, APollingMethodSeesThatItsActorIsStopping) {
   add_node("--cpus 4");
-  holds("ends_while_polling", "cd " + scene.folder() + ";");
+  run_case("ends_while_polling", "cd " + scene.folder() + ";");
   for (const char* file : {"/own", "/light"})
     EXPECT_TRUE(std::filesystem::exists(scene.folder() + file)) << file;
 }
 
-TEST_F(Corners, AProgramsEndWaitsForADestructorThatHasBegun) {
+TEST_F(EdgeCases, ProgramExitWaitsForARunningDestructor) {
   add_node("--cpus 2");
-  holds("ends_just_before", "cd " + scene.folder() + ";");
+  run_case("ends_just_before", "cd " + scene.folder() + ";");
   EXPECT_TRUE(std::filesystem::exists(scene.folder() + "/light"));
 }
 
-TEST_F(Corners, TheExceptionOfADroppedFutureIsLogged) {
+TEST_F(EdgeCases, TheExceptionOfADroppedFutureIsLogged) {
   add_node("--cpus 2");
-  std::string said = holds("dropped");
-  EXPECT_THAT(said, testing::ContainsRegex("future was dropped.* zzz"));
-  EXPECT_THAT(said, testing::Not(testing::HasSubstr("zzzz")));
+  std::string output = run_case("dropped");
+  EXPECT_THAT(output, testing::ContainsRegex("future was dropped.* zzz"));
+  EXPECT_THAT(output, testing::Not(testing::HasSubstr("zzzz")));
 }
 
-TEST_F(Corners, AnObjectLargerThanItsReadersMemoryIsRefused) {
+TEST_F(EdgeCases, AnObjectLargerThanItsReadersMemoryIsRejected) {
   add_node("--name large --object-memory 128M");
   add_node("--name small --object-memory 32M");
-  holds("too_large");
+  run_case("too_large");
 }
 
-TEST_F(Corners, AProgramsLastMessageReachesADetachedActor) {
+TEST_F(EdgeCases, AProgramsLastMessageReachesADetachedActor) {
   add_node("--cpus 2");
-  holds("last_word");
-  holds("word_came");
+  run_case("last_word");
+  run_case("word_came");
 }
 
-TEST_F(Corners, ALastMessageThatIsLostIsAFailure) {
+TEST_F(EdgeCases, LosingTheLastMessageFailsTheProgram) {
   add_node("--cpus 2");
   auto outcome = scene.run({bin("edge_cases"), "lost_word"});
   EXPECT_EQ(outcome.status, 1);
   EXPECT_THAT(outcome.output, testing::HasSubstr("were lost"));
 }
 
-TEST_F(Corners, WithoutAClusterTheRuntimeIsUnavailable) {
+TEST_F(EdgeCases, WithoutAClusterTheRuntimeIsUnavailable) {
   EXPECT_THAT(scene.run({bin("edge_cases"), "dropped"}).output, testing::StartsWith("unavailable: "));
 }
 

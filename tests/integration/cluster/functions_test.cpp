@@ -17,7 +17,7 @@ namespace {
 
 class Functions : public testing::TestWithParam<const char*> {};
 
-TEST_P(Functions, Hold) {
+TEST_P(Functions, Pass) {
   Scene scene;
   scene.set("PROBE_FOLDER", scene.folder());
   auto outcome = scene.run({bin("troupe"), "run", "--cpus", "4", bin("probe"), GetParam()});
@@ -31,10 +31,10 @@ INSTANTIATE_TEST_SUITE_P(Cases, Functions,
                                          "pinned", "calls_while_exiting"),
                          [](const auto& info) { return std::string(info.param); });
 
-// The same without a cluster: all actors inside of the program.
+// The same cases without a cluster: all actors run in the driver.
 class InProcess : public testing::TestWithParam<const char*> {};
 
-TEST_P(InProcess, Holds) {
+TEST_P(InProcess, Passes) {
   Scene scene;
   scene.set("PROBE_FOLDER", scene.folder());
   scene.set("PROBE_IN_PROCESS", "1");
@@ -53,15 +53,15 @@ INSTANTIATE_TEST_SUITE_P(Cases, InProcess,
                                          "restarted_in_line", "calls_to_stopped_lanes"),
                          [](const auto& info) { return std::string(info.param); });
 
-// The only CPU is that of the function which waits.
-TEST(Waits, AFunctionLendsItsCpuToAnActor) {
+// The waiting function holds the only CPU.
+TEST(ResourceWaits, AFunctionLendsItsCpuToAnActor) {
   Scene scene;
   auto outcome = scene.run({bin("troupe"), "run", "--cpus", "1", bin("probe"), "functions_wait_for_actors"});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-// One program has submitted more than it can run for minutes, and has all CPUs.
-TEST(Waits, ProgramsTakeTurns) {
+// One program holds all CPUs, and has submitted minutes of work.
+TEST(ResourceWaits, ProgramsTakeTurns) {
   Scene scene;
   auto head = scene.start({bin("troupe"), "head"});
   ASSERT_TRUE(head.wait_for("listening on")) << head.seen;
@@ -78,8 +78,8 @@ TEST(Waits, ProgramsTakeTurns) {
   head.finish();
 }
 
-// Nobody has named a cluster, and there is none.
-TEST(PlainStart, AProgramMakesAClusterOfItsOwn) {
+// No cluster is configured or running.
+TEST(DefaultCluster, AProgramStartsItsOwnCluster) {
   Scene scene;
   for (int round = 0; round < 2; ++round) {
     auto outcome = scene.run({bin("hello")});
@@ -95,8 +95,8 @@ TEST(PlainStart, AProgramMakesAClusterOfItsOwn) {
   EXPECT_NE(refused.output.find("no cluster"), refused.output.npos) << refused.output;
 }
 
-// As a service's user: the cluster's files lie in the folder for temporary ones.
-TEST(PlainStart, AProgramNeedsNoHome) {
+// A service account has no home directory, so the cluster's files are in the temporary directory.
+TEST(DefaultCluster, AProgramNeedsNoHomeDirectory) {
   Scene scene;
   auto outcome = scene.run({"/usr/bin/env", "--unset=TROUPE_HOME", "HOME=/dev/null", bin("hello")});
   EXPECT_EQ(outcome.status, 0) << outcome.output;
@@ -105,7 +105,7 @@ TEST(PlainStart, AProgramNeedsNoHome) {
   EXPECT_NE(outcome.output.find("\n42\n"), outcome.output.npos) << outcome.output;
 }
 
-TEST(PlainStart, AHeadThatWasKilledIsWaitedForAndThenForgotten) {
+TEST(DefaultCluster, OnlyTheFirstProgramWaitsForAKilledHead) {
   Scene scene;
   auto head = scene.start({bin("troupe"), "head"});
   ASSERT_TRUE(head.wait_for("listening on")) << head.seen;
@@ -119,7 +119,7 @@ TEST(PlainStart, AHeadThatWasKilledIsWaitedForAndThenForgotten) {
   EXPECT_EQ(second.output.find("trying for"), second.output.npos) << second.output;
 }
 
-TEST(PlainStart, ANamedClusterMustAnswer) {
+TEST(DefaultCluster, AnExplicitClusterMustRespond) {
   Scene scene;
   scene.set("TROUPE_HEAD", "127.0.0.1:1");
   scene.set("TROUPE_TOKEN", std::string(64, 'a'));
@@ -128,7 +128,7 @@ TEST(PlainStart, ANamedClusterMustAnswer) {
   EXPECT_EQ(outcome.output.find("starting a local cluster"), outcome.output.npos) << outcome.output;
 }
 
-TEST(Waits, AreToldWithTheirReason) {
+TEST(ResourceWaits, AreReportedWithTheirReason) {
   Scene scene;
   auto program = scene.start({bin("troupe"), "run", "--cpus", "2", bin("probe"), "wait_for_room"});
   EXPECT_TRUE(program.wait_for("(probe.Sampler) waiting for cpu 1 to become free; n1 has none free of cpu 2"))
@@ -138,8 +138,8 @@ TEST(Waits, AreToldWithTheirReason) {
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-// The programs of examples/programs beside a plain computation of the same.
-class Programs : public testing::Test {
+// Compares the programs of examples/programs with sequential computations.
+class ExamplePrograms : public testing::Test {
  protected:
   std::string run(std::vector<std::string> program) {
     program[0] = bin(program[0]);
@@ -151,19 +151,19 @@ class Programs : public testing::Test {
   Scene scene;
 };
 
-TEST_F(Programs, MonteCarlo) {
+TEST_F(ExamplePrograms, MonteCarlo) {
   std::string output = run({"monte_carlo"});
   EXPECT_NEAR(std::stod(output), 3.14159, 0.002) << output;
 }
 
-TEST_F(Programs, TreeReduction) {
+TEST_F(ExamplePrograms, TreeReduction) {
   double sum = 0;
   for (long i = 1; i <= 20'000'000; ++i) sum += std::sqrt(static_cast<double>(i));
   std::string output = run({"tree_reduction", "20000000"});
   EXPECT_NEAR(std::stod(output) / sum, 1, 1e-6) << output;
 }
 
-TEST_F(Programs, WordCount) {
+TEST_F(ExamplePrograms, WordCount) {
   std::map<std::string, long> expected;
   std::vector<std::string> program{"word_count"};
   for (int file = 0; file < 20; ++file) {
@@ -180,7 +180,7 @@ TEST_F(Programs, WordCount) {
   EXPECT_EQ(run(program), text);
 }
 
-TEST_F(Programs, PublishSubscribe) {
+TEST_F(ExamplePrograms, PublishSubscribe) {
   double lowest = 1000;
   for (int i = 0; i < 1000; ++i) lowest = std::min(lowest, 100.0 + i * 37 % 101);
   char expected[80];
@@ -188,8 +188,8 @@ TEST_F(Programs, PublishSubscribe) {
   EXPECT_EQ(run({"publish_subscribe"}), expected);
 }
 
-TEST_F(Programs, HaloExchange) {
-  constexpr std::size_t kRows = 61, kSteps = 500;  // of which no two strips have the same number
+TEST_F(ExamplePrograms, HaloExchange) {
+  constexpr std::size_t kRows = 61, kSteps = 500;  // The strips get unequal numbers of rows.
   std::vector<std::vector<double>> now(kRows + 2, std::vector<double>(kRows)), next;
   std::fill(now[0].begin(), now[0].end(), 100.0);
   for (std::size_t step = 0; step < kSteps; ++step) {

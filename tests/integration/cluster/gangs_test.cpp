@@ -6,7 +6,7 @@
 namespace troupe::test {
 namespace {
 
-TEST(Gangs, HaveAllTheirPlacesOrNone) {
+TEST(Gangs, ReserveAllBundlesOrNone) {
   Scene scene;
   auto outcome =
       scene.run({bin("troupe"), "run", "--nodes", "2", "--cpus", "4", "--gpus", "2", bin("probe"), "gangs"});
@@ -14,7 +14,7 @@ TEST(Gangs, HaveAllTheirPlacesOrNone) {
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
 }
 
-TEST(Gangs, MakeRoomForMoreUrgentOnesAndComeBack) {
+TEST(Gangs, ArePreemptedByHigherPriorityAndRescheduled) {
   Scene scene;
   scene.set("PROBE_FOLDER", scene.folder());
   auto outcome =

@@ -1,4 +1,4 @@
-// Programs and clusters in the surroundings that they meet: forks, other users, nights.
+// Programs and clusters with forks, other Unix users and cluster restarts.
 #include <gtest/gtest.h>
 #include <signal.h>
 #include <unistd.h>
@@ -44,7 +44,7 @@ TEST_F(ProcessEnvironment, AForkedChildCannotHarmItsParent) {
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-TEST_F(ProcessEnvironment, AProgramIsGoneWhenItIsDeadThoughAChildOfItLives) {
+TEST_F(ProcessEnvironment, AProgramsDeathIsDetectedWhileItsChildLives) {
   start();
   auto dying = scene.start({bin("probe"), "dies_with_a_child"});
   ASSERT_TRUE(dying.wait_for("probe: child ")) << dying.seen;
@@ -61,7 +61,7 @@ TEST_F(ProcessEnvironment, AProgramThatAnActorStartsSeesTheSameCluster) {
   EXPECT_EQ(outcome.status, 0) << outcome.output;
 }
 
-TEST_F(ProcessEnvironment, DurableActorsSurviveTheNight) {
+TEST_F(ProcessEnvironment, DurableActorsSurviveAClusterRestart) {
   for (const auto& options : {std::vector<std::string>{"--name", "n1"}, std::vector<std::string>()}) {
     start(options);
     expect_well("evening");
@@ -78,7 +78,7 @@ TEST_F(ProcessEnvironment, DurableActorsSurviveTheNight) {
   }
 }
 
-TEST_F(ProcessEnvironment, AHeadIsStartedAgainWithoutItsClusterEnding) {
+TEST_F(ProcessEnvironment, TheHeadRestartsWithoutStoppingTheCluster) {
   start();
   expect_well("evening");
   down("--head-only");
@@ -90,8 +90,8 @@ TEST_F(ProcessEnvironment, AHeadIsStartedAgainWithoutItsClusterEnding) {
   EXPECT_EQ(node.finish().status, 0) << "it was the same node all the time";
 }
 
-// Of one machine's users each has a home of his own; the token is what they share.
-TEST_F(ProcessEnvironment, AnotherUserOfTheMachineIsServed) {
+// The users have different home directories, and share only the token.
+TEST_F(ProcessEnvironment, AnotherUnixUserCanUseTheCluster) {
   if (::geteuid() != 0) GTEST_SKIP() << "only root can be two users";
   start();
   std::string token;

@@ -1,4 +1,4 @@
-// `troupe sweep` with programs that know nothing of it.
+// `troupe sweep` with unmodified programs.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <signal.h>
@@ -34,7 +34,7 @@ class SweepTest : public testing::Test {
     rest.insert(rest.begin(), {bin("troupe"), "sweep"});
     return rest;
   }
-  // What the trials of a sweep had as parameters and results, whatever was lost on the way.
+  // Returns the parameters and results of a sweep's trials, which interruptions must not change.
   std::string table(const std::string& directory) {
     std::istringstream lines(read(path(directory) + "/trials.csv"));
     std::string out;
@@ -72,7 +72,7 @@ parameters:
 troupe: {seed: 3}
 )";
 
-TEST_F(SweepTest, AnUnmodifiedScriptFromASweepFile) {
+TEST_F(SweepTest, RunsAnUnmodifiedScriptFromASweepFile) {
   write("train.py", kScript);
   write("sweep.yaml", kFile);
   Outcome outcome = scene.run(sweep({"run", path("sweep.yaml"), "--out", path("out")}));
@@ -89,9 +89,8 @@ TEST_F(SweepTest, AnUnmodifiedScriptFromASweepFile) {
   EXPECT_EQ(std::count(outcome.output.begin(), outcome.output.end(), '\n'), 13) << outcome.output;
 }
 
-TEST_F(SweepTest, KilledAtAnyMomentItGoesOnToTheSameResult) {
-  // While the directory `hold` exists, only one trial can end, so the sweep is still running when it is
-  // killed.
+TEST_F(SweepTest, ResumesToTheSameResultAfterAKill) {
+  // While the directory `hold` exists, only one trial can finish, so the sweep is still running at the kill.
   write("train.py", "hold = '" + path("hold") + R"('
 import os, time
 try:
@@ -117,8 +116,8 @@ except OSError:
   EXPECT_EQ(table("cut"), table("whole"));
 }
 
-// TROUPE_SWEEP_KILLS=200 makes it long.
-TEST_F(SweepTest, KilledAgainAndAgainItDecidesAsAnUndisturbedOne) {
+// Set TROUPE_SWEEP_KILLS=200 for a long run.
+TEST_F(SweepTest, RepeatedKillsDoNotChangeItsDecisions) {
   const char* asked = std::getenv("TROUPE_SWEEP_KILLS");
   int kills = asked != nullptr ? std::atoi(asked) : 20;
   write("sweep.yaml", "program: " + bin("sweep_digits") + R"(
@@ -149,7 +148,7 @@ troupe: {functions: true, concurrency: 1, searcher: tpe, stopping: {type: asha, 
   EXPECT_EQ(table("cut"), table("whole"));
 }
 
-TEST_F(SweepTest, AScriptForWeightsAndBiasesRunsAsItIs) {
+TEST_F(SweepTest, RunsAWeightsAndBiasesScriptUnmodified) {
   write("train.py", R"(
 import wandb
 
@@ -168,7 +167,7 @@ wandb.agent(wandb.sweep({"method": "random"}, project="mine"), function=main, co
   EXPECT_EQ(table("out"), "trial state x best_loss step \n1 complete 1 1 2 \n2 complete 2 2 2 \n");
 }
 
-TEST_F(SweepTest, TrialsThatCrashEndItWithTheirLastWords) {
+TEST_F(SweepTest, CrashingTrialsStopTheSweepAndShowTheirStderr) {
   write("bad.sh", "#!/bin/sh\necho no such thing as $1 >&2\nexit 3\n");
   ASSERT_EQ(scene.run({"/bin/chmod", "+x", path("bad.sh")}).status, 0);
   write("sweep.yaml",
@@ -180,7 +179,7 @@ TEST_F(SweepTest, TrialsThatCrashEndItWithTheirLastWords) {
   EXPECT_THAT(outcome.output, HasSubstr("the first 5 trials have all failed"));
 }
 
-TEST_F(SweepTest, MistakesInAFileAreToldBeforeAnythingStarts) {
+TEST_F(SweepTest, FileErrorsAreReportedBeforeAnyTrialStarts) {
   write("sweep.yaml", "program: a.py\nmethod: random\nparametres:\n  x: {min: 1, max: 5}\n");
   Outcome outcome = scene.run(sweep({"run", path("sweep.yaml"), "--out", path("out")}));
   EXPECT_EQ(outcome.status, 1);

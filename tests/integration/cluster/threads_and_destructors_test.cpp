@@ -1,4 +1,4 @@
-// What people expect of ordinary programs, on real clusters.
+// Threads inside methods, and destructors at program exit, on real clusters.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -25,7 +25,7 @@ class ProgramExit : public testing::Test {
 
 class ThreadsAndDestructors : public ProgramExit, public testing::WithParamInterface<const char*> {};
 
-TEST_P(ThreadsAndDestructors, Holds) {
+TEST_P(ThreadsAndDestructors, Passes) {
   auto outcome = probe(GetParam());
   EXPECT_EQ(outcome.status, 0) << outcome.output;
   EXPECT_TRUE(scene.all_gone()) << scene.describe_processes();
@@ -35,7 +35,7 @@ INSTANTIATE_TEST_SUITE_P(Cases, ThreadsAndDestructors,
                                          "diaries_after_a_kill", "ends_though_busy"),
                          [](const auto& info) { return std::string(info.param); });
 
-TEST_F(ProgramExit, FilesOfActorsAreWholeHoweverTheProgramEnds) {
+TEST_F(ProgramExit, FilesOfActorsAreCompleteHoweverTheProgramExits) {
   for (const char* end : {"diaries_at_the_end", "diaries_and_exit", "diaries_and_a_signal"}) {
     auto outcome = probe(end);
     EXPECT_EQ(outcome.status, end == std::string("diaries_and_a_signal") ? 130 : 0) << outcome.output;

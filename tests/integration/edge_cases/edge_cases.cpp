@@ -17,7 +17,7 @@ namespace {
 std::atomic<int> toiled{0};
 std::atomic<bool> toil_stopped{false};
 
-struct Speechless : std::exception {
+struct NullMessageError : std::exception {
   const char* what() const noexcept override { return nullptr; }
 };
 
@@ -69,7 +69,7 @@ void EdgeCaseActor::note_later(const std::string& word) {
 }
 
 void EdgeCaseActor::fail(int bytes) {
-  if (bytes < 0) throw Speechless();
+  if (bytes < 0) throw NullMessageError();
   throw std::runtime_error(std::string(bytes, 'z'));
 }
 

@@ -1,5 +1,4 @@
-// An actor for the corners of everyday use, and the cases that tests/integration/cluster/edge_cases_test.cpp
-// runs.
+// The actor for the cases that tests/integration/cluster/edge_cases_test.cpp runs.
 #pragma once
 
 #include <troupe/troupe.h>
@@ -10,7 +9,7 @@
 
 namespace edge_cases {
 
-// As deep as one likes: it is nested in its encoding only.
+// Only its encoding is nested, so it can have any depth.
 struct Nested {
   int written = 0, read = 0;
   template <class Archive>
@@ -35,7 +34,7 @@ class EdgeCaseActor {
   void note(const std::string& word) { notes_ += word; }
   void note_later(const std::string& word);
   std::string notes() const { return notes_; }
-  void fail(int bytes);  // of its text; -1: null
+  void fail(int bytes);  // Throws a message of this size, or a null message for -1.
   int depth(const Nested& value) const { return value.written; }
   int survive(int deaths) const;
   int signal() const;
@@ -49,13 +48,13 @@ class EdgeCaseActor {
     for (int i = 0; i < 3; ++i) co_yield i;
     ::_exit(7);
   }
-  // Its destructor is to work for so long, and then to make the file.
+  // Makes the destructor sleep for this long and then create the file.
   void sign_off(const std::string& file, int milliseconds);
-  int until_cancelled() const;                           // makes that file with ".runs" behind it
-  std::string add_up_object(troupe::Group group) const;  // why not
+  int until_cancelled() const;                           // Creates that file plus ".runs".
+  std::string add_up_object(troupe::Group group) const;  // Returns the error message.
   int thread() const;
-  void toil();            // for a moment, until an actor of the process has stopped it
-  int stop_toil() const;  // how often it was done
+  void toil();            // Spins briefly, unless any actor of the process has called stop_toil().
+  int stop_toil() const;  // Returns the number of toil() calls.
 
  private:
   std::string notes_, last_file_;

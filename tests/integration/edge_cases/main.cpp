@@ -1,4 +1,4 @@
-// edge_cases CASE: ends with status 0 when the case holds.
+// Usage: edge_cases CASE. The exit status is 0 if the case passes.
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -19,7 +19,7 @@ void signals() {
         "an actor's child takes signals");
 }
 
-void heritage() {
+void inherited_attributes() {
   auto actor = spawn<EdgeCaseActor>(ActorOptions());
   std::string asked = "pwd -P; umask; nice; ulimit -s; ulimit -c; kill -HUP $$; echo deaf";
   std::string theirs = actor.call<&EdgeCaseActor::shell>(asked).get();
@@ -29,11 +29,11 @@ void heritage() {
 
 void odd_values() {
   auto actor = spawn<EdgeCaseActor>(ActorOptions());
-  auto said = [&](int bytes) {
+  auto message_of = [&](int bytes) {
     return failure_of([&] { actor.call<&EdgeCaseActor::fail>(bytes).get(); }).message;
   };
-  check(said(-1) == "an exception without a message", "what() is null");
-  check(said(70 << 20).ends_with(" more bytes)"), "a text beyond any message");
+  check(message_of(-1) == "an exception without a message", "what() is null");
+  check(message_of(70 << 20).ends_with(" more bytes)"), "a text beyond any message");
 #ifndef __SANITIZE_THREAD__  // ThreadSanitizer supports at most 65,535 stack frames.
   for (edge_cases::Nested deep : {edge_cases::Nested{100'000'000, 0}, edge_cases::Nested{0, 100'000'000}}) {
     auto error = failure_of([&] { actor.call<&EdgeCaseActor::depth>(deep).get(); });
@@ -112,7 +112,7 @@ void objects_in_groups() {
     check(why.find("clone()") != std::string::npos, "an object takes no result: " + why);
 }
 
-// These leave files in the working folder.
+// These cases leave files in the working directory.
 troupe::Handle<EdgeCaseActor> polling(const std::string& file, troupe::Isolation isolation) {
   auto actor = spawn<EdgeCaseActor>(ActorOptions().isolation(isolation));
   actor.tell<&EdgeCaseActor::sign_off>(file, 0);
@@ -198,7 +198,7 @@ void lost_word() {
   spawn<EdgeCaseActor>(whole_node.detached()).tell<&EdgeCaseActor::note>("farewell");
 }
 
-void word_came() {
+void last_message_arrived() {
   probe::eventually(
       [] { return troupe::find<EdgeCaseActor>("heir").call<&EdgeCaseActor::notes>().get() == "farewell"; },
       "the word");
@@ -211,7 +211,7 @@ int main(int argc, char** argv) try {
   troupe::Runtime runtime(argc, argv, troupe::classes<EdgeCaseActor>,
                           troupe::RuntimeOptions().own_cluster(false));
   std::map<std::string, void (*)()> cases{{"signals", signals},
-                                          {"heritage", heritage},
+                                          {"heritage", inherited_attributes},
                                           {"odd_values", odd_values},
                                           {"call_options", call_options},
                                           {"temporaries", temporaries},
@@ -221,7 +221,7 @@ int main(int argc, char** argv) try {
                                           {"too_large", too_large},
                                           {"last_word", last_word},
                                           {"lost_word", lost_word},
-                                          {"word_came", word_came},
+                                          {"word_came", last_message_arrived},
                                           {"late_arguments", late_arguments},
                                           {"last_items", last_items},
                                           {"late_answers", late_answers},

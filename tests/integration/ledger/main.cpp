@@ -1,11 +1,11 @@
-// A durable service, built twice: the second build lists its methods in another order, has one more, and
-// keeps its entries in another way.
+// A durable service that is built twice. The second build lists its methods in another order, has one more
+// method, and stores its entries differently.
 //
-//   ledger_N open           makes the ledger, or finds it, and prints its process
-//   ledger_N take_over      goes on with it in this build
-//   ledger_N add FIRST      adds numbers from FIRST on until standard input ends; prints how many were answered
-//   ledger_N check N…       from each 1,000,000 on, so many numbers are there, each once
-//   ledger_N misfit         calls it by a class that does not fit
+//   ledger_N open           creates or finds the ledger, and prints its process ID
+//   ledger_N take_over      moves the ledger to this build
+//   ledger_N add FIRST      adds numbers from FIRST until its input ends; prints how many were acknowledged
+//   ledger_N check N…       checks that each block of 1,000,000 has its first N numbers exactly once
+//   ledger_N misfit         calls the ledger through an incompatible class
 #include <troupe/troupe.h>
 #include <unistd.h>
 
@@ -19,7 +19,7 @@
 
 class Ledger {
  public:
-  // Returns how often the number is there now.
+  // Returns how often the number has been added.
   int add(long number) { return ++entries_[number]; }
   long count(long from, long to) const {
     long found = 0;
@@ -33,7 +33,7 @@ class Ledger {
   void save(troupe::Writer& to) const { troupe::encode(to, entries_); }
   void load(troupe::Reader& from) { troupe::decode(from, entries_); }
 #else
-  // The first build has written entries only.
+  // The first build saves only the entries.
   void save(troupe::Writer& to) const { troupe::encode(to, entries_), troupe::encode(to, owner_); }
   void load(troupe::Reader& from) {
     troupe::decode(from, entries_);

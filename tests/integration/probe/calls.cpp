@@ -63,7 +63,7 @@ long total(const troupe::ObjectRef<std::vector<int>>& of) {
   auto all = of.get();
   return std::accumulate(all->begin(), all->end(), 0L);
 }
-// Waits for an actor that needs the CPU it has itself.
+// Waits for an actor that needs this function's CPU.
 double helped(double side) {
   return troupe::spawn<Square>(ActorOptions().cpus(1), side).call<&Square::area>().get();
 }
@@ -142,7 +142,7 @@ void exceptions() {
   }
 }
 
-// An actor that ends with its last handle, wherever that is.
+// The actor terminates when its last handle is dropped, in any process.
 void counted() {
   auto shop = troupe::spawn<Shop>(ActorOptions());
   auto square = troupe::spawn<Square>(ActorOptions().ends_with_handles(), 2.0);
@@ -157,11 +157,11 @@ void counted() {
   check(over.wait_for(60s), "the last handle is gone");
   auto last = troupe::spawn<Square>(ActorOptions().ends_with_handles(), 3.0).call<&Square::area>();
   check(last.get() == 9, "what was called before is served");
-  // Those of functions that have ended keep no CPU.
+  // The actors of finished functions release their CPUs.
   for (int i = 0; i < 8; ++i) check(submit<&helped>(1.0 * i).get() == i * i, "an actor of a function");
 }
 
-// Restarted twice while another one has its place, it is made once, and holds up nobody behind it.
+// An actor that restarts twice while another holds its CPUs is constructed once, and blocks no other actor.
 void restarted_in_line() {
   auto all = ActorOptions().cpus(troupe::nodes().at(0).total.amount("cpu")).max_restarts(5);
   auto first = troupe::spawn<Shop>(all);
@@ -218,7 +218,7 @@ void calls_to_stopped_lanes() {
   lane.post_function([before, shop, held, started] {
     started->set_value();
     while (!before->stopping()) std::this_thread::sleep_for(1ms);
-    // Unlike a handle, this does not first read the news that the actor has ended.
+    // Unlike a handle, this does not first read the update that the actor has terminated.
     using namespace troupe::detail;
     auto call = troupe::Ref<FutureState<void>>::adopt(new CallFutureState<void>(calling_lane()));
     troupe::CallRequest request;

@@ -1,4 +1,4 @@
-// What calls take and give: futures, lists in braces, handles of base classes, exceptions of one's own.
+// Arguments and results of calls: futures, braced lists, handles of base classes and custom exceptions.
 #pragma once
 
 #include <troupe/troupe.h>
@@ -34,7 +34,7 @@ struct Padding {
   long here[4] = {};
 };
 
-// Its Shape does not lie at its beginning.
+// Its Shape base is at a nonzero offset.
 class Square : public Padding, public Shape {
  public:
   explicit Square(double side) : side_(side) {}

@@ -31,7 +31,7 @@ std::string join(const std::vector<std::string>& parts, char by) {
 }
 void nothing() {}
 int refuse(const std::string& why) { throw std::out_of_range(why); }
-// Throws as long as there are fewer than so many files.
+// Throws while there are fewer than `times` files.
 int refuse_first(const std::string& path, int times) {
   for (int i = 0; i < times; ++i) {
     std::string mark = path + std::to_string(i);
@@ -57,14 +57,14 @@ troupe::Task<long> later(int n) {
 }
 std::size_t length(const troupe::ObjectRef<std::string>& text) { return text.get()->size(); }
 
-// Of functions that wait for functions: more than there are processes.
+// More functions wait for other functions than there are workers.
 long fibonacci(int n) {
   if (n < 2) return n;
   auto one = submit<&fibonacci>(n - 1), other = submit<&fibonacci>(n - 2);
   return one.get() + other.get();
 }
 
-// Kills its process so many times; `folder` remembers.
+// Kills its process the first `times` times. The directory keeps the count.
 int die_first(const std::string& directory, int times) {
   for (int i = 0; i < times; ++i) {
     std::string mark = directory + "/died." + std::to_string(i);
@@ -155,7 +155,7 @@ void some() {
 
 void deaths() {
   check(submit<&die_first>(directory(), 3).get() == 3, "runs again when its process has died");
-  // Others that were on their way to the same process are none the worse.
+  // Other functions that were sent to the same worker are not affected.
   std::vector<Future<long>> others;
   others.reserve(2000);
   for (int i = 0; i < 1000; ++i) others.push_back(submit<&square>(i));
@@ -233,19 +233,19 @@ void timers() {
   check(clock.call<&Clock::beats>().get() == stopped, "an actor's timer ends too");
 }
 
-void wait_for_room() {
+void wait_for_capacity() {
   auto all = troupe::spawn<Sampler>(troupe::ActorOptions().cpus(2), 1);
   all.ready().get();
   auto waits = troupe::spawn<Sampler>(troupe::ActorOptions().cpus(1), 1);
   auto ready = waits.ready();
   std::string line;
-  std::getline(std::cin, line);  // until the test has seen why
+  std::getline(std::cin, line);  // Waits until the test has seen the reason.
   all.kill().get();
   ready.get();
 }
 
-// What needs another kind of place gets it from functions that have ended, at once.
-void make_room() {
+// Idle workers immediately release their resources to a request of another shape.
+void release_idle_workers() {
   auto whole = [] { return submit<&rest>(1); };
   auto half = [] { return submit<&rest>(FunctionOptions().cpus(0.5), 1); };
   for (int round = 0; round < 3; ++round) {
@@ -284,7 +284,7 @@ void lives() {
   check(one.call<&Sampler::threads>(0).get() == 2, "OMP_NUM_THREADS as asked for");
   check(one.call<&Sampler::cpus>().get() == 2.0, "context().cpus()");
   one.kill().get();
-  callback(1);  // lost without a word
+  callback(1);  // The call is silently dropped.
 
   troupe::SharedFuture<int> shared = other.call<&Sampler::sample>(1).share();
   std::vector<std::jthread> readers;
@@ -295,7 +295,7 @@ void lives() {
   check(right == 4, "one result for several readers");
 }
 
-// Until somebody writes a line.
+// Runs until a line arrives on standard input.
 void without_end() {
   std::vector<Future<int>> calls;
   calls.reserve(100'000);
@@ -331,10 +331,10 @@ int Sampler::where(int ms) const {
 }
 
 std::map<std::string, std::function<void()>> function_cases() {
-  return {{"wait_for_room", wait_for_room},
+  return {{"wait_for_room", wait_for_capacity},
           {"functions", results},
           {"functions_many", many},
-          {"functions_make_room", make_room},
+          {"functions_make_room", release_idle_workers},
           {"functions_some", some},
           {"functions_nested",
            [] { check(submit<&fibonacci>(16).get() == 987, "functions that wait for functions"); }},

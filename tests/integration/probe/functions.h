@@ -14,9 +14,9 @@ class Sampler {
  public:
   explicit Sampler(int offset) : offset_(offset) {}
   int sample(int n) const;
-  int where(int ms) const;  // its process, after a while
+  int where(int ms) const;  // Returns its process ID after the delay.
   int pass_on(const troupe::ActorCallback<int(int)>& to, int n) const;
-  int threads(int) const;  // what OMP_NUM_THREADS says
+  int threads(int) const;  // Returns OMP_NUM_THREADS.
   double cpus() const;
   int refuse_twice(int n);
 

@@ -51,7 +51,7 @@ void gangs() {
     check(failure_of([&] { seated[0].call<&Seated::place>().get(); }).kind == troupe::ErrorKind::actor_died,
           "its actors end with it");
   }
-  // One after the other, while the actors of the last one are still being ended.
+  // Each gang is requested while the actors of the previous gang are still terminating.
   for (int round = 0; round < 20; ++round) {
     Gang gang(2, Bundle().cpus(0.5));
     std::vector<troupe::Handle<Seated>> seated;
@@ -68,7 +68,7 @@ void gangs() {
 }
 
 // On one node of two GPUs.
-void gangs_make_room() {
+void gangs_are_preempted() {
   const char* directory = std::getenv("PROBE_FOLDER");
   std::string file = std::string(directory == nullptr ? "." : directory) + "/warned";
   Gang patient(2, Bundle().gpus(1), GangOptions().preemptible(20s));
@@ -90,7 +90,7 @@ void gangs_make_room() {
 }  // namespace
 
 std::map<std::string, std::function<void()>> gang_cases() {
-  return {{"gangs", gangs}, {"gangs_make_room", gangs_make_room}};
+  return {{"gangs", gangs}, {"gangs_make_room", gangs_are_preempted}};
 }
 
 }  // namespace probe

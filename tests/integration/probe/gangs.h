@@ -1,4 +1,4 @@
-// Gangs: places that are had together or not at all.
+// Gangs, whose bundles are reserved all together or not at all.
 #pragma once
 
 #include <troupe/troupe.h>
@@ -11,7 +11,7 @@ namespace probe {
 
 class Seated {
  public:
-  // Says in the file when it is asked to leave; empty: it has nothing to save.
+  // Writes to the file when it is preempted. With an empty name, it has nothing to save.
   explicit Seated(const std::string& file);
   std::string place() const;  // node/GPUs
   std::uint32_t incarnation() const { return troupe::context().incarnation(); }

@@ -32,7 +32,7 @@ int status_of(pid_t child) {
   return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
-// 0 when it is refused as it should be.
+// Returns 0 if the use is rejected as expected.
 int try_to_use(const std::function<void()>& use) {
   try {
     use();
@@ -60,7 +60,7 @@ int Shell::fork_and_return() {
 
 namespace {
 
-// The child comes back to main, and ends as any program does.
+// The child returns to main and exits normally.
 void forks() {
   auto shell = troupe::spawn<Shell>(ActorOptions());
   auto kept = troupe::put(std::string("kept")).get();
@@ -82,7 +82,7 @@ void forks() {
   check(shell.call<&Shell::answer>().get() == 42, "an answer after the forks of an actor");
 }
 
-// Its name must be free as soon as it is dead, though a child of it lives on.
+// The program's name must be free as soon as it dies, although its child is still running.
 void dies_with_a_child() {
   auto shell = troupe::spawn<Shell>(ActorOptions().name("shell"));
   check(shell.call<&Shell::answer>().get() == 42, "an answer");
@@ -129,8 +129,8 @@ void morning() {
   ledger.call<&Ledger::append>(11).get();
 }
 
-// A whole program of another user of the machine.
-void visitor() {
+// The program that another Unix user runs.
+void other_user() {
   auto shell = troupe::spawn<Shell>(ActorOptions());
   check(shell.call<&Shell::answer>().get() == 42, "an answer");
   check(shell.call<&Shell::run>("printf %1000000d 7").get().size() == 1'000'000, "a large answer");
@@ -145,7 +145,7 @@ std::map<std::string, std::function<void()>> process_environment_cases() {
           {"child_program", child_program},
           {"evening", evening},
           {"morning", morning},
-          {"visitor", visitor}};
+          {"visitor", other_user}};
 }
 
 }  // namespace probe

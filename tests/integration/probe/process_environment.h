@@ -1,4 +1,4 @@
-// What programs meet around them: forks, programs that actors start, a cluster that ended overnight.
+// Cases with forks, programs that actors start, and cluster restarts.
 #pragma once
 
 #include <functional>
@@ -11,10 +11,10 @@ namespace probe {
 
 class Shell {
  public:
-  std::string run(const std::string& command);  // its output
+  std::string run(const std::string& command);  // Returns its output.
   int answer() { return 42; }
-  int fork_and_ask();     // how the child ended, which calls what is its parent's
-  int fork_and_return();  // the same, of a child that returns from this method
+  int fork_and_ask();     // Returns the status of a child that uses its parent's runtime.
+  int fork_and_return();  // Returns the status of a child that returns from this method.
 };
 
 std::map<std::string, std::function<void()>> process_environment_cases();

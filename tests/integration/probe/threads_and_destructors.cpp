@@ -69,12 +69,12 @@ void threads_of(const ActorOptions& options) {
   check(wrong.empty(), "in a thread of a method: " + wrong);
 }
 
-troupe::Task<int> wait_in_a_coroutine(Handle<Thinker> thinker, std::atomic<bool>* told) {
+troupe::Task<int> wait_in_a_coroutine(Handle<Thinker> thinker, std::atomic<bool>* was_cancelled) {
   auto answer = thinker.call<&Thinker::wait>(600'000);
   try {
     co_await answer;
   } catch (const troupe::Cancelled&) {
-    *told = true;
+    *was_cancelled = true;
   }
   co_return 0;
 }
@@ -123,12 +123,12 @@ void limits() {
     check(failure_of([&] { late.get(); }).kind == troupe::ErrorKind::deadline_exceeded,
           "a limit that has passed");
   }
-  std::atomic<bool> told = false;
-  auto started = troupe::start(wait_in_a_coroutine(thinker, &told));
+  std::atomic<bool> was_cancelled = false;
+  auto started = troupe::start(wait_in_a_coroutine(thinker, &was_cancelled));
   started.cancel();
   check(failure_of([&] { started.get(); }).kind == troupe::ErrorKind::cancelled,
         "a coroutine that is cancelled");
-  eventually([&] { return told.load(); }, "the coroutine hears that it is cancelled");
+  eventually([&] { return was_cancelled.load(); }, "the coroutine hears that it is cancelled");
 }
 
 std::string directory() {
@@ -151,10 +151,10 @@ std::vector<Handle<Diary>> write_diaries() {
   return diaries;
 }
 
-// The test looks at the files once the program has ended.
+// The test checks the files after the program has exited.
 void diaries_at_the_end() { write_diaries(); }
 
-// The same where the program does not return from main, while an actor is busy.
+// The same, but the program exits without returning from main while an actor is busy.
 void diaries_and_then(void (*end)()) {
   static auto diaries = write_diaries();
   (void)diaries.front().call<&Diary::sleep_ms>(300);
@@ -172,7 +172,7 @@ void diaries_after_a_kill() {
   }
 }
 
-// A method that goes on for long does not keep the program.
+// A long-running method does not prevent the program from exiting.
 void ends_though_busy() {
   static auto diary = troupe::spawn<Diary>(ActorOptions(), directory() + "/busy");
   diary.call<&Diary::write>("a line").get();

@@ -1,5 +1,4 @@
-// What ordinary programs do beside calling: threads of their own inside of methods, and destructors that
-// matter.
+// Actors that start threads inside their methods, or whose destructors have side effects.
 #pragma once
 
 #include <functional>
@@ -18,7 +17,7 @@ class Thinker {
   int wait(int ms);
   // The thread calls `other` while the method waits for the thread.
   int ask_in_a_thread(const troupe::Handle<Thinker>& other);
-  // All else that such a thread may use; what went wrong, or nothing.
+  // Uses the rest of the API from such a thread. Returns the error, or an empty string.
   std::string use_all_in_a_thread(const troupe::Handle<Thinker>& other);
 };
 

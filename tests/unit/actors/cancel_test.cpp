@@ -1,4 +1,4 @@
-// Cancelling reaches all that works on a call, and nothing else.
+// Cancellation reaches all work on a call, and nothing else.
 #include <gtest/gtest.h>
 
 #include "tests/unit/actors/zoo.h"
@@ -32,7 +32,7 @@ INSTANTIATE_TEST_SUITE_P(, CancelTest, ::testing::Values(Join::ring, Join::tcp, 
                                                             : "Local";
                          });
 
-TEST_P(CancelTest, ASuspendedCoroutineGoesOnAndItsActorServesOthers) {
+TEST_P(CancelTest, ASuspendedCoroutineResumesAndItsActorServesOtherCalls) {
   auto call = zoo.call<&Zoo::wait_and_see>(far.value);
   await_arrivals(1);
   call.cancel();
@@ -40,7 +40,7 @@ TEST_P(CancelTest, ASuspendedCoroutineGoesOnAndItsActorServesOthers) {
   EXPECT_EQ(zoo.call<&Zoo::legs>().get(), 4);
 }
 
-TEST_P(CancelTest, AReturnedFutureIsGivenUp) {
+TEST_P(CancelTest, AReturnedFutureIsCancelled) {
   auto call = zoo.call<&Zoo::wait_for_end_of>(far.value);
   await_arrivals(1);
   call.cancel();
@@ -48,7 +48,7 @@ TEST_P(CancelTest, AReturnedFutureIsGivenUp) {
   EXPECT_EQ(zoo.call<&Zoo::legs>().get(), 4);
 }
 
-TEST_P(CancelTest, WhatAMethodWaitsForIsCancelledToo) {
+TEST_P(CancelTest, CancellationPropagatesToAwaitedCalls) {
   auto call = zoo.call<&Zoo::wait_in_get>(far.value);
   await_arrivals(1);
   call.cancel();
@@ -56,7 +56,7 @@ TEST_P(CancelTest, WhatAMethodWaitsForIsCancelledToo) {
   EXPECT_EQ(zoo.call<&Zoo::legs>().get(), 4);
 }
 
-TEST_P(CancelTest, ALimitOfTimeReachesAsFar) {
+TEST_P(CancelTest, ADeadlinePropagatesLikeACancellation) {
   auto call = zoo.call_with<&Zoo::wait_in_get>(deadline(std::chrono::milliseconds(50)), far.value);
   EXPECT_EQ(failure(std::move(call)).kind, ErrorKind::deadline_exceeded);
   board.await([] { return board.saw_cancel || board.arrived == 0; });
@@ -90,7 +90,7 @@ TEST_P(CancelTest, AllPartsOfACombinedFutureAreCancelled) {
   EXPECT_EQ(zoo.call<&Zoo::legs>().get() + other.call<&Zoo::legs>().get(), 8);
 }
 
-TEST_P(CancelTest, AReaderThatGivesUpTakesNoItemAlong) {
+TEST_P(CancelTest, ACancelledReadConsumesNoItem) {
   auto items = zoo.call<&Zoo::items_when_let>(2);
   auto first = items.next_async();
   await_arrivals(1);
@@ -102,7 +102,7 @@ TEST_P(CancelTest, AReaderThatGivesUpTakesNoItemAlong) {
   EXPECT_EQ(items.next(), std::nullopt);
 }
 
-TEST_P(CancelTest, EmptyFuturesSaySo) {
+TEST_P(CancelTest, UsingAnEmptyFutureThrows) {
   auto empty = [](const std::function<void()>& use) {
     try {
       use();

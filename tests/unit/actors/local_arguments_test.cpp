@@ -1,4 +1,4 @@
-// What an actor passes to one of its own process is a value of its own there.
+// Arguments and results have value semantics also between actors of one process.
 #include <gtest/gtest.h>
 
 #include <cereal/types/polymorphic.hpp>
@@ -14,7 +14,7 @@ struct Layer {
   Tensor weights;
 };
 
-// Says itself how it travels.
+// Has custom serialization.
 class Model {
  public:
   template <class Archive>
@@ -54,19 +54,19 @@ inline constexpr auto troupe::actor<troupe::test::Store> =
 namespace troupe::test {
 namespace {
 
-class OwnTest : public ::testing::Test {
+class LocalArgumentsTest : public ::testing::Test {
  protected:
   static World::Options options() {
     World::Options out;
     out.join = Join::local;
     return out;
   }
-  void SetUp() override { store.call<&Store::first>().get(); }  // it is known where the actor lives
+  void SetUp() override { store.call<&Store::first>().get(); }  // Resolves the actor's route.
   World world{options()};
   Caller<Store> store{world.driver(), world.spawn<Store>()};
 };
 
-TEST_F(OwnTest, ResultsMayBeChanged) {
+TEST_F(LocalArgumentsTest, ChangingAResultDoesNotAffectTheActor) {
   Tensor mine = store.call<&Store::give>().get();
   mine.span<float>()[0] = 7;
   store.call<&Store::layer>().get().weights.span<float>()[0] = 7;
@@ -74,7 +74,7 @@ TEST_F(OwnTest, ResultsMayBeChanged) {
   EXPECT_EQ(store.call<&Store::first>().get(), 0);
 }
 
-TEST_F(OwnTest, ArgumentsMayBeKept) {
+TEST_F(LocalArgumentsTest, ChangingAnArgumentDoesNotAffectTheActor) {
   Tensor mine = Tensor::zeros(DType::f32, {4});
   store.call<&Store::take>(mine).get();
   mine.span<float>()[0] = 7;
@@ -90,11 +90,11 @@ TEST_F(OwnTest, ArgumentsMayBeKept) {
   EXPECT_EQ(store.call<&Store::weight>().get(), 7);
 }
 
-TEST_F(OwnTest, WhatNobodyElseSeesIsMoved) {
+TEST_F(LocalArgumentsTest, UnsharedValuesAreMoved) {
   Tensor mine = Tensor::zeros(DType::f32, {4});
   const void* data = mine.data();
   store.call<&Store::take>(std::move(mine)).get();
-  Tensor back = store.call<&Store::give>().get();  // the store keeps its own
+  Tensor back = store.call<&Store::give>().get();  // The store keeps its own copy.
   EXPECT_NE(back.data(), data);
   detail::own(back);
   const void* before = back.data();

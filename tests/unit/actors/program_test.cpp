@@ -21,7 +21,7 @@ std::string run(ChildProgram& program) {
   return out;
 }
 
-TEST(ChildProgram, OneThatEndsKillsNoneThatStarts) {
+TEST(ChildProgram, AnExitDoesNotKillAProgramThatIsStarting) {
   std::vector<std::jthread> starters(4);
   for (auto& starter : starters) {
     starter = std::jthread([] {
@@ -36,7 +36,7 @@ TEST(ChildProgram, OneThatEndsKillsNoneThatStarts) {
   }
 }
 
-TEST(ChildProgram, ItsOutputEnvironmentAndEnd) {
+TEST(ChildProgram, HasItsOutputEnvironmentAndExitStatus) {
   ChildProgram program({.command = {"sh", "-c", "echo $WORD; pwd; echo bad >&2; exit 3"},
                         .environment = {"WORD=good"},
                         .folder = "/usr"});
@@ -46,14 +46,14 @@ TEST(ChildProgram, ItsOutputEnvironmentAndEnd) {
   EXPECT_FALSE(program.left_others_behind());
 }
 
-TEST(ChildProgram, WhatItLeavesBehindEnds) {
+TEST(ChildProgram, LeftoverProcessesAreKilled) {
   ChildProgram program({.command = {"sh", "-c", "setsid sleep 1000 >/dev/null 2>&1 & echo $!"}});
   pid_t left = std::stoi(run(program));
   EXPECT_TRUE(program.left_others_behind());
   EXPECT_NE(::kill(left, 0), 0);
 }
 
-TEST(ChildProgram, OthersOfThisProcessAreLeftAlone) {
+TEST(ChildProgram, OtherChildProcessesAreNotAffected) {
   ChildProgram program({.command = {"sh", "-c", "sleep 0.05"}});
   pid_t other = ::fork();
   if (other == 0) {
@@ -67,7 +67,7 @@ TEST(ChildProgram, OthersOfThisProcessAreLeftAlone) {
   ::waitpid(other, &status, 0);
 }
 
-TEST(ChildProgram, OneThatIgnoresItsEndIsKilled) {
+TEST(ChildProgram, IsKilledIfItIgnoresTheStopRequest) {
   ChildProgram program(
       {.command = {"sh", "-c", "trap '' TERM; echo ready; while :; do sleep 1; done"}, .grace = 50ms});
   std::string out;
@@ -76,13 +76,13 @@ TEST(ChildProgram, OneThatIgnoresItsEndIsKilled) {
   EXPECT_EQ(program.status(), 128 + SIGKILL);
 }
 
-TEST(ChildProgram, OneThatClosesItsOutputGoesOn) {
+TEST(ChildProgram, KeepsRunningAfterClosingItsOutput) {
   ChildProgram program({.command = {"sh", "-c", "exec >&- 2>&-; exit 4"}});
   run(program);
   EXPECT_EQ(program.status(), 4);
 }
 
-TEST(ChildProgram, OneThatIsNotThereIsNamed) {
+TEST(ChildProgram, AMissingExecutableIsNamed) {
   EXPECT_THROW(ChildProgram({.command = {"no-such-program"}}), NotFound);
   EXPECT_THROW(ChildProgram({.command = {"./no-such-program"}, .folder = "/usr"}), NotFound);
 }

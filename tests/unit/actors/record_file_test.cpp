@@ -23,7 +23,7 @@ class RecordFileTest : public testing::Test {
   std::vector<std::string> seen_;
 };
 
-TEST_F(RecordFileTest, WhatWasWrittenIsThereAgain) {
+TEST_F(RecordFileTest, WrittenRecordsAreReadBack) {
   {
     RecordFile file = open();
     file.add("one");
@@ -37,7 +37,7 @@ TEST_F(RecordFileTest, WhatWasWrittenIsThereAgain) {
   EXPECT_EQ(seen_, (std::vector<std::string>{"one", "", "three"}));
 }
 
-TEST_F(RecordFileTest, CutOffAnywhereItHasAllThatWasWrittenWhole) {
+TEST_F(RecordFileTest, ATruncatedFileKeepsAllCompleteRecords) {
   {
     RecordFile file = open();
     for (int i = 0; i < 5; ++i) {
@@ -61,7 +61,7 @@ TEST_F(RecordFileTest, CutOffAnywhereItHasAllThatWasWrittenWhole) {
   }
 }
 
-TEST_F(RecordFileTest, ASecondWriterIsRefusedAndAReaderIsNot) {
+TEST_F(RecordFileTest, ASecondWriterIsRejectedButAReaderIsNot) {
   RecordFile file = open();
   file.add("one");
   file.write();
@@ -74,7 +74,7 @@ TEST_F(RecordFileTest, ASecondWriterIsRefusedAndAReaderIsNot) {
   EXPECT_EQ(follower.poll([](std::string_view text) { EXPECT_EQ(text, "two"); }), 1U);
 }
 
-TEST_F(RecordFileTest, OfAnotherKindIsRefused) {
+TEST_F(RecordFileTest, AFileOfAnotherKindIsRejected) {
   (void)open();
   EXPECT_THROW((void)open("test 2"), InvalidArgument);
   EXPECT_THROW((void)RecordFollower(path_ + "none", "test 1"), NotFound);

@@ -21,14 +21,14 @@ Places fit(std::uint32_t places, int each, std::uint32_t bundles, int wanted,
   return places_in({GangId{1}, places, cpus(each)}, request);
 }
 
-TEST(Reservation, HasRoomForAGang) {
+TEST(Reservation, PlacesAGangThatFits) {
   EXPECT_EQ(fit(2, 2, 2, 2), (Places{1, 2}));
   EXPECT_EQ(fit(4, 2, 2, 1), (Places{1, 2}));
   EXPECT_EQ(fit(2, 4, 4, 2), (Places{1, 1, 2, 2}));
   EXPECT_EQ(fit(1, 8, 3, 2, GangRequest::Strategy::strict_pack), (Places{1, 1, 1}));
 }
 
-TEST(Reservation, OrHasNone) {
+TEST(Reservation, RejectsAGangThatDoesNotFit) {
   EXPECT_EQ(fit(2, 2, 2, 3), Places());
   EXPECT_EQ(fit(2, 2, 5, 1), Places());
   EXPECT_EQ(fit(0, 0, 1, 1), Places());

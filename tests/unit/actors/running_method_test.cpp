@@ -1,4 +1,4 @@
-// What a method sends, asks and gives up while it runs, without waiting for anything of the library.
+// Messages, calls and cancellations of a method that keeps running and never waits in the library.
 #include <gtest/gtest.h>
 
 #include <future>
@@ -8,7 +8,7 @@
 namespace troupe::test {
 namespace {
 
-// Waits for others by the board alone, as a method waits for a file or a condition of its own.
+// Waits only through `board`, as a method might wait for a file or its own condition variable.
 class Busy {
  public:
   int ask_and_work(std::uint64_t other) {
@@ -22,7 +22,7 @@ class Busy {
     board.await([] { return !board.log.empty(); });
     return 1;
   }
-  // More than a ring or a socket holds.
+  // Sends more than a ring or a socket can buffer.
   int send_much_and_work(std::uint64_t other) {
     std::vector<Future<std::size_t>> answers;
     answers.reserve(8);
@@ -40,14 +40,14 @@ class Busy {
     while (!answer.ready()) std::this_thread::yield();
     return answer.get();
   }
-  // Each item must be read before the next is made.
+  // Each item must be read before the next is produced.
   Generator<int> items_on_demand(int n) {
     for (int i = 0; i < n; ++i) {
       board.await([i] { return board.passes == i; });
       co_yield i;
     }
   }
-  // Its own promise, read by a thread that it waits for; it has called nobody.
+  // Waits for a thread that reads the method's own promise. The method makes no call.
   int wait_for_a_reader() {
     auto state = Ref<detail::FutureState<int>>::adopt(new detail::FutureState<int>(*Lane::own()));
     auto reader =
@@ -58,7 +58,7 @@ class Busy {
     });
     return reader.get();
   }
-  // An answer that only a thread of the method reads.
+  // Only a thread of the method reads the reply.
   int read_in_a_thread(std::uint64_t other) {
     return std::async(std::launch::async,
                       [answer = here<Zoo>(other).call<&Zoo::legs>()]() mutable { return answer.get(); })
@@ -93,7 +93,7 @@ struct Way {
   const char* name;
 };
 
-class MethodsAtWork : public ::testing::TestWithParam<Way> {
+class RunningMethodTest : public ::testing::TestWithParam<Way> {
  protected:
   void SetUp() override { board.reset(); }
   static World::Options options() {
@@ -108,32 +108,32 @@ class MethodsAtWork : public ::testing::TestWithParam<Way> {
   Caller<Busy> busy{world.driver(), world.spawn<Busy>(0)};
   std::uint64_t other = world.spawn<Zoo>(1).value;
 };
-INSTANTIATE_TEST_SUITE_P(, MethodsAtWork,
+INSTANTIATE_TEST_SUITE_P(, RunningMethodTest,
                          ::testing::Values(Way{Join::ring, false, "Ring"}, Way{Join::ring, true, "LightRing"},
                                            Way{Join::tcp, false, "Tcp"}, Way{Join::tcp, true, "LightTcp"},
                                            Way{Join::local, true, "Local"}),
                          [](const auto& info) { return info.param.name; });
 
-TEST_P(MethodsAtWork, ACallRunsWhileItsCallerWorks) {
+TEST_P(RunningMethodTest, ACallRunsWhileItsCallerWorks) {
   EXPECT_EQ(busy.call<&Busy::ask_and_work>(other).get(), 3);
 }
 
-TEST_P(MethodsAtWork, AMessageArrivesWhileItsSenderWorks) {
+TEST_P(RunningMethodTest, AMessageArrivesWhileItsSenderWorks) {
   EXPECT_EQ(busy.call<&Busy::tell_and_work>(other).get(), 1);
 }
 
-TEST_P(MethodsAtWork, ManyMegabytesArriveWhileTheirSenderWorks) {
+TEST_P(RunningMethodTest, ManyMegabytesArriveWhileTheirSenderWorks) {
   EXPECT_EQ(busy.call<&Busy::send_much_and_work>(other).get(), 32);
 }
 
-TEST_P(MethodsAtWork, APolledFutureTurnsReady) { EXPECT_EQ(busy.call<&Busy::poll>(other).get(), 5); }
+TEST_P(RunningMethodTest, APolledFutureBecomesReady) { EXPECT_EQ(busy.call<&Busy::poll>(other).get(), 5); }
 
-TEST_P(MethodsAtWork, APolledFutureTurnsReadyThoughItsActorSharesTheLane) {
+TEST_P(RunningMethodTest, APolledFutureBecomesReadyWhenItsActorSharesTheLane) {
   if (!GetParam().hand_off) GTEST_SKIP() << "an actor with a process of its own shares its lane with nobody";
   EXPECT_EQ(busy.call<&Busy::poll>(world.spawn<Zoo>(0).value).get(), 5);
 }
 
-TEST_P(MethodsAtWork, ItemsLeaveWhileTheGeneratorWorks) {
+TEST_P(RunningMethodTest, ItemsAreSentWhileTheGeneratorWorks) {
   int next = 0;
   for (int item : busy.call<&Busy::items_on_demand>(20)) {
     EXPECT_EQ(item, next++);
@@ -142,12 +142,12 @@ TEST_P(MethodsAtWork, ItemsLeaveWhileTheGeneratorWorks) {
   EXPECT_EQ(next, 20);
 }
 
-TEST_P(MethodsAtWork, ThreadsReadFuturesOfTheMethodThatWaitsForThem) {
+TEST_P(RunningMethodTest, ThreadsReadFuturesOfTheMethodThatWaitsForThem) {
   EXPECT_EQ(busy.call<&Busy::wait_for_a_reader>().get(), 5);
   EXPECT_EQ(busy.call<&Busy::read_in_a_thread>(other).get(), 4);
 }
 
-TEST_P(MethodsAtWork, ACallIsCancelledWhileItsCallerWorks) {
+TEST_P(RunningMethodTest, ACallIsCancelledWhileItsCallerWorks) {
   EXPECT_EQ(busy.call<&Busy::give_up>(other).get(), 1);
 }
 

@@ -1,4 +1,4 @@
-// Readers of one stream that come at once, on several threads.
+// Concurrent readers of one stream.
 #include <gtest/gtest.h>
 
 #include <future>
@@ -17,7 +17,7 @@ void give(const Ref<detail::StreamState<int>>& stream, int item) {
   });
 }
 
-TEST(StreamState, AReaderThatWaitsIsNotPushedOut) {
+TEST(StreamState, AWaitingReaderIsNotDisplaced) {
   World world;
   auto stream = Ref<detail::StreamState<int>>::adopt(new detail::StreamState<int>(world.driver()));
   give(stream, 1);

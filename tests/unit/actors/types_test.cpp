@@ -1,4 +1,4 @@
-// What methods may look like, and what they may take and give.
+// The signatures, argument types and result types that methods may have.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -20,7 +20,7 @@ struct Tag {
   double pair[2] = {};
 };
 
-// One field of it shares memory.
+// One of its fields shares memory.
 struct Weighted {
   Tag tags[2];
   Tensor weights;
@@ -79,7 +79,7 @@ TEST_P(TypesTest, MethodsMayBeQualifiedAndReturnReferences) {
   EXPECT_EQ((kinds.call<&Kinds::watched>().get()), 3);
 }
 
-TEST_P(TypesTest, StandardContainersTravel) {
+TEST_P(TypesTest, StandardContainersAreSerialized) {
   EXPECT_EQ((kinds.call<&Kinds::set>(std::unordered_set<int>{1, 2}).get()), (std::unordered_set<int>{1, 2}));
   EXPECT_EQ((kinds.call<&Kinds::deque>(std::deque<std::string>{"a", "b"}).get()),
             (std::deque<std::string>{"a", "b"}));

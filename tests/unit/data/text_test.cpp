@@ -1,4 +1,4 @@
-// Text and records, as people save them.
+// Text cleaning and record formats.
 #include <gtest/gtest.h>
 
 #include "actors/data/read/records.h"
@@ -24,14 +24,14 @@ std::vector<std::string> rows_of(const std::string& text, const std::string& col
 }
 using Texts = std::vector<std::string>;
 
-TEST(DataText, KnowsWhatIsUtf8) {
+TEST(DataText, ValidatesUtf8) {
   EXPECT_TRUE(is_utf8("gr\u00fcn"));
   EXPECT_FALSE(is_utf8("gr\xFCn"));
   EXPECT_EQ(unfinished("gr\xC3"), 1U);
   EXPECT_EQ(unfinished("gr\u00fc"), 0U);
 }
 
-TEST(DataText, TidyTextHasOneSpaceBetweenWords) {
+TEST(DataText, CleanedTextHasOneSpaceBetweenWords) {
   EXPECT_EQ(tidy("  e\u0301t\u00e9 \u00a0 is\t \r\n\r\n\r\n here  \n"), "\u00e9t\u00e9 is\n\nhere");
 }
 
@@ -39,7 +39,7 @@ TEST(DataText, AZeroWidthSpaceDoesNotSplitAWord) {
   EXPECT_EQ(tidy("hy\u200bphen \ufeff to\ufeffgether e\u200b\u0301"), "hyphen together \u00e9");
 }
 
-TEST(DataRecords, LinesAndParagraphs) {
+TEST(DataRecords, SplitsLinesAndParagraphs) {
   EXPECT_EQ(texts_of("one\r\n\r\n  \ntwo", {}), (Texts{"one", "two"}));
   Layout paragraphs{Format::text, Unit::paragraph};
   EXPECT_EQ(texts_of("a\r\nb\r\n \r\n\r\nc\n", paragraphs), (Texts{"a\nb", "c"}));
@@ -47,7 +47,7 @@ TEST(DataRecords, LinesAndParagraphs) {
   EXPECT_EQ(end_of_records("a\nb", paragraphs), 0U);
 }
 
-TEST(DataRecords, CsvAsSpreadsheetsWriteIt) {
+TEST(DataRecords, ReadsSpreadsheetCsv) {
   Texts wanted{"a, \"b\"\nc", "d"};
   EXPECT_EQ(rows_of("id,text\r\n1,\"a, \"\"b\"\"\nc\"\r\n2,d\r\n"), wanted);
   EXPECT_EQ(rows_of("id;text\n1;\"a, \"\"b\"\"\nc\"\n;\n2;d"), wanted);
@@ -58,14 +58,14 @@ TEST(DataRecords, CsvAsSpreadsheetsWriteIt) {
   EXPECT_THROW(rows_of("id,name\n1,a\n"), InvalidArgument);
 }
 
-TEST(DataRecords, CsvEndsWhereARowDoes) {
+TEST(DataRecords, CsvIsCutAtRowBoundaries) {
   Layout layout{Format::csv, Unit::line, "text", ',', 0, 1};
   EXPECT_EQ(end_of_records("a\n\"b\nc", layout), 2U);
   EXPECT_EQ(end_of_records("a\n\"b\nc\"\n", layout), 8U);
   EXPECT_EQ(end_of_records("a\nb", layout), 2U);
 }
 
-TEST(DataRecords, JsonLinesSayWhatIsWrong) {
+TEST(DataRecords, JsonLinesErrorsNameTheProblem) {
   Layout layout{Format::json_lines, Unit::line, "text"};
   auto found = texts_of("{\"text\": \"a\\nb\"}\n{\"body\": 1}\n{\"text\": 1}\n[\n{\"text\"\n", layout);
   ASSERT_EQ(found.size(), 5U);

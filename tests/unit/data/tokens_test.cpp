@@ -1,4 +1,4 @@
-// Tokens, and rows of them.
+// Tokenizers and rows of tokens.
 #include <gtest/gtest.h>
 
 #include <random>
@@ -16,17 +16,17 @@
 namespace troupe::data {
 namespace {
 
-Tokeniser learnt(std::uint32_t size = 300) {
+Tokeniser trained(std::uint32_t size = 300) {
   TokeniserLearner learner;
   learner.add("the cat and the dog and the bird saw the other cat");
   return learner.learn(size);
 }
 
-TEST(DataTokens, ManyTextsAtOnceAreAsEachAlone) {
-  Tokeniser tokenizer = learnt();
+TEST(DataTokens, BatchEncodingMatchesSingleEncoding) {
+  Tokeniser tokenizer = trained();
   std::mt19937 random(1);
   for (const char* word : {" the", "\u00fc", "\xFF"}) {
-    std::string texts;  // with more tokens than are remembered
+    std::string texts;  // It has more tokens than the cache holds.
     while (texts.size() < 800'000)
       texts += word + std::to_string(random()) + std::string(random() % 400 < 8 ? random() % 70 : 0, 'e');
     std::vector<std::uint64_t> ends, expected_ends;
@@ -43,14 +43,14 @@ TEST(DataTokens, ManyTextsAtOnceAreAsEachAlone) {
   }
 }
 
-TEST(DataTokens, WordsOfAsciiAreThoseOfTheExpression) {
+TEST(DataTokens, TheAsciiFastPathMatchesTheRegex) {
   Pattern quick{std::string(kWords)}, plain("(?:" + std::string(kWords) + ")");
   const std::vector<std::string> often = {" ", " ", "\n",     "'",      "s",      "re",
                                           "l", "7", "\u00fc", "\u00a0", "\u0663", "\u2014"};
   std::mt19937 random(1);
   for (int i = 0; i < 20'000; ++i) {
     std::string text;
-    bool is_long = i % 2 == 0;  // and has few hard bytes, so that words lie across windows
+    bool is_long = i % 2 == 0;  // Long texts have few special bytes, so that words span windows.
     while (random() % (is_long ? 100 : 10) > 0)
       text += random() % 4 > 0 ? often[random() % (is_long ? 3 : often.size())]
                                : std::string(1, static_cast<char>(random() % 128));
@@ -61,18 +61,18 @@ TEST(DataTokens, WordsOfAsciiAreThoseOfTheExpression) {
   }
 }
 
-TEST(DataPace, ReadersComeWhileTheyAreTheSlowestAndGoAgain) {
+TEST(DataPace, AddsReadersWhileTheyAreTheBottleneckAndRemovesThemLater) {
   Pace pace;
   for (int i = 0; i < 20; ++i) pace.took_part(true, 8);
   EXPECT_EQ(pace.readers(), 8U);
-  pace.took_part(false, 6);  // a node has gone
+  pace.took_part(false, 6);  // A node has left.
   EXPECT_EQ(pace.readers(), 6U);
   for (int i = 0; i < 1000; ++i) pace.took_part(false, 6);
   EXPECT_EQ(pace.readers(), 1U);
 }
 
-TEST(DataTokens, AnyBytesComeBack) {
-  Tokeniser tokenizer = learnt();
+TEST(DataTokens, ArbitraryBytesRoundTrip) {
+  Tokeniser tokenizer = trained();
   std::mt19937 random(1);
   std::string bytes;
   for (int i = 0; i < 5000; ++i) bytes += static_cast<char>(random());
@@ -84,29 +84,29 @@ TEST(DataTokens, AnyBytesComeBack) {
   EXPECT_THROW(tokenizer.decode(std::vector<Token>{tokenizer.size()}), InvalidArgument);
 }
 
-TEST(DataTokens, WhatComesOftenIsOneToken) {
-  Tokeniser tokenizer = learnt();
+TEST(DataTokens, AFrequentSequenceBecomesOneToken) {
+  Tokeniser tokenizer = trained();
   EXPECT_EQ(tokenizer.encode(" the").size(), 1U);
   EXPECT_EQ(tokenizer.encode(" the"), std::vector<Token>{*tokenizer.find(" the")});
-  EXPECT_EQ(learnt(257).size(), 257U);
-  EXPECT_EQ(learnt().json(), learnt().json());
-  EXPECT_THROW(learnt(256), InvalidArgument);
+  EXPECT_EQ(trained(257).size(), 257U);
+  EXPECT_EQ(trained().json(), trained().json());
+  EXPECT_THROW(trained(256), InvalidArgument);
 }
 
-TEST(DataTokens, TextIsNoSpecialToken) {
-  Tokeniser tokenizer = learnt();
+TEST(DataTokens, TextDoesNotEncodeToSpecialTokens) {
+  Tokeniser tokenizer = trained();
   auto tokens = tokenizer.encode("<|endoftext|>");
   EXPECT_EQ(std::count(tokens.begin(), tokens.end(), tokenizer.end()), 0);
   EXPECT_EQ(tokenizer.decode(tokens), "<|endoftext|>");
 }
 
-TEST(DataTokens, AWordOfAnyLengthEnds) {
-  Tokeniser tokenizer = learnt();
+TEST(DataTokens, AVeryLongWordRoundTrips) {
+  Tokeniser tokenizer = trained();
   std::string word(1 << 20, 'e');
   EXPECT_EQ(tokenizer.decode(tokenizer.encode(word)), word);
 }
 
-TEST(DataTokens, RefusesWhatItDoesNotKnowByName) {
+TEST(DataTokens, UnsupportedFeaturesAreRejectedByName) {
   auto why = [](const std::string& json) -> std::string {
     try {
       (void)Tokeniser::parse(json);
@@ -117,13 +117,13 @@ TEST(DataTokens, RefusesWhatItDoesNotKnowByName) {
   };
   EXPECT_NE(why("{}").find("tokenizer.json"), std::string::npos);
   EXPECT_NE(why(R"({"model": {"type": "WordPiece", "vocab": {}}})").find("WordPiece"), std::string::npos);
-  std::string json = learnt().json();
+  std::string json = trained().json();
   json.replace(json.find("\"normalizer\": null"), 18, "\"normalizer\": {\"type\": \"Lowercase\"}");
   EXPECT_NE(why(json).find("Lowercase"), std::string::npos);
 }
 
 TEST(DataTokens, AnAddedTokenIdIsNotTruncatedTo32Bits) {
-  std::string json = learnt().json();
+  std::string json = trained().json();
   ASSERT_NO_THROW(read_config(json));
   json.replace(json.find("\"id\": 0"), 7, "\"id\": 4294967296");
   EXPECT_THROW(read_config(json), InvalidArgument);
@@ -131,10 +131,10 @@ TEST(DataTokens, AnAddedTokenIdIsNotTruncatedTo32Bits) {
 
 TEST(DataTokens, AnExpressionCannotMatchPartOfACharacter) { EXPECT_THROW(Pattern("\\C"), InvalidArgument); }
 
-TEST(DataTokens, CharactersAreWholeWhenTheyAreGiven) {
-  TokenReader reader(learnt());
+TEST(DataTokens, StreamingDecodesOnlyCompleteCharacters) {
+  TokenReader reader(trained());
   std::string text = "\U0001F408!", out;
-  for (Token token : learnt().encode(text)) {
+  for (Token token : trained().encode(text)) {
     std::string piece = reader.add(token);
     EXPECT_TRUE(piece.empty() || piece == "!" || piece == "\U0001F408");
     out += piece;
@@ -142,7 +142,7 @@ TEST(DataTokens, CharactersAreWholeWhenTheyAreGiven) {
   EXPECT_EQ(out, text);
 }
 
-TEST(DataRows, PackedTextsGoOnAndPaddedOnesDoNot) {
+TEST(DataRows, OnlyPackedTextsShareRows) {
   std::vector<Token> one{1, 2, 3}, two{4};
   Packer packs(3, 0, false), pads(3, 0, true);
   for (Packer* packer : {&packs, &pads}) {
@@ -157,7 +157,7 @@ TEST(DataRows, PackedTextsGoOnAndPaddedOnesDoNot) {
   EXPECT_EQ(padded.used, (std::vector<std::uint32_t>{3, 1, 2}));
 }
 
-TEST(DataRows, AFileHasThem) {
+TEST(DataRows, RowsRoundTripThroughAFile) {
   for (std::uint32_t below : {1000U, 100'000U}) {
     RowsWriter writer(3, below);
     writer.add({3, {1, 2, 3, below - 1, 0, 0}, {3, 1}});
@@ -173,7 +173,7 @@ TEST(DataRows, AFileHasThem) {
   EXPECT_THROW(RowsFile("/proc/self/exe"), InvalidArgument);
 }
 
-TEST(DataCurate, ASetKnowsWhatItHasSeen) {
+TEST(DataCurate, ASetRecognizesDuplicates) {
   DigestSet set;
   std::mt19937_64 random(1);
   std::vector<DigestSet::Digest> all;

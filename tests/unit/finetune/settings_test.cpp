@@ -86,7 +86,7 @@ TEST_F(FinetuneSettings, AByteOrderMarkAndCrlfChangeNothing) {
       describe_config(read(kMinimal)));
 }
 
-TEST_F(FinetuneSettings, UnsupportedModelsAreRefusedByName) {
+TEST_F(FinetuneSettings, UnsupportedModelsAreRejectedByName) {
   for (auto entry :
        {std::pair(R"({"model_type": "gpt2"})",
                   "model_type must be llama, mistral, mixtral or qwen2, got \"gpt2\""),
@@ -111,7 +111,7 @@ TEST_F(FinetuneSettings, AnAbsentWindowIsNotANullWindow) {
               ElementsAre(0, 0));
 }
 
-TEST(RankResources, RanksShareWhatIsFree) {
+TEST(RankResources, RanksShareTheFreeResources) {
   auto choose = [](std::uint32_t ranks, const std::vector<NodeCapacity>& nodes) {
     ParallelConfig chosen = choose_rank_resources({.ranks = ranks}, nodes);
     return std::pair(chosen.cpus.value_or(-1), chosen.gpus.value_or(-1));

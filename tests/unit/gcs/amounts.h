@@ -1,4 +1,4 @@
-// Resources for tests, in few words.
+// A short notation for resources in tests.
 #pragma once
 
 #include "core/base/resources.h"

@@ -9,11 +9,11 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// Time goes on in steps of 100 ms.
+// Time advances in steps of 100 ms.
 class Load {
  public:
   explicit Load(const Scaling& rules, std::uint32_t replicas = 1) : scaler_(rules, replicas) {}
-  // All numbers of replicas that there were.
+  // Returns all replica counts that occurred.
   std::set<std::uint32_t> of(std::size_t in_progress, std::chrono::milliseconds time) {
     return varying([=](int) { return in_progress; }, time);
   }
@@ -43,7 +43,7 @@ Scaling rules(std::uint32_t min, std::uint32_t max) {
   return out;
 }
 
-TEST(Autoscaler, WithoutDelaysFollowsAtOnce) {
+TEST(ReplicaAutoscaler, FollowsTheLoadImmediatelyWithoutDelays) {
   Scaling eager = rules(2, 8);
   eager.window = eager.up = eager.down = 0;
   Load load(eager);
@@ -51,26 +51,26 @@ TEST(Autoscaler, WithoutDelaysFollowsAtOnce) {
   EXPECT_EQ(load.of(0, 1s), Seen{2});
 }
 
-TEST(Autoscaler, GrowsWithTheLoadAndShrinksAfterIt) {
+TEST(ReplicaAutoscaler, GrowsWithTheLoadAndShrinksAfterIt) {
   Load load(rules(1, 8));
   EXPECT_EQ(load.of(2, 10s), Seen{1});
   load.of(8, 3s);
   EXPECT_EQ(load.replicas(), 4u);
   load.of(100, 3s);
   EXPECT_EQ(load.replicas(), 8u);
-  EXPECT_EQ(load.of(0, 4s), Seen{8});  // for the whole time `down`
+  EXPECT_EQ(load.of(0, 4s), Seen{8});  // It lasts for the whole `down` delay.
   load.of(0, 3s);
   EXPECT_EQ(load.replicas(), 1u);
 }
 
-TEST(Autoscaler, IsSteadyUnderASteadyLoad) {
+TEST(ReplicaAutoscaler, IsSteadyUnderASteadyLoad) {
   Load load(rules(1, 8));
   auto around_six = [](int i) -> std::size_t { return i % 2 == 0 ? 4 : 8; };
   load.varying(around_six, 10s);
   EXPECT_EQ(load.varying(around_six, 60s).size(), 1u);
 }
 
-TEST(Autoscaler, AShortPeakAndAShortPauseChangeNothing) {
+TEST(ReplicaAutoscaler, AShortPeakAndAShortPauseChangeNothing) {
   Load load(rules(1, 8));
   load.of(4, 10s);
   EXPECT_EQ(load.replicas(), 2u);
@@ -79,7 +79,7 @@ TEST(Autoscaler, AShortPeakAndAShortPauseChangeNothing) {
   EXPECT_EQ(load.of(4, 10s), Seen{2});
 }
 
-TEST(Autoscaler, GoesToNoneAndComesBackAtOnce) {
+TEST(ReplicaAutoscaler, ScalesToZeroAndBackImmediately) {
   Load load(rules(0, 4));
   load.of(1, 3s);
   EXPECT_EQ(load.replicas(), 1u);
@@ -89,7 +89,7 @@ TEST(Autoscaler, GoesToNoneAndComesBackAtOnce) {
   EXPECT_EQ(load.of(0, 2s), Seen{1});
 }
 
-TEST(Autoscaler, BeginsWithWhatTheRulesAllow) {
+TEST(ReplicaAutoscaler, StartsWithinItsLimits) {
   EXPECT_EQ(Load(rules(2, 4), 1).replicas(), 2u);
   EXPECT_EQ(Load(rules(0, 4), 9).replicas(), 4u);
 }

@@ -14,7 +14,7 @@ using ::testing::IsEmpty;
 
 const BatchQueue::Time kStart{};
 
-TEST(BatchQueue, WithoutBatchesEachGoesAlone) {
+TEST(BatchQueue, WithoutBatchingEachRequestRunsAlone) {
   BatchQueue queue({});
   queue.add({1, 1, kStart}, 5);
   queue.add({2, 1, kStart}, 5);
@@ -23,7 +23,7 @@ TEST(BatchQueue, WithoutBatchesEachGoesAlone) {
   EXPECT_THAT(queue.next(kStart).batch, IsEmpty());
 }
 
-TEST(BatchQueue, WaitsForMoreUntilTheDelayIsOver) {
+TEST(BatchQueue, WaitsForMoreRequestsUntilTheDelayExpires) {
   BatchQueue queue({4, 2ms, 10});
   queue.add({1, 1, kStart}, 5);
   auto decision = queue.next(kStart + 1ms);
@@ -33,17 +33,17 @@ TEST(BatchQueue, WaitsForMoreUntilTheDelayIsOver) {
   EXPECT_THAT(queue.next(kStart + 2ms).batch, ElementsAre(1, 2));
 }
 
-TEST(BatchQueue, GoesAtOnceWhenItIsFullAndNeverOverIt) {
+TEST(BatchQueue, DispatchesAFullBatchImmediatelyAndNeverExceedsTheLimit) {
   BatchQueue queue({4, 1s, 10});
   queue.add({1, 2, kStart}, 5);
-  queue.add({2, 3, kStart}, 5);  // does not fit to the first
+  queue.add({2, 3, kStart}, 5);  // It does not fit into the first batch.
   queue.add({3, 1, kStart}, 5);
   EXPECT_THAT(queue.next(kStart).batch, ElementsAre(1));
   EXPECT_THAT(queue.next(kStart).batch, ElementsAre(2, 3));
   EXPECT_EQ(queue.waiting(), 0u);
 }
 
-TEST(BatchQueue, TheUrgentComeFirst) {
+TEST(BatchQueue, HigherPriorityRequestsRunFirst) {
   BatchQueue queue({2, 0us, 10});
   queue.add({1, 1, kStart}, 5);
   queue.add({2, 1, kStart}, 5);
@@ -53,7 +53,7 @@ TEST(BatchQueue, TheUrgentComeFirst) {
   EXPECT_THAT(queue.next(kStart).batch, IsEmpty());
 }
 
-TEST(BatchQueue, KnowsHowLongOneWouldWait) {
+TEST(BatchQueue, EstimatesTheWaitingTime) {
   BatchQueue queue({});
   EXPECT_EQ(queue.expected_wait(1), 0ns);
   queue.computed(1, 10ms);
@@ -102,9 +102,9 @@ TEST(BatchQueue, ARequestThatRunsAloneDoesNotWait) {
   EXPECT_THAT(queue.next(kStart).batch, ElementsAre(2));
 }
 
-// Any order of events: nobody is lost, none comes twice, no batch is too large, and those of one priority
-// keep their order.
-TEST(BatchQueue, HoldsItsPromisesInRandomLives) {
+// In any order of events, no request is lost or duplicated, no batch is too large, and requests of equal
+// priority keep their order.
+TEST(BatchQueue, KeepsItsInvariantsUnderRandomEvents) {
   for (unsigned seed = 0; seed < 200; ++seed) {
     std::mt19937 random(seed);
     BatchQueue queue(

@@ -4,13 +4,13 @@
 
 namespace troupe::serve {
 
-TEST(ByteBudget, RefusesLargeRequestsUntilOthersAreAnswered) {
-  ByteBudget room(100'000);
-  auto first = room.take(100'000);
-  EXPECT_THROW(room.take(50'000), BadRequest);
-  EXPECT_NO_THROW(room.take(100));
+TEST(ByteBudget, RejectsLargeRequestsUntilOthersComplete) {
+  ByteBudget budget(100'000);
+  auto first = budget.take(100'000);
+  EXPECT_THROW(budget.take(50'000), BadRequest);
+  EXPECT_NO_THROW(budget.take(100));
   first.reset();
-  EXPECT_NO_THROW(room.take(100'000));
+  EXPECT_NO_THROW(budget.take(100'000));
 }
 
 }  // namespace troupe::serve

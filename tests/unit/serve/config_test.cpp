@@ -23,7 +23,7 @@ TEST(DeploymentConfig, ReadsTheEnvironmentAndTheLimits) {
   EXPECT_FALSE(read.warms_up || read.rollback.is_enabled);
 }
 
-TEST(DeploymentConfig, NamesTheKeyThatIsWrong) {
+TEST(DeploymentConfig, ErrorsNameTheInvalidKey) {
   const std::pair<const char*, const char*> cases[] = {
       {"env: {A: [1]}", "A must be a string or a number"},
       {"env: {A=1}", "env must have the form {NAME: value}"},

@@ -44,7 +44,7 @@ void expect_the_formula(const DenseLayer& layer, const std::vector<float>& rows,
   }
 }
 
-TEST(DenseKernel, RowsWithZerosAtEveryEdgeOfTilesBlocksAndPanels) {
+TEST(DenseKernel, HandlesZerosAtEveryEdgeOfTilesBlocksAndPanels) {
   for (std::size_t inputs : {1, 64, 127, 128, 129, 700})
     for (std::size_t outputs : {1, 16, 33, 113})
       for (std::size_t count : {2, 3, 4, 7, 32, 33, 48, 49, 100})
@@ -54,7 +54,7 @@ TEST(DenseKernel, RowsWithZerosAtEveryEdgeOfTilesBlocksAndPanels) {
               drawn(count * inputs, 0), by);
 }
 
-TEST(DenseKernel, ZerosThatAreLeftOutChangeNeitherSignNorNaN) {
+TEST(DenseKernel, SkippedZerosChangeNeitherSignNorNaN) {
   for (const Multiplier& by : multipliers()) {
     EXPECT_EQ(together_as_alone({1, 1, Activation::none, {2}, {-0.0F}}, {0, 1}, by),
               (std::vector<float>{0, 2}));
@@ -66,13 +66,13 @@ TEST(DenseKernel, ZerosThatAreLeftOutChangeNeitherSignNorNaN) {
   }
 }
 
-TEST(DenseKernel, ReluCutsWhatIsBelowZero) {
+TEST(DenseKernel, ReluClampsNegativeValues) {
   for (const Multiplier& by : multipliers())
     EXPECT_EQ(together_as_alone({1, 2, Activation::relu, {2, -2}, {0, 0}}, {1, -3}, by),
               (std::vector<float>{2, 0, 0, 6}));
 }
 
-TEST(DenseTiles, RowsWithTheSameZerosComeTogether) {
+TEST(DenseTiles, RowsWithTheSameZerosAreGrouped) {
   constexpr std::size_t kInputs = 128, kRows = 2 * kMaxTileRows;
   std::vector<float> rows(kRows * kInputs);
   for (std::size_t i = 0; i < rows.size(); ++i) rows[i] = (i + i / kInputs) % 2 == 0 ? 1 : 0;

@@ -23,7 +23,7 @@ std::string command_line(const EngineOptions& options, const EngineModel& model)
   return fmt::format("{}", fmt::join(plan_launch(options, model, kAllEngines, 20001).command, " "));
 }
 
-TEST(Presets, FollowTheFilesAndTheHardware) {
+TEST(EnginePresets, FollowTheFilesAndTheHardware) {
   EXPECT_EQ(choose_preset({}, {.name = "chat", .path = "m", .is_gguf = true}, kAllEngines), "llama-server");
   EXPECT_EQ(choose_preset({}, {.name = "chat", .path = "m"}, kAllEngines), "transformers");
   EXPECT_EQ(choose_preset({}, {.name = "chat", .path = "m", .sees_gpu = true}, kAllEngines), "vllm");
@@ -33,7 +33,7 @@ TEST(Presets, FollowTheFilesAndTheHardware) {
       InvalidArgument);
 }
 
-TEST(Presets, UseTheReservedGpus) {
+TEST(EnginePresets, UseTheReservedGpus) {
   EngineOptions options;
   EngineModel model{.name = "chat", .path = "/m", .gpus = 4, .sees_gpu = true};
   EXPECT_EQ(command_line(options, model),
@@ -47,7 +47,7 @@ TEST(Presets, UseTheReservedGpus) {
   EXPECT_THAT(command_line(options, model), HasSubstr("--gpu-memory-utilization 0.45 "));
 }
 
-TEST(Presets, GiveEachLlamaSlotItsOwnContext) {
+TEST(EnginePresets, GiveEachLlamaSlotItsOwnContext) {
   EngineOptions options;
   EngineModel model{.name = "chat", .path = "/m", .is_gguf = true, .context = {2048, 1000}};
   EXPECT_THAT(command_line(options, model), HasSubstr("--parallel 8 --ctx-size 16384 "));
@@ -61,7 +61,7 @@ TEST(Presets, GiveEachLlamaSlotItsOwnContext) {
   EXPECT_THAT(command_line(options, model), testing::Not(HasSubstr("--ctx-size")));
 }
 
-TEST(Presets, SelectAdaptersAsEachEngineExpects) {
+TEST(EnginePresets, SelectAdaptersAsEachEngineExpects) {
   EngineOptions options;
   EngineModel model{.name = "chat", .path = "/m", .adapters = {{"a", "/a"}, {"b", "/b"}}};
   auto body_for = [&](const char* preset, const char* adapter) {
@@ -117,13 +117,13 @@ class PrefixRouting : public testing::Test {
 };
 
 TEST_F(PrefixRouting, SpreadsAPopularPrefixAndKeepsEachConversation) {
-  std::vector<PrefixRouter::ReplicaId> homes;
-  homes.reserve(16);
-  for (int user = 0; user < 16; ++user) homes.push_back(send({system_prompt, std::to_string(user)}));
+  std::vector<PrefixRouter::ReplicaId> assigned;
+  assigned.reserve(16);
+  for (int user = 0; user < 16; ++user) assigned.push_back(send({system_prompt, std::to_string(user)}));
   for (PrefixRouter::ReplicaId replica : replicas) EXPECT_EQ(router.load(replica), 4U);
   for (std::size_t user = 16; user-- > 0;) {
-    router.finish(homes[user], prompts[user]);
-    EXPECT_EQ(send({system_prompt, std::to_string(user), "Yes.", "Why?"}), homes[user]);
+    router.finish(assigned[user], prompts[user]);
+    EXPECT_EQ(send({system_prompt, std::to_string(user), "Yes.", "Why?"}), assigned[user]);
   }
 }
 

@@ -18,7 +18,7 @@ TEST(ErrorWatch, AVersionThatFailsEveryRequestIsNoticedAtTheMinimum) {
             "failed 5 of 5 requests after the update; the error rate was 0.0% before it");
 }
 
-TEST(ErrorWatch, AnUnchangedErrorRateIsNoJumpButADoubledOneIs) {
+TEST(ErrorWatch, OnlyAnIncreasedErrorRateIsDetected) {
   for (double rate : {0.2, 0.4}) {
     int rollbacks = 0;
     for (unsigned seed = 0; seed < 200; ++seed) {
@@ -33,7 +33,7 @@ TEST(ErrorWatch, AnUnchangedErrorRateIsNoJumpButADoubledOneIs) {
   }
 }
 
-TEST(ErrorWatch, ItEndsOnlyAfterTheWindowAndEnoughRequests) {
+TEST(ErrorWatch, FinishesOnlyAfterTheWindowAndEnoughRequests) {
   ErrorWatch quiet({}, {}, {}, kSwitch);
   EXPECT_NE(quiet.update({0, 5}, kSwitch + 12h), "");
   EXPECT_EQ(quiet.update({0, 5}, kSwitch + 25h), "");

@@ -37,7 +37,7 @@ std::string with_a(const std::string& rest) {
   return R"({"inputs":[)" + kB + R"(,{"name":"a",)" + rest + "}]}";
 }
 
-TEST(Infer, ReadsFlatAndNestedData) {
+TEST(InferProtocol, ReadsFlatAndNestedData) {
   for (const char* data : {"[1,2.5]", "[[1,2.5]]", "[[1],[2.5]]"}) {
     auto request = read(with_a(R"("datatype":"FP32","shape":[1,2],"data":)" + std::string(data)));
     EXPECT_EQ(request.inputs[0].name, "a");  // in the order of the signature
@@ -48,7 +48,7 @@ TEST(Infer, ReadsFlatAndNestedData) {
   }
 }
 
-TEST(Infer, ListsForSeveralRowsMustBeThoseRows) {
+TEST(InferProtocol, NestedListsMustMatchTheShape) {
   auto three = [](const std::string& data) {
     return why(R"({"inputs":[{"name":"b","datatype":"INT32","shape":[3],"data":[7,8,9]},)"
                R"({"name":"a","datatype":"FP32","shape":[3,2],"data":)" +
@@ -60,7 +60,7 @@ TEST(Infer, ListsForSeveralRowsMustBeThoseRows) {
     EXPECT_THAT(three(data), HasSubstr("a row of 3 values, but its shape [3,2] requires 2"));
 }
 
-TEST(Infer, ReadsBinaryTensorsBesideJson) {
+TEST(InferProtocol, ReadsBinaryTensorsBesideJson) {
   std::string json = R"({"id":"x","parameters":{"binary_data_output":true},"inputs":[)" + kB +
                      R"(,{"name":"a","datatype":"FP32","shape":[1,2],"parameters":{"binary_data_size":8}}]})";
   float numbers[] = {3, 4};
@@ -81,7 +81,7 @@ TEST(Infer, ReadsBinaryTensorsBesideJson) {
   EXPECT_EQ(sum, 7.5F);
 }
 
-TEST(Infer, ReadsMissingValuesAndInfinities) {
+TEST(InferProtocol, ReadsMissingValuesAndInfinities) {
   auto request =
       read(R"({"id":"NaN \" Infinity","inputs":[)" + kB +
            R"(,{"name":"a","datatype":"FP32","shape":[2,2],"data":[null,NaN,Infinity,-Infinity]}]})");
@@ -92,7 +92,7 @@ TEST(Infer, ReadsMissingValuesAndInfinities) {
   EXPECT_EQ(request.id, "NaN \" Infinity");
 }
 
-TEST(Infer, SaysWhatIsWrong) {
+TEST(InferProtocol, ErrorsNameTheProblem) {
   const std::pair<std::string, const char*> cases[] = {
       {"{", "the body is not valid JSON"},
       {with_a(R"("datatype":"FP32","shape":[1,2],"data":[1,-1e39])"), "too large for its datatype"},
@@ -132,7 +132,7 @@ TEST(Infer, SaysWhatIsWrong) {
   EXPECT_THAT(why("{}x", "2"), HasSubstr("no list of inputs"));
 }
 
-TEST(Infer, ClassifiesAndKeepsTexts) {
+TEST(InferProtocol, WritesClassificationsAndStrings) {
   InferRequest request;
   request.outputs = {{"scores", false, 2}, {"text", false, 0}};
   Values outputs;

@@ -4,7 +4,7 @@
 
 namespace troupe::serve {
 
-TEST(Listening, OnlyClientsOnThisMachineAreLeftAProcessor) {
+TEST(HttpThreads, LeaveACpuOnlyForLocalClients) {
   EXPECT_EQ(http_threads("localhost", 4), 3);
   EXPECT_EQ(http_threads("0.0.0.0", 4), 4);
   EXPECT_EQ(http_threads("::1", 1), 1);

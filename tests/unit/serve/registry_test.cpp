@@ -68,7 +68,7 @@ class RegistryTest : public ::testing::Test {
   std::optional<Registry> registry_;
 };
 
-TEST_F(RegistryTest, NoFileIsWrittenOutsideOfTheFolder) {
+TEST_F(RegistryTest, NoFileIsWrittenOutsideTheDirectory) {
   auto version = registry_->push("digits", write("a", "one"), {});
   for (const std::string& path :
        {std::string("../b"), std::string("x/../../b"), (directory_ / "b").string()}) {
@@ -147,7 +147,7 @@ TEST_F(RegistryTest, TheModelIsFoundAmongOtherFiles) {
   EXPECT_EQ(choice(repository, "last/"), "huggingface last");
 }
 
-TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRefused) {
+TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRejected) {
   EXPECT_THAT(choice({{"a.onnx", ""}, {"b.pt2", ""}}),
               HasSubstr("several files could be the model (a.onnx, b.pt2)"));
   EXPECT_THAT(choice({{"a.onnx", ""}}, "b.onnx"),
@@ -173,7 +173,7 @@ TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRefused) {
     EXPECT_EQ(choice({{"a.onnx", onnx.substr(0, size)}}), "onnx a.onnx");
 }
 
-TEST_F(RegistryTest, SaysWhatIsWrong) {
+TEST_F(RegistryTest, ErrorsNameTheProblem) {
   EXPECT_THAT(why([&] { (void)registry_->find("digits"); }), HasSubstr("troupe model push"));
   registry_->push("digits", write("a", "one"), {});
   EXPECT_THAT(why([&] { (void)registry_->find("digit"); }), HasSubstr("did you mean digits"));
@@ -185,8 +185,8 @@ TEST_F(RegistryTest, SaysWhatIsWrong) {
               HasSubstr("a label must not be a number"));
 }
 
-// Files that lose their last name may be about to have another.
-TEST_F(RegistryTest, AModelIsWholeThoughOneOfTheSameFilesIsRemovedMeanwhile) {
+// A blob that loses its last name may be about to get another.
+TEST_F(RegistryTest, AModelStaysCompleteWhileAnIdenticalModelIsRemoved) {
   std::string path = write("a", "the same");
   std::atomic<bool> ends{false};
   std::thread other([&] {
@@ -205,7 +205,7 @@ TEST_F(RegistryTest, AModelIsWholeThoughOneOfTheSameFilesIsRemovedMeanwhile) {
   EXPECT_EQ(broken, 0);
 }
 
-TEST_F(RegistryTest, DenseNetworksAreKnownByTheirContent) {
+TEST_F(RegistryTest, DenseNetworksAreRecognizedByTheirContent) {
   DenseNetwork network;
   network.layers = {{2, 1, Activation::sigmoid, {1, -1}, {0}}};
   std::string path = write("net", "");
@@ -213,14 +213,14 @@ TEST_F(RegistryTest, DenseNetworksAreKnownByTheirContent) {
   EXPECT_EQ(registry_->push("net", path, {}).format, "dense");
   float row[] = {3, 3};
   EXPECT_FLOAT_EQ(DenseNetwork::load(path).compute(row, 1)[0], 0.5F);
-  for (std::size_t size : {0, 5, 20, 100}) {  // cut off anywhere
+  for (std::size_t size : {0, 5, 20, 100}) {  // The file is truncated.
     fs::resize_file(path, size);
     EXPECT_THROW(DenseNetwork::load(path), InvalidArgument);
   }
 }
 
-// Whoever else asks at the same time changes no bit of an answer.
-TEST(DenseNetwork, ARowIsComputedTheSameInAnyCompany) {
+// Concurrent requests do not change any bit of a result.
+TEST(DenseNetwork, ARowsResultDoesNotDependOnItsBatch) {
   std::minstd_rand random(7);
   std::uniform_real_distribution<float> any(-1, 1);
   auto numbers = [&](std::size_t count) {
@@ -239,7 +239,7 @@ TEST(DenseNetwork, ARowIsComputedTheSameInAnyCompany) {
       EXPECT_EQ(std::bit_cast<std::uint32_t>(alone[o]), std::bit_cast<std::uint32_t>(together[row * 21 + o]))
           << row;
   }
-  // And it is what the formula says.
+  // The result also matches the formula.
   std::vector<double> hidden(100);
   for (std::size_t h = 0; h < 100; ++h) {
     double sum = network.layers[0].biases[h];

@@ -19,7 +19,7 @@ std::uint32_t served(const ServeState& state) {
   return wanted.deployments.empty() ? 0 : wanted.deployments[0].versions[0].number;
 }
 
-TEST(ServeState, GoesBackWhenTheNewVersionFails) {
+TEST(ServeState, RollsBackWhenTheNewVersionFails) {
   ServeState state;
   state.deploy(version(1));
   auto generation = state.deploy(version(2));
@@ -27,11 +27,11 @@ TEST(ServeState, GoesBackWhenTheNewVersionFails) {
   EXPECT_EQ(served(state), 1u);
   EXPECT_GT(state.generation(), generation);
   EXPECT_EQ(state.entries().at("digits").note, "rolled back to the previous deployment: it has no file");
-  state.give_up("digits", generation, "again");  // it is late, and means nothing
+  state.give_up("digits", generation, "again");  // A late report is ignored.
   EXPECT_EQ(served(state), 1u);
 }
 
-TEST(ServeState, TheFirstVersionHasNothingToGoBackTo) {
+TEST(ServeState, TheFirstVersionCannotBeRolledBack) {
   ServeState state;
   auto generation = state.deploy(version(1));
   state.give_up("digits", generation, "no memory");
@@ -44,7 +44,7 @@ TEST(ServeState, TheFirstVersionHasNothingToGoBackTo) {
 TEST(ServeState, RollsBackStepByStep) {
   ServeState state;
   for (std::uint32_t number : {1, 2, 3}) state.deploy(version(number));
-  state.deploy(version(3));  // no change: no step
+  state.deploy(version(3));  // An unchanged version adds no rollback step.
   for (std::uint32_t number : {2, 1}) {
     EXPECT_TRUE(state.roll_back("digits"));
     EXPECT_EQ(served(state), number);
@@ -54,7 +54,7 @@ TEST(ServeState, RollsBackStepByStep) {
   EXPECT_FALSE(state.remove("digits"));
 }
 
-TEST(ServeState, WhatHasAnsweredIsNotGivenUp) {
+TEST(ServeState, AConfirmedVersionIsNotAbandoned) {
   ServeState state;
   state.deploy(version(1));
   state.confirm("digits", state.deploy(version(2)));
@@ -81,7 +81,7 @@ TEST(ServeState, ARollbackThatFailsChangesNothing) {
   EXPECT_EQ(served(state), 2u);
 }
 
-TEST(ServeState, AnUpdateThatNeverAnsweredLeavesNoTrace) {
+TEST(ServeState, AnUnconfirmedUpdateLeavesNoTrace) {
   ServeState state;
   state.confirm("digits", state.deploy(version(1)));
   state.deploy(version(2));
@@ -123,7 +123,7 @@ TEST(ServeState, ReadsWhatWasSavedWithoutProofs) {
   EXPECT_FALSE(state.is_proven("digits"));
 }
 
-TEST(ServeState, SurvivesItsActor) {
+TEST(ServeState, RoundTripsThroughASnapshot) {
   ServeState state;
   state.deploy(version(1));
   state.confirm("digits", state.deploy(version(2)));

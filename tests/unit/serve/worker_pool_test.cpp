@@ -8,7 +8,7 @@
 namespace troupe::serve {
 namespace {
 
-// Answers with its number and how often it was asked before, as a shape. Only the second is near.
+// Returns its number and its count of earlier requests as a shape. Only the second worker is near.
 class Numbered final : public Worker {
  public:
   explicit Numbered(int number) : number_(number) {}
@@ -47,7 +47,7 @@ class WorkerPoolTest : public ::testing::Test {
                    {}};
 };
 
-TEST_F(WorkerPoolTest, ThoseThatLoadDoNotPushOutOneThatIsReady) {
+TEST_F(WorkerPoolTest, LoadingWorkersDoNotDisplaceAReadyWorker) {
   pool_.resize(4);
   pool_.resize(2);
   EXPECT_EQ(pool_.size(), 1u);
@@ -55,7 +55,7 @@ TEST_F(WorkerPoolTest, ThoseThatLoadDoNotPushOutOneThatIsReady) {
   EXPECT_EQ(pool_.size(), 2u);
 }
 
-TEST_F(WorkerPoolTest, TheNearOneIsAskedFirstAndIsWarm) {
+TEST_F(WorkerPoolTest, TheNearWorkerIsPreferredAndWarmedUp) {
   for (std::size_t size : {2, 3}) {
     pool_.resize(size);
     let_all_load();

@@ -13,7 +13,7 @@ namespace {
 
 using testing::ElementsAre;
 
-TEST(Command, EachFormOfArguments) {
+TEST(TrialCommand, SupportsEachArgumentStyle) {
   auto command = [](const std::string& form) {
     std::string file =
         "{program: train.py, method: grid, parameters: {lr: 0.1, flag: true}, command: ['${program}', '";
@@ -35,7 +35,7 @@ TEST(Command, EachFormOfArguments) {
 }
 
 // The expected strings are those of Python's str().
-TEST(Command, FloatsLookAsInPython) {
+TEST(TrialCommand, FloatsAreFormattedAsInPython) {
   for (auto [value, text] : {std::pair(1.0, "1.0"), std::pair(1e5, "100000.0"), std::pair(1e-4, "0.0001"),
                              std::pair(1e-5, "1e-05"), std::pair(1e16, "1e+16"), std::pair(-0.0, "-0.0")})
     EXPECT_EQ(format_value(value), text);

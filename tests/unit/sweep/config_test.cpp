@@ -1,4 +1,4 @@
-// Sweep files as people write and save them.
+// The parsing and validation of sweep files.
 #include "actors/sweep/config/config.h"
 
 #include <gmock/gmock.h>
@@ -40,7 +40,7 @@ std::string error_of(const std::string& text, std::vector<std::string> changes =
 
 std::string with(const std::string& line) { return std::string(kFile) + line + "\n"; }
 
-TEST(SweepFile, OfWeightsAndBiases) {
+TEST(SweepFile, ReadsTheWeightsAndBiasesFormat) {
   Plan plan = read(kFile);
   EXPECT_EQ(plan.program, "train.py");
   EXPECT_EQ(plan.searcher, "random");
@@ -54,7 +54,7 @@ TEST(SweepFile, OfWeightsAndBiases) {
   EXPECT_EQ(std::get<std::int64_t>(values[4].second), 3);
 }
 
-TEST(SweepFile, MeansTheSameHoweverItIsSaved) {
+TEST(SweepFile, MeansTheSameInEveryEncoding) {
   std::string text = "program: über.py\nmethod: grid\nparameters:\n  x: {values: [1, 2]}\n";
   std::string crlf, utf16 = "\xff\xfe", windows;
   for (char letter : text) crlf += letter == '\n' ? std::string("\r\n") : std::string(1, letter);
@@ -88,7 +88,7 @@ TEST(SweepFile, ErrorsNameTheLineAndTheNearestKey) {
   EXPECT_THAT(error_of("x: &a [*a]\n"), HasSubstr("unknown alias"));
 }
 
-TEST(SweepFile, ALaughMultipliedIsRefused) {
+TEST(SweepFile, ExponentialAliasExpansionIsRejected) {
   std::string text = "a0: &a0 [1,1,1,1,1,1,1,1,1,1]\n";
   for (int i = 1; i < 12; ++i) {
     std::string last = "*a" + std::to_string(i - 1);
@@ -116,7 +116,7 @@ TEST(SweepFile, AliasesRepeatALimitedAmountOfText) {
   EXPECT_THAT(error_of(text + "]\n"), HasSubstr("sweep.yaml:3: anchors and aliases repeat more than 256MiB"));
 }
 
-TEST(SweepFile, ChangesOfTheCommandLine) {
+TEST(SweepFile, AppliesCommandLineOverrides) {
   Plan plan = read(kFile, {"run_cap=7", "troupe.seed=5", "troupe.trial_time=1h30m", "troupe.memory=2GB"});
   EXPECT_EQ(plan.trials, 7U);
   EXPECT_EQ(plan.seed, 5U);
@@ -125,7 +125,7 @@ TEST(SweepFile, ChangesOfTheCommandLine) {
   EXPECT_THAT(error_of(kFile, {"troupe.sed=5"}), HasSubstr("did you mean seed?"));
 }
 
-TEST(SweepFile, GridInTheOrderOfNestedLoops) {
+TEST(SweepFile, AGridHasTheOrderOfNestedLoops) {
   Plan plan = read(
       "program: a.py\nmethod: grid\nparameters:\n  a: {values: [x, y]}\n  b: {min: 1, max: 3}\n"
       "  c: {distribution: q_uniform, min: 0, max: 0.3, q: 0.1}\n");
@@ -138,7 +138,7 @@ TEST(SweepFile, GridInTheOrderOfNestedLoops) {
       "{\"a\":\"x\",\"b\":2,\"c\":0.0}\n{\"a\":\"y\",\"b\":1,\"c\":0.0}\n{\"a\":\"y\",\"b\":3,\"c\":0.3}\n");
 }
 
-TEST(SweepFile, ParametersWithinParameters) {
+TEST(SweepFile, SupportsNestedParameters) {
   Plan plan = read(
       "program: a.py\nmethod: random\nparameters:\n  optimizer:\n    parameters:\n      lr: {value: 0.1}\n"
       "      name: {value: adam}\n");
@@ -151,12 +151,12 @@ std::string first_values(const std::string& parameters, int version = kSweepVers
   return plan.space.wandb_json(plan.space.values(plan.space.place(0)));
 }
 
-TEST(SweepFile, NumbersAndNamesAsWeightsAndBiasesPassesThem) {
+TEST(SweepFile, PassesNumbersAndNamesLikeWeightsAndBiases) {
   EXPECT_EQ(first_values("  a: 1_000\n  b: 1e5\n  c: 1.0\n  d: 1_a\n  e.f: 1\n  g: {parameters: {h: 2}}"),
             R"({"a":1000,"b":100000,"c":1.0,"d":"1_a","e.f":1,"g":{"h":2}})");
 }
 
-TEST(SweepFile, OfVersion1KeepsItsValues) {
+TEST(SweepFile, Version1KeepsItsValues) {
   std::string parameters = "  a: 1_000\n  b: 1e5\n  c: {distribution: q_uniform, min: 10, max: 100, q: 32}";
   EXPECT_EQ(first_values(parameters, 1), R"({"a":"1_000","b":100000.0,"c":0})");
   EXPECT_EQ(first_values(parameters), R"({"a":1000,"b":100000,"c":10})");
@@ -176,7 +176,7 @@ TEST(SweepFile, RoundedValuesStayWithinTheirBounds) {
   EXPECT_EQ(to_json(plan.space.values({0.9999})), R"({"x":96})");
 }
 
-TEST(SweepFile, SuspiciousRanges) {
+TEST(SweepFile, SuspiciousRangesAreReported) {
   EXPECT_THAT(read(kFile).warnings, ElementsAre());
   EXPECT_THAT(read(with("  x: {distribution: log_uniform, min: 0.0001, max: 0.1}")).warnings,
               ElementsAre(HasSubstr("log_uniform_values")));
@@ -189,7 +189,7 @@ TEST(SweepFile, SuspiciousRanges) {
               HasSubstr("no multiple of q (1)"));
 }
 
-TEST(SweepFile, RefusesDistributionsThatCannotBeComputed) {
+TEST(SweepFile, RejectsDistributionsThatCannotBeComputed) {
   EXPECT_THAT(error_of(with("  x: {distribution: beta, a: 2, b: 1e308}")),
               HasSubstr("parameter x: a and b must be <= 1e+09, got 2 and 1e+308"));
   for (std::string distribution :
@@ -199,7 +199,7 @@ TEST(SweepFile, RefusesDistributionsThatCannotBeComputed) {
   }
 }
 
-TEST(SweepFile, MistakesInConditions) {
+TEST(SweepFile, InvalidConditionsAreRejected) {
   EXPECT_THAT(error_of(with("  x: {value: 1, when: {optimiser: sgd}}")),
               HasSubstr("did you mean optimizer?"));
   EXPECT_THAT(error_of(with("  x: {value: 1, when: {optimizer: SGD}}")),

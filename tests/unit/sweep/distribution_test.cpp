@@ -23,7 +23,7 @@ double mean_of(const Distribution& of) {
   return sum / kPoints;
 }
 
-TEST(Distribution, MeansAreThoseOfTheTextbook) {
+TEST(Distribution, MeansMatchTheFormulas) {
   Distribution of;
   of.kind = Kind::uniform, of.low = 2, of.high = 6;
   EXPECT_NEAR(mean_of(of), 4, 1e-3);
@@ -41,7 +41,7 @@ TEST(Distribution, MeansAreThoseOfTheTextbook) {
   EXPECT_NEAR(mean_of(of), 2.5, 1e-3);
 }
 
-TEST(Distribution, ProbabilitiesCountWhenDrawn) {
+TEST(Distribution, SamplingFollowsTheProbabilities) {
   Distribution of;
   of.kind = Kind::categorical;
   of.values = {std::string("a"), std::string("b"), std::string("c")};
@@ -54,7 +54,7 @@ TEST(Distribution, ProbabilitiesCountWhenDrawn) {
   EXPECT_EQ(std::get<std::string>(of.value(of.settle(0.5, false))), "b");
 }
 
-TEST(Distribution, RoundedValuesReadAsPeopleWroteThem) {
+TEST(Distribution, RoundedValuesHaveShortDecimalForms) {
   Distribution of;
   of.kind = Kind::uniform, of.low = 0, of.high = 1, of.q = 0.1;
   EXPECT_EQ(show(of.value(0.3)), "0.3");

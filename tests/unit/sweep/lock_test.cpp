@@ -12,7 +12,7 @@
 namespace troupe::sweep {
 namespace {
 
-// Another thread keeps asking whether the sweep runs, as `troupe sweep status --watch` does.
+// Another thread keeps checking whether the sweep runs, as `troupe sweep status --watch` does.
 class ObservedSweep : public testing::Test {
  protected:
   void SetUp() override {
@@ -43,7 +43,7 @@ TEST_F(ObservedSweep, DoesNotSeemToRun) {
     ASSERT_FALSE(is_driven(directory_));
 }
 
-TEST_F(ObservedSweep, RefusesASecondDriver) {
+TEST_F(ObservedSweep, RejectsASecondDriver) {
   RecordFile lock = lock_sweep(directory_);
   EXPECT_TRUE(is_driven(directory_));
   EXPECT_THROW((void)lock_sweep(directory_), AlreadyExists);

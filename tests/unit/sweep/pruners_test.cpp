@@ -16,11 +16,11 @@ namespace {
 
 struct Event {
   std::uint32_t trial;
-  std::int64_t step;  // 0: it has ended
+  std::int64_t step;  // 0 means that the trial has finished.
   double loss;
 };
 
-// A thousand learning curves of up to 27 steps, seven at a time; some losses are equal, some steps left out.
+// Returns 1,000 learning curves of up to 27 steps, seven at a time, with some equal losses and skipped steps.
 std::vector<Event> curves(std::uint64_t seed) {
   struct Curve {
     std::uint32_t trial;
@@ -52,7 +52,7 @@ std::vector<Event> curves(std::uint64_t seed) {
   return events;
 }
 
-// The decisions of Optuna's pruner; "missing" where it is not installed.
+// Returns the decisions of Optuna's pruner, or "missing" if Optuna is not installed.
 std::string ask_optuna(const std::string& pruner, const std::string& options,
                        const std::vector<Event>& events) {
   auto base = std::filesystem::path(testing::TempDir()) / (pruner + std::to_string(getpid()));
@@ -102,14 +102,14 @@ void compare(Rule& rule, const std::string& pruner, const std::string& options, 
   EXPECT_EQ(ours, theirs);
 }
 
-TEST(Pruners, MedianIsOptunas) { compare(*median_rule({}), "MedianPruner", "{}", 1); }
+TEST(Pruners, MedianMatchesOptuna) { compare(*median_rule({}), "MedianPruner", "{}", 1); }
 
-TEST(Pruners, MedianWithWarmupIsOptunas) {
+TEST(Pruners, MedianWithWarmupMatchesOptuna) {
   compare(*median_rule({.startup = 9, .warmup = 5, .interval = 4, .min = 3}), "MedianPruner",
           R"({"n_startup_trials": 9, "n_warmup_steps": 5, "interval_steps": 4, "n_min_trials": 3})", 2);
 }
 
-TEST(Pruners, HalvingIsOptunas) {
+TEST(Pruners, HalvingMatchesOptuna) {
   compare(*halving_rule({.min = 1, .eta = 3}), "SuccessiveHalvingPruner",
           R"({"min_resource": 1, "reduction_factor": 3})", 3);
   compare(*halving_rule({.min = 2, .eta = 2}), "SuccessiveHalvingPruner",

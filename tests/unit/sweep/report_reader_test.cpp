@@ -28,7 +28,7 @@ Plan reader_plan(const std::string& more = "") {
        {}});
 }
 
-// What is found, as "1: loss=0.5 acc=0.9".
+// Returns the reports in the form "1: loss=0.5 acc=0.9".
 std::vector<std::string> reports(const std::vector<std::string>& pieces, const std::string& results = "",
                                  const std::string& more = "", const Attempt& attempt = {}) {
   std::vector<std::string> out;
@@ -45,7 +45,7 @@ std::vector<std::string> reports(const std::vector<std::string>& pieces, const s
   return out;
 }
 
-TEST(Reports, InLinesAsProgramsPrintThem) {
+TEST(ReportReader, ReadsPrintedLines) {
   EXPECT_THAT(reports({"epoch 1 loss=0.5, acc=0.9\n", "loss = 0.25\n"}),
               ElementsAre("1: loss=0.5 acc=0.9", "2: loss=0.25"));
   EXPECT_THAT(reports({"loss: 0.25 - accuracy: 0.5\n"}), ElementsAre("1: loss=0.25"));
@@ -55,7 +55,7 @@ TEST(Reports, InLinesAsProgramsPrintThem) {
   EXPECT_THAT(reports({"loss=fine\nmyloss=3\n"}), ElementsAre("0: myloss=3"));
 }
 
-TEST(Reports, InTheLogsOfWellKnownLibraries) {
+TEST(ReportReader, ReadsTheLogsOfWellKnownLibraries) {
   EXPECT_THAT(reports({"{'loss': 0.5, 'epoch': 1.0}\n"}), ElementsAre("1: loss=0.5"));
   EXPECT_THAT(reports({"{\"loss\": 0.25, \"epoch\": 2}\n"}), ElementsAre("2: loss=0.25"));
   EXPECT_THAT(reports({"Train Epoch: 1 [0/60000 (0%)]\tLoss: 2.25\n"}), ElementsAre("1: loss=2.25"));
@@ -67,31 +67,31 @@ TEST(Reports, InTheLogsOfWellKnownLibraries) {
   EXPECT_THAT(reports({"Namespace(loss=0.001, n=3)\n"}), ElementsAre());
 }
 
-TEST(Reports, StepsCountFromOne) {
+TEST(ReportReader, StepsCountFromOne) {
   EXPECT_THAT(reports({"epoch=0 loss=3\nepoch=1 loss=2\nepoch=5 loss=1\n"}),
               ElementsAre("1: loss=3", "2: loss=2", "6: loss=1"));
   EXPECT_THAT(reports({"epoch: 3\nacc=1\nloss=3\n", "epoch=3 loss=2\n"}),
               ElementsAre("1: acc=1 loss=3", "3: loss=2"));
 }
 
-TEST(Reports, ABarOfProgressIsOneLine) {
+TEST(ReportReader, AProgressBarIsOneLine) {
   EXPECT_THAT(reports({"10% loss=9\r50% loss=8\r100% loss=7\r\n"}), ElementsAre("1: loss=7"));
 }
 
-TEST(Reports, AsJson) {
+TEST(ReportReader, ReadsJson) {
   EXPECT_THAT(reports({"[tune-metric]: {\"loss\": 0.5, \"epoch\": 2}\n"}), ElementsAre("2: loss=0.5"));
   EXPECT_THAT(reports({}, "{\"loss\": 0.5, \"good\": true, \"_step\": 1}\nno json\n{\"loss\": \"nan\"}"),
               ElementsAre("1: loss=0.5 good=1", "2: loss=nan"));
 }
 
-TEST(Reports, OtherNumbersAreNotTheMetric) {
+TEST(ReportReader, OtherNumbersAreNotTheMetric) {
   for (const char* line :
        {"best loss=0", "Config(loss=0.0, lr=1)", "Arguments(\nloss=0.0,\n)", "train.py --loss=0",
         "config: {'loss': 0}", "loss: 0,25", "loss 3 times", "loss: 10:30"})
     EXPECT_THAT(reports({line + std::string("\nloss=0.5\n")}), ElementsAre("1: loss=0.5")) << line;
 }
 
-TEST(Reports, NumbersInOtherForms) {
+TEST(ReportReader, ReadsOtherNumberFormats) {
   for (const char* line : {"epoch 1 loss 1234.5", "loss:\t1234.5", "loss: 1,234.5", "loss=np.float64(1234.5)",
                            "{'loss': '1234.5'}", "Loss = 1.2345e3."})
     EXPECT_THAT(reports({line}), ElementsAre("1: loss=1234.5")) << line;
@@ -101,7 +101,7 @@ TEST(Reports, NumbersInOtherForms) {
               ElementsAre(testing::HasSubstr("loss=nan")));
 }
 
-TEST(Reports, OtherNumbersAreNotTheStep) {
+TEST(ReportReader, OtherNumbersAreNotTheStep) {
   EXPECT_THAT(reports({"epoch: 10\nloss=3\nloss=2\n"}), ElementsAre("1: loss=3", "2: loss=2"));
   EXPECT_THAT(reports({"step=100\nloss=3\nstep=200\nloss=2\n"}), ElementsAre("1: loss=3", "200: loss=2"));
   EXPECT_THAT(reports({"epoch=1 step=500 loss=3\n"}), ElementsAre("1: loss=3"));
@@ -115,7 +115,7 @@ TEST(Reports, OtherNumbersAreNotTheStep) {
   EXPECT_THAT(reports({}, call, "troupe: {step_key: _step}"), ElementsAre("50: loss=3"));
 }
 
-TEST(Reports, ABarGivesOneForEachEpoch) {
+TEST(ReportReader, AProgressBarGivesOneReportPerEpoch) {
   EXPECT_THAT(
       reports({"\rEpoch 0: 100%|#| 4/4 [loss=9]\n\rValidation: 50%|#|\x1b[A\rEpoch 0: 100%|#| 4/4 [loss=8]",
                "\rEpoch 1: 0%| | 0/4 [loss=8]\rEpoch 1: 100%|#| 4/4 [loss=7]\n"}),
@@ -127,25 +127,25 @@ TEST(Reports, ABarGivesOneForEachEpoch) {
   EXPECT_THAT(reports({"epoch=1 loss=3\r", "\nepoch=2 loss=2\r\n"}), ElementsAre("1: loss=3", "2: loss=2"));
 }
 
-TEST(Reports, LinesOfTheSameEpochShareItsStep) {
+TEST(ReportReader, LinesOfTheSameEpochShareItsStep) {
   EXPECT_THAT(reports({"epoch=1 loss=5\nepoch=1 loss=4\nepoch=2 loss=3\nepoch=1 loss=2\nepoch=3 loss=1"}),
               ElementsAre("1: loss=5", "1: loss=4", "2: loss=3", "2: loss=2", "3: loss=1"));
   EXPECT_THAT(reports({"{'loss': 2, 'epoch': 0.5}\n{'loss': 1, 'epoch': 1.0}"}),
               ElementsAre("1: loss=2", "2: loss=1"));
 }
 
-TEST(Reports, LinesThatArePrintedBesideABar) {
+TEST(ReportReader, ReadsLinesPrintedBesideAProgressBar) {
   EXPECT_THAT(reports({"\r 0%| | 0/2 [00:00<?, ?it/s]epoch=1 loss=2\nepoch=2 loss=1\n"}),
               ElementsAre("1: loss=2", "2: loss=1"));
 }
 
-TEST(Reports, PrintedValuesDoNotReplaceTheLoggedOnesOfOtherTrials) {
+TEST(ReportReader, PrintedValuesDoNotReplaceTheLoggedOnesOfOtherTrials) {
   EXPECT_THAT(reports({"loss=0.01"}, "", "", {.usual_source = Source::logged}), ElementsAre());
   EXPECT_THAT(reports({"Train loss: 0.5"}, "", "", {.usual_source = Source::printed}),
               ElementsAre("1: loss=0.5"));
 }
 
-TEST(Reports, ValidationEventsOutrankTrainingEvents) {
+TEST(ReportReader, ValidationEventsOutrankTrainingEvents) {
   Plan of = reader_plan();
   std::vector<double> found;
   ReportReader reader(of, {.usual_source = Source::tensorboard},
@@ -158,7 +158,7 @@ TEST(Reports, ValidationEventsOutrankTrainingEvents) {
   EXPECT_THAT(found, ElementsAre(0.5, 0.5));
 }
 
-TEST(Reports, TestLinesOutrankTrainingLines) {
+TEST(ReportReader, TestLinesOutrankTrainingLines) {
   Attempt later{.usual_source = Source::printed};
   for (const char* output :
        {"Train Epoch: 1 [0/60 (0%)]\tLoss: 0.1\nTest set: Average loss: 0.5, Accuracy: 9/10",
@@ -168,7 +168,7 @@ TEST(Reports, TestLinesOutrankTrainingLines) {
               ElementsAre("1: loss=2", "1: loss=1"));
 }
 
-TEST(Reports, DifferentKindsOfLinesGetAWarning) {
+TEST(ReportReader, DifferentKindsOfLinesGetAWarning) {
   Plan of = reader_plan();
   std::vector<std::string> notices;
   ReportReader reader(of, {},
@@ -178,7 +178,7 @@ TEST(Reports, DifferentKindsOfLinesGetAWarning) {
   EXPECT_THAT(notices, ElementsAre(testing::EndsWith("\n  batch 1 loss=0.1\n  average loss=0.5")));
 }
 
-TEST(Reports, ASummaryCountsOnlyWithItsFinalValue) {
+TEST(ReportReader, ASummaryCountsOnlyWithItsFinalValue) {
   auto row = [](const char* value, const char* call) {
     return std::string("{\"loss\": ") + value + ", \"_source\": \"wandb." + call + " at a.py:1\"}\n";
   };
@@ -186,14 +186,14 @@ TEST(Reports, ASummaryCountsOnlyWithItsFinalValue) {
   EXPECT_THAT(reports({}, row("0", "summary") + row("0.4", "summary")), ElementsAre("1: loss=0.4"));
 }
 
-TEST(Reports, AMetricWithAnUnusualName) {
+TEST(ReportReader, ReadsAMetricWithAnUnusualName) {
   Plan of = reader_plan();
   of.metric.name = "valid_1's l2";
   EXPECT_EQ(read_text(of, "[1]\ttraining's l2: 0.4\tvalid_1's l2: 0.5").metrics,
             (Metrics{{"valid_1's l2", 0.5}}));
 }
 
-TEST(Reports, AUsersPattern) {
+TEST(ReportReader, AppliesAUsersPattern) {
   EXPECT_THAT(reports({"loss=1\nround 4 scored 0.5\n"}, "",
                       R"(troupe: {metric_pattern: 'round (?<step>\d+) scored (\S+)'})"),
               ElementsAre("4: loss=0.5"));
@@ -201,7 +201,7 @@ TEST(Reports, AUsersPattern) {
   EXPECT_THROW(MetricPattern("(unclosed"), InvalidArgument);
 }
 
-TEST(Reports, PrintedValuesWaitForAnAnnouncedLogger) {
+TEST(ReportReader, PrintedValuesWaitForAnAnnouncedLogger) {
   Plan of = reader_plan();
   for (bool logs : {true, false}) {
     std::vector<Report> found;
@@ -216,7 +216,7 @@ TEST(Reports, PrintedValuesWaitForAnAnnouncedLogger) {
   }
 }
 
-TEST(Reports, ThinningKeepsTheBestAndTheLast) {
+TEST(ReportReader, ThinningKeepsTheBestAndTheLast) {
   std::string output;
   for (int step = 1; step <= 1234; ++step) output += step == 1111 ? "loss=1\n" : "loss=2\n";
   std::vector<std::string> found = reports({output});
@@ -224,7 +224,7 @@ TEST(Reports, ThinningKeepsTheBestAndTheLast) {
   EXPECT_THAT(found, ElementsAre("1100: loss=2", "1111: loss=1", "1200: loss=2", "1234: loss=2"));
 }
 
-TEST(Reports, ALaterAttemptContinuesOrStartsOver) {
+TEST(ReportReader, ALaterAttemptContinuesOrStartsOver) {
   Attempt paused{.progress = {{3, 2}, {3, 2}, true}, .has_files = true};
   EXPECT_THAT(reports({"epoch=3 loss=1"}, "", "", paused), ElementsAre("4: loss=1"));
   EXPECT_THAT(reports({"epoch=0 loss=1"}, "", "", paused), ElementsAre("1: loss=1"));

@@ -20,7 +20,7 @@ void run_reported_sweep(SweepState& state) {
   }
 }
 
-TEST(Report, TellsWhatMatters) {
+TEST(Report, RanksParametersByImportance) {
   Plan plan =
       read_plan({"s",
                  "program: a\nmethod: random\nmetric: {name: loss}\nparameters:\n  x: {min: 0.0, max: 1.0}\n"
@@ -36,7 +36,7 @@ TEST(Report, TellsWhatMatters) {
   EXPECT_LT(parts[2], 0.2);
 }
 
-TEST(Report, TextOfUsersStaysText) {
+TEST(Report, EscapesUserText) {
   std::string directory = testing::TempDir() + "/report-" + std::to_string(::getpid());
   std::filesystem::remove_all(directory);
   begin_sweep(
@@ -48,7 +48,7 @@ TEST(Report, TextOfUsersStaysText) {
 }
 
 // The value 0.5 of "loss" at step 3, as TensorFlow writes it.
-TEST(TensorBoard, RecordsAsItWritesThem) {
+TEST(TensorBoard, RecordsMatchTensorFlow) {
   EXPECT_EQ(tensorboard::crc32c("123456789"), 0xe3069283);
   std::string record = tensorboard::scalar_event(0, 3, "loss", 0.5F);
   ASSERT_EQ(record.size(), 8 + 4 + 26 + 4U);

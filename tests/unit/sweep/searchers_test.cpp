@@ -16,7 +16,7 @@ namespace {
 using Make = std::unique_ptr<Searcher> (*)(std::vector<Dimension>, std::uint64_t);
 
 // All the bits of scipy.stats.qmc.Sobol(50, scramble=False).random(1024), scipy 1.10, times 2^32.
-TEST(Sobol, IsScipys) {
+TEST(Sobol, MatchesScipy) {
   auto searcher = sobol_searcher(50, 1, false);
   std::uint64_t all = 0;
   for (std::uint32_t number = 0; number < 1024; ++number) {
@@ -26,23 +26,23 @@ TEST(Sobol, IsScipys) {
   EXPECT_EQ(all, 0x4ed20197c7689eba);
 }
 
-TEST(Sobol, DependsOnTheNumberAlone) {
+TEST(Sobol, DependsOnlyOnTheSeedAndTheTrialNumber) {
   auto one = sobol_searcher(5, 3), other = sobol_searcher(5, 3), moved = sobol_searcher(5, 4);
   std::vector<Point> points;
   for (std::uint32_t number = 0; number < 64; ++number) points.push_back(*one->suggest(number));
   for (std::uint32_t number = 64; number-- > 0;) EXPECT_EQ(*other->suggest(number), points[number]);
   EXPECT_NE(*moved->suggest(0), points[0]);
-  std::set<int> cells;  // scrambled as evenly as not
+  std::set<int> cells;  // Scrambling keeps the points evenly spread.
   for (const Point& point : points) cells.insert(static_cast<int>(point[4] * 64));
   EXPECT_EQ(cells.size(), 64);
 }
 
-TEST(Sobol, SaysWhatItsLimitIs) {
+TEST(Sobol, ReportsItsLimit) {
   EXPECT_EQ(sobol_searcher(3667, 1)->suggest(1)->size(), 3667);
   EXPECT_THROW(sobol_searcher(3668, 1), std::invalid_argument);
 }
 
-class Learning : public testing::TestWithParam<Make> {};
+class AdaptiveSearcher : public testing::TestWithParam<Make> {};
 
 double distance(const Point& a, const Point& b) {
   double sum = 0;
@@ -50,14 +50,14 @@ double distance(const Point& a, const Point& b) {
   return std::sqrt(sum);
 }
 
-struct Ran {
+struct SearchOutcome {
   std::vector<Point> points;
   double best = std::numeric_limits<double>::infinity();
 };
 
-// So many trials, `at_once` of them together, each the distance from a hidden point.
-Ran search(Searcher& searcher, const Point& hidden, std::uint32_t trials, std::size_t at_once = 1) {
-  Ran ran;
+// Runs the trials, `at_once` at a time. A trial's loss is its distance from the hidden point.
+SearchOutcome search(Searcher& searcher, const Point& hidden, std::uint32_t trials, std::size_t at_once = 1) {
+  SearchOutcome ran;
   std::deque<std::uint32_t> running;
   for (std::uint32_t number = 0; number < trials || !running.empty();) {
     if (number < trials && running.size() < at_once) {
@@ -74,24 +74,24 @@ Ran search(Searcher& searcher, const Point& hidden, std::uint32_t trials, std::s
   return ran;
 }
 
-TEST_P(Learning, ComesCloserThanChance) {
+TEST_P(AdaptiveSearcher, BeatsRandomSearch) {
   const Point hidden{0.2, 0.7, 0.4, 0.9};
   for (std::size_t at_once : {1, 8}) {
-    double learnt = 0, chance = 0;
+    double adaptive = 0, chance = 0;
     for (std::uint64_t seed = 0; seed < 3; ++seed) {
-      learnt += search(*GetParam()(std::vector<Dimension>(4), seed), hidden, 80, at_once).best;
+      adaptive += search(*GetParam()(std::vector<Dimension>(4), seed), hidden, 80, at_once).best;
       chance += search(*random_searcher(4, seed), hidden, 80, at_once).best;
     }
-    EXPECT_LT(learnt, 0.6 * chance) << at_once << " at once";
+    EXPECT_LT(adaptive, 0.6 * chance) << at_once << " at once";
   }
 }
 
-TEST_P(Learning, IsTheSameForTheSameReports) {
+TEST_P(AdaptiveSearcher, IsDeterministicForTheSameReports) {
   const Point hidden{0.3, 0.6};
   auto one = search(*GetParam()(std::vector<Dimension>(2), 7), hidden, 40, 3);
   EXPECT_EQ(search(*GetParam()(std::vector<Dimension>(2), 7), hidden, 40, 3).points, one.points);
   EXPECT_NE(search(*GetParam()(std::vector<Dimension>(2), 8), hidden, 40, 3).points, one.points);
-  // One that is read back from a journal is told, and not asked.
+  // A searcher that is restored from a journal gets the results without being asked for suggestions.
   auto restored = GetParam()(std::vector<Dimension>(2), 7), asked = GetParam()(std::vector<Dimension>(2), 7);
   for (std::uint32_t number = 0; number < 40; ++number) {
     asked->suggest(number);
@@ -103,7 +103,7 @@ TEST_P(Learning, IsTheSameForTheSameReports) {
   EXPECT_EQ(restored->suggest(40), asked->suggest(40));
 }
 
-TEST_P(Learning, StaysInTheCubeWhateverItIsTold) {
+TEST_P(AdaptiveSearcher, StaysInTheUnitCubeForAnyReports) {
   auto searcher = GetParam()({{}, {.choices = 3, .ordered = false}, {.choices = 5}}, 1);
   Random random(1);
   for (std::uint32_t number = 0; number < 120; ++number) {
@@ -111,14 +111,14 @@ TEST_P(Learning, StaysInTheCubeWhateverItIsTold) {
     ASSERT_TRUE(at);
     ASSERT_EQ(at->size(), 3);
     for (double one : *at) ASSERT_TRUE(one >= 0 && one < 1) << one;
-    searcher->began(number, number % 9 == 0 ? Point{0, 0.5, 0.1} : *at);  // chosen by others
+    searcher->began(number, number % 9 == 0 ? Point{0, 0.5, 0.1} : *at);  // Some points are not its own.
     const double losses[] = {std::nan(""), 1e300, -1e300, 0, std::numeric_limits<double>::infinity(), 1};
     searcher->ended(number, losses[random.below(6)]);
-    if (number % 7 == 0) searcher->ended(number, 0.5);  // it went on
+    if (number % 7 == 0) searcher->ended(number, 0.5);  // The trial was resumed.
   }
 }
 
-TEST_P(Learning, FindsTheBestAmongNames) {
+TEST_P(AdaptiveSearcher, FindsTheBestCategoricalValue) {
   int found = 0;
   for (std::uint64_t seed = 0; seed < 5; ++seed) {
     auto searcher = GetParam()({{.choices = 6, .ordered = false}, {.choices = 20}}, seed);
@@ -130,10 +130,10 @@ TEST_P(Learning, FindsTheBestAmongNames) {
       if (number >= 40) found += name == 4 && std::abs(value - 13) < 3;
     }
   }
-  EXPECT_GT(found, 30);  // of 100; by chance 4
+  EXPECT_GT(found, 30);  // Out of 100. Random search finds 4.
 }
 
-INSTANTIATE_TEST_SUITE_P(Searchers, Learning,
+INSTANTIATE_TEST_SUITE_P(Searchers, AdaptiveSearcher,
                          testing::Values(&tpe_searcher, &bayes_searcher, &cma_es_searcher),
                          [](const auto& of) {
                            return std::string(std::array{"Tpe", "Bayes", "CmaEs"}[of.index]);

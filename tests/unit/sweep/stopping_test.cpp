@@ -15,25 +15,25 @@ Steps first(Steps steps, std::size_t count) {
   return steps;
 }
 
-TEST(Bands, AreWhereTheFileSays) {
+TEST(BandRule, BandsAreAtTheConfiguredSteps) {
   EXPECT_EQ(first(band_steps({.min_iter = 3}), 4), (Steps{3, 9, 27, 81}));
   EXPECT_EQ(band_steps({.max_iter = 18, .s = 2}), (Steps{2, 6}));
   EXPECT_EQ(band_steps({.max_iter = 5, .s = 9, .eta = 2}), (Steps{1, 2}));
 }
 
-TEST(Bands, StopWhatIsWorseThanTheBestThird) {
+TEST(BandRule, StopsTrialsBelowTheBestThird) {
   auto rule = bands_rule({.min_iter = 2});
   for (std::uint32_t trial = 0; trial < 5; ++trial) {
     EXPECT_EQ(rule->reported(trial, 1, 100 - trial), Verdict::go_on);
     EXPECT_EQ(rule->reported(trial, 2, 10 - trial), Verdict::go_on);  // each better than all before
   }
-  // 6, 7, 8, 9, 10 and its own: that at 6 / 3 counts.
+  // Among 6, 7, 8, 9, 10 and the trial's own loss, the threshold is the value at index 6 / 3.
   EXPECT_EQ(rule->reported(5, 2, 8.5), Verdict::stop);
   EXPECT_EQ(rule->reported(6, 2, 7), Verdict::go_on);
   EXPECT_EQ(rule->reported(7, 3, std::nan("")), Verdict::stop);
 }
 
-TEST(Bands, ForgiveABadStepUnlessStrict) {
+TEST(BandRule, ToleratesABadStepUnlessStrict) {
   for (bool strict : {false, true}) {
     auto rule = bands_rule({.min_iter = 2, .strict = strict});
     rule->reported(0, 2, 5);
@@ -60,7 +60,7 @@ TEST(Asha, PromotesInTheOrderOfTheTable) {
   EXPECT_EQ(order, "1 2 3 1>r1 4 5 6 6>r1 7 8 8>r1 8>r2 9 ");
 }
 
-TEST(Asha, EndsTrialsAtTheLastStep) {
+TEST(Asha, StopsTrialsAtTheLastStep) {
   auto rule = asha_rule({.min = 1, .max = 2, .eta = 2});
   for (std::uint32_t trial : {0, 1}) {
     rule->begins(trial);
@@ -69,7 +69,7 @@ TEST(Asha, EndsTrialsAtTheLastStep) {
   auto again = rule->next();
   ASSERT_TRUE(again);
   EXPECT_EQ(again->trial, 0);
-  EXPECT_EQ(rule->reported(0, 1, 7), Verdict::go_on);  // from its start again
+  EXPECT_EQ(rule->reported(0, 1, 7), Verdict::go_on);  // It restarts from its first step.
   EXPECT_EQ(rule->reported(0, 2, 7), Verdict::stop);
   EXPECT_FALSE(rule->next());
 }
@@ -93,7 +93,7 @@ TEST(Hyperband, HasTheBracketsOfThePaper) {
   EXPECT_EQ(hyperband_brackets({.max = 81, .eta = 3}), expected);
 }
 
-// Runs all, each with its number as loss; the `failing` end by themselves. Gives the steps that were run.
+// Runs all trials, each with its number as its loss. The `failing` trials exit early. Returns the steps run.
 std::vector<Bracket> run(Rule& rule, std::uint32_t failing) {
   struct Running {
     std::uint32_t trial;
@@ -129,21 +129,21 @@ TEST(Hyperband, RunsEachRungOfEachBracket) {
   EXPECT_EQ(run(*hyperband_rule({.max = 9}), 0), (std::vector<Bracket>{{{9, 1}, {8, 3}, {5, 9}}}));
 }
 
-TEST(Hyperband, GoesOnWithoutTrialsThatFailed) {
+TEST(Hyperband, ContinuesWithoutFailedTrials) {
   EXPECT_EQ(run(*hyperband_rule({.max = 9}), 8), (std::vector<Bracket>{{{9, 1}, {6, 3}, {5, 9}}}));
   EXPECT_EQ(run(*hyperband_rule({.max = 9}), 9), (std::vector<Bracket>{{{9, 1}, {5, 3}, {4, 9}}}));
 }
 
-TEST(Median, StopsTheWorseHalfOnceEnoughHaveEnded) {
+TEST(Median, StopsTheWorseHalfOnceEnoughTrialsHaveFinished) {
   auto rule = median_rule({.startup = 3});
   for (std::uint32_t trial = 0; trial < 3; ++trial) {
     for (int step = 1; step <= 2; ++step) EXPECT_EQ(rule->reported(trial, step, trial), Verdict::go_on);
     rule->ended(trial);
   }
   EXPECT_EQ(rule->reported(3, 1, 1), Verdict::go_on);
-  EXPECT_EQ(rule->reported(3, 2, 7), Verdict::go_on);  // its best counts
+  EXPECT_EQ(rule->reported(3, 2, 7), Verdict::go_on);  // Its best value counts.
   EXPECT_EQ(rule->reported(4, 1, 1.5), Verdict::stop);
-  EXPECT_EQ(rule->reported(5, 9, 1.5), Verdict::go_on);  // none came so far
+  EXPECT_EQ(rule->reported(5, 9, 1.5), Verdict::go_on);  // No other trial got this far.
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Decisions of a sweep, and that a journal brings them back.
+// The decisions of a sweep, and their recovery from the journal.
 #include "actors/sweep/state/sweep_state.h"
 
 #include <gtest/gtest.h>
@@ -20,11 +20,10 @@ Plan plan(const std::string& more) {
        {}});
 }
 
-// Runs trials of 9 steps, several side by side; `kill` says when everything is lost and read back from the
-// journal.
-class Play {
+// Runs concurrent trials of 9 steps. `kill` selects when the state is lost and restored from the journal.
+class SimulatedSweep {
  public:
-  Play(const Plan& plan, std::uint64_t seed, double kill)
+  SimulatedSweep(const Plan& plan, std::uint64_t seed, double kill)
       : plan_(plan), random_(seed), kills_(seed + 1), kill_(kill) {}
 
   std::string run() {
@@ -60,7 +59,7 @@ class Play {
   }
   void write(const Record& record) {
     journal_.push_back(encode_record(record));
-    // Which trial, where, and what became of it; not how often it was tried.
+    // Records the trial, its parameters and its outcome, but not its number of attempts.
     if (record.kind == Record::Kind::start && record.attempt == 1) {
       decisions_ += "start " + std::to_string(record.trial);
       for (double one : record.at) decisions_ += " " + show_number(one);
@@ -76,7 +75,7 @@ class Play {
     write(record);
     state_->apply(record);
   }
-  // The trial that is behind goes on, so that the order of reports is the same whatever was lost.
+  // Advances the trial that is furthest behind, so that the order of reports does not depend on crashes.
   void step() {
     auto next = running_.begin();
     for (auto one = running_.begin(); one != running_.end(); ++one)
@@ -111,18 +110,18 @@ constexpr std::uint64_t kSeeds = 4;  // The test has one thread, and is very slo
 constexpr std::uint64_t kSeeds = 40;
 #endif
 
-class Resumed : public testing::TestWithParam<const char*> {};
+class ResumedSweep : public testing::TestWithParam<const char*> {};
 
-TEST_P(Resumed, ASweepThatWasKilledDecidesAsAnUndisturbedOne) {
+TEST_P(ResumedSweep, DecidesLikeAnUninterruptedSweep) {
   Plan of = plan(GetParam());
-  std::string undisturbed = Play(of, 1, 0).run();
+  std::string undisturbed = SimulatedSweep(of, 1, 0).run();
   EXPECT_NE(undisturbed.find("start 30 "), undisturbed.npos);
   for (std::uint64_t seed = 1; seed <= kSeeds; ++seed)
-    ASSERT_EQ(Play(of, seed, 0.05).run(), undisturbed) << seed;
+    ASSERT_EQ(SimulatedSweep(of, seed, 0.05).run(), undisturbed) << seed;
 }
 
 INSTANTIATE_TEST_SUITE_P(
-    Sweeps, Resumed,
+    Sweeps, ResumedSweep,
     testing::Values(
         "method: random\nrun_cap: 30\n", "method: random\nrun_cap: 30\ntroupe: {searcher: tpe}\n",
         "method: random\nrun_cap: 30\ntroupe: {searcher: cma-es}\n",
@@ -141,7 +140,7 @@ void apply(SweepState& state, Ending ending, const char* note = "") {
   state.apply(end);
 }
 
-TEST(SweepState, TrialsThatAllFailEndIt) {
+TEST(SweepState, StopsWhenAllTrialsFail) {
   Plan of = plan("method: random\n");
   SweepState state(of);
   for (int i = 0; i < 5; ++i) apply(state, Ending::failed);
@@ -149,7 +148,7 @@ TEST(SweepState, TrialsThatAllFailEndIt) {
   EXPECT_TRUE(state.over());
 }
 
-TEST(SweepState, AFailedTrialIsTriedAgainAsAsked) {
+TEST(SweepState, AFailedTrialIsRetriedAsConfigured) {
   Plan of = plan("method: random\nrun_cap: 1\ntroupe: {retries: 2}\n");
   SweepState state(of);
   for (int i = 0; i < 3; ++i) apply(state, Ending::failed);
@@ -159,7 +158,7 @@ TEST(SweepState, AFailedTrialIsTriedAgainAsAsked) {
   EXPECT_EQ(state.trials()[0].status, TrialStatus::failed);
 }
 
-TEST(SweepState, IsOverWhenItsLastTrialHasEndedThoughNobodyAsksForMore) {
+TEST(SweepState, FinishesWithItsLastTrialWithoutAnotherRequest) {
   Plan of = plan("method: random\nrun_cap: 2\n");
   SweepState state(of);
   apply(state, Ending::failed);
@@ -193,7 +192,7 @@ TEST(SweepState, ATrialWithoutItsMetricHasFailed) {
       "the trial finished without reporting loss; for another output format, set troupe.metric_pattern");
 }
 
-TEST(SweepState, ATargetEndsIt) {
+TEST(SweepState, StopsAtTheTarget) {
   Plan of = read_plan({"s",
                        "program: a\nmethod: random\nmetric: {name: acc, goal: maximize, target: "
                        "0.9}\nparameters: {x: [1, 2]}\n",
@@ -210,7 +209,7 @@ TEST(SweepState, ATargetEndsIt) {
   EXPECT_EQ(state.best()->best, 0.95);
 }
 
-TEST(Record, ChangesAreReadAsEarlierJournalsHaveThem) {
+TEST(SweepRecord, ReadsChangesFromEarlierJournals) {
   auto changes = [](const std::string& text) {
     return decode_record(R"({"kind":"plan","time":0,"file":"f","folder":"/","text":"x","changes":)" + text +
                          "}")

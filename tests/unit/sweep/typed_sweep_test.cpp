@@ -12,7 +12,7 @@ Plan typed(std::vector<std::string> parameters) {
   return read_plan({"typed", sweep_file_of({"train.py", std::move(parameters), "loss", "", ""}), "/", {}});
 }
 
-TEST(TypedSweep, FormsOfSeveralTools) {
+TEST(TypedSweep, AcceptsTheSyntaxOfSeveralTools) {
   Plan grid =
       typed({"lr=0.1,0.01", "bs=[16,32]", "x=range(0,10,2)", "--opt=choice(adam,sgd)", "n=3", "name=a b"});
   EXPECT_EQ(grid.searcher, "grid");
@@ -24,7 +24,7 @@ TEST(TypedSweep, FormsOfSeveralTools) {
   EXPECT_EQ(random.metric.name, "loss");
 }
 
-TEST(TypedSweep, MistakesAreNamed) {
+TEST(TypedSweep, ErrorsNameTheProblem) {
   for (const char* wrong :
        {"lr", "=1", "lr=unifrom(1,2)", "lr=1,,2", "lr=uniform(1)", "lr=range(3,1)", "lr=uniform(a,b)"})
     EXPECT_THROW(typed({wrong}), InvalidArgument) << wrong;

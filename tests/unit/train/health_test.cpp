@@ -9,7 +9,7 @@
 namespace troupe::train {
 namespace {
 
-// Each rank's time varies by 3% from stretch to stretch, and is doubled in one stretch of 50.
+// Each rank's time varies by 3% between step ranges, and is doubled in one range of 50.
 std::vector<double> noisy_times(std::mt19937& random, std::size_t ranks) {
   std::vector<double> seconds(ranks);
   for (double& time : seconds)
@@ -27,7 +27,7 @@ TEST(TrainStragglers, ARankThatIsThirtyPercentSlowerIsNamed) {
     for (int stretch = 0; stretch < 120 && !slow; ++stretch) {
       std::vector<double> seconds = noisy_times(random, ranks);
       seconds[culprit] *= 1.3;
-      slow = slowest.look(seconds);
+      slow = slowest.observe(seconds);
     }
     EXPECT_EQ(slow.value_or(Straggler{ranks}).rank, culprit) << "seed " << seed;
   }
@@ -36,7 +36,7 @@ TEST(TrainStragglers, ARankThatIsThirtyPercentSlowerIsNamed) {
 TEST(TrainStragglers, HealthyRanksRaiseNoAlert) {
   std::mt19937 random(1);
   StragglerDetector slowest;
-  for (int step = 0; step < 10'000; ++step) ASSERT_FALSE(slowest.look(noisy_times(random, 8))) << step;
+  for (int step = 0; step < 10'000; ++step) ASSERT_FALSE(slowest.observe(noisy_times(random, 8))) << step;
 }
 
 TEST(TrainInvariants, ACheckpointIsOverdueAfterThreeIntervals) {
@@ -51,7 +51,7 @@ TEST(TrainInvariants, ACheckpointIsOverdueAfterThreeIntervals) {
   EXPECT_NE(describe_overdue_checkpoint(settings, {10, 40, 0, 10}), "");
 }
 
-TEST(TrainInvariants, LongStepsAreNoStall) {
+TEST(TrainInvariants, LongStepsAreNotAStall) {
   EXPECT_NE(describe_stall(1000, 7, 1000, 10), "");
   EXPECT_EQ(describe_stall(1000, 7, 4000, 900), "");
   EXPECT_EQ(describe_stall(0, 7, 1'000'000, 10), "");

@@ -1,4 +1,4 @@
-// The decisions of a training: all pure.
+// The training policies, which are pure functions.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -16,7 +16,7 @@
 namespace troupe::train {
 namespace {
 
-TEST(TrainOrder, EachSampleComesOnceInEachEpoch) {
+TEST(TrainOrder, EachSampleAppearsOncePerEpoch) {
   for (std::uint64_t count : {1, 2, 3, 5, 64, 899, 1000}) {
     auto two = order::samples_between(7, 0, 2 * count, count);
     std::vector<std::uint64_t> all(count);
@@ -31,13 +31,13 @@ TEST(TrainOrder, EachSampleComesOnceInEachEpoch) {
   }
 }
 
-// Stored trainings go on in the order that they began with.
-TEST(TrainOrder, ItStaysAsItIs) {
+// A run that resumes from a checkpoint must continue in its original sample order.
+TEST(TrainOrder, IsStableAcrossReleases) {
   EXPECT_EQ(order::samples_between(1, 0, 8, 899),
             (std::vector<std::uint64_t>{732, 56, 756, 826, 47, 640, 564, 885}));
 }
 
-TEST(TrainTree, AnyNumberOfRanksGetsTheSameBits) {
+TEST(TrainTree, IsBitwiseIdenticalForAnyNumberOfRanks) {
   constexpr std::size_t kWidth = 33;
   std::mt19937 random(1);
   for (std::uint32_t shards : {1U, 2U, 7U, 16U, 24U}) {
@@ -70,8 +70,8 @@ TEST(TrainTree, AnyNumberOfRanksGetsTheSameBits) {
   }
 }
 
-TEST(TrainVote, TheFurthestThatMostAgreeOn) {
-  EXPECT_EQ(choose({{0, 5, true}, {0, 6, true}}), 0U);  // the beginning
+TEST(TrainVote, ChoosesTheLatestStateThatMostRanksAgreeOn) {
+  EXPECT_EQ(choose({{0, 5, true}, {0, 6, true}}), 0U);  // No step has run yet.
   EXPECT_EQ(choose({{0, 5, true}, {9, 1, true}, {8, 2, true}}), 1U);
   EXPECT_EQ(choose({{9, 1, true}, {9, 2, true}, {9, 2, true}}), 1U);
   EXPECT_EQ(choose({{9, 1, true}, {9, 2, true}}), std::nullopt);
@@ -80,17 +80,17 @@ TEST(TrainVote, TheFurthestThatMostAgreeOn) {
   EXPECT_EQ(choose({{9, 1, false}}), std::nullopt);
 }
 
-TEST(TrainStragglers, IsWhoIsSlowAgainAndAgain) {
+TEST(TrainStragglers, OnlyARepeatedlySlowRankIsAStraggler) {
   StragglerDetector slowest;
-  EXPECT_FALSE(slowest.look({9}));
-  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2, 1.1}));
-  EXPECT_FALSE(slowest.look({1, 1.2, 1.1}));  // once not: from the beginning
-  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.look({1, 2.2, 1.1}));
-  EXPECT_EQ(slowest.look({1, 2.2, 1.1}), (Straggler{1, 2.2 / 1.1}));
-  EXPECT_FALSE(slowest.look({3, 1, 1}));  // another one
+  EXPECT_FALSE(slowest.observe({9}));
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.observe({1, 2, 1.1}));
+  EXPECT_FALSE(slowest.observe({1, 1.2, 1.1}));  // One normal time resets the count.
+  for (int i = 0; i < 4; ++i) EXPECT_FALSE(slowest.observe({1, 2.2, 1.1}));
+  EXPECT_EQ(slowest.observe({1, 2.2, 1.1}), (Straggler{1, 2.2 / 1.1}));
+  EXPECT_FALSE(slowest.observe({3, 1, 1}));  // Another rank is slow.
 }
 
-TEST(TrainSchedule, TheRateComesUpAndGoesDown) {
+TEST(TrainSchedule, TheLearningRateWarmsUpAndDecays) {
   Settings settings;
   settings.rate = 1;
   EXPECT_EQ(rate_at(settings, 50, 100), 1);
@@ -112,7 +112,7 @@ Settings with_directory() {
   return settings;
 }
 
-TEST(TrainingLoop, StretchesEndWhereItIsEvaluated) {
+TEST(TrainingLoop, StepRangesEndAtEvaluations) {
   Settings settings;
   settings.epochs = 2;
   settings.batch = 10;
@@ -133,11 +133,11 @@ TEST(TrainingLoop, StretchesEndWhereItIsEvaluated) {
   EXPECT_TRUE(loop.is_over());
 }
 
-TEST(TrainingLoop, CheckpointsAreRarerTheMoreTheyCost) {
+TEST(TrainingLoop, CostlierCheckpointsAreLessFrequent) {
   auto interval = [](TrainingLoop::Time cost, int failures) {
     TrainingLoop loop(with_directory(), 0);
     loop.formed(0, 1000);
-    EXPECT_TRUE(loop.next(0).saves);  // the first at once
+    EXPECT_TRUE(loop.next(0).saves);  // The first checkpoint is saved immediately.
     EXPECT_FALSE(loop.next(1'000'000).saves) << "it is still being written";
     loop.reached(1, cost);
     loop.saved();
@@ -151,7 +151,7 @@ TEST(TrainingLoop, CheckpointsAreRarerTheMoreTheyCost) {
   EXPECT_NEAR(static_cast<double>(interval(1'000, 0)), 84'000, 2'000);  // √(2 · 1 s · 1 h)
 }
 
-TEST(TrainingLoop, FailuresInARowEndItAndStepsBetweenThemDoNot) {
+TEST(TrainingLoop, OnlyConsecutiveFailuresStopTraining) {
   TrainingLoop loop(with_directory(), 0);
   loop.formed(0, 1000);
   for (int round = 0; round < 5; ++round) {

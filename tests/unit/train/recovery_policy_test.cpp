@@ -112,23 +112,23 @@ RankShards shard_holding(std::uint64_t step, std::uint32_t shard, std::uint32_t 
 }
 
 TEST(TrainShards, TheHighestStepWithAllShardsWins) {
-  std::vector<RankShards> holdings = {
+  std::vector<RankShards> rank_shards = {
       shard_holding(8, 0, 2), {}, shard_holding(7, 0, 2), shard_holding(7, 1, 2)};
-  EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(2, 3));
-  EXPECT_THAT(choose_sources(holdings, kTensors, {.min_step = 8}).ranks, IsEmpty());
-  EXPECT_THAT(choose_sources(holdings, kTensors, {.min_lineage = 1}).ranks, IsEmpty());
-  holdings[3].cursor.step = 8;
-  EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(0, 3));
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {}).ranks, ElementsAre(2, 3));
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {.min_step = 8}).ranks, IsEmpty());
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {.min_lineage = 1}).ranks, IsEmpty());
+  rank_shards[3].cursor.step = 8;
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {}).ranks, ElementsAre(0, 3));
 }
 
 TEST(TrainShards, ReplicasOfAShardVote) {
-  std::vector<RankShards> holdings = {shard_holding(5, 0, 2, 1), shard_holding(5, 1, 2, 7),
-                                      shard_holding(5, 0, 2, 2), shard_holding(5, 1, 2, 7)};
-  EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, IsEmpty());
-  EXPECT_TRUE(choose_sources(holdings, kTensors, {}).has_tie);
-  EXPECT_THAT(choose_sources(holdings, kTensors, {.breaks_ties = true}).ranks, ElementsAre(0, 1, 3));
-  holdings.push_back(shard_holding(5, 0, 2, 2));
-  EXPECT_THAT(choose_sources(holdings, kTensors, {}).ranks, ElementsAre(1, 2, 3, 4));
+  std::vector<RankShards> rank_shards = {shard_holding(5, 0, 2, 1), shard_holding(5, 1, 2, 7),
+                                         shard_holding(5, 0, 2, 2), shard_holding(5, 1, 2, 7)};
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {}).ranks, IsEmpty());
+  EXPECT_TRUE(choose_sources(rank_shards, kTensors, {}).has_tie);
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {.breaks_ties = true}).ranks, ElementsAre(0, 1, 3));
+  rank_shards.push_back(shard_holding(5, 0, 2, 2));
+  EXPECT_THAT(choose_sources(rank_shards, kTensors, {}).ranks, ElementsAre(1, 2, 3, 4));
 }
 
 TEST(TrainShards, TransfersReshard) {
@@ -164,7 +164,7 @@ TEST(TrainHangs, AStepTimeoutDoesNotLimitAnEvaluation) {
   EXPECT_FALSE(evaluation.is_hung(600'000));
 }
 
-TEST(TrainSpikes, ALossAroundZeroHasNone) {
+TEST(TrainSpikes, NoiseAroundZeroIsNotASpike) {
   LossHistory around_zero;
   LossHistory positive;
   for (int step = 0; step < 200; ++step) {
@@ -178,7 +178,7 @@ TEST(TrainSpikes, ALossAroundZeroHasNone) {
   EXPECT_TRUE(positive.is_spike(10.1, 5));
 }
 
-TEST(TrainingLoop, CheckpointsComeAtTheirSteps) {
+TEST(TrainingLoop, CheckpointsAreSavedAtTheirSteps) {
   Settings settings;
   settings.steps = 10;
   settings.folder = "run";

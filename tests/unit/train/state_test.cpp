@@ -1,4 +1,4 @@
-// What a step does to the parameters, and what a checkpoint gives back.
+// Optimizer steps, and the saving and restoring of checkpoints.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -29,7 +29,7 @@ float after(int steps, const Settings& settings) {
 }
 
 // Computed by the formulas of the papers, in double precision.
-TEST(TrainState, StepsAreThoseOfThePapers) {
+TEST(TrainState, OptimizerStepsMatchThePapers) {
   Settings settings;
   settings.rate = 0.1;
   settings.decay = 0.01;
@@ -43,13 +43,13 @@ TEST(TrainState, StepsAreThoseOfThePapers) {
   EXPECT_NEAR(after(1, settings), 1.01, 1e-6);
 }
 
-TEST(TrainState, TensorsThatCannotBeTrainedAreRefused) {
+TEST(TrainState, TensorsThatCannotBeTrainedAreRejected) {
   EXPECT_THROW(State({{"p", Tensor::zeros(DType::f64, {2})}}, {}), InvalidArgument);
   EXPECT_THROW(State({{"p", Tensor()}}, {}), InvalidArgument);
   EXPECT_THROW(State({}, {}), InvalidArgument);
 }
 
-TEST(TrainState, TheDigestSeesEachBit) {
+TEST(TrainState, TheDigestDependsOnEveryBit) {
   State state({{"p", Tensor::zeros(DType::f32, {19})}}, {});
   auto numbers = state.parameters()[0].value.span<float>();
   auto digest = [&] { return State::digest(state.parameters()); };
@@ -64,7 +64,7 @@ TEST(TrainState, TheDigestSeesEachBit) {
   EXPECT_EQ(digest(), before);
 }
 
-TEST(TrainChunk, NumbersComeBackAsTheyWereAndTakeLess) {
+TEST(TrainChunk, ValuesRoundTripAndAreCompressed) {
   std::vector<float> numbers(10'000);
   for (std::size_t i = 0; i < numbers.size(); ++i) numbers[i] = 0.02f * std::sin(static_cast<float>(i));
   numbers[7] = -0.0f;
@@ -102,7 +102,7 @@ class TrainCheckpoints : public ::testing::Test {
       : directory_(fs::temp_directory_path() / ("troupe-train-" + std::to_string(::getpid()))) {}
   ~TrainCheckpoints() override { fs::remove_all(directory_); }
 
-  // Two ranks write it.
+  // Two ranks write the checkpoint.
   void save(Checkpoints& all, std::uint64_t step) {
     State state({{"p", Tensor::from(std::vector<float>{static_cast<float>(step)})}}, {});
     state.steps = step;
@@ -112,7 +112,7 @@ class TrainCheckpoints : public ::testing::Test {
       saver.begin(state, rank, 2);
       auto part = saver.take(true);
       ASSERT_TRUE(part && part->problem.empty()) << part->problem;
-      EXPECT_FALSE(saver.take(true));  // told once
+      EXPECT_FALSE(saver.take(true));  // It is reported only once.
       if (rank == 0) manifest.tensors = part->tensors;
       for (const WrittenChunk& chunk : part->chunks)
         manifest.tensors[chunk.tensor].chunks.push_back(chunk.blob);
@@ -130,7 +130,7 @@ class TrainCheckpoints : public ::testing::Test {
   std::string directory_;
 };
 
-TEST_F(TrainCheckpoints, TheNewestThatIsWholeCounts) {
+TEST_F(TrainCheckpoints, TheNewestCompleteCheckpointIsUsed) {
   Checkpoints all(directory_);
   EXPECT_EQ(newest(all), 0U);
   for (std::uint64_t step : {5, 90, 1000}) save(all, step);
@@ -162,11 +162,11 @@ TEST_F(TrainCheckpoints, TheLastThreeAreKept) {
                          [](const auto& one) { return one.is_regular_file(); });
   };
   EXPECT_EQ(all.blobs().list("steps").size(), 3U);
-  EXPECT_EQ(files(),
-            3 * 2 + 1);  // of each its parameter and its manifest; the optimizer's zeros are one chunk
+  // Each checkpoint has a parameter and a manifest. The optimizer's zeros are one shared chunk.
+  EXPECT_EQ(files(), 3 * 2 + 1);
 }
 
-TEST(TrainManifest, OneOfTheFirstVersionOpens) {
+TEST(TrainManifest, Version1CanBeOpened) {
   Manifest old = Manifest::parse(
       R"({"format":"troupe checkpoint 1","step":9,"position":90,"seed":1,"digest":17293822569102704640,"parent":"",)"
       R"("tensors":[{"name":"inner","shape":[64,10],"chunks":["aa","bb"]}]})");

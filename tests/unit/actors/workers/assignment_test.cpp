@@ -1,4 +1,4 @@
-// Who of a crew gets which piece, by transcripts.
+// The assignment of work items to the workers of a pool.
 #include "actors/api/workers/assignment.h"
 
 #include <gtest/gtest.h>
@@ -15,12 +15,12 @@ struct Piece : WorkItem {
   explicit Piece(WorkKind& of) { kind = &of; }
 };
 
-class CrewPlanTest : public testing::Test {
+class AssignmentTest : public testing::Test {
  protected:
-  // One that has come, as any that is asked for.
-  void come(PlanMember& member) {
+  // Requests a worker and lets it join.
+  void join(PlanMember& member) {
     plan.asked();
-    plan.came(member, now);
+    plan.joined(member, now);
   }
   PlanMember* next() {
     auto turn = plan.local_candidate() != nullptr ? plan.next_local(now) : plan.next(now);
@@ -34,10 +34,10 @@ class CrewPlanTest : public testing::Test {
   WorkItem* last = nullptr;
 };
 
-TEST_F(CrewPlanTest, FreeMembersComeFirstAndTheOneThatWasBusyLastBeforeOthers) {
+TEST_F(AssignmentTest, PrefersIdleWorkersAndTheMostRecentlyUsed) {
   PlanMember a, b;
-  come(a);
-  come(b);
+  join(a);
+  join(b);
   Piece first(small), second(small), third(small);
   plan.add(first, now);
   EXPECT_EQ(next(), &b);
@@ -49,9 +49,9 @@ TEST_F(CrewPlanTest, FreeMembersComeFirstAndTheOneThatWasBusyLastBeforeOthers) {
   EXPECT_EQ(next(), &a);
 }
 
-TEST_F(CrewPlanTest, OnlyWhatIsKnownToBeSmallGoesAhead) {
+TEST_F(AssignmentTest, OnlyWorkKnownToBeShortIsSentAhead) {
   PlanMember a;
-  come(a);
+  join(a);
   std::array<Piece, 4> pieces{Piece(small), Piece(small), Piece(unknown), Piece(small)};
   for (Piece& piece : pieces) plan.add(piece, now);
   EXPECT_EQ(next(), &a);
@@ -65,10 +65,10 @@ TEST_F(CrewPlanTest, OnlyWhatIsKnownToBeSmallGoesAhead) {
   EXPECT_EQ(next(), nullptr) << "what comes behind it may wait for long";
 }
 
-TEST_F(CrewPlanTest, TinyPiecesWakeNoOtherMemberUntilThereAreMany) {
+TEST_F(AssignmentTest, TinyWorkItemsWakeNoOtherWorkerUntilThereAreMany) {
   PlanMember a, b;
-  come(a);
-  come(b);
+  join(a);
+  join(b);
   std::vector<Piece> pieces(400, Piece(tiny));
   for (Piece& piece : pieces) plan.add(piece, now);
   int first = 0;
@@ -78,9 +78,9 @@ TEST_F(CrewPlanTest, TinyPiecesWakeNoOtherMemberUntilThereAreMany) {
   EXPECT_EQ(a.pieces, 1);
 }
 
-TEST_F(CrewPlanTest, AMemberHasNoMoreWorkThanALittleAhead) {
+TEST_F(AssignmentTest, WorkSentAheadToAWorkerIsLimited) {
   PlanMember a;
-  come(a);
+  join(a);
   WorkKind half{kMs};
   std::array<Piece, 3> pieces{Piece(half), Piece(half), Piece(half)};
   for (Piece& piece : pieces) plan.add(piece, now);
@@ -89,9 +89,9 @@ TEST_F(CrewPlanTest, AMemberHasNoMoreWorkThanALittleAhead) {
   EXPECT_EQ(next(), nullptr);
 }
 
-TEST_F(CrewPlanTest, APieceThatIsToBeAloneIs) {
+TEST_F(AssignmentTest, AnExclusiveWorkItemRunsAlone) {
   PlanMember a;
-  come(a);
+  join(a);
   Piece alone(small), other(small);
   alone.alone = true;
   plan.add(alone, now);
@@ -102,39 +102,39 @@ TEST_F(CrewPlanTest, APieceThatIsToBeAloneIs) {
   EXPECT_EQ(next(), &a);
 }
 
-TEST_F(CrewPlanTest, AsksForMembersWhileWorkWaitsButNotForManySmallPieces) {
+TEST_F(AssignmentTest, RequestsWorkersForWaitingWorkButNotForManyShortItems) {
   Piece first(unknown), second(unknown), third(unknown);
-  EXPECT_EQ(plan.to_ask(now), 0u);
+  EXPECT_EQ(plan.to_request(now), 0u);
   plan.add(first, now);
-  EXPECT_EQ(plan.to_ask(now), 1u);
+  EXPECT_EQ(plan.to_request(now), 1u);
   plan.asked();
-  EXPECT_EQ(plan.to_ask(now), 0u) << "one is enough for one piece";
+  EXPECT_EQ(plan.to_request(now), 0u) << "one is enough for one piece";
   plan.add(second, now);
   plan.add(third, now);
-  EXPECT_EQ(plan.to_ask(now), 1u);
+  EXPECT_EQ(plan.to_request(now), 1u);
   plan.asked();
-  EXPECT_EQ(plan.to_ask(now), 0u) << "the first have not come yet";
+  EXPECT_EQ(plan.to_request(now), 0u) << "the first have not come yet";
   PlanMember a;
-  plan.came(a, now);
+  plan.joined(a, now);
   EXPECT_EQ(next(), &a);
   unknown.ns = 1'000;
-  EXPECT_EQ(plan.to_ask(now), 0u) << "two pieces of a microsecond are worth no process";
+  EXPECT_EQ(plan.to_request(now), 0u) << "two pieces of a microsecond are worth no process";
 }
 
-TEST_F(CrewPlanTest, MembersThatIdleGo) {
+TEST_F(AssignmentTest, IdleWorkersAreReleased) {
   PlanMember a, b;
-  come(a);
+  join(a);
   now += 100 * kMs;
-  come(b);
-  EXPECT_EQ(plan.to_let_go(now), nullptr);
+  join(b);
+  EXPECT_EQ(plan.to_release(now), nullptr);
   now += 950 * kMs;
-  EXPECT_EQ(plan.to_let_go(now), &a);
+  EXPECT_EQ(plan.to_release(now), &a);
   plan.left(a);
-  EXPECT_EQ(plan.to_let_go(now), nullptr);
+  EXPECT_EQ(plan.to_release(now), nullptr);
   EXPECT_EQ(plan.members(), 1u);
 }
 
-TEST_F(CrewPlanTest, AWaitingFunctionRunsTheNewestThatItHasSubmitted) {
+TEST_F(AssignmentTest, AWaitingFunctionRunsItsNewestChild) {
   Piece first(unknown), second(unknown), inner(unknown);
   plan.add(first, now);
   plan.add(second, now);
@@ -152,9 +152,9 @@ TEST_F(CrewPlanTest, AWaitingFunctionRunsTheNewestThatItHasSubmitted) {
   EXPECT_EQ(next(), nullptr);
 }
 
-TEST_F(CrewPlanTest, OneQuickCallDoesNotMakeAFunctionSmall) {
+TEST_F(AssignmentTest, OneQuickCallDoesNotMarkAFunctionAsShort) {
   PlanMember a;
-  come(a);
+  join(a);
   Piece trial(unknown), first(unknown), second(unknown);
   plan.add(trial, now);
   ASSERT_EQ(next(), &a);
@@ -163,11 +163,11 @@ TEST_F(CrewPlanTest, OneQuickCallDoesNotMakeAFunctionSmall) {
   plan.add(second, now);
   EXPECT_EQ(next(), &a);
   EXPECT_EQ(next(), nullptr) << "it may wait for long";
-  EXPECT_EQ(plan.to_ask(now), 0u);
-  EXPECT_EQ(plan.to_ask(now + 25 * kMs), 1u) << "the first takes longer than was thought";
+  EXPECT_EQ(plan.to_request(now), 0u);
+  EXPECT_EQ(plan.to_request(now + 25 * kMs), 1u) << "the first takes longer than was thought";
 }
 
-TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
+TEST_F(AssignmentTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
   AssignmentRules rules;
   rules.timeout = 10 * kMs;
   Assignment nested(rules);
@@ -177,29 +177,29 @@ TEST_F(CrewPlanTest, ANestedFunctionRequestsAnotherWorkerOnlyAfterTheDelay) {
   nested.add(second, now);
   EXPECT_EQ(nested.next_local(now).item, &second);
   EXPECT_EQ(nested.local_candidate(), nullptr);
-  EXPECT_EQ(nested.to_ask(now + 9 * kMs), 0u);
-  EXPECT_EQ(nested.to_ask(now + 10 * kMs), 1u);
+  EXPECT_EQ(nested.to_request(now + 9 * kMs), 0u);
+  EXPECT_EQ(nested.to_request(now + 10 * kMs), 1u);
 }
 
-TEST_F(CrewPlanTest, APoolHasAsManyAsItWasMadeWith) {
+TEST_F(AssignmentTest, AFixedPoolKeepsItsSize) {
   AssignmentRules rules;
   rules.max = 3;
   rules.fixed = true;
   Assignment pool(rules);
-  EXPECT_EQ(pool.to_ask(now), 3u);
+  EXPECT_EQ(pool.to_request(now), 3u);
   PlanMember a;
   pool.asked();
-  pool.came(a, now);
-  EXPECT_EQ(pool.to_ask(now), 2u);
+  pool.joined(a, now);
+  EXPECT_EQ(pool.to_request(now), 2u);
   now += 10'000 * kMs;
-  EXPECT_EQ(pool.to_let_go(now), nullptr);
+  EXPECT_EQ(pool.to_release(now), nullptr);
   pool.left(a);
-  EXPECT_EQ(pool.to_ask(now), 3u);
+  EXPECT_EQ(pool.to_request(now), 3u);
 }
 
-TEST_F(CrewPlanTest, OneThatTakesLongIsSoonBelievedToDoSo) {
+TEST_F(AssignmentTest, TheDurationEstimateQuicklyFollowsSlowCalls) {
   PlanMember a;
-  come(a);
+  join(a);
   Piece piece(small);
   for (int i = 0; i < 3; ++i) {
     plan.add(piece, now);

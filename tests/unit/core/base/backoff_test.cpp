@@ -5,7 +5,7 @@
 namespace troupe {
 namespace {
 
-TEST(Backoff, DoublesUpToItsMaximumAndStartsAgain) {
+TEST(Backoff, DoublesUpToItsMaximumAndResets) {
   Backoff backoff(3, 20);
   for (int expected : {3, 6, 12, 20, 20}) EXPECT_EQ(backoff.next(), expected);
   backoff.reset();

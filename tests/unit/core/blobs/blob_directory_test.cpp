@@ -48,7 +48,7 @@ TEST_F(BlobDirectoryTest, AnUnreadableBlobIsNotReportedAsMissing) {
   EXPECT_NE(error.message.find("cannot read " + blobs_.path_of(blob)), std::string::npos) << error.message;
 }
 
-TEST_F(BlobDirectoryTest, WhatKilledWritersLeftGoesAfterADay) {
+TEST_F(BlobDirectoryTest, LeftoversOfKilledWritersAreRemovedAfterADay) {
   auto writer = blobs_.write();
   ASSERT_TRUE(writer);
   fs::path partial = fs::directory_iterator(place_ + "/new")->path();
@@ -64,7 +64,7 @@ TEST_F(BlobDirectoryTest, WhatKilledWritersLeftGoesAfterADay) {
   EXPECT_TRUE(fs::exists(of_user));
 }
 
-TEST_F(BlobDirectoryTest, ANameIsRefusedWhoseBlobsWereRemoved) {
+TEST_F(BlobDirectoryTest, ANameWhoseBlobsWereRemovedIsRejected) {
   std::string first = *blobs_.add("first"), second = *blobs_.add("second");
   ASSERT_TRUE(blobs_.bind("a", first, std::nullopt, {second}));
   ASSERT_TRUE(blobs_.unbind("a"));
@@ -76,7 +76,7 @@ TEST_F(BlobDirectoryTest, ANameIsRefusedWhoseBlobsWereRemoved) {
   EXPECT_TRUE(blobs_.bind("b", first));
 }
 
-TEST_F(BlobDirectoryTest, WhatIsExpectedStaysWhenItComes) {
+TEST_F(BlobDirectoryTest, ABlobThatIsBoundInAdvanceIsNotCollected) {
   std::string blob = *blobs_.add("it");
   ASSERT_TRUE(blobs_.collect({blob}));
   ASSERT_TRUE(blobs_.bind_ahead("a", {blob}));

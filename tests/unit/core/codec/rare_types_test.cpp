@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-// Here encode() takes cereal's functions; ours are asked for by their template arguments.
+// Here encode() selects cereal's functions. Explicit template arguments select Troupe's.
 template <class T>
 void expect_cereals_bytes(const T& value) {
   void (*save)(OutArchive&, const T&) = cereal::save<OutArchive, T>;
@@ -32,8 +32,8 @@ void expect_cereals_bytes(const T& value) {
   EXPECT_TRUE(std::ranges::equal(again.bytes(), theirs.bytes())) << typeid(T).name();
 }
 
-// Journals have them, and so has a file of the same program that includes cereal's headers.
-TEST(RareTypes, HaveTheBytesThatCerealGivesThem) {
+// Cereal's encoding is used by existing journals, and by source files that include cereal's headers.
+TEST(RareTypes, AreEncodedLikeCerealEncodesThem) {
   expect_cereals_bytes(std::complex<float>(1, -2));
   expect_cereals_bytes(std::list<std::string>{"a", "", "bc"});
   expect_cereals_bytes(std::forward_list<int>{3, 1, 2});

@@ -1,4 +1,4 @@
-// Encodings as text.
+// Textual descriptions of encodings.
 #include "core/codec/structure.h"
 
 #include <gtest/gtest.h>
@@ -10,7 +10,7 @@
 #include <set>
 #include <string>
 
-// Not without a name: the fields of a type are counted by conversions that nobody defines.
+// The namespace needs a name, because a type's fields are counted with conversions that are never defined.
 namespace troupe::structure_test {
 
 struct Point {
@@ -34,7 +34,7 @@ struct Versioned {
 };
 enum class Colour : std::uint8_t { red };
 
-TEST(Structure, TellsWhatDiffers) {
+TEST(TypeStructure, DescribesTheDifference) {
   EXPECT_EQ((Structure::of<int, std::string, bool>()), "int32, text, bool");
   EXPECT_EQ(Structure::of<>(), "");
   EXPECT_EQ(Structure::of<Colour>(), "uint8");

@@ -8,7 +8,7 @@
 namespace troupe::test {
 namespace {
 
-// Whoever posts first is served first, be it the loop's own thread or another.
+// The order holds whether the loop's own thread or another thread posts the work.
 TEST(ControlLoop, WorkRunsInTheOrderPosted) {
   ControlLoop loop;
   std::vector<int> order;

@@ -1,4 +1,4 @@
-// A client of HTTP that sends exactly what it is told to. For tests.
+// An HTTP client for tests that sends exactly the given bytes.
 #pragma once
 
 #include <string>
@@ -15,9 +15,9 @@ class RawClient {
 
   void send(std::string_view bytes) const;
   void end_sending() const;
-  // Reads until the server has sent `mark`, or closes. What was read comes back, and is gone.
+  // Reads until the server sends `mark` or closes the connection. Consumes and returns the bytes.
   std::string read_until(std::string_view mark);
-  // One whole answer with a length.
+  // Reads one complete response that has a Content-Length.
   std::string read_answer();
   std::string read_all() { return read_until({}); }
 

@@ -18,7 +18,7 @@ using ::testing::EndsWith;
 using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
-// Says what it was asked.
+// Responds with a description of the request.
 void echo(const HttpRequest& request, HttpReply reply) {
   std::string text(request.method());
   ((text += ' ') += request.path()) += '?';
@@ -37,7 +37,7 @@ std::string post(const std::string& body, const std::string& fields = "") {
          fields + "\r\n" + body;
 }
 
-TEST(Http, AnswersOneRequestAfterTheOther) {
+TEST(HttpServer, ServesConsecutiveRequests) {
   auto server = serve(echo);
   RawClient client(server->port());
   for (const char* body : {"one", "", "three"}) {
@@ -48,7 +48,7 @@ TEST(Http, AnswersOneRequestAfterTheOther) {
   }
 }
 
-TEST(Http, AcceptsAbsoluteTargetsAndKeywordsInAnyCase) {
+TEST(HttpServer, AcceptsAbsoluteTargetsAndKeywordsInAnyCase) {
   auto server = serve(echo, {.key = "secret"});
   RawClient client(server->port());
   client.send("GET HTTP://host:80/a?b HTTP/1.1\r\nAuthorization: bearer secret\r\n\r\n");
@@ -59,7 +59,7 @@ TEST(Http, AcceptsAbsoluteTargetsAndKeywordsInAnyCase) {
   EXPECT_THAT(client.read_answer(), StartsWith("HTTP/1.1 100 "));
 }
 
-TEST(Http, AddedHeadersBelongToOneResponse) {
+TEST(HttpServer, AddedHeadersBelongToOneResponse) {
   auto server = serve([](const HttpRequest& request, HttpReply reply) {
     for (const auto& [name, value] : request.headers()) reply.add_header(name, value);
     reply.send(200, std::string(2000, 'x'));
@@ -72,7 +72,7 @@ TEST(Http, AddedHeadersBelongToOneResponse) {
   EXPECT_THAT(client.read_answer(), ::testing::Not(HasSubstr("Encoding")));
 }
 
-TEST(Http, RequestsMayComeAllAtOnceOrByteByByte) {
+TEST(HttpServer, RequestsMayArriveAtOnceOrByteByByte) {
   auto server = serve(echo);
   RawClient client(server->port());
   client.send(post("one") + post("two") + "GET / HTTP/1.1\r\n\r\n");
@@ -83,7 +83,7 @@ TEST(Http, RequestsMayComeAllAtOnceOrByteByByte) {
   EXPECT_THAT(client.read_answer(), EndsWith("slow"));
 }
 
-TEST(Http, BodiesComeInChunksAndCompressed) {
+TEST(HttpServer, AcceptsChunkedAndCompressedBodies) {
   auto server = serve(echo);
   RawClient client(server->port());
   client.send("POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n4;x=y\r\ndefg\r\n0\r\n\r\n");
@@ -97,7 +97,7 @@ TEST(Http, BodiesComeInChunksAndCompressed) {
   }
 }
 
-TEST(Http, LongAnswersAreCompressedForThoseWhoWantThat) {
+TEST(HttpServer, CompressesLongResponsesOnRequest) {
   auto server = serve([](const HttpRequest&, HttpReply reply) { reply.send(200, std::string(10'000, 'y')); });
   RawClient client(server->port());
   client.send("GET / HTTP/1.1\r\nAccept-Encoding: br, gzip\r\n\r\n");
@@ -110,7 +110,7 @@ TEST(Http, LongAnswersAreCompressedForThoseWhoWantThat) {
   EXPECT_THAT(client.read_answer(), EndsWith("yyyy"));
 }
 
-TEST(Http, ManyLongAnswersToRequestsThatCameTogetherAllArrive) {
+TEST(HttpServer, SendsAllLongResponsesToPipelinedRequests) {
   auto server =
       serve([](const HttpRequest&, HttpReply reply) { reply.send(200, std::string(300'000, 'x')); });
   RawClient client(server->port());
@@ -120,7 +120,7 @@ TEST(Http, ManyLongAnswersToRequestsThatCameTogetherAllArrive) {
   for (int i = 0; i < 20; ++i) EXPECT_GT(client.read_answer().size(), 300'000U) << i;
 }
 
-TEST(Http, RefusesWhatIsNoRequest) {
+TEST(HttpServer, RejectsMalformedRequests) {
   HttpOptions options;
   options.limits = {4096, 10'000};
   auto server = serve(echo, options);
@@ -142,7 +142,7 @@ TEST(Http, RefusesWhatIsNoRequest) {
   for (const auto& [request, status] : cases) {
     RawClient client(server->port());
     client.send(request);
-    std::string answer = client.read_all();  // it closes, as where the next request begins is not known
+    std::string answer = client.read_all();  // The server cannot find the next request, so it closes.
     EXPECT_THAT(answer, StartsWith("HTTP/1.1 " + std::string(status))) << request.substr(0, 100);
     EXPECT_THAT(answer, HasSubstr("{\"error\":\""));
   }
@@ -151,7 +151,7 @@ TEST(Http, RefusesWhatIsNoRequest) {
   EXPECT_THAT(client.read_answer(), EndsWith("fine"));
 }
 
-TEST(Http, TellsTheClientToGoOn) {
+TEST(HttpServer, Sends100Continue) {
   auto server = serve(echo);
   RawClient client(server->port());
   client.send("POST / HTTP/1.1\r\nContent-Length: 3\r\nExpect: 100-continue\r\n\r\n");
@@ -160,7 +160,7 @@ TEST(Http, TellsTheClientToGoOn) {
   EXPECT_THAT(client.read_answer(), EndsWith("abc"));
 }
 
-TEST(Http, ConnectionsEndAsTheClientWishes) {
+TEST(HttpServer, HonorsTheConnectionHeader) {
   auto server = serve(echo);
   for (const char* request : {"GET / HTTP/1.0\r\n\r\n", "GET / HTTP/1.1\r\nConnection: close\r\n\r\n"}) {
     RawClient client(server->port());
@@ -168,7 +168,7 @@ TEST(Http, ConnectionsEndAsTheClientWishes) {
     EXPECT_THAT(client.read_all(), HasSubstr("\r\nConnection: close\r\n"));
   }
   RawClient client(server->port());
-  for (int i = 0; i < 2; ++i) {  // as ab does it
+  for (int i = 0; i < 2; ++i) {  // ApacheBench sends such requests.
     client.send("GET / HTTP/1.0\r\nConnection: Keep-Alive\r\n\r\n");
     EXPECT_THAT(client.read_answer(), HasSubstr("\r\nConnection: keep-alive\r\n"));
   }
@@ -178,7 +178,7 @@ TEST(Http, ConnectionsEndAsTheClientWishes) {
   EXPECT_THAT(half.read_all(), EndsWith("half"));
 }
 
-TEST(Http, AnswersMayComeLaterAndFromOtherThreads) {
+TEST(HttpServer, ResponsesMayBeSentLaterAndFromOtherThreads) {
   std::vector<std::jthread> threads;
   auto server = serve([&](const HttpRequest& request, HttpReply reply) {
     threads.emplace_back([&request, reply = std::move(reply)]() mutable {
@@ -192,14 +192,14 @@ TEST(Http, AnswersMayComeLaterAndFromOtherThreads) {
   EXPECT_THAT(client.read_answer(), EndsWith("two"));
 }
 
-TEST(Http, ARequestThatNobodyAnswersFails) {
+TEST(HttpServer, ARequestWithoutAResponseFails) {
   auto server = serve([](const HttpRequest&, const HttpReply&) {});
   RawClient client(server->port());
   client.send("GET / HTTP/1.1\r\n\r\n");
   EXPECT_THAT(client.read_answer(), StartsWith("HTTP/1.1 500 "));
 }
 
-TEST(Http, StreamsAndHoldsBackWhoeverWrites) {
+TEST(HttpServer, StreamsWithBackpressure) {
   constexpr int kParts = 300;
   std::atomic<int> written{0};
   std::jthread writer;
@@ -218,7 +218,7 @@ TEST(Http, StreamsAndHoldsBackWhoeverWrites) {
   EXPECT_EQ(std::count(all.begin(), all.end(), 'z'), kParts * 100'000);
 }
 
-TEST(Http, WritersHearThatTheClientHasGone) {
+TEST(HttpServer, WritersAreNotifiedOfADisconnect) {
   std::promise<bool> went_on;
   std::jthread writer;
   auto server = serve([&](const HttpRequest&, HttpReply reply) {
@@ -235,7 +235,7 @@ TEST(Http, WritersHearThatTheClientHasGone) {
   EXPECT_FALSE(went_on.get_future().get());
 }
 
-TEST(Http, AnAnswerAfterTheServersEndKeepsNothingAlive) {
+TEST(HttpServer, AResponseAfterShutdownKeepsNothingAlive) {
   for (bool is_in_burst : {false, true}) {
     auto held = std::make_shared<int>();
     std::weak_ptr<int> handler_state = held;
@@ -259,7 +259,7 @@ TEST(Http, AnAnswerAfterTheServersEndKeepsNothingAlive) {
   }
 }
 
-TEST(Http, AsksForItsKey) {
+TEST(HttpServer, RequiresItsKey) {
   HttpOptions options;
   options.key = "secret";
   auto server = serve(echo, options);
@@ -273,7 +273,7 @@ TEST(Http, AsksForItsKey) {
   EXPECT_THAT(client.read_answer(), StartsWith("HTTP/1.1 200 "));
 }
 
-TEST(Http, SlowClientsAreEndedAndFastOnesAreNot) {
+TEST(HttpServer, OnlySlowClientsTimeOut) {
   HttpOptions options;
   options.patience = 1s;
   options.idle = 1s;
@@ -284,7 +284,7 @@ TEST(Http, SlowClientsAreEndedAndFastOnesAreNot) {
   EXPECT_EQ(idle.read_all(), "");
 }
 
-TEST(Http, MoreClientsThanAllowedAreTurnedAway) {
+TEST(HttpServer, RejectsClientsAboveTheLimit) {
   HttpOptions options;
   options.connections = 1;
   auto server = serve(echo, options);
@@ -295,7 +295,7 @@ TEST(Http, MoreClientsThanAllowedAreTurnedAway) {
   EXPECT_THAT(second.read_all(), StartsWith("HTTP/1.1 503 "));
 }
 
-TEST(Http, DrainingAnswersWhatHasCome) {
+TEST(HttpServer, DrainingCompletesReceivedRequests) {
   std::promise<void> begun;
   std::vector<HttpReply> kept;
   auto server = serve([&](const HttpRequest&, HttpReply reply) {
@@ -311,7 +311,7 @@ TEST(Http, DrainingAnswersWhatHasCome) {
   EXPECT_THAT(busy.read_all(), EndsWith("last"));
 }
 
-TEST(Http, APortThatIsTakenIsSaid) {
+TEST(HttpServer, ReportsAPortThatIsInUse) {
   auto server = serve(echo);
   auto second = HttpServer::start({.port = server->port()}, echo);
   ASSERT_FALSE(second);

@@ -1,4 +1,4 @@
-// The limits of containers and services, as their kernels show them. The folders stand for a machine's own.
+// The cgroup limits of containers and services. Temporary directories replace /proc and /sys.
 #include "core/os/cgroup_limits.h"
 
 #include <gtest/gtest.h>
@@ -9,18 +9,18 @@
 namespace troupe {
 namespace {
 
-class ControlGroupTest : public ::testing::Test {
+class CgroupLimitsTest : public ::testing::Test {
  protected:
-  ControlGroupTest() {
+  CgroupLimitsTest() {
     root = ::testing::TempDir() + "control-group-XXXXXX";
     if (::mkdtemp(root.data()) == nullptr) throw std::runtime_error("no temporary folder");
   }
-  ~ControlGroupTest() override { std::filesystem::remove_all(root); }
+  ~CgroupLimitsTest() override { std::filesystem::remove_all(root); }
   void file(const std::string& path, const std::string& text) const {
     std::filesystem::create_directories(std::filesystem::path(root + path).parent_path());
     std::ofstream(root + path) << text;
   }
-  // Of version 2, seen by a process in `group`.
+  // Sets up cgroup v2 as a process in `group` sees it.
   void unified(const std::string& group, const std::string& mount_begins = "/") const {
     file("/proc/self/cgroup", "0::" + group + "\n");
     file("/proc/self/mountinfo", "30 23 0:26 " + mount_begins +
@@ -34,12 +34,12 @@ class ControlGroupTest : public ::testing::Test {
   std::string root;
 };
 
-TEST_F(ControlGroupTest, AMachineWithoutAnyHasNoLimits) {
+TEST_F(CgroupLimitsTest, AMachineWithoutCgroupsHasNoLimits) {
   EXPECT_EQ(ControlGroups(root).cpus(), std::nullopt);
   EXPECT_TRUE(ControlGroups(root).memory().empty());
 }
 
-TEST_F(ControlGroupTest, AServiceHasItsOwnLimitsAndThoseAbove) {
+TEST_F(CgroupLimitsTest, AServiceHasItsOwnAndItsAncestorsLimits) {
   unified("/user.slice/batch.service");
   file("/sys/fs/cgroup/user.slice/batch.service/memory.max", "max\n");
   file("/sys/fs/cgroup/user.slice/memory.max", "734003200\n");
@@ -54,8 +54,8 @@ TEST_F(ControlGroupTest, AServiceHasItsOwnLimitsAndThoseAbove) {
   EXPECT_EQ(ControlGroups(root).cpus(), 1.5);
 }
 
-// Its group is the top of all that it sees, whatever its path is called outside.
-TEST_F(ControlGroupTest, AContainerSeesItsLimitsAtTheTop) {
+// A container's cgroup is the root of its mount, whatever its path is on the host.
+TEST_F(CgroupLimitsTest, AContainerSeesItsLimitsAtTheRoot) {
   for (std::string group : {"/", "/../..", "/docker/4f2a"}) {
     unified(group, group == "/docker/4f2a" ? group : "/");
     file("/sys/fs/cgroup/memory.max", "1073741824\n");
@@ -65,13 +65,13 @@ TEST_F(ControlGroupTest, AContainerSeesItsLimitsAtTheTop) {
   }
 }
 
-TEST_F(ControlGroupTest, AGroupBesideTheMountsIsNotBelowIt) {
+TEST_F(CgroupLimitsTest, ASiblingOfTheMountRootIsNotItsDescendant) {
   unified("/batch-2", "/batch");
   file("/sys/fs/cgroup/memory.max", "1073741824\n");
   EXPECT_EQ(limits(), std::vector<std::uint64_t>{1073741824});
 }
 
-TEST_F(ControlGroupTest, Version1HasAFolderForEachController) {
+TEST_F(CgroupLimitsTest, Version1HasADirectoryForEachController) {
   file("/proc/self/cgroup", "9:name=systemd:/\n4:memory:/slurm/job_7\n3:cpu,cpuacct:/slurm/job_7\n0::/\n");
   file("/proc/self/mountinfo",
        "34 32 0:30 / /sys/fs/cgroup/cpu,cpuacct rw - cgroup cgroup rw,cpu,cpuacct\n"

@@ -22,7 +22,7 @@ TEST(ChildProcess, AFailedStartCarriesItsErrno) {
   EXPECT_EQ(ChildProcess::spawn({"/nowhere", {"nowhere"}}).error().error_number, ENOENT);
 }
 
-TEST(ChildProcess, TheDestructorEndsTheWholeGroup) {
+TEST(ChildProcess, TheDestructorKillsTheProcessGroup) {
   auto pipe = open_pipe();
   SpawnOptions options = script("/bin/sleep 600 & echo; wait");
   options.fds = {{pipe->writer.get(), STDOUT_FILENO}};

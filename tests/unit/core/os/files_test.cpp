@@ -38,7 +38,7 @@ TEST_F(Files, FilesWithoutASizeAreReadToTheirEndOrLimit) {
   EXPECT_EQ(read_file("/dev/zero", 1 << 20).error().kind, ErrorKind::invalid_argument);
 }
 
-TEST_F(Files, ErrorsCarryTheirNumber) {
+TEST_F(Files, ErrorsCarryTheirErrno) {
   EXPECT_EQ(read_file(path("missing")).error().kind, ErrorKind::not_found);
   EXPECT_EQ(read_file(path("")).error().error_number, EISDIR);
   EXPECT_EQ(replace_file(path("missing/file"), "").error().error_number, ENOENT);

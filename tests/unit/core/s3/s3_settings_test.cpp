@@ -49,7 +49,7 @@ TEST(S3Profile, ReadsWindowsFilesAndNestedKeys) {
   EXPECT_EQ(machine.profile()->get("max_attempts"), "");
 }
 
-TEST(S3Profile, ErrorsNameThePlaceButQuoteNoLine) {
+TEST(S3Profile, ErrorsNameTheLocationButQuoteNoLine) {
   EXPECT_TRUE(fails_with(Machine{{}, "", "[default]\ns3cret\n"}.profile(), "credentials, line 2"));
   EXPECT_TRUE(fails_with(Machine{{}, "key = s3cret\n"}.profile(), "config, line 1"));
   EXPECT_TRUE(

@@ -14,7 +14,7 @@ Result<Address> parse(const std::string& text, std::map<std::string, std::string
 
 const std::map<std::string, std::string> kKeys = {{"AWS_ACCESS_KEY_ID", "k"}, {"AWS_SECRET_ACCESS_KEY", "s"}};
 
-TEST(S3Address, IsThatOfTheUsualTools) {
+TEST(S3Address, UsesTheStandardAwsVariables) {
   auto variables = kKeys;
   auto found = parse("s3://runs/a/b/", variables);
   ASSERT_TRUE(found);
@@ -30,7 +30,7 @@ TEST(S3Address, IsThatOfTheUsualTools) {
   EXPECT_EQ(found->prefix, "");
 }
 
-TEST(S3Address, SaysWhatIsMissing) {
+TEST(S3Address, ErrorsNameTheMissingPart) {
   for (const char* wrong : {"s3://", "s3:///x", "s3://a b/x", "runs"})
     EXPECT_FALSE(parse(wrong, kKeys)) << wrong;
 }
@@ -81,7 +81,7 @@ TEST(S3Address, QueriesAreEncodedAndInOrder) {
   EXPECT_EQ(encoded("runs/a%2F b", true), "runs/a%252F%20b");
 }
 
-TEST(S3Listing, IsRead) {
+TEST(S3Listing, IsParsed) {
   auto page = parse_page(
       "<?xml version=\"1.0\"?><ListBucketResult xmlns=\"x\"><IsTruncated>true</IsTruncated><Contents>"
       "<Key>a%20b/c%2Bd</Key><LastModified>1970-01-02T00:00:01.000Z</LastModified><Size>12</Size></Contents>"

@@ -28,7 +28,7 @@ TEST(Metrics, CountersOutliveTheirProcessesAndGaugesDoNot) {
   EXPECT_FALSE(table.add({Kind::gauge, "h_count", "", "", 1}));
 }
 
-TEST(Metrics, WhatPrometheusWouldRefuseIsRefusedAndTheirNumberIsBounded) {
+TEST(Metrics, InvalidMetricsAreRejectedAndTheirNumberIsBounded) {
   for (const char* name : {"", "1st", "a-b", "größe"})
     EXPECT_FALSE(find_series(Kind::gauge, name, "")) << name;
   EXPECT_FALSE(find_series(Kind::gauge, "g", "", {{"a", "1"}, {"a", "2"}}));
@@ -40,12 +40,12 @@ TEST(Metrics, WhatPrometheusWouldRefuseIsRefusedAndTheirNumberIsBounded) {
   EXPECT_THAT(own_metrics(), HasSubstr("\ntroupe_series_refused_total 3\n"));
 }
 
-TEST(Metrics, AnyBytesBecomeText) {
+TEST(Metrics, ArbitraryBytesBecomeValidText) {
   EXPECT_EQ(quote_label("a\"\\\n\t€\xc0\x80\xed\xa0\x80"), "\"a\\\"\\\\\\n €" + std::string(5, '?') + '"');
   EXPECT_EQ(quote_label("aä", 2), "\"a?\"");
 }
 
-TEST(Metrics, FewAreChosenAndStandForAll) {
+TEST(Metrics, FewWeightedSamplesRepresentAllEvents) {
   Sampler sampler;
   std::uint32_t chosen = 0, weight = 0;
   for (int i = 0; i < 1'000'000; ++i) {

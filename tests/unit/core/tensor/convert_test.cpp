@@ -1,4 +1,4 @@
-// Tensor::to(): every pair of types beside a plain loop; 16-bit floats beside a search for the nearest one.
+// Compares Tensor::to() with a plain loop, and for 16-bit floats with a search for the nearest value.
 #include <gtest/gtest.h>
 
 #include <cmath>
@@ -14,7 +14,7 @@ namespace {
 template <class T>
 constexpr bool is_exact = !is_short_float<T>;
 
-// All finite numbers of a 16-bit type from 0 up, by their bits; the one after the last stands for infinity.
+// The finite non-negative values of a 16-bit type, indexed by their bits. One more entry represents infinity.
 template <class T>
 std::vector<long double> numbers() {
   std::vector<long double> all;
@@ -28,7 +28,7 @@ std::vector<long double> numbers() {
   return all;
 }
 
-// The bits of the nearest one, of two as near the even one.
+// Returns the bits of the nearest value, with ties to even.
 template <class T>
 std::uint16_t nearest(long double value) {
   static const std::vector<long double> all = numbers<T>();
@@ -51,7 +51,7 @@ void expect_nearest(const std::vector<From>& values) {
         << to_string(dtype_of<From>()) << " " << +values[i] << " to " << to_string(dtype_of<To>());
 }
 
-// Values between two neighbours of the type: in the middle, and as little beside it as From can tell.
+// Uses the midpoints between adjacent values of the type, and the nearest values of From on both sides.
 template <class To, class From>
 std::vector<From> doubtful() {
   std::vector<From> values{0, 1, 3, std::numeric_limits<From>::max(), std::numeric_limits<From>::lowest()};
@@ -74,7 +74,7 @@ std::vector<From> doubtful() {
   return values;
 }
 
-TEST(Convert, SixteenBitFloatsAreTheNearestOnes) {
+TEST(TensorConversion, SixteenBitFloatsRoundToNearest) {
   expect_nearest<bfloat16>(doubtful<bfloat16, float>());
   expect_nearest<bfloat16>(doubtful<bfloat16, double>());
   expect_nearest<bfloat16>(doubtful<bfloat16, std::int32_t>());
@@ -86,7 +86,7 @@ TEST(Convert, SixteenBitFloatsAreTheNearestOnes) {
   expect_nearest<float16>(doubtful<float16, std::uint64_t>());
 }
 
-TEST(Convert, NaNInfinityAndTheSignOfZeroAreKept) {
+TEST(TensorConversion, NaNInfinityAndTheSignOfZeroAreKept) {
   double infinity = std::numeric_limits<double>::infinity();
   Tensor from = Tensor::from(std::vector<double>{std::nan(""), infinity, -infinity, -0.0, 1e300, -1e-300});
   for (DType type : {DType::f16, DType::bf16, DType::f32}) {
@@ -101,8 +101,8 @@ TEST(Convert, NaNInfinityAndTheSignOfZeroAreKept) {
   }
 }
 
-// Small whole numbers are the same in every type, so that a plain loop tells what must come.
-TEST(Convert, EveryTypeToEveryOther) {
+// Small integers are exact in every type, so a plain loop gives the expected values.
+TEST(TensorConversion, ConvertsBetweenAllTypes) {
   for (int a = 0; a < kDTypes; ++a) {
     for (int b = 0; b < kDTypes; ++b) {
       auto from_type = static_cast<DType>(a), to_type = static_cast<DType>(b);
@@ -130,7 +130,7 @@ TEST(Convert, EveryTypeToEveryOther) {
   }
 }
 
-TEST(Convert, ToIntegersAndBooleans) {
+TEST(TensorConversion, ConvertsToIntegersAndBooleans) {
   auto floats = [](std::vector<double> values) { return Tensor::from(std::move(values)); };
   auto list = [](const Tensor& t) {
     auto span = t.span<std::int8_t>();
@@ -147,7 +147,7 @@ TEST(Convert, ToIntegersAndBooleans) {
   EXPECT_EQ(list(boolean), (std::vector<int>{0, 0, 1, 1}));
 }
 
-TEST(Convert, WhatHasTheTypeIsSharedAndWhatIsNotHereRefused) {
+TEST(TensorConversion, TheSameTypeSharesMemoryAndGpuTensorsAreRejected) {
   Tensor tensor = Tensor::zeros(DType::f32, {2, 3}), same = tensor.to(DType::f32);
   EXPECT_EQ(same.data(), tensor.data());
   EXPECT_EQ(Tensor::zeros(DType::f32, {0, 3}).to(DType::bf16).describe(), "bf16 [0, 3] on cpu");

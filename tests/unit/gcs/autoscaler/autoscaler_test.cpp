@@ -20,11 +20,11 @@ FleetRules rules() {
   return rules;
 }
 
-TEST(Autoscaler, GrowsForWhatWaitsAndShrinksToNothing) {
-  Imagined cluster({type_of("small", amounts(4), 10)}, rules());
+TEST(Autoscaler, ScalesUpForPendingWorkAndDownToZero) {
+  SimulatedCluster cluster({type_of("small", amounts(4), 10)}, rules());
   cluster.submit(amounts(2), 5, 10 * kMinute);
   for (int i = 0; i < 60; ++i) cluster.turn(kSecond);
-  // Those on their way are counted: five places of two CPUs need three nodes of four, however often it looks.
+  // Pending nodes count: five bundles of two CPUs need three nodes of four, however often it polls.
   EXPECT_EQ(cluster.launched["small"], 3);
   cluster.turn(kSecond);
   cluster.turn(kSecond);
@@ -36,14 +36,14 @@ TEST(Autoscaler, GrowsForWhatWaitsAndShrinksToNothing) {
   EXPECT_THAT(cluster.faults, IsEmpty());
 }
 
-TEST(Autoscaler, TakesTheCheapestTypesThatDo) {
-  Imagined cluster({type_of("gpu", amounts(16, 4), 10, 50), type_of("large", amounts(32), 10, 9),
-                    type_of("small", amounts(4), 10, 2)},
-                   rules());
+TEST(Autoscaler, ChoosesTheCheapestSufficientTypes) {
+  SimulatedCluster cluster({type_of("gpu", amounts(16, 4), 10, 50), type_of("large", amounts(32), 10, 9),
+                            type_of("small", amounts(4), 10, 2)},
+                           rules());
   cluster.submit(amounts(1, 2), 1, kMinute);
   cluster.submit(amounts(1), 2, kMinute);
   cluster.turn(kSecond);
-  // The GPUs' node has CPUs for the others.
+  // The GPU node has enough CPUs for the other requests.
   EXPECT_EQ(cluster.launched, (std::map<std::string, int>{{"gpu", 1}}));
   cluster.submit(amounts(4), 9, kMinute);
   cluster.turn(kSecond);
@@ -51,10 +51,10 @@ TEST(Autoscaler, TakesTheCheapestTypesThatDo) {
   EXPECT_EQ(cluster.launched["small"], 0);
 }
 
-TEST(Autoscaler, ReplacesANodeThatSomebodyHasDrained) {
+TEST(Autoscaler, ReplacesAManuallyDrainedNode) {
   NodeType type = type_of("small", amounts(4), 1);
   type.min = 1;
-  Imagined cluster({type}, rules());
+  SimulatedCluster cluster({type}, rules());
   for (int i = 0; i < 3; ++i) cluster.turn(kMinute);
   cluster.machines.at("small-1").is_open = false;
   cluster.submit(amounts(4), 1, 60 * kMinute);
@@ -65,26 +65,26 @@ TEST(Autoscaler, ReplacesANodeThatSomebodyHasDrained) {
 
 TEST(Autoscaler, AGangLargerThanABatchGetsItsNodes) {
   Autoscaler scaler({type_of("small", amounts(4), 200)}, rules());
-  FleetSnapshot sight{{}, {{std::vector(150, amounts(4)), Strategy::pack, 1, "gang"}}};
+  FleetSnapshot snapshot{{}, {{std::vector(150, amounts(4)), Strategy::pack, 1, "gang"}}};
   for (std::size_t launches : {100, 50, 0}) {
     Orders out;
-    scaler.decide(sight, kSecond, out);
+    scaler.decide(snapshot, kSecond, out);
     EXPECT_EQ(out.launch.size(), launches);
   }
 }
 
-TEST(Autoscaler, AnEngineThatNeverAnswersLetsAnotherTypeServe) {
+TEST(Autoscaler, AnUnresponsiveProviderFallsBackToAnotherType) {
   Autoscaler scaler({type_of("mute", amounts(4), 1, 1), type_of("dear", amounts(4), 1, 2)}, rules());
-  FleetSnapshot sight{{}, {{{amounts(4)}, Strategy::pack, 1, "work"}}};
+  FleetSnapshot snapshot{{}, {{{amounts(4)}, Strategy::pack, 1, "work"}}};
   Orders out;
-  scaler.decide(sight, kSecond, out);
+  scaler.decide(snapshot, kSecond, out);
   scaler.unsure(1);
-  scaler.decide(sight, 3 * kMinute, out);
+  scaler.decide(snapshot, 3 * kMinute, out);
   EXPECT_EQ(scaler.instances().back()->name, "dear-2");
 }
 
-TEST(Autoscaler, KeepsNodesWhileTheLoadSwings) {
-  Imagined cluster({type_of("small", amounts(4), 20)}, rules());
+TEST(Autoscaler, KeepsNodesWhileTheLoadFluctuates) {
+  SimulatedCluster cluster({type_of("small", amounts(4), 20)}, rules());
   for (int minute = 0; minute < 120; ++minute) {
     if (minute % 4 == 0) cluster.submit(amounts(4), 8, kMinute);
     cluster.turn(kMinute);
@@ -92,8 +92,8 @@ TEST(Autoscaler, KeepsNodesWhileTheLoadSwings) {
   EXPECT_EQ(cluster.launched["small"], 8);
 }
 
-TEST(Autoscaler, ReplacesWhatDoesNotJoinAfterPausesThatGrow) {
-  Imagined cluster({type_of("small", amounts(4), 10)}, rules());
+TEST(Autoscaler, ReplacesNodesThatDoNotJoinWithBackoff) {
+  SimulatedCluster cluster({type_of("small", amounts(4), 10)}, rules());
   cluster.delay = 1000 * kMinute;
   cluster.submit(amounts(4), 1, kMinute);
   cluster.turn(kSecond);
@@ -102,15 +102,15 @@ TEST(Autoscaler, ReplacesWhatDoesNotJoinAfterPausesThatGrow) {
               Contains(HasSubstr("it did not join the cluster within 120 s")));
   for (int i = 0; i < 60; ++i) cluster.turn(kMinute);
   EXPECT_GE(cluster.launched["small"], 8);
-  EXPECT_LE(cluster.launched["small"], 25);  // one in two minutes, and the pauses
+  EXPECT_LE(cluster.launched["small"], 25);  // One per two minutes, with backoff.
   cluster.delay = kSecond;
   for (int i = 0; i < 10; ++i) cluster.turn(kMinute);
   EXPECT_THAT(cluster.waiting, IsEmpty());
   EXPECT_THAT(cluster.scaler.notes(cluster.now), IsEmpty());
 }
 
-TEST(Autoscaler, SaysWhatNoTypeCouldServeAndWhereThereAreNoMore) {
-  Imagined cluster({type_of("small", amounts(4), 1)}, rules());
+TEST(Autoscaler, ReportsInfeasibleRequestsAndExhaustedTypes) {
+  SimulatedCluster cluster({type_of("small", amounts(4), 1)}, rules());
   cluster.submit(amounts(8), 2, kMinute);
   cluster.submit(amounts(3), 3, kMinute);
   cluster.turn(kSecond);
@@ -121,33 +121,33 @@ TEST(Autoscaler, SaysWhatNoTypeCouldServeAndWhereThereAreNoMore) {
   EXPECT_EQ(cluster.launched["small"], 1);
 }
 
-TEST(Autoscaler, AGangComesWholeOrNotAtAll) {
+TEST(Autoscaler, LaunchesAllNodesOfAGangOrNone) {
   Orders out;
   Autoscaler scaler({type_of("small", amounts(4), 3)}, rules());
-  FleetSnapshot sight;
-  sight.wishes.push_back({std::vector(4, amounts(4)), Strategy::pack, 1, "gang a"});
-  scaler.decide(sight, 1, out);
+  FleetSnapshot snapshot;
+  snapshot.wishes.push_back({std::vector(4, amounts(4)), Strategy::pack, 1, "gang a"});
+  scaler.decide(snapshot, 1, out);
   EXPECT_THAT(out.launch, IsEmpty());
-  sight.wishes[0].bundles.pop_back();
-  scaler.decide(sight, 2, out);
+  snapshot.wishes[0].bundles.pop_back();
+  scaler.decide(snapshot, 2, out);
   EXPECT_EQ(out.launch.size(), 3u);
-  sight.wishes[0] = {std::vector(2, amounts(1)), Strategy::strict_spread, 1, "gang b"};
+  snapshot.wishes[0] = {std::vector(2, amounts(1)), Strategy::strict_spread, 1, "gang b"};
   Orders more;
-  scaler.decide(sight, 3, more);
-  EXPECT_THAT(more.launch, IsEmpty());  // those on their way do
+  scaler.decide(snapshot, 3, more);
+  EXPECT_THAT(more.launch, IsEmpty());  // The pending nodes suffice.
 }
 
-TEST(Autoscaler, LeastAreThereInAnyCase) {
+TEST(Autoscaler, AlwaysKeepsTheMinimumNumberOfNodes) {
   NodeType type = type_of("small", amounts(4), 5);
   type.min = 2;
-  Imagined cluster({type}, rules());
+  SimulatedCluster cluster({type}, rules());
   for (int i = 0; i < 60; ++i) cluster.turn(kMinute);
   EXPECT_EQ(cluster.joined(), 2u);
   EXPECT_EQ(cluster.launched["small"], 2);
 }
 
-// What a head that was killed had written down, and what the engine has of it.
-TEST(Autoscaler, GoesOnAfterARestart) {
+// Reconciles the records of a killed head with the provider's list.
+TEST(Autoscaler, ResumesAfterARestart) {
   auto instance = [](std::uint64_t number, InstancePhase phase) {
     return Instance{number, "small", "imagined", "small-" + std::to_string(number), phase, 10, "for work"};
   };
@@ -156,40 +156,40 @@ TEST(Autoscaler, GoesOnAfterARestart) {
                   instance(5, InstancePhase::ending), instance(6, InstancePhase::leaving)});
   Orders out;
   NodeSlots slots(amounts(4));
-  FleetSnapshot sight;
-  sight.nodes.push_back({"small-6", &slots, true, false, true, std::nullopt});
-  scaler.decide(sight, 10'000, out);
-  EXPECT_THAT(out.launch, IsEmpty());  // until the engine has said which of them it has
+  FleetSnapshot snapshot;
+  snapshot.nodes.push_back({"small-6", &slots, true, false, true, std::nullopt});
+  scaler.decide(snapshot, 10'000, out);
+  EXPECT_THAT(out.launch, IsEmpty());  // It waits for the provider's list.
   ASSERT_EQ(out.close.size(), 1u);     // a new head opens all nodes
   scaler.listed("imagined",
                 {{"small-3", Machine::State::running, ""}, {"small-2", Machine::State::running, ""}}, 10'001,
                 out);
-  ASSERT_EQ(out.end.size(), 2u);  // small-5 again, and one that no record names
+  ASSERT_EQ(out.end.size(), 2u);  // small-5 again, and a node without a record.
   EXPECT_EQ(out.end[1].name, "small-2");
-  scaler.decide(sight, 10'002, out);
+  scaler.decide(snapshot, 10'002, out);
   EXPECT_EQ(out.launch, std::vector<std::uint64_t>{4});
   EXPECT_EQ(scaler.instance(3)->phase, InstancePhase::launched);
   EXPECT_EQ(scaler.instance(5)->phase, InstancePhase::gone);
   EXPECT_EQ(scaler.instance(6)->phase, InstancePhase::leaving);
 }
 
-TEST(Autoscaler, ANodeStaysWhileSomebodyHoldsItsObjects) {
+TEST(Autoscaler, ANodeStaysWhileItsObjectsAreReferenced) {
   Autoscaler scaler({type_of("small", amounts(4), 5)}, rules());
   scaler.restore({{1, "small", "imagined", "small-1", InstancePhase::joined, 10, ""}});
   NodeSlots slots(amounts(4));
-  FleetSnapshot sight;
-  sight.nodes.push_back({"small-1", &slots, true, false, true, std::nullopt});
+  FleetSnapshot snapshot;
+  snapshot.nodes.push_back({"small-1", &slots, true, false, true, std::nullopt});
   Orders out;
-  for (Time now = 10; now <= 10 + rules().idle; now += kMinute) scaler.decide(sight, now, out);
+  for (Time now = 10; now <= 10 + rules().idle; now += kMinute) scaler.decide(snapshot, now, out);
   ASSERT_EQ(out.close.size(), 1u);
-  sight.nodes[0].is_open = false;
+  snapshot.nodes[0].is_open = false;
   for (auto held : {std::optional<std::uint64_t>(), std::optional<std::uint64_t>(2)}) {
-    sight.nodes[0].held = held;
-    scaler.decide(sight, 400'000, out);
+    snapshot.nodes[0].held = held;
+    scaler.decide(snapshot, 400'000, out);
     EXPECT_THAT(out.remove, IsEmpty());
   }
-  sight.nodes[0].held = 0;
-  scaler.decide(sight, 400'000, out);
+  snapshot.nodes[0].held = 0;
+  scaler.decide(snapshot, 400'000, out);
   EXPECT_EQ(out.remove, std::vector<std::string>{"small-1"});
 }
 

@@ -14,17 +14,17 @@ using ::testing::IsEmpty;
 
 constexpr Time kOneMinute = 60'000, kStep = kOneMinute, kDay = kOneMinute * 60 * 24, kWork = 10 * kOneMinute;
 
-// Nodes that the work of that moment fills: few by night, and noise that is quicker than the idle time-out.
+// Returns the number of nodes that the load fills: few at night, with noise faster than the idle timeout.
 double wanted_at(Time since, std::mt19937& random) {
   double hour = static_cast<double>(since) / (60.0 * kOneMinute);
   double tide = 500 - 450 * std::cos((hour - 3) / 12 * 3.14159265);
   return tide * std::uniform_real_distribution<>(0.95, 1.05)(random);
 }
 
-// Launches that no policy could avoid which lets go of what was not needed for so long.
-class Min {
+// Counts the launches that are unavoidable for any policy that removes nodes after the idle timeout.
+class LaunchLowerBound {
  public:
-  explicit Min(Time idle) : idle_(idle) {}
+  explicit LaunchLowerBound(Time idle) : idle_(idle) {}
   void see(Time now, std::size_t needed) {
     while (!peaks_.empty() && peaks_.back().second <= needed) peaks_.pop_back();
     peaks_.emplace_back(now, needed);
@@ -41,16 +41,16 @@ class Min {
   std::deque<std::pair<Time, std::size_t>> peaks_;
 };
 
-TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
+TEST(AutoscalerLargeCluster, LaunchesAreNearTheMinimumAndNoBusyNodeIsRemoved) {
   FleetRules rules;
   rules.idle = 20 * kOneMinute;
-  Imagined cluster({type_of("node", amounts(4), 1'000)}, rules);
+  SimulatedCluster cluster({type_of("node", amounts(4), 1'000)}, rules);
   std::mt19937 random(7);
-  Min min(rules.idle);
+  LaunchLowerBound min(rules.idle);
   for (Time since = 0; since < kDay; since += kStep) {
     double nodes = std::min(990.0, wanted_at(since, random));
-    // So many pieces of one CPU and ten minutes in each step keep that many nodes of four CPUs busy. They are
-    // spread over all nodes, so that few of these ever idle.
+    // This many ten-minute, one-CPU work items per step keep `nodes` nodes of four CPUs busy. They are spread
+    // over all nodes, so that few nodes are ever idle.
     cluster.submit(amounts(1), static_cast<std::uint64_t>(4 * nodes * kStep / kWork), kWork);
     cluster.turn(kStep);
     std::size_t busy = 3;
@@ -67,20 +67,21 @@ TEST(Day, LaunchesAreNearTheLeastAndNoNodeIsTakenFromItsWork) {
   EXPECT_LT(cluster.machines.size(), 300u) << "the night has begun";
 }
 
-TEST(Day, FaultsNeverLeaveWorkWaitingWhileATypeCouldServeIt) {
+TEST(AutoscalerLargeCluster, FaultsNeverLeaveWorkWaitingWhileATypeCouldServeIt) {
   for (unsigned seed = 1; seed <= 20; ++seed) {
     FleetRules rules;
     rules.idle = 5 * kOneMinute;
-    Imagined cluster({type_of("cheap", amounts(4), 20, 1), type_of("dear", amounts(8, 2), 10, 9)}, rules);
+    SimulatedCluster cluster({type_of("cheap", amounts(4), 20, 1), type_of("dear", amounts(8, 2), 10, 9)},
+                             rules);
     cluster.random.seed(seed);
-    cluster.luck = {0.2, 0.1, 0.2, 0.2};
+    cluster.fault_rates = {0.2, 0.1, 0.2, 0.2};
     std::map<int, int> late;
     for (int i = 0; i < 600; ++i) {
       if (i % 40 == 0) cluster.submit(amounts(2), cluster.random() % 30, 3 * kOneMinute);
       if (i % 70 == 0) cluster.submit(amounts(1, 1), cluster.random() % 10, 3 * kOneMinute);
       cluster.turn(kStep);
     }
-    cluster.luck = {0.2, 0, 0, 0};
+    cluster.fault_rates = {0.2, 0, 0, 0};
     int more = 0;
     for (; more < 200 && !cluster.waiting.empty(); ++more) cluster.turn(kStep);
     EXPECT_THAT(cluster.waiting, IsEmpty()) << "seed " << seed;

@@ -1,5 +1,5 @@
-// A cluster that is none, for the autoscaler: machines that come after a while or fail, and work that takes
-// places on them. Time is moved by the test; luck has a seed.
+// A simulated cluster for the autoscaler, with machines that join after a delay or fail, and work that
+// reserves resources on them. The test advances the time, and the randomness is seeded.
 #pragma once
 
 #include <algorithm>
@@ -24,19 +24,20 @@ inline NodeType type_of(const std::string& name, Resources each, std::uint32_t m
   return type;
 }
 
-class Imagined {
+class SimulatedCluster {
  public:
-  struct Luck {
-    double refused = 0, slow = 0, ends = 0, dies = 0;  // chances of a launch
+  struct FaultRates {
+    double refused = 0, slow = 0, ends = 0, dies = 0;  // Probabilities per launch.
   };
 
-  Imagined(std::vector<NodeType> types, FleetRules rules) : scaler(types, rules), types_(std::move(types)) {}
+  SimulatedCluster(std::vector<NodeType> types, FleetRules rules)
+      : scaler(types, rules), types_(std::move(types)) {}
 
   void submit(Resources wanted, std::uint64_t count, Time lasts) {
     if (count > 0) waiting.push_back({std::move(wanted), count, lasts});
   }
 
-  // One look of the head, after `passed` milliseconds.
+  // Advances the time by `passed` milliseconds and runs the autoscaler once.
   void turn(Time passed) {
     now += passed;
     for (auto& [name, machine] : machines) advance(machine);
@@ -47,15 +48,16 @@ class Imagined {
     for (const auto& [name, machine] : machines) list.push_back({name, Machine::State::running, ""});
     scaler.listed("imagined", list, now, out);
     carry_out(out);
-    FleetSnapshot sight;
+    FleetSnapshot snapshot;
     for (auto& [name, machine] : machines) {
       if (!machine.has_joined) continue;
       bool works = !machine.work.empty();
-      sight.nodes.push_back({name, &machine.slots, machine.is_open, works, !works, 0});
+      snapshot.nodes.push_back({name, &machine.slots, machine.is_open, works, !works, 0});
     }
-    for (const Work& one : waiting) sight.wishes.push_back({{one.wanted}, Strategy::pack, one.count, "work"});
+    for (const Work& one : waiting)
+      snapshot.wishes.push_back({{one.wanted}, Strategy::pack, one.count, "work"});
     Orders more;
-    scaler.decide(sight, now, more);
+    scaler.decide(snapshot, now, more);
     carry_out(more);
   }
 
@@ -73,19 +75,19 @@ class Imagined {
     NodeSlots slots;
     Time joins, dies;
     bool has_joined = false, is_open = true, is_gone = false;
-    std::multimap<Time, std::pair<Resources, GpuSlots>> work = {};  // by its end
+    std::multimap<Time, std::pair<Resources, GpuSlots>> work = {};  // by finish time
   };
 
   Autoscaler scaler;
   Time now = 1'000'000;
   Time delay = 60'000;  // until a machine joins
-  Luck luck;
+  FaultRates fault_rates;
   std::mt19937 random{1};
   std::vector<Work> waiting;
   std::map<std::string, Node> machines;
   std::map<std::string, int> launched;  // by type
-  std::set<std::string> names;          // ever used
-  std::vector<std::string> faults;      // of the autoscaler
+  std::set<std::string> names;          // All names that were ever used.
+  std::vector<std::string> faults;      // The autoscaler's mistakes.
 
  private:
   bool happens(double chance) { return std::uniform_real_distribution<>()(random) < chance; }
@@ -103,8 +105,8 @@ class Imagined {
     }
   }
 
-  // One after the other, so that the work is spread.
-  Node* next_with_room(const Resources& wanted) {
+  // Chooses nodes round-robin, so that the work is spread.
+  Node* next_with_capacity(const Resources& wanted) {
     auto at = machines.upper_bound(last_);
     for (std::size_t seen = 0; seen < machines.size(); ++seen, ++at) {
       if (at == machines.end()) at = machines.begin();
@@ -119,7 +121,7 @@ class Imagined {
   void place() {
     for (Work& one : waiting) {
       while (one.count > 0) {
-        Node* node = next_with_room(one.wanted);
+        Node* node = next_with_capacity(one.wanted);
         if (node == nullptr) break;
         node->work.emplace(now + one.lasts, std::pair(one.wanted, node->slots.take(one.wanted)));
         --one.count;
@@ -149,22 +151,22 @@ class Imagined {
     if (!names.insert(instance.name).second) faults.push_back(instance.name + " was launched twice");
     ++launched[instance.type];
     Orders out;
-    if (happens(luck.refused)) {
+    if (happens(fault_rates.refused)) {
       scaler.refused(number, "there is no such machine now", now, out);
       return carry_out(out);
     }
     const NodeType& type = *scaler.type(instance.type);
     constexpr Time kNever = Time{1} << 60;
-    Time joins = now + delay * (happens(luck.slow) ? 10 : 1), dies = kNever;
-    if (happens(luck.ends)) dies = now + delay / 2;
-    if (happens(luck.dies)) dies = joins + delay / 2;
+    Time joins = now + delay * (happens(fault_rates.slow) ? 10 : 1), dies = kNever;
+    if (happens(fault_rates.ends)) dies = now + delay / 2;
+    if (happens(fault_rates.dies)) dies = joins + delay / 2;
     machines.emplace(instance.name, Node{NodeSlots(type.resources), joins, dies});
     scaler.launched(number, now, out);
     carry_out(out);
   }
 
   std::vector<NodeType> types_;
-  std::string last_;  // that was given work
+  std::string last_;  // The last node that was given work.
 };
 
 }  // namespace troupe::gcs

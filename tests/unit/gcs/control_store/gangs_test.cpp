@@ -1,4 +1,4 @@
-// Gangs: places that are had together or not at all.
+// Gangs, whose bundles are reserved all together or not at all.
 #include <gtest/gtest.h>
 
 #include "script.h"
@@ -8,7 +8,7 @@ namespace {
 
 void expect_gang_transcript(const std::string& text) { EXPECT_EQ(script::run(text), text); }
 
-TEST(ControlStoreGangs, AllPlacesOrNoneAndTheNextWaits) {
+TEST(ControlStoreGangs, AGangGetsAllBundlesOrWaits) {
   expect_gang_transcript(R"(> join n1 cpu=2 gpu=2
   persist counters 0
   persist nodes 1
@@ -62,7 +62,7 @@ TEST(ControlStoreGangs, AGangAndAnActorCannotShareAnId) {
   EXPECT_NE(transcript.find("the gang ID is taken by an actor"), std::string::npos) << transcript;
 }
 
-TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
+TEST(ControlStoreGangs, AGangThatLosesANodeMovesAsAWhole) {
   expect_gang_transcript(R"(> join n1 gpu=1
   persist counters 0
   persist nodes 1
@@ -114,7 +114,7 @@ TEST(ControlStoreGangs, OneThatLosesANodeMovesAsAWhole) {
 )");
 }
 
-TEST(ControlStoreGangs, OneThatMakesRoomIsWarnedAndComesBack) {
+TEST(ControlStoreGangs, APreemptedGangIsWarnedAndRescheduled) {
   expect_gang_transcript(R"(> join n1 gpu=2
   persist counters 0
   persist nodes 1
@@ -171,7 +171,7 @@ TEST(ControlStoreGangs, OneThatMakesRoomIsWarnedAndComesBack) {
 )");
 }
 
-TEST(ControlStoreGangs, OneThatFitsNowhereHoldsUpNobody) {
+TEST(ControlStoreGangs, AnInfeasibleGangBlocksNoOtherGang) {
   expect_gang_transcript(R"(> join n1 gpu=2
   persist counters 0
   persist nodes 1
@@ -197,7 +197,7 @@ TEST(ControlStoreGangs, OneThatFitsNowhereHoldsUpNobody) {
 )");
 }
 
-TEST(ControlStoreGangs, ItEndsWithItsOwnerUnlessDetached) {
+TEST(ControlStoreGangs, AGangTerminatesWithItsOwnerUnlessDetached) {
   expect_gang_transcript(R"(> join n1 cpu=4
   persist counters 0
   persist nodes 1
@@ -240,7 +240,7 @@ TEST(ControlStoreGangs, ItEndsWithItsOwnerUnlessDetached) {
 )");
 }
 
-TEST(ControlStoreGangs, WhatAJobWantsBeyondItsPlacesWaitsInItsQueue) {
+TEST(ControlStoreGangs, RequestsBeyondAJobsBundlesWaitInItsQueue) {
   expect_gang_transcript(R"(> join n1 cpu=2
   persist counters 0
   persist nodes 1
@@ -288,7 +288,7 @@ TEST(ControlStoreGangs, WhatAJobWantsBeyondItsPlacesWaitsInItsQueue) {
 )");
 }
 
-TEST(ControlStoreGangs, ADrainedNodeBecomesEmptyInTime) {
+TEST(ControlStoreGangs, ADrainedNodeEventuallyBecomesEmpty) {
   expect_gang_transcript(R"(> join n1 cpu=4
   persist counters 0
   persist nodes 1

@@ -1,4 +1,4 @@
-// What a cluster that may grow says of those who wait, and what it keeps of nodes that come and go.
+// The control store with autoscaling: the reasons of pending requests, and the records of launched nodes.
 #include <gtest/gtest.h>
 
 #include "gcs/head/fleet_snapshot.h"
@@ -22,7 +22,7 @@ ControlStore::Options growing(std::uint32_t max) {
   return options;
 }
 
-TEST(Growth, WhoFitsOnANodeThatMayComeWaitsAndOthersHearThatTheyCannotBe) {
+TEST(ControlStoreAutoscaling, RequestsThatFitALaunchableNodeWaitAndOthersAreInfeasible) {
   ControlStore core(growing(2));
   std::string seen = script::run(core, R"(
 > open_job j
@@ -40,16 +40,16 @@ TEST(Growth, WhoFitsOnANodeThatMayComeWaitsAndOthersHearThatTheyCannotBe) {
   EXPECT_EQ(may_be.waiting, "waiting for new nodes with capacity for 2 times cpu 4");
   EXPECT_TRUE(core.state_of(*core.gang({parse_actor_id("1.4").value})).failure);
   EXPECT_EQ(seen.find("BROKEN"), std::string::npos) << seen;
-  FleetSnapshot sight = look_at(core, {});
-  EXPECT_EQ(sight.wishes.size(), 4u);
-  // They are served as the nodes come.
+  FleetSnapshot snapshot = take_fleet_snapshot(core, {});
+  EXPECT_EQ(snapshot.wishes.size(), 4u);
+  // The requests are placed as the nodes join.
   seen = script::run(core, "> join small-1 cpu=4\n> join small-2 cpu=4\n> join small-3 cpu=4\n");
   EXPECT_NE(seen.find("place 1.1#1"), std::string::npos) << seen;
   EXPECT_EQ(core.gang({parse_actor_id("1.3").value})->phase, GangPhase::placed);
   EXPECT_EQ(seen.find("BROKEN"), std::string::npos) << seen;
 }
 
-TEST(Growth, WhatAQueueMayNotHaveNeedsNoNode) {
+TEST(ControlStoreAutoscaling, DemandAboveAQueuesLimitRequestsNoNode) {
   ControlStore core(growing(9));
   script::run(core, "> open_job j\n");
   QueueTree tree;
@@ -58,10 +58,10 @@ TEST(Growth, WhatAQueueMayNotHaveNeedsNoNode) {
   Actions out;
   core.apply(SetQueues{0, tree}, 1, out);
   script::run(core, "> gang 1 1.3 cpu=4\n> gang 1 1.4 cpu=4\n> gang 1 1.5 cpu=4\n");
-  EXPECT_EQ(look_at(core, {}).wishes.size(), 2u);
+  EXPECT_EQ(take_fleet_snapshot(core, {}).wishes.size(), 2u);
 }
 
-TEST(Growth, AnInstanceIsReadAsItWasWritten) {
+TEST(ControlStoreAutoscaling, AnInstanceRecordRoundTrips) {
   ControlStore core;
   Instance instance{
       7, "small", "local", "small-7", InstancePhase::leaving, 1'700'000'000'123, "nobody needed it"};

@@ -10,7 +10,7 @@ namespace {
 using testing::HasSubstr;
 using testing::Not;
 
-class Refusals : public testing::Test {
+class ProgramRefusals : public testing::Test {
  protected:
   void SetUp() override { apply("join bad cpu=4\n> open_job program"); }
 
@@ -31,14 +31,14 @@ class Refusals : public testing::Test {
   ControlStore core_;
 };
 
-TEST_F(Refusals, AnActorMovesWithoutUsingARestart) {
+TEST_F(ProgramRefusals, AnActorMovesWithoutUsingARestart) {
   apply("spawn 1: 1.1 cpu=1\n> join good cpu=1");
   refuse("1.1");
   EXPECT_EQ(node_of("1.1"), "good");
   EXPECT_EQ(actor("1.1").restarts, 0U);
 }
 
-TEST_F(Refusals, ActorsWaitForABusyNodeThatCanRunThem) {
+TEST_F(ProgramRefusals, ActorsWaitForABusyNodeThatCanRunThem) {
   apply("spawn 1: 1.1 cpu=4; 1.2 cpu=4; 1.3 cpu=4\n> join good cpu=4");
   refuse("1.1");
   EXPECT_EQ(node_of("1.1"), "");
@@ -47,7 +47,7 @@ TEST_F(Refusals, ActorsWaitForABusyNodeThatCanRunThem) {
   EXPECT_EQ(node_of("1.1"), "good");
 }
 
-TEST_F(Refusals, AnActorFailsWithTheReasonIfNoOtherNodeCouldHoldIt) {
+TEST_F(ProgramRefusals, AnActorFailsWithTheReasonIfNoOtherNodeCouldHoldIt) {
   apply("join small cpu=1\n> spawn 1: 1.1 cpu=2; 1.2 on=bad");
   for (const char* id : {"1.1", "1.2"}) {
     refuse(id);
@@ -56,7 +56,7 @@ TEST_F(Refusals, AnActorFailsWithTheReasonIfNoOtherNodeCouldHoldIt) {
   }
 }
 
-TEST_F(Refusals, WaitingActorsFailWhenTheLastCapableNodeIsLost) {
+TEST_F(ProgramRefusals, WaitingActorsFailWhenTheLastCapableNodeIsLost) {
   apply("spawn 1: 1.1 cpu=4\n> join good cpu=4\n> spawn 1: 1.2 cpu=4");
   refuse("1.1");
   apply("lost 2");
@@ -64,20 +64,20 @@ TEST_F(Refusals, WaitingActorsFailWhenTheLastCapableNodeIsLost) {
   EXPECT_EQ(actor("1.1").phase, ActorPhase::dead);
 }
 
-TEST_F(Refusals, ANewDurableActorIsNotBoundToTheNode) {
+TEST_F(ProgramRefusals, ANewDurableActorIsNotBoundToTheNode) {
   apply("spawn 1: 1.1 durable restarts=-1\n> join good cpu=1");
   refuse("1.1");
   EXPECT_EQ(actor("1.1").home, "good");
 }
 
-TEST_F(Refusals, OtherJobsStillUseTheNode) {
+TEST_F(ProgramRefusals, OtherJobsStillUseTheNode) {
   apply("spawn 1: 1.1 cpu=1\n> join good cpu=1");
   refuse("1.1");
   apply("open_job other\n> spawn 4: 4.1 cpu=1");
   EXPECT_EQ(node_of("4.1"), "bad");
 }
 
-TEST_F(Refusals, AGangMovesAsAWhole) {
+TEST_F(ProgramRefusals, AGangMovesAsAWhole) {
   apply(
       "gang 1 1.1 bundles=2 cpu=1\n> spawn 1: 1.2 gang=1.1 bundle=0; 1.3 gang=1.1 bundle=1\n> join good "
       "cpu=2");
@@ -87,7 +87,7 @@ TEST_F(Refusals, AGangMovesAsAWhole) {
   EXPECT_EQ(node_of("1.3"), "good");
 }
 
-TEST_F(Refusals, AnActorLeavesTheReservationOfItsSubmittedJob) {
+TEST_F(ProgramRefusals, AnActorLeavesTheReservationOfItsSubmittedJob) {
   apply("gang 1 1.1 cpu=2\n> spawn 1: 1.2 gang=1.1 cpu=1 elsewhere\n> join good cpu=8");
   refuse("1.2");
   EXPECT_EQ(node_of("1.2"), "good");
@@ -123,7 +123,7 @@ class ProgramCheck : public testing::Test {
   std::string transcript_;
 };
 
-TEST_F(ProgramCheck, MembersStartWhenEveryNodeHasAnswered) {
+TEST_F(ProgramCheck, MembersStartWhenEveryNodeHasResponded) {
   EXPECT_THAT(transcript_, HasSubstr("check_program node=1"));
   EXPECT_THAT(transcript_, HasSubstr("check_program node=2"));
   EXPECT_THAT(transcript_, Not(HasSubstr("place 1.")));
@@ -161,7 +161,7 @@ TEST_F(ProgramCheck, TheLossOfANodeEndsTheWaitAndSparesTheOtherMember) {
   EXPECT_EQ(answer(first.node.value, 1), 0);
 }
 
-TEST_F(ProgramCheck, ANodeThatCouldNotTellIsAskedAgainForTheNextGang) {
+TEST_F(ProgramCheck, AnInconclusiveCheckIsRepeatedForTheNextGang) {
   EXPECT_EQ(answer(1, 1), 0);
   EXPECT_EQ(apply(ProgramChecked{{2}, {parse_actor_id("1.1").value}, 1, nullptr, false}), 2);
   std::string transcript =

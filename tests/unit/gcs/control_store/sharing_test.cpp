@@ -1,4 +1,4 @@
-// Actors that go from one job to another, CPUs that are lent, and programs that take turns.
+// The takeover of actors by another job, CPU lending, and fairness between jobs.
 #include <gtest/gtest.h>
 
 #include "script.h"
@@ -6,7 +6,7 @@
 namespace troupe::gcs {
 namespace {
 
-TEST(TakeOver, TheNextIncarnationIsOfTheOtherJob) {
+TEST(TakeOver, TheNextIncarnationBelongsToTheNewJob) {
   std::string text = R"(> join n1 cpu=2
   persist counters 0
   persist nodes 1
@@ -51,7 +51,7 @@ TEST(TakeOver, TheNextIncarnationIsOfTheOtherJob) {
   EXPECT_EQ(script::run(text), text);
 }
 
-TEST(TakeOver, AProgramThatHasEndedMeanwhileIsStillTheHeir) {
+TEST(TakeOver, SucceedsAfterTheNewDriverHasExited) {
   ControlStore core;
   std::string text = script::run(core, R"(> join n1 cpu=1
 > open_job old
@@ -70,7 +70,7 @@ TEST(TakeOver, AProgramThatHasEndedMeanwhileIsStillTheHeir) {
 }
 
 // A function waits for an actor that needs the only CPU.
-TEST(Lending, WhoWaitsLeavesItsCpuToOthers) {
+TEST(CpuLending, AWaitingFunctionLendsItsCpu) {
   ControlStore core;
   std::string text = script::run(core, R"(> join n1 cpu=1
 > open_job j
@@ -93,7 +93,7 @@ TEST(Lending, WhoWaitsLeavesItsCpuToOthers) {
       << "the first one has its own back";
 }
 
-TEST(Turns, AreGivenToWhoHasLess) {
+TEST(JobFairness, AJobYieldsToAJobWithFewerResources) {
   ControlStore core;
   script::run(core, R"(> join n1 cpu=3
 > open_job greedy
@@ -114,8 +114,8 @@ TEST(Turns, AreGivenToWhoHasLess) {
   EXPECT_FALSE(core.should_give_way({1})) << "two and one is fair";
 }
 
-// One that comes while the cluster ends would look for its head for ever.
-TEST(Shutdown, ANodeThatJoinsThenIsToldToEndToo) {
+// Otherwise, the node would try to reconnect to its head forever.
+TEST(Shutdown, ANodeThatJoinsDuringShutdownIsShutDown) {
   ControlStore core;
   script::run(core, "> join n1 cpu=1\n> shutdown\n");
   std::string text = script::run(core, "> join n2 cpu=1\n");

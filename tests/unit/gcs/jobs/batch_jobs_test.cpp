@@ -30,7 +30,7 @@ TEST(BatchJobs, ARestartedAgentKeepsItsJobAndItsGpu) {
   EXPECT_EQ(cluster.job(both).state, JobState::running);
 }
 
-TEST(BatchJobs, ANodeThatStaysAwayCostsARetryAndItsTaskIsStoppedLater) {
+TEST(BatchJobs, AnAbsentNodeCostsARetryAndItsTaskIsStoppedLater) {
   JobCluster cluster;
   cluster.add_node("a", 1);
   JobSpec spec = spec_of(1);
@@ -118,7 +118,7 @@ TEST(BatchJobs, RetriesBackOff) {
   EXPECT_EQ(cluster.job(id).state, JobState::failed);
 }
 
-TEST(BatchJobs, AnOverdueJobGivesWayOnlyWhenThatHelps) {
+TEST(BatchJobs, AnOverdueJobIsPreemptedOnlyWhenThatHelps) {
   JobCluster cluster;
   cluster.add_node("a", 2);
   JobSpec spec = spec_of(1);
@@ -174,7 +174,7 @@ TEST(BatchJobs, AJobAvoidsANodeThatExpiresFirst) {
   EXPECT_EQ(cluster.job(cluster.submit(spec)).state, JobState::running);
 }
 
-TEST(BatchJobs, AFailureRunsDownALongChainOfDependencies) {
+TEST(BatchJobs, AFailurePropagatesAlongALongDependencyChain) {
   JobCluster cluster;
   cluster.add_node("a", 1);
   JobId first = cluster.submit(spec_of(1));
@@ -189,7 +189,7 @@ TEST(BatchJobs, AFailureRunsDownALongChainOfDependencies) {
   EXPECT_EQ(cluster.started.size(), 1U);
 }
 
-TEST(BatchJobs, JobsAreForgottenInTheOrderInWhichTheyEnded) {
+TEST(BatchJobs, JobsAreForgottenInTheOrderInWhichTheyFinished) {
   JobCluster cluster({.jobs = {.max_finished = 2}});
   cluster.add_node("a", 4);
   JobId array = cluster.submit(spec_of(1), {0, 1, 2});

@@ -19,7 +19,7 @@ class GangPlanTest : public ::testing::Test {
     hosts_.push_back({{hosts_.size() + 1}, &slots, live});
     return slots;
   }
-  // Bundles on each node; empty: they do not fit. What is planned can be taken.
+  // Returns the bundle count per node, or nothing if they do not fit. Checks that the plan can be reserved.
   std::map<std::uint64_t, int> plan(const std::vector<Resources>& bundles, Strategy strategy) {
     auto nodes = plan_gang(hosts_, bundles, strategy);
     std::map<std::uint64_t, int> count;
@@ -40,7 +40,7 @@ class GangPlanTest : public ::testing::Test {
 
 using Count = std::map<std::uint64_t, int>;
 
-TEST_F(GangPlanTest, PackTakesFewNodesAndLeavesWholeOnesWhole) {
+TEST_F(GangPlanTest, PackUsesFewNodesAndKeepsIdleNodesFree) {
   add(amounts(8, 8));
   add(amounts(8, 8)).take(amounts(0, 5));
   add(amounts(8, 8)).take(amounts(0, 6));
@@ -51,7 +51,7 @@ TEST_F(GangPlanTest, PackTakesFewNodesAndLeavesWholeOnesWhole) {
   EXPECT_EQ(plan({14, amounts(0, 1)}, Strategy::pack), Count{});
 }
 
-TEST_F(GangPlanTest, NeighboursInTheGangAreNeighboursOnTheNodes) {
+TEST_F(GangPlanTest, AdjacentBundlesGetAdjacentNodes) {
   for (int i = 0; i < 2; ++i) add(amounts(0, 2));
   auto nodes = plan_gang(hosts_, {4, amounts(0, 1)}, Strategy::pack);
   ASSERT_TRUE(nodes);
@@ -59,14 +59,14 @@ TEST_F(GangPlanTest, NeighboursInTheGangAreNeighboursOnTheNodes) {
   EXPECT_EQ((*nodes)[2], (*nodes)[3]);
 }
 
-TEST_F(GangPlanTest, SpreadTakesManyNodesAndThoseWithFewActorsFirst) {
+TEST_F(GangPlanTest, SpreadUsesManyNodesAndPrefersThoseWithFewActors) {
   for (std::uint32_t live : {5, 0, 1}) add(amounts(4), live);
   EXPECT_EQ(plan({2, amounts(1)}, Strategy::spread), (Count{{2, 1}, {3, 1}}));
   EXPECT_EQ(plan({4, amounts(1)}, Strategy::spread), (Count{{1, 1}, {2, 2}, {3, 1}}));
   EXPECT_EQ(plan({12, amounts(1)}, Strategy::spread), (Count{{1, 4}, {2, 4}, {3, 4}}));
 }
 
-TEST_F(GangPlanTest, StrictOnesHoldOrFail) {
+TEST_F(GangPlanTest, StrictStrategiesAreSatisfiedOrFail) {
   for (int i = 0; i < 3; ++i) add(amounts(4, 2));
   EXPECT_EQ(plan({2, amounts(1, 1)}, Strategy::strict_pack).size(), 1u);
   EXPECT_EQ(plan({3, amounts(1, 1)}, Strategy::strict_pack), Count{});
@@ -74,15 +74,15 @@ TEST_F(GangPlanTest, StrictOnesHoldOrFail) {
   EXPECT_EQ(plan({4, amounts(1)}, Strategy::strict_spread), Count{});
 }
 
-// The small ones make room for the one that fits a single node.
-TEST_F(GangPlanTest, StrictSpreadMovesOthersOutOfTheWay) {
+// The small bundles are reassigned in favor of the bundle that fits only one node.
+TEST_F(GangPlanTest, StrictSpreadReassignsOtherBundles) {
   add(amounts(4, 1));
   add(amounts(1, 4));
   EXPECT_EQ(plan({amounts(1, 1), amounts(0, 2)}, Strategy::strict_spread), (Count{{1, 1}, {2, 1}}));
   EXPECT_EQ(plan({amounts(0, 1), amounts(2, 0)}, Strategy::strict_spread), (Count{{1, 1}, {2, 1}}));
 }
 
-TEST_F(GangPlanTest, SharesOfGpusDoNotAddUpOverSlots) {
+TEST_F(GangPlanTest, GpuFractionsDoNotAddUpAcrossSlots) {
   add(amounts(0, 2));
   EXPECT_EQ(plan({2, amounts(0, 0.6)}, Strategy::pack), (Count{{1, 2}}));
   EXPECT_EQ(plan({3, amounts(0, 0.6)}, Strategy::pack), Count{});
@@ -92,7 +92,7 @@ TEST_F(GangPlanTest, SharesOfGpusDoNotAddUpOverSlots) {
   EXPECT_EQ(plan({amounts(0, 0.6), amounts(0, 1)}, Strategy::pack), Count{});
 }
 
-// Every way to place the bundles, one after the other.
+// Tries every placement of the bundles.
 bool possible(std::deque<NodeSlots> slots, const std::vector<Resources>& bundles, std::size_t at,
               Strategy strategy, const std::set<std::size_t>& used) {
   if (at == bundles.size()) return true;
@@ -109,7 +109,7 @@ bool possible(std::deque<NodeSlots> slots, const std::vector<Resources>& bundles
   return false;
 }
 
-TEST_F(GangPlanTest, FindsWhatASearchOfEverythingFinds) {
+TEST_F(GangPlanTest, AgreesWithAnExhaustiveSearch) {
   std::mt19937 random(7);
   auto pick = [&](int max) { return static_cast<double>(random() % static_cast<unsigned>(max + 1)); };
   int fitted = 0, missed = 0;

@@ -56,7 +56,7 @@ TEST(TopologyPlan, TakesTheSmallestDomainThatFits) {
   EXPECT_TRUE(bundles_per_rack({{8}}, 1, {"zone"}).empty());
 }
 
-TEST(TopologyPlan, RefusesUnknownAndContradictoryLevels) {
+TEST(TopologyPlan, RejectsUnknownAndContradictoryLevels) {
   EXPECT_TRUE(check_topology_request({"block", "rack", 5}, default_topology_levels()));
   for (const TopologyRequest& request :
        {TopologyRequest{"row"}, {"", "row"}, {"rack", "block"}, {"", "", 5}, {"", "rack", -1}})

@@ -1,4 +1,4 @@
-// Answers that a real API server seldom gives; tests/autoscaler/kubernetes_test.py has the real one.
+// Responses that a real API server rarely gives. tests/autoscaler/kubernetes_test.py uses a real server.
 #include "gcs/providers/kubernetes/pods.h"
 
 #include <gmock/gmock.h>
@@ -42,12 +42,12 @@ class PodsTest : public testing::Test {
             }};
 };
 
-TEST_F(PodsTest, AListThatExpiresBeginsAgain) {
+TEST_F(PodsTest, AnExpiredListIsRestarted) {
   EXPECT_EQ(list({page("x", "1"), {410, ""}, page("a", "n="), page("b")}), "ab");
   EXPECT_THAT(last.path, testing::EndsWith("continue=n%3D"));
 }
 
-TEST_F(PodsTest, AWatchGoesOnWhereItWasOrListsAnew) {
+TEST_F(PodsTest, AWatchResumesOrRelists) {
   EXPECT_EQ(list({page("a")}), "a");
   EXPECT_EQ(list({{200, R"({"type":"DELETED","object":)" + pod("a") + "}\n"}}), "");
   EXPECT_EQ(list({{200, ""}}), "");
@@ -58,7 +58,7 @@ TEST_F(PodsTest, AWatchGoesOnWhereItWasOrListsAnew) {
   EXPECT_EQ(list({page("d")}), "d");
 }
 
-TEST_F(PodsTest, WhatWasCreatedOrMayBeIsInTheNextList) {
+TEST_F(PodsTest, CreatedPodsAreInTheNextList) {
   EXPECT_EQ(list({page("a")}), "a");
   answers = {{409, ""}, {201, ""}};
   EXPECT_TRUE(pods.create("b", type));

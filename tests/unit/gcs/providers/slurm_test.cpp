@@ -102,7 +102,7 @@ TEST_F(SlurmProviderTest, JobsAreListedAndCanceledOnTheirCluster) {
   EXPECT_EQ(calls("scancel"), "--clusters=far 7\n--clusters=far 7\n");
 }
 
-TEST_F(SlurmProviderTest, AnEndedJobHidesNoReplacementAndIsForgotten) {
+TEST_F(SlurmProviderTest, AFinishedJobHidesNoReplacementAndIsForgotten) {
   install("squeue", "echo 'troupe-job|8|PENDING|t-a-1|None'; echo 'troupe-job|7|FAILED|t-a-1|None'");
   SlurmProvider provider(node_, default_cluster_);
   EXPECT_EQ(list(provider), "Slurm job 8 is PENDING");

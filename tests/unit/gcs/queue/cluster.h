@@ -1,4 +1,4 @@
-// Nodes and a scheduler, with a clock that tests turn: decisions are carried out as the head would.
+// Nodes and a scheduler with a manual clock. Decisions are applied as the head would apply them.
 #pragma once
 
 #include <gtest/gtest.h>
@@ -45,7 +45,7 @@ class Cluster {
     scheduler.started(id, running[id], now);
   }
 
-  // What was said; who is told to start runs afterwards.
+  // Returns the scheduler's decisions, and starts the gangs that it has chosen.
   Decisions decide() {
     Decisions decisions;
     scheduler.decide(hosts_, now, decisions);

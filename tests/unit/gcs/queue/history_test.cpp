@@ -1,5 +1,4 @@
-// Random histories: whatever happens, invariants hold, what is decided can be carried out, and everybody has
-// a turn.
+// In random histories, the invariants hold, every decision can be applied, and every gang eventually runs.
 #include <random>
 
 #include "tests/unit/gcs/queue/cluster.h"
@@ -50,10 +49,10 @@ class HistoryTest : public ::testing::TestWithParam<Policy> {
     std::vector<GangId> running;
     for (const auto& [id, places] : cluster_.running) running.push_back(id);
     for (GangId id : running) {
-      auto told = leaving_.find(id);
+      auto deadline = leaving_.find(id);
       if (pick(10) == 0) {
         cluster_.end(id);
-      } else if (told != leaving_.end() && told->second <= cluster_.now) {
+      } else if (deadline != leaving_.end() && deadline->second <= cluster_.now) {
         cluster_.yield(id);
         waiting_.insert(id);
       } else {
@@ -70,7 +69,7 @@ class HistoryTest : public ::testing::TestWithParam<Policy> {
   std::map<GangId, Time> leaving_;
 };
 
-TEST_P(HistoryTest, EverybodyHasATurn) {
+TEST_P(HistoryTest, EveryGangEventuallyRuns) {
   for (int i = 0; i < 3; ++i) cluster_.add(amounts(8, 4));
   cluster_.add(amounts(16, 8));
   cluster_.scheduler.configure({{{.name = "a", .weight = 2, .quota = amounts(0, 6)},

@@ -19,7 +19,7 @@ struct Known {
 class ReplayTest : public ::testing::TestWithParam<Known> {};
 
 // Compares with the results of other simulators for the 60-job trace that the Tiresias project published.
-TEST_P(ReplayTest, TheTraceOfTiresias) {
+TEST_P(ReplayTest, MatchesOtherSimulatorsOnTheTiresiasTrace) {
   std::ifstream file(TROUPE_TRACE);
   if (!file) GTEST_SKIP() << "the published trace is not at " << TROUPE_TRACE;
   std::stringstream text;
@@ -41,22 +41,22 @@ TraceJob job(const std::string& name, double gpus, Time submitted, Time duration
   return one;
 }
 
-TEST(ReplayNumbersTest, AreThoseOfTheJobs) {
+TEST(ReplayStatistics, AreComputedFromTheJobs) {
   std::vector<TraceJob> trace{job("a", 1, 1000, 4000), job("b", 2, 1000, 2000), job("c", 3, 2000, 1000)};
   Replay done = replay(trace, {Policy::fifo, {}, {amounts(0, 2)}});
   EXPECT_EQ(done.jobs[0].ended, 5000);
   EXPECT_EQ(done.jobs[1].started, 5000);
   EXPECT_EQ(done.jobs[1].ended, 7000);
-  EXPECT_EQ(done.jobs[2].ended, -1);  // three GPUs are two nodes
+  EXPECT_EQ(done.jobs[2].ended, -1);  // Three GPUs need two nodes.
   EXPECT_EQ(done.jobs[2].reason, "the cluster cannot fit 2 different bundles even when idle");
   EXPECT_EQ(done.makespan(), 6000);
   EXPECT_EQ(done.average(), 5000);
   EXPECT_EQ(done.percentile(0.5), 4000);
   EXPECT_EQ(done.percentile(0.99), 6000);
-  EXPECT_NEAR(done.utilisation(), 8.0 / 12, 1e-9);
+  EXPECT_NEAR(done.utilization(), 8.0 / 12, 1e-9);
 }
 
-TEST(ReplayNumbersTest, TheUrgentWaitForTheNotice) {
+TEST(ReplayStatistics, UrgentJobsWaitForTheGracePeriod) {
   std::vector<TraceJob> trace{job("long", 2, 0, 10'000), job("urgent", 2, 1000, 1000)};
   trace[1].priority = 1;
   Replay done = replay(trace, {Policy::fair, {}, {amounts(0, 2)}, 3000});

@@ -1,4 +1,4 @@
-// Whole gangs, reservations, who makes room for whom, and the reasons that are given.
+// Gang scheduling, reservations, preemption, and the reasons for waiting.
 #include <random>
 
 #include "tests/unit/gcs/queue/cluster.h"
@@ -8,7 +8,7 @@ namespace {
 
 using Ids = std::set<std::uint64_t>;
 
-TEST(SchedulerTest, AGangStartsWithAllItsPlacesOrNone) {
+TEST(SchedulerTest, AGangStartsWithAllBundlesOrNone) {
   Cluster cluster;
   cluster.add(amounts(0, 8), 2);
   GangId small = cluster.submit({amounts(0, 4)});
@@ -21,7 +21,7 @@ TEST(SchedulerTest, AGangStartsWithAllItsPlacesOrNone) {
   EXPECT_EQ(cluster.started(), (Ids{2}));
 }
 
-TEST(SchedulerTest, WhoeverIsNotStartedWaitsOn) {
+TEST(SchedulerTest, AGangStaysPendingUntilItsStartIsConfirmed) {
   Cluster cluster;
   cluster.add(amounts(0, 8));
   GangId gang = cluster.submit({amounts(0, 4)});
@@ -50,7 +50,7 @@ TEST(SchedulerTest, UsersShareAQueueEqually) {
   EXPECT_EQ(cluster.started(), Ids{7});
 }
 
-TEST(SchedulerTest, PriorityThenSubmissionInsideAQueue) {
+TEST(SchedulerTest, AQueueIsOrderedByPriorityThenSubmission) {
   Cluster cluster;
   cluster.add(amounts(0, 1));
   cluster.submit({amounts(0, 1)});
@@ -63,7 +63,7 @@ TEST(SchedulerTest, PriorityThenSubmissionInsideAQueue) {
   EXPECT_EQ(cluster.started(), (Ids{1}));
 }
 
-TEST(SchedulerTest, LaterOnesRunWhereTheyDoNotDelayTheFirst) {
+TEST(SchedulerTest, BackfillDoesNotDelayTheFirstGang) {
   Cluster cluster;
   cluster.add(amounts(0, 8));
   auto timed = [&](double gpus, Time estimate) {
@@ -73,7 +73,7 @@ TEST(SchedulerTest, LaterOnesRunWhereTheyDoNotDelayTheFirst) {
   };
   timed(4, 60'000);
   EXPECT_EQ(cluster.started(), (Ids{1}));
-  GangId first = timed(6, 60'000);  // in a minute, and leaves two
+  GangId first = timed(6, 60'000);  // It starts in a minute, and leaves two GPUs free.
   GangId long_one = timed(3, 61'000);
   timed(2, 600'000);
   timed(2, 60'000);
@@ -83,8 +83,8 @@ TEST(SchedulerTest, LaterOnesRunWhereTheyDoNotDelayTheFirst) {
   EXPECT_EQ(cluster.scheduler.reason(long_one), "would delay gang 2, which is ahead of it");
 }
 
-// Others' actors take what is free on the node, but for what the first one needs.
-TEST(SchedulerTest, WhatTheFirstOneNeedsIsHeld) {
+// Other actors may use a node's free resources, except those that the first gang needs.
+TEST(SchedulerTest, ResourcesAreHeldForTheFirstGang) {
   Cluster cluster;
   cluster.add(amounts(8, 8), 2);
   for (int i = 0; i < 2; ++i) cluster.submit({amounts(1, 5)});
@@ -93,14 +93,14 @@ TEST(SchedulerTest, WhatTheFirstOneNeedsIsHeld) {
   cluster.decide();
   ASSERT_EQ(cluster.scheduler.held().size(), 1u);
   EXPECT_EQ(cluster.scheduler.held()[0].wanted,
-            amounts(1, 1));  // the rest comes from the one that runs there
+            amounts(1, 1));  // The gang that runs there will free the rest.
   cluster.scheduler.ended({3}, cluster.now);
   cluster.decide();
   EXPECT_TRUE(cluster.scheduler.held().empty());
 }
 
-// Each host has six GPUs with work as urgent: sending away the rest would free two.
-TEST(SchedulerTest, NobodyLeavesWhereItWouldNotHelp) {
+// On each host, work of equal priority uses six GPUs, so preemption would free only two.
+TEST(SchedulerTest, NothingIsPreemptedIfThatWouldNotHelp) {
   Cluster cluster;
   cluster.add(amounts(0, 8), 4);
   auto ask = [&](double gpus, std::int32_t priority) {
@@ -116,11 +116,11 @@ TEST(SchedulerTest, NobodyLeavesWhereItWouldNotHelp) {
   EXPECT_TRUE(cluster.decide().preempt.empty());
   EXPECT_EQ(cluster.scheduler.reason(whole), "next in line; waiting for gpu 8 to become free");
   cluster.scheduler.ended(whole, cluster.now);
-  cluster.submit(ask(2, 10));  // for which it helps
+  cluster.submit(ask(2, 10));  // Preemption helps this gang.
   EXPECT_EQ(cluster.decide().preempt.size(), 2u);
 }
 
-TEST(SchedulerTest, TheCheapestLeaveAndTheirPlacesAreKept) {
+TEST(SchedulerTest, TheCheapestGangsArePreemptedAndTheirResourcesHeld) {
   Cluster cluster;
   cluster.add(amounts(0, 4), 3);
   auto old = [&](std::int32_t priority) {
@@ -134,7 +134,7 @@ TEST(SchedulerTest, TheCheapestLeaveAndTheirPlacesAreKept) {
   };
   old(1);
   old(0);
-  old(0);  // has worked least
+  old(0);  // It has done the least work.
   Demand urgent = cluster.demand({amounts(0, 3)});
   urgent.priority = 2;
   GangId asks = cluster.submit(urgent);
@@ -145,18 +145,18 @@ TEST(SchedulerTest, TheCheapestLeaveAndTheirPlacesAreKept) {
   EXPECT_EQ(decisions.preempt[0].leave_by, cluster.now + 30'000);
   EXPECT_EQ(cluster.scheduler.reason(asks),
             "next in line; waiting for preempted work to save its state and exit");
-  EXPECT_TRUE(cluster.decide().preempt.empty());  // said once
-  // Somebody who would fit comes in between, and one of the victim's own queue.
+  EXPECT_TRUE(cluster.decide().preempt.empty());  // A preemption is ordered only once.
+  // Meanwhile, two gangs are submitted: one that would fit, and one in the victim's own queue.
   cluster.submit({amounts(0, 4)});
   cluster.now += 10'000;
   cluster.yield({3});
   EXPECT_EQ(cluster.started(), (Ids{4}));
   cluster.end({1});
-  EXPECT_EQ(cluster.started(), (Ids{3}));  // where it stood before
+  EXPECT_EQ(cluster.started(), (Ids{3}));  // It keeps its position in the queue.
 }
 
-// What leaves for the first is enough for the second too.
-TEST(SchedulerTest, NoMoreLeaveThanAreNeeded) {
+// The preemption for the first gang frees enough for the second too.
+TEST(SchedulerTest, PreemptsNoMoreGangsThanNeeded) {
   Cluster cluster;
   cluster.add(amounts(0, 8), 2);
   for (int i = 0; i < 2; ++i) {
@@ -177,7 +177,7 @@ TEST(SchedulerTest, NoMoreLeaveThanAreNeeded) {
   EXPECT_EQ(cluster.started(), (Ids{3, 4}));
 }
 
-TEST(SchedulerTest, QuotasAreGotBackFromThoseWhoBorrow) {
+TEST(SchedulerTest, QuotasAreReclaimedFromBorrowers) {
   Cluster cluster;
   cluster.add(amounts(0, 8));
   cluster.scheduler.configure(
@@ -199,7 +199,7 @@ TEST(SchedulerTest, QuotasAreGotBackFromThoseWhoBorrow) {
   EXPECT_TRUE(cluster.decide().preempt.empty());
 }
 
-TEST(SchedulerTest, WhatNoClusterHoldsBlocksNobody) {
+TEST(SchedulerTest, AnInfeasibleGangBlocksNoOtherGang) {
   Cluster cluster;
   cluster.add(amounts(0, 8), 2);
   GangId huge = cluster.submit({amounts(0, 9)});
@@ -210,7 +210,7 @@ TEST(SchedulerTest, WhatNoClusterHoldsBlocksNobody) {
   EXPECT_EQ(cluster.started(), (Ids{1}));
 }
 
-TEST(SchedulerTest, AfterARestartTheSameRunAndTheSameWait) {
+TEST(SchedulerTest, ARestartKeepsRunningAndPendingGangs) {
   Cluster cluster;
   cluster.add(amounts(0, 8));
   Demand first = cluster.demand({amounts(0, 8)}), second = cluster.demand({amounts(0, 8)});
@@ -228,7 +228,7 @@ TEST(SchedulerTest, AfterARestartTheSameRunAndTheSameWait) {
   EXPECT_EQ(again.reason(second.id), "next in line; waiting for gpu 8 to become free");
 }
 
-// With exact estimates, whoever is told when it will start starts then, or earlier.
+// With exact estimates, a gang starts no later than its predicted start time.
 TEST(SchedulerTest, ReservationsAreKept) {
   std::mt19937 random(5);
   int kept = 0;
@@ -246,8 +246,8 @@ TEST(SchedulerTest, ReservationsAreKept) {
       }
       for (const Start& start : cluster.decide().start) {
         ends[start.gang] = cluster.now + lengths[start.gang];
-        if (auto told = promised.find(start.gang); told != promised.end()) {
-          EXPECT_LE(cluster.now, told->second) << "round " << round;
+        if (auto promise = promised.find(start.gang); promise != promised.end()) {
+          EXPECT_LE(cluster.now, promise->second) << "round " << round;
           ++kept;
         }
       }

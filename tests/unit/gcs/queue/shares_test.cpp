@@ -1,4 +1,4 @@
-// Which queue is next: shares, quotas, limits, the past.
+// The order of queues: shares, quotas, limits and past usage.
 #include <algorithm>
 #include <random>
 
@@ -20,7 +20,7 @@ std::map<std::string, std::size_t> running(const Scheduler& scheduler) {
 using ShareCount = std::map<std::string, std::size_t>;
 
 // The example of Ghodsi et al., "Dominant Resource Fairness", NSDI 2011.
-TEST(SharesTest, DominantResourcesAreEven) {
+TEST(SharesTest, DominantSharesAreEqual) {
   Cluster cluster;
   auto with_memory = [](double cpu, double memory) {
     Resources all = amounts(cpu);
@@ -37,7 +37,7 @@ TEST(SharesTest, DominantResourcesAreEven) {
   EXPECT_EQ(running(cluster.scheduler), (ShareCount{{"a", 3}, {"b", 2}}));
 }
 
-TEST(SharesTest, WeightsCountAmongSiblings) {
+TEST(SharesTest, WeightsApplyAmongSiblings) {
   Cluster cluster;
   cluster.add(amounts(0, 8), 3);
   cluster.scheduler.configure(tree_of({{.name = "vision", .weight = 2},
@@ -54,7 +54,7 @@ TEST(SharesTest, WeightsCountAmongSiblings) {
   EXPECT_EQ(cluster.scheduler.queues()[1].name, "training");
 }
 
-TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
+TEST(SharesTest, LimitsAreEnforcedAndQuotasAreLent) {
   Cluster cluster;
   cluster.add(amounts(0, 8));
   cluster.scheduler.configure(tree_of({{.name = "a", .quota = amounts(0, 6)},
@@ -67,7 +67,7 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
   cluster.decide();
   EXPECT_EQ(running(cluster.scheduler), (ShareCount{{"b", 5}, {"c", 2}}));
   EXPECT_EQ(cluster.scheduler.reason(of_b[5]), "queue b has reached its limit");
-  // Whoever has a quota is served before those who borrow, whatever their shares.
+  // A queue within its quota is served before borrowers, whatever their shares.
   for (int i = 0; i < 8; ++i) cluster.submit({amounts(0, 1)}, "a");
   for (int i = 0; i < 3; ++i) cluster.end(of_b[static_cast<std::size_t>(i)]);
   cluster.decide();
@@ -78,7 +78,7 @@ TEST(SharesTest, LimitsHoldAndQuotasAreLent) {
             "the request for gpu 6 exceeds the limit of queue b; see `troupe queue list`");
 }
 
-TEST(SharesTest, ThePastCountsAndFades) {
+TEST(SharesTest, PastUsageCountsAndDecays) {
   constexpr Time kHour = 3'600'000;
   for (Time pause : {kHour / 60, 20 * kHour}) {
     Cluster cluster;
@@ -101,8 +101,8 @@ TEST(SharesTest, ThePastCountsAndFades) {
   }
 }
 
-// While all have enough to do, each has its weighted part, but for one gang.
-TEST(SharesTest, RandomTracesAreShared) {
+// While all queues have pending work, each gets its weighted share to within one gang.
+TEST(SharesTest, RandomTracesGetFairShares) {
   std::mt19937 random(11);
   int compared = 0;
   for (int round = 0; round < 20; ++round) {
@@ -144,18 +144,18 @@ TEST(SharesTest, RandomTracesAreShared) {
   EXPECT_EQ(compared, 20 * 60 * 4);
 }
 
-TEST(SharesTest, TreesThatCannotBeAreRefused) {
-  auto says = [](std::vector<Queue> queues) {
+TEST(SharesTest, InvalidQueueTreesAreRejected) {
+  auto error_of = [](std::vector<Queue> queues) {
     auto checked = check_queues({std::move(queues)});
     return checked ? "" : checked.error().message;
   };
-  EXPECT_EQ(says({{.name = "a"}, {.name = "b", .parent = "a"}}), "");
-  EXPECT_EQ(says({{.name = "a"}, {.name = "a"}}), "queue a: the name is used more than once");
-  EXPECT_EQ(says({{.name = "a", .parent = "x"}}), "queue a: parent queue x not found");
-  EXPECT_EQ(says({{.name = "a", .parent = "b"}, {.name = "b", .parent = "a"}}),
+  EXPECT_EQ(error_of({{.name = "a"}, {.name = "b", .parent = "a"}}), "");
+  EXPECT_EQ(error_of({{.name = "a"}, {.name = "a"}}), "queue a: the name is used more than once");
+  EXPECT_EQ(error_of({{.name = "a", .parent = "x"}}), "queue a: parent queue x not found");
+  EXPECT_EQ(error_of({{.name = "a", .parent = "b"}, {.name = "b", .parent = "a"}}),
             "queue a: it is its own ancestor");
-  EXPECT_EQ(says({{.name = "a", .weight = 0}}), "queue a: weight must be finite and > 0, got 0");
-  EXPECT_EQ(says({{.name = "a", .quota = amounts(0, 3), .limit = amounts(0, 2)}}),
+  EXPECT_EQ(error_of({{.name = "a", .weight = 0}}), "queue a: weight must be finite and > 0, got 0");
+  EXPECT_EQ(error_of({{.name = "a", .quota = amounts(0, 3), .limit = amounts(0, 2)}}),
             "queue a: the quota of gpu exceeds the limit");
 }
 

@@ -18,13 +18,13 @@ TEST(TraceTest, ColumnsAreFoundByTheirNames) {
       "t.csv");
   ASSERT_TRUE(jobs) << jobs.error().message;
   ASSERT_EQ(jobs->size(), 2u);
-  EXPECT_EQ((*jobs)[0].name, "9");  // at the same moment: by id
+  EXPECT_EQ((*jobs)[0].name, "9");  // Ties are ordered by ID.
   EXPECT_EQ((*jobs)[0].duration, 1500);
   EXPECT_EQ((*jobs)[0].gpus, 0.5);
   EXPECT_EQ((*jobs)[1].submitted, 5000);
 }
 
-TEST(TraceTest, FilesOfSpreadsheetsAreRead) {
+TEST(TraceTest, SpreadsheetFilesAreRead) {
   for (const char* separator : {",", ";", "\t"}) {
     std::string text =
         "\xEF\xBB\xBFjob_id|num_gpu|submit_time|duration|queue|priority\r\n\r\na|1|0|10|vision|-2\r\n|||||"
@@ -46,7 +46,7 @@ TEST(TraceTest, TitlesCapitalsAndDecimalCommasAreRead) {
   EXPECT_EQ(jobs->at(0).duration, 1'002'500);
 }
 
-TEST(TraceTest, WhatMayBeReadInTwoWaysIsRefused) {
+TEST(TraceTest, AmbiguousValuesAreRejected) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
   EXPECT_EQ(wrong(names + "1,1,0,\"1,500\"\n"),
             "t.csv:2: column duration: \"1,500\" is ambiguous, because the separator may mark thousands or "
@@ -57,7 +57,7 @@ TEST(TraceTest, WhatMayBeReadInTwoWaysIsRefused) {
   EXPECT_NE(wrong("job_id;num_gpu;submit_time;duration\n1;1;0;1.500\n"), "");
 }
 
-TEST(TraceTest, WhatIsWrongIsNamedWithItsPlace) {
+TEST(TraceTest, ErrorsNameTheirLocation) {
   const std::string names = "job_id,num_gpu,submit_time,duration\n";
   EXPECT_EQ(wrong(""), "t.csv:1: the file is empty: expected a header row with the column names");
   EXPECT_EQ(wrong(names), "t.csv:1: the file has no jobs after the header row");

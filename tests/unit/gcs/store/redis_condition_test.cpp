@@ -5,7 +5,7 @@
 namespace troupe::gcs {
 namespace {
 
-TEST(RedisCondition, ASoundServerServes) {
+TEST(RedisCondition, AHealthyServerIsAccepted) {
   RedisCondition found = read_condition(
       "# Memory\r\nmaxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\n# Persistence\r\nloading:0\r\n");
   EXPECT_FALSE(found.loading);
@@ -14,12 +14,12 @@ TEST(RedisCondition, ASoundServerServes) {
   EXPECT_EQ(read_condition("").evicts, "") << "it may not tell";
 }
 
-TEST(RedisCondition, OneThatDropsRecordsIsNamedWithItsCure) {
+TEST(RedisCondition, AServerThatEvictsRecordsIsReportedWithTheRemedy) {
   RedisCondition found = read_condition("maxmemory:1048576\r\nmaxmemory_policy:volatile-lru\r\n");
   EXPECT_NE(found.evicts.find("maxmemory-policy from volatile-lru to noeviction"), std::string::npos);
 }
 
-TEST(RedisCondition, OneThatLoadsSaysHowFarItIs) {
+TEST(RedisCondition, ALoadingServerReportsItsProgress) {
   RedisCondition found =
       read_condition("loading:1\r\nloading_loaded_bytes:4096\r\nloading_loaded_perc:43.20\r\n");
   EXPECT_TRUE(found.loading);

@@ -21,35 +21,35 @@ class JournalHomeTest : public ::testing::Test {
   std::string top;
 };
 
-TEST_F(JournalHomeTest, FollowsFromTheNodesName) {
+TEST_F(JournalHomeTest, IsDerivedFromTheNodeName) {
   JournalHome home(top + "/all", top + "/state/journals");
-  EXPECT_EQ(home.folder_of("n1"), top + "/all/n1");
-  EXPECT_EQ(JournalHome("", top + "/state/journals").folder_of("n1"), top + "/state/journals");
+  EXPECT_EQ(home.directory_of("n1"), top + "/all/n1");
+  EXPECT_EQ(JournalHome("", top + "/state/journals").directory_of("n1"), top + "/state/journals");
 }
 
-TEST_F(JournalHomeTest, TwoNodesOfOneNameDoNotShareIt) {
+TEST_F(JournalHomeTest, IsNotSharedByTwoNodesWithTheSameName) {
   JournalHome first(top + "/all", top + "/first"), second(top + "/all", top + "/second");
-  EXPECT_EQ(first.folder_of("n1"), top + "/all/n1");
-  EXPECT_EQ(second.folder_of("n1"), top + "/second");
+  EXPECT_EQ(first.directory_of("n1"), top + "/all/n1");
+  EXPECT_EQ(second.directory_of("n1"), top + "/second");
   first.release();
-  EXPECT_EQ(second.folder_of("n1"), top + "/all/n1");
+  EXPECT_EQ(second.directory_of("n1"), top + "/all/n1");
 }
 
-TEST_F(JournalHomeTest, NoNameLeadsOutOfIt) {
+TEST_F(JournalHomeTest, NoNodeNameEscapesTheDirectory) {
   for (const char* name : {"..", ".", ""})
-    EXPECT_EQ(JournalHome(top + "/all", top + "/state").folder_of(name), top + "/state") << name;
+    EXPECT_EQ(JournalHome(top + "/all", top + "/state").directory_of(name), top + "/state") << name;
 }
 
-TEST_F(JournalHomeTest, ANamelessNodeTakesTheNameOfOneThatLeftJournals) {
+TEST_F(JournalHomeTest, AnUnnamedNodeAdoptsTheNameOfLeftoverJournals) {
   leave_journal("node-1");
   leave_journal("node-2");
   JournalHome empty(top + "/all", top + "/a"), first(top + "/all", top + "/b"),
       second(top + "/all", top + "/c"), third(top + "/all", top + "/d");
-  EXPECT_EQ(empty.folder_of("node-0"), top + "/all/node-0");
+  EXPECT_EQ(empty.directory_of("node-0"), top + "/all/node-0");
   EXPECT_EQ(first.reclaim(), "node-1");
   EXPECT_EQ(second.reclaim(), "node-2");
   EXPECT_EQ(third.reclaim(), "");
-  EXPECT_EQ(second.folder_of("node-2"), top + "/all/node-2");
+  EXPECT_EQ(second.directory_of("node-2"), top + "/all/node-2");
 }
 
 }  // namespace

@@ -34,7 +34,7 @@ TEST(MethodMap, FindsMethodsByNameAndStructure) {
   EXPECT_FALSE(map(3)) << "there is none of that number";
 }
 
-TEST(MethodMap, ListsTravel) {
+TEST(MethodMap, InterfaceListsRoundTrip) {
   std::string text = encode_interfaces({kOld, kNew});
   auto again = decode_interfaces(std::as_bytes(std::span(text)));
   ASSERT_TRUE(again);
@@ -43,7 +43,7 @@ TEST(MethodMap, ListsTravel) {
   EXPECT_FALSE(decode_interfaces(std::as_bytes(std::span(text)).first(text.size() - 3)));
 }
 
-TEST(CpuSlots, GiveNeighboursThatFewHave) {
+TEST(CpuSlots, AssignsAdjacentLeastUsedCpus) {
   CpuSlots slots({0, 1, 2, 3, 8, 9});
   EXPECT_EQ(slots.take(2), (std::vector{0, 1}));
   EXPECT_EQ(slots.take(3), (std::vector{2, 3, 8}));

@@ -1,4 +1,4 @@
-// Ranks that connect: who waits sleeps, and who has no descriptors left says so, to the ranks it concerns.
+// Connecting ranks sleep while they wait, and report a lack of file descriptors to the affected ranks.
 #include <gtest/gtest.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -15,19 +15,19 @@
 namespace troupe::test {
 namespace {
 
-TEST(Descriptors, AWokenRankLooksOnceAndSleepsAgain) {
+TEST(GroupDescriptors, AWokenRankChecksOnceAndSleepsAgain) {
   RankDialer sockets(0, 2, "127.0.0.1", test_token());
   ASSERT_TRUE(sockets.listen());
   UniqueFd wake(::eventfd(1, EFD_NONBLOCK | EFD_CLOEXEC));
   std::int64_t until = steady_ns() + 200'000'000;
-  int looks = 0;
+  int checks = 0;
   auto made = sockets.connect(
-      {"", ""}, wake.get(), [&] { return until; }, [&] { return ++looks < 0; });
+      {"", ""}, wake.get(), [&] { return until; }, [&] { return ++checks < 0; });
   EXPECT_EQ(made.missing, std::vector<int>{1});
-  EXPECT_LT(looks, 20);
+  EXPECT_LT(checks, 20);
 }
 
-// While it lives, about so many more files can be opened.
+// While it exists, only about this many more files can be opened.
 class FewDescriptors {
  public:
   explicit FewDescriptors(int more) {
@@ -42,8 +42,8 @@ class FewDescriptors {
   rlimit before_{};
 };
 
-// One of four ranks, which split into two pairs again and again; the last has a little more room each time.
-// What is wrong, or nothing.
+// Runs one of four ranks, which repeatedly split into two pairs. The last rank gets a few more descriptors
+// each time. Returns the error, or an empty string.
 std::string split_with_few(const std::filesystem::path& directory, int rank) {
   constexpr int kMore = 16;
   CommunicatorOptions options;
@@ -76,7 +76,7 @@ std::string split_with_few(const std::filesystem::path& directory, int rank) {
   return "";
 }
 
-TEST(Descriptors, ARankWithoutAnyFailsItsPartAndTheGroupGoesOn) {
+TEST(GroupDescriptors, RunningOutFailsOnlyTheRanksSubgroup) {
 #ifdef __SANITIZE_ADDRESS__
   GTEST_SKIP() << "the checks of -fsanitize=undefined need file descriptors too";
 #endif
@@ -97,8 +97,8 @@ TEST(Descriptors, ARankWithoutAnyFailsItsPartAndTheGroupGoesOn) {
   }
 }
 
-// The whole group: its other ranks hear the reason, and do not wait for the deadline.
-TEST(Descriptors, TheOthersOfAGroupHearWhyARankCannotConnect) {
+// The other ranks receive the reason instead of waiting for the deadline.
+TEST(GroupDescriptors, OtherRanksLearnWhyARankCannotConnect) {
   Watchdog watchdog;
   Meeting meeting(3);
   std::vector<std::thread> threads;
@@ -109,7 +109,7 @@ TEST(Descriptors, TheOthersOfAGroupHearWhyARankCannotConnect) {
       options.rank = rank;
       options.size = 3;
       options.token = test_token();
-      if (rank == 1) options.host = "203.0.113.7";  // of no machine
+      if (rank == 1) options.host = "203.0.113.7";  // No machine has this address.
       Communicator group(options, meeting.exchange(rank));
       auto result = group.connect(std::chrono::hours(1)).wait();
       ASSERT_FALSE(result);

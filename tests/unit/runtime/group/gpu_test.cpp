@@ -1,4 +1,4 @@
-// What only GPU groups do: stream order, launch order, scratch memory, device faults and the end of NCCL.
+// GPU groups: stream order, launch order, scratch memory, device faults and NCCL shutdown.
 #include <gtest/gtest.h>
 
 #include <barrier>
@@ -78,7 +78,7 @@ TEST_F(GpuGroup, AMessageToItselfWaitsForTheKernel) {
   });
 }
 
-TEST_F(GpuGroup, AStreamWaitsForCollectivesWhileTheHostGoesOn) {
+TEST_F(GpuGroup, AStreamWaitsForCollectivesWhileTheHostContinues) {
   run_on_gpus(2, [](Communicator& group) {
     int device = group.device().index;
     Tensor tensor = filled(group, 1);
@@ -100,7 +100,7 @@ TEST_F(GpuGroup, AStreamWaitsForCollectivesWhileTheHostGoesOn) {
   });
 }
 
-TEST_F(GpuGroup, ABarrierEndsAfterTheKernelsOfAllRanks) {
+TEST_F(GpuGroup, ABarrierCompletesAfterTheKernelsOfAllRanks) {
   std::atomic<int> finished_kernels = 0;
   run_on_gpus(2, [&](Communicator& group) {
     if (group.rank() == 1) {
@@ -114,7 +114,7 @@ TEST_F(GpuGroup, ABarrierEndsAfterTheKernelsOfAllRanks) {
   });
 }
 
-TEST_F(GpuGroup, ABarrierEndsAfterEarlierOperations) {
+TEST_F(GpuGroup, ABarrierCompletesAfterEarlierOperations) {
   run_on_gpus(2, [&](Communicator& group) {
     Tensor tensor = filled(group, 1);
     emulator().set_network_delay(kSlowKernel);
@@ -229,7 +229,7 @@ TEST_F(GpuGroup, ARankThatLeavesFlushesItsData) {
   EXPECT_EQ(emulator().counters().communicators_aborted, before.communicators_aborted);
 }
 
-TEST_F(GpuGroup, ADeadRankEndsAKernelThatWaitsForIt) {
+TEST_F(GpuGroup, ADeadRankAbortsAKernelThatWaitsForIt) {
   std::atomic<bool> has_failed = false;
   run_on_gpus(2, [&](Communicator& group) {
     Tensor tensor = filled(group, 1);
@@ -284,7 +284,7 @@ TEST_F(GpuGroup, ARelayForwardsTheTensorThatItReceives) {
   });
 }
 
-TEST_F(GpuGroup, ARankOfAnEarlierReleaseIsRefused) {
+TEST_F(GpuGroup, ARankOfAnEarlierReleaseIsRejected) {
   Meeting meeting(2);
   CommunicatorOptions options{.size = 2, .token = test_token(), .device = Device::cuda(0)};
   Communicator group(options, meeting.exchange(0));

@@ -1,6 +1,5 @@
-// Ranks that end or leave: what they did their part in ends well for the others, what needs them ends with
-// the reason, and what does not need them goes on. Who watches over the ranks is played by the ranks
-// themselves.
+// When a rank exits or leaves, operations that it has finished succeed on the other ranks, operations that
+// need it fail with the reason, and all others continue. The ranks themselves simulate the failure detector.
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -12,7 +11,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// Tells all ranks that are there of one that has left.
+// Notifies the remaining ranks that a rank has left.
 class Watcher {
  public:
   explicit Watcher(int size) : all_(static_cast<std::size_t>(size)) {}
@@ -43,7 +42,7 @@ void expect_lost(const Result<void>& result, int rank) {
 class Leave : public testing::TestWithParam<int> {};
 INSTANTIATE_TEST_SUITE_P(Ranks, Leave, testing::Values(2, 3, 4, 8));
 
-TEST_P(Leave, AfterItsPartARankDisturbsNobody) {
+TEST_P(Leave, AFinishedRankDoesNotAffectOtherRanks) {
   const std::vector<std::function<Work(Rank, Tensor)>> last = {
       [](Rank group, const Tensor&) { return group.barrier(); },
       [](Rank group, const Tensor& tensor) { return group.all_reduce(tensor, ReduceOp::sum); },
@@ -72,7 +71,7 @@ TEST_P(Leave, AfterItsPartARankDisturbsNobody) {
   }
 }
 
-TEST_P(Leave, AfterItsPartInAPartToo) {
+TEST_P(Leave, AFinishedRankDoesNotAffectItsSubgroup) {
   for (int round = 0; round < 10; ++round) {
     Watcher watcher(GetParam());
     run_ranks(GetParam(), [&](Rank group) {
@@ -80,7 +79,7 @@ TEST_P(Leave, AfterItsPartInAPartToo) {
       auto part = std::make_shared<SubGroup>();
       auto result = group.split(group.rank() % 2, 0, part).wait();
       EXPECT_TRUE(result) << text_of(result);
-      // The ranks of one part leave long before those of the other.
+      // The ranks of one subgroup leave long before those of the other.
       for (int i = 0; result && i < (group.rank() % 2 == 0 ? 1 : 200); ++i)
         result =
             Rank(*part->communicator).all_reduce(Tensor::zeros(DType::f32, {1000}), ReduceOp::sum).wait();
@@ -90,8 +89,8 @@ TEST_P(Leave, AfterItsPartInAPartToo) {
   }
 }
 
-// Another one does not call the operation either, so that no connection tells.
-TEST_P(Leave, BeforeItsPartTheOthersEndWithTheReason) {
+// A second rank does not call the operation either, so that no connection reveals the loss.
+TEST_P(Leave, AnUnfinishedRankFailsTheOthersWithTheReason) {
   if (GetParam() < 3) return;
   int size = GetParam();
   Watcher watcher(size);
@@ -114,9 +113,9 @@ TEST_P(Leave, BeforeItsPartTheOthersEndWithTheReason) {
   });
 }
 
-TEST(Leave, WhatDoesNotNeedTheRankGoesOn) {
+TEST(Leave, OperationsThatDoNotNeedTheRankContinue) {
   Watcher watcher(4);
-  std::atomic<int> told{0};
+  std::atomic<int> notified{0};
   run_ranks(4, [&](Rank group) {
     int me = group.rank();
     watcher.here(group);
@@ -124,15 +123,15 @@ TEST(Leave, WhatDoesNotNeedTheRankGoesOn) {
     ASSERT_TRUE(group.split(me / 2, 0, part).wait());
     Tensor tensor = Tensor::zeros(DType::f32, {100});
     Work early;
-    if (me == 1) early = group.recv(tensor, 0);  // is under way as rank 3 leaves
+    if (me == 1) early = group.recv(tensor, 0);  // It is in progress when rank 3 leaves.
     if (me == 3) {
       watcher.gone(3);
-      told = 1;
+      notified = 1;
       return;
     }
-    while (told == 0) std::this_thread::sleep_for(milliseconds(1));
+    while (notified == 0) std::this_thread::sleep_for(milliseconds(1));
     if (me < 2) {
-      std::this_thread::sleep_for(milliseconds(1500));  // longer than an operation in need may stand still
+      std::this_thread::sleep_for(milliseconds(1500));  // Exceeds the time for which an operation may stall.
       if (me == 0) early = group.send(tensor, 1);
       EXPECT_TRUE(early.wait()) << text_of(early.wait());
       EXPECT_TRUE(part->communicator->barrier().wait());

@@ -1,4 +1,4 @@
-// Sends and receives that all ranks begin before they wait for any: in any order, of any size, both ways.
+// Sends and receives that all ranks start before they wait, in any order, size and direction.
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -15,7 +15,7 @@ namespace {
 
 using std::chrono::milliseconds;
 
-// Elements that tell who sent them to whom, and which of its messages it was.
+// The elements encode the sender, the receiver and the message's number.
 Tensor message(int from, int to, int number, std::int64_t count) {
   std::vector<std::int32_t> values(static_cast<std::size_t>(count));
   std::int32_t first = from * 1'000'003 + to * 10'007 + number * 101;
@@ -31,7 +31,7 @@ std::int64_t count_differences(const Tensor& got, const Tensor& expected) {
   return wrong;
 }
 
-Tensor room(std::int64_t count) { return Tensor::zeros(DType::i32, {count}); }
+Tensor zeroed_buffer(std::int64_t count) { return Tensor::zeros(DType::i32, {count}); }
 
 void expect_good(const std::vector<Work>& works) {
   for (const Work& work : works) EXPECT_TRUE(work.wait()) << text_of(work.wait());
@@ -44,7 +44,7 @@ TEST_P(Messages, AllRanksSendFirstAroundTheRingBothWays) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {0, 7, 5'000, 300'000}) {
-      Tensor from_left = room(count), from_right = room(count);
+      Tensor from_left = zeroed_buffer(count), from_right = zeroed_buffer(count);
       expect_good({group.send(message(me, right, 1, count), right),
                    group.send(message(me, left, 2, count), left), group.recv(from_left, left),
                    group.recv(from_right, right)});
@@ -58,14 +58,14 @@ TEST(MessagesOf64MiB, AllRanksSendFirstAroundARingOfEight) {
   run_ranks(8, [](Rank group) {
     int me = group.rank(), right = (me + 1) % 8, left = (me + 7) % 8;
     constexpr std::int64_t kCount = 16 << 20;
-    Tensor in = room(kCount);
+    Tensor in = zeroed_buffer(kCount);
     expect_good({group.send(message(me, right, 0, kCount), right), group.recv(in, left)});
     EXPECT_EQ(count_differences(in, message(left, me, 0, kCount)), 0);
   });
 }
 
-// More than are announced at once, large and small ones in turn.
-TEST_P(Messages, ThoseOfTwoRanksKeepTheirOrder) {
+// Alternates large and small messages, and sends more than can be announced at once.
+TEST_P(Messages, KeepTheirOrderBetweenTwoRanks) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     constexpr int kMessages = 100;
@@ -75,7 +75,7 @@ TEST_P(Messages, ThoseOfTwoRanksKeepTheirOrder) {
     works.reserve(std::size_t{2} * kMessages);
     for (int i = 0; i < kMessages; ++i) works.push_back(group.send(message(me, right, i, count(i)), right));
     for (int i = 0; i < kMessages; ++i) {
-      got.push_back(room(count(i)));
+      got.push_back(zeroed_buffer(count(i)));
       works.push_back(group.recv(got.back(), left));
     }
     expect_good(works);
@@ -84,8 +84,8 @@ TEST_P(Messages, ThoseOfTwoRanksKeepTheirOrder) {
   });
 }
 
-// Each rank begins its part of one random set of messages in an order of its own.
-TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
+// Each rank starts its part of one random set of messages in a different order.
+TEST_P(Messages, MayStartInAnyOrderBetweenAnyRanks) {
   struct One {
     int from, to, number;
     std::int64_t count;
@@ -101,7 +101,7 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
         std::int64_t count = i % 10 == 0 ? 40'000 : same() % 50;
         if (from == group.rank() || to == group.rank()) mine.push_back({from, to, i, count});
       }
-      // Those of two ranks, one way, keep their order: the others are shuffled.
+      // Messages with the same sender and receiver keep their order. The others are shuffled.
       std::vector<One> shuffled = mine;
       std::shuffle(shuffled.begin(), shuffled.end(), own);
       auto key = [](const One& one) { return std::pair(one.from, one.to); };
@@ -115,8 +115,8 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
         if (one.from == group.rank()) {
           works.push_back(group.send(message(one.from, one.to, one.number, one.count), one.to));
         } else {
-          got.emplace_back(
-              one, one.number % 2 == 0 ? room(one.count) : with_gaps(DType::i32, one.count).select(0, 0));
+          got.emplace_back(one, one.number % 2 == 0 ? zeroed_buffer(one.count)
+                                                    : with_gaps(DType::i32, one.count).select(0, 0));
           works.push_back(group.recv(got.back().second, one.from));
         }
       }
@@ -128,15 +128,15 @@ TEST_P(Messages, InAnyOrderBetweenAnyRanks) {
   }
 }
 
-TEST_P(Messages, CollectivesBetweenThemKeepTheirPlace) {
+TEST_P(Messages, InterleavedCollectivesKeepTheirOrder) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {10, 50'000}) {
-      Tensor in = room(count), sum = Tensor::from(std::vector<std::int32_t>(1, me));
-      // The sum is that of what came, so the message has ended when the collective begins.
+      Tensor in = zeroed_buffer(count), sum = Tensor::from(std::vector<std::int32_t>(1, me));
+      // The collective uses the received data, so the message must complete before the collective starts.
       std::vector<Work> works{group.send(message(me, right, 0, count), right), group.recv(in, left),
                               group.all_reduce(in, ReduceOp::max), group.all_reduce(sum, ReduceOp::sum)};
-      Tensor second = room(count);
+      Tensor second = zeroed_buffer(count);
       works.push_back(group.recv(second, right));
       works.push_back(group.send(in, left));
       expect_good(works);
@@ -150,14 +150,14 @@ TEST_P(Messages, CollectivesBetweenThemKeepTheirPlace) {
   });
 }
 
-// By the communicator's thread, by the one that waits, and by now this one, now that.
-TEST_P(Messages, SmallStepsInQuickSuccession) {
+// The operations run on the communicator's thread, on the waiting thread, and on both alternately.
+TEST_P(Messages, ManySmallOperationsRunBackToBack) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     std::mt19937 random(static_cast<unsigned>(me));
     for (int who : {0, 1, 2}) {
       for (int i = 0; i < (tests_run_on_gpus() ? 100 : 2000); ++i) {
-        Tensor in = room(5), sum = Tensor::from(std::vector<std::int32_t>(1, i));
+        Tensor in = zeroed_buffer(5), sum = Tensor::from(std::vector<std::int32_t>(1, i));
         std::vector<Work> works{group.send_recv(message(me, right, i, 5), right, in, left)};
         if (i % 3 == 0) works.push_back(group.all_reduce(sum, ReduceOp::sum));
         for (const Work& work : works)
@@ -170,13 +170,13 @@ TEST_P(Messages, SmallStepsInQuickSuccession) {
   });
 }
 
-// Large operations, deadlines and aborts while threads that wait see to the small ones.
-TEST_P(Messages, WhoHelpsLeavesTheRestToTheThread) {
+// Large operations, deadlines and aborts while waiting threads run the small operations.
+TEST_P(Messages, AHelpingWaiterLeavesOtherWorkToTheCommunicatorThread) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (int i = 0; i < 50; ++i) {
       std::int64_t count = i % 5 == 0 ? 300'000 : 10;
-      Tensor in = room(count), sum = message(0, 0, 0, count);
+      Tensor in = zeroed_buffer(count), sum = message(0, 0, 0, count);
       std::vector<Work> works{group.send(message(me, right, i, count), right), group.recv(in, left),
                               group.all_reduce(sum, ReduceOp::sum), group.barrier()};
       group.help(works[static_cast<std::size_t>(i % 4)], 0);
@@ -184,8 +184,8 @@ TEST_P(Messages, WhoHelpsLeavesTheRestToTheThread) {
       EXPECT_EQ(count_differences(in, message(left, me, i, count)), 0) << i;
       EXPECT_EQ(sum.span<std::int32_t>()[1], size);
     }
-    Work stuck = me == 0 ? group.recv(room(1), right) : group.barrier();
-    group.help(stuck, steady_ns() + 1'000'000);  // comes back
+    Work stuck = me == 0 ? group.recv(zeroed_buffer(1), right) : group.barrier();
+    group.help(stuck, steady_ns() + 1'000'000);  // It must return.
     EXPECT_FALSE(stuck.done());
     group.abort(Error(ErrorKind::cancelled, "enough"));
     group.help(stuck, 0);
@@ -199,11 +199,11 @@ void send_recv(const CommunicatorOptions& options) {
       [](Rank group) {
         int me = group.rank(), right = (me + 1) % 4, left = (me + 3) % 4;
         for (std::int64_t count : {0, 7, 300'000}) {
-          Tensor in = room(count);
+          Tensor in = zeroed_buffer(count);
           expect_good({group.send_recv(message(me, right, 0, count), right, in, left)});
           EXPECT_EQ(count_differences(in, message(left, me, 0, count)), 0) << count;
-          // With one other rank, which sends and receives by itself.
-          Tensor back = room(count);
+          // The peer calls send and recv separately.
+          Tensor back = zeroed_buffer(count);
           int other = me ^ 1;
           if (me % 2 == 0 || group.options().transport == Transport::gloo) {
             expect_good({group.send_recv(message(me, other, 1, count), other, back, other)});
@@ -212,7 +212,7 @@ void send_recv(const CommunicatorOptions& options) {
             expect_good({group.send(message(me, other, 1, count), other)});
           }
           EXPECT_EQ(count_differences(back, message(other, me, 1, count)), 0) << count;
-          // What leaves lies where something else arrives; and to itself.
+          // The send buffer overlaps the receive buffer. Then the rank sends to itself.
           Tensor shifted = message(me, right, 2, count + 1);
           expect_good(
               {group.send_recv(shifted.slice(0, 0, count), right, shifted.slice(0, 1, count + 1), left)});
@@ -221,15 +221,15 @@ void send_recv(const CommunicatorOptions& options) {
           expect_good({group.send_recv(shifted.slice(0, 1, count + 1), me, shifted.slice(0, 0, count), me)});
           EXPECT_EQ(count_differences(shifted.slice(0, 0, count), message(left, me, 2, count)), 0) << count;
         }
-        auto wrong = group.send_recv(room(2), me, room(3), me).wait();
+        auto wrong = group.send_recv(zeroed_buffer(2), me, zeroed_buffer(3), me).wait();
         EXPECT_EQ(wrong.error().kind, ErrorKind::invalid_argument) << text_of(wrong);
         EXPECT_TRUE(group.barrier().wait());
       },
       options);
 }
 
-TEST(SendRecv, MovesBothWaysAtOnce) { send_recv({}); }
-TEST(SendRecv, OverGloo) {
+TEST(SendRecv, TransfersInBothDirectionsAtOnce) { send_recv({}); }
+TEST(SendRecv, WorksOverGloo) {
   CommunicatorOptions options;
   options.transport = Transport::gloo;
   send_recv(options);
@@ -242,14 +242,15 @@ void expect_error(const Work& work, const std::vector<std::string>& parts) {
   for (const std::string& part : parts) EXPECT_TRUE(contains(text_of(result), part)) << text_of(result);
 }
 
-// Each side hears what both have called; what else is under way goes on, and so does the group.
-TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
+// Each side's error names both calls. Other operations in progress and the group continue.
+TEST_P(Messages, AMismatchDoesNotAffectOtherMessages) {
   run_ranks(GetParam(), [](Rank group) {
     int size = group.size(), me = group.rank(), right = (me + 1) % size, left = (me - 1 + size) % size;
     for (std::int64_t count : {10, 50'000}) {
-      Tensor before = room(count), after = room(count);
-      Work sent = group.send(message(me, right, 0, count), right), wrong = group.send(room(count), right),
-           undefined = group.send(Tensor(), right), last = group.send(message(me, right, 3, count), right);
+      Tensor before = zeroed_buffer(count), after = zeroed_buffer(count);
+      Work sent = group.send(message(me, right, 0, count), right),
+           wrong = group.send(zeroed_buffer(count), right), undefined = group.send(Tensor(), right),
+           last = group.send(message(me, right, 3, count), right);
       expect_good({group.recv(before, left)});
       auto texts = [&](int from, int to) {
         return std::vector<std::string>{
@@ -259,7 +260,7 @@ TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
       expect_error(group.recv(Tensor::zeros(DType::f32, {count + 1}), left), texts(left, me));
       expect_error(wrong, texts(me, right));
       std::string why = " called send, and its input tensor is undefined";
-      expect_error(group.recv(room(count), left), {"rank " + std::to_string(left) + why});
+      expect_error(group.recv(zeroed_buffer(count), left), {"rank " + std::to_string(left) + why});
       expect_error(undefined, {"rank " + std::to_string(me) + why});
       expect_good({group.recv(after, left), last, sent});
       EXPECT_EQ(count_differences(before, message(left, me, 0, count)), 0);
@@ -268,11 +269,11 @@ TEST_P(Messages, ThoseThatDoNotFitHarmNoOthers) {
   });
 }
 
-// One of several messages has no other side: the deadline ends it, and tells which.
+// One of several messages has no counterpart. It fails at the deadline with an error that identifies it.
 TEST(MessagesDeadline, NamesTheRankThatDidNotCall) {
   run_ranks(3, [](Rank group) {
     ASSERT_TRUE(group.barrier().wait());
-    Tensor some = room(100'000);
+    Tensor some = zeroed_buffer(100'000);
     if (group.rank() == 1) expect_good({group.recv(some, 0)});
     if (group.rank() != 0) {
       EXPECT_FALSE(group.barrier().wait());  // until rank 0 has given up
@@ -288,9 +289,9 @@ TEST(MessagesDeadline, NamesTheRankThatDidNotCall) {
   });
 }
 
-// A message with a rank that is lost ends with the reason; the sleeping ranks use no processor meanwhile.
-// On GPUs, some of these delays fall between the agreement on the first message and its launch.
-TEST(MessagesLost, AFirstReceiveEndsWheneverItsSenderGivesUp) {
+// A message to or from a lost rank fails with the reason, and the waiting ranks use no CPU meanwhile. On
+// GPUs, some of these delays fall between the agreement on the first message and its launch.
+TEST(MessagesLost, AFirstReceiveFailsWheneverItsSenderGivesUp) {
   for (int delay = 0; delay < 1500; delay += 25) {
     run_ranks(2, [&](Rank group) {
       ASSERT_TRUE(group.barrier().wait());
@@ -300,13 +301,13 @@ TEST(MessagesLost, AFirstReceiveEndsWheneverItsSenderGivesUp) {
         group.abort(Error(ErrorKind::cancelled, "the sender gives up"));
         return;
       }
-      auto result = group.recv(room(100), 0).wait();
+      auto result = group.recv(zeroed_buffer(100), 0).wait();
       EXPECT_TRUE(result || result.error().kind != ErrorKind::deadline_exceeded) << text_of(result);
     });
   }
 }
 
-TEST(MessagesLost, EndWithTheReasonAndNobodySpins) {
+TEST(MessagesLost, FailWithTheReasonAndNoRankSpins) {
   std::atomic<int> waiting{0};
   std::atomic<std::int64_t> used{0};
   run_ranks(4, [&](Rank group) {
@@ -321,7 +322,7 @@ TEST(MessagesLost, EndWithTheReasonAndNobodySpins) {
     }
     std::vector<Work> works;
     for (int other = 0; other < 4; ++other)
-      if (other != me) works.push_back(group.recv(room(100'000), other));
+      if (other != me) works.push_back(group.recv(zeroed_buffer(100'000), other));
     ++waiting;
     for (Work& work : works) {
       auto result = work.wait();

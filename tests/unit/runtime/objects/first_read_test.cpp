@@ -1,5 +1,4 @@
-// Two stores on one loop: what the first read of an object on another node waits for, it waits for no longer
-// than it takes.
+// Two stores on one loop. The first read of a remote object waits no longer than necessary.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -70,7 +69,7 @@ class FirstRead : public testing::Test {
   std::uint64_t count = 0;
 };
 
-TEST_F(FirstRead, TheFirstQuestionToAHomeWaitsForTheConnection) {
+TEST_F(FirstRead, TheFirstRequestToAnOwnerWaitsForTheConnection) {
   ObjectId id = next();
   create(id);
   auto source = stores[1]->ask_source(id, {{2}, "127.0.0.1", 1, {}}).wait(loop.scope());
@@ -78,7 +77,7 @@ TEST_F(FirstRead, TheFirstQuestionToAHomeWaitsForTheConnection) {
   EXPECT_EQ(source.size, 1000u);
 }
 
-TEST_F(FirstRead, AQuestionWaitsForTheWordOfTheCreator) {
+TEST_F(FirstRead, ARequestWaitsForTheCreatorsMessage) {
   ObjectId id = next();
   auto source = stores[1]->ask_source(id, {{2}, "127.0.0.1", 1, {}});
   EXPECT_FALSE(source.poll(loop.scope()));

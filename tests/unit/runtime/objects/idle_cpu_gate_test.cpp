@@ -4,10 +4,10 @@
 
 namespace troupe {
 
-TEST(IdleCpuGate, TheLastCpuIsTakenBesideComputingButNotBesideCalls) {
-  EXPECT_TRUE(is_idle_cpu(0, 500));       // a program loads what it will put
-  EXPECT_FALSE(is_idle_cpu(0, 200'000));  // caller and actor take turns on one CPU
-  EXPECT_FALSE(is_idle_cpu(-1, 500));     // they poll on two
+TEST(IdleCpuGate, TheLastCpuIsUsedDuringComputationButNotDuringCalls) {
+  EXPECT_TRUE(is_idle_cpu(0, 500));       // A program loads the data that it will put.
+  EXPECT_FALSE(is_idle_cpu(0, 200'000));  // The caller and the actor alternate on one CPU.
+  EXPECT_FALSE(is_idle_cpu(-1, 500));     // They poll on two CPUs.
   EXPECT_TRUE(is_idle_cpu(1, 200'000));
 }
 

@@ -1,4 +1,4 @@
-// Real stores on one loop, of which one after the other goes.
+// Real stores on one loop, which leave one after another.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
@@ -11,13 +11,13 @@
 namespace troupe {
 namespace {
 
-class Moving : public testing::Test {
+class OwnershipTransferTest : public testing::Test {
  protected:
   static constexpr std::uint64_t kSize = 100'000, kWithoutDisk = 5;
-  static constexpr StoreCore::Process kHolder = 2;  // of each store
+  static constexpr StoreCore::Process kHolder = 2;  // The client process of each store.
 
   struct Nodes final : wire::Membership::Server {
-    explicit Nodes(Moving& t) : test(t) {}
+    explicit Nodes(OwnershipTransferTest& t) : test(t) {}
     kj::Promise<void> nodes(NodesContext context) override {
       auto list = context.getResults().initNodes(static_cast<unsigned>(test.stores.size()));
       unsigned i = 0;
@@ -28,7 +28,7 @@ class Moving : public testing::Test {
       }
       return kj::READY_NOW;
     }
-    Moving& test;
+    OwnershipTransferTest& test;
   };
 
   void SetUp() override {
@@ -49,7 +49,7 @@ class Moving : public testing::Test {
       ASSERT_EQ(store->core().attach(1, 0), kHolder);
     }
   }
-  ~Moving() noexcept override {
+  ~OwnershipTransferTest() noexcept override {
     stores.clear();
     std::filesystem::remove_all(directory);
   }
@@ -57,7 +57,7 @@ class Moving : public testing::Test {
   void until(const std::function<bool()>& holds) {
     while (!holds()) loop.timer().afterDelay(2 * kj::MILLISECONDS).wait(loop.scope());
   }
-  // On node 1, full of the last byte of its number.
+  // Creates an object on node 1, filled with the last byte of its number.
   ObjectId put() {
     ObjectId id{stores[1]->core().cluster(), {1}, object_number(kHolder, ++count)};
     auto blank = stores[1]->core().lease(kHolder, kSize, 1).at(0);
@@ -68,7 +68,7 @@ class Moving : public testing::Test {
       std::fill_n(place->bytes, kSize, static_cast<std::byte>(id.number));
     return id;
   }
-  // The sender holds it no longer.
+  // The sender drops its reference.
   void pass(const ObjectId& id, std::uint64_t from, std::uint64_t to) {
     Transit transit{{from}, kHolder, 1, ++count};
     stores[from]->decide(
@@ -95,7 +95,7 @@ class Moving : public testing::Test {
   void vacate(std::uint64_t node) {
     until([&] { return left_on(node) == 0; });
   }
-  // Its connections belong to the loop here, and would not end with it.
+  // The store's connections belong to the shared loop, so destroying the store would not close them.
   void end(std::uint64_t node) {
     stores.erase(node);
     for (auto& [other, store] : stores) store->peers().gone({node});
@@ -108,7 +108,7 @@ class Moving : public testing::Test {
   std::uint64_t count = 0;
 };
 
-TEST_F(Moving, AnObjectOutlivesOneHomeAfterTheOtherAndLeavesNothing) {
+TEST_F(OwnershipTransferTest, AnObjectOutlivesSuccessiveOwnersAndLeaksNothing) {
   ObjectId id = put();
   EXPECT_EQ(left_on(1), 1u);  // it is held there
   for (std::uint64_t node : {1, 2}) {
@@ -118,14 +118,14 @@ TEST_F(Moving, AnObjectOutlivesOneHomeAfterTheOtherAndLeavesNothing) {
     EXPECT_EQ(read(id, node + 1), "right");
   }
   pass(id, 3, 4);
-  pass(id, 4, 5);  // before 4 knows where it is
+  pass(id, 4, 5);  // Node 4 does not know its location yet.
   EXPECT_EQ(read(id, 5), "right");
   drop(id, 5);
   until([&] { return !stores[3]->core().has(id) && std::filesystem::is_empty(directory + "/3"); });
-  EXPECT_EQ(stores[3]->succession().homes().kept_bytes(), 0u);
+  EXPECT_EQ(stores[3]->succession().owners().kept_bytes(), 0u);
 }
 
-TEST_F(Moving, WhatHasMadeRoomComesBackFromTheDisk) {
+TEST_F(OwnershipTransferTest, ASpilledObjectIsRestoredFromDisk) {
   ObjectId id = put();
   pass(id, 1, 2);
   vacate(1);
@@ -142,21 +142,22 @@ TEST_F(Moving, WhatHasMadeRoomComesBackFromTheDisk) {
   }
 }
 
-TEST_F(Moving, WhoBorrowsAtTheLastMomentLosesNothing) {
+TEST_F(OwnershipTransferTest, ALastMomentBorrowerLosesNothing) {
   ObjectId id = put();
   pass(id, 1, 2);
   vacate(1);
   pass(id, 2, 3);
   EXPECT_EQ(read(id, 3), "right");
   end(1);
-  until(
-      [&] { return !stores[3]->core().has(id) || stores[3]->succession().homes().home_of(id) == NodeId{2}; });
+  until([&] {
+    return !stores[3]->core().has(id) || stores[3]->succession().owners().home_of(id) == NodeId{2};
+  });
   EXPECT_EQ(read(id, 3), "right");
   end(2);
   EXPECT_EQ(read(id, 3), "lost");
 }
 
-TEST_F(Moving, WhatCannotBeKeptIsLeftAndIsLostWithItsNode) {
+TEST_F(OwnershipTransferTest, AnObjectThatCannotBeTransferredIsLostWithItsNode) {
   ObjectId id = put();
   pass(id, 1, kWithoutDisk);
   EXPECT_EQ(read(id, kWithoutDisk), "right");

@@ -1,6 +1,6 @@
-// The stores of several nodes, whose processes pass references around. What a process tells its store and
-// what stores tell each other comes late, in order on each way and in any order otherwise. Nobody dies, so
-// nothing may be lost that somebody has a reference to; when all are dropped nothing may be left.
+// The stores of several nodes, whose processes pass references around. Messages to and between stores are
+// delayed, and are ordered only within each channel. No process dies, so no referenced object may be lost,
+// and no object may remain after all references are dropped.
 #include <gtest/gtest.h>
 
 #include <deque>
@@ -27,7 +27,7 @@ struct NodeTable final : SlotTable {
 
 class Nodes {
  public:
-  static constexpr int kNodes = 3, kProcesses = 2;  // on each
+  static constexpr int kNodes = 3, kProcesses = 2;  // processes per node
   static constexpr std::uint64_t kSize = 4096;
 
   explicit Nodes(unsigned seed) : random_(seed) {
@@ -87,7 +87,7 @@ class Nodes {
     NodeId node;
     StoreCore::Process number;
     std::map<ObjectId, int> refs;
-    Words words;  // to its store
+    Words words;  // Pending messages to its store.
   };
   struct Flight {
     ObjectId id;
@@ -154,7 +154,7 @@ class Nodes {
     });
   }
 
-  // One word that waits, from any way. False: none does.
+  // Delivers one pending message from any channel. Returns false if there is none.
   bool deliver() {
     std::vector<Words*> ways;
     for (Process& process : processes_) {
@@ -172,7 +172,7 @@ class Nodes {
   }
   Words& way(NodeId from, NodeId to) { return between_[{from, to}]; }
 
-  // As OtherStoreServant: a question about what may still come waits; others pass it.
+  // As in OtherStoreServant, a request for an object that may still arrive waits, and others overtake it.
   void borrow(NodeId from, ObjectId id, Transit transit) {
     if (core(id.node).may_come(id))
       return way(from, id.node).push_back([this, from, id, transit] { borrow(from, id, transit); });
@@ -198,7 +198,7 @@ class Nodes {
     if (auto* lost = std::get_if<StoreCore::Lost>(&action)) {
       ADD_FAILURE() << "lost on node " << to_string(here) << ": " << lost->why.message;
     } else if (auto* failed = std::get_if<StoreCore::Failed>(&action)) {
-      // Who has dropped it meanwhile does not read it any more.
+      // A process that has dropped its reference meanwhile no longer reads the object.
       for (const Process& process : processes_) {
         if (process.node == here && process.number == failed->process) {
           EXPECT_TRUE(!process.words.empty() || process.refs.empty()) << failed->why.message;
@@ -238,7 +238,7 @@ class Nodes {
   std::uint64_t made_ = 0, sent_ = 0, tickets_ = 0;
 };
 
-TEST(StoreNodes, WhatIsHeldIsNeverLost) {
+TEST(StoreNodes, AReferencedObjectIsNeverLost) {
   for (unsigned seed = 1; seed <= 200; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Nodes nodes(seed);

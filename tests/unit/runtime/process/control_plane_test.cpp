@@ -194,7 +194,7 @@ TEST_F(ControlPlaneTest, ASpawnThatWasGivenUpIsTakenBack) {
 
 // The head writes down at once what it is told at once. A kill does not pass its actor's spawn.
 TEST_F(ControlPlaneTest, VeryManySpawnsComeAFewAtATime) {
-  std::vector<SpawnRequest> requests(50 * SpawnQueue::kMaxInACall);
+  std::vector<SpawnRequest> requests(50 * SpawnQueue::kMaxSpawnsPerCall);
   for (std::size_t i = 0; i < requests.size(); ++i) requests[i].actor = actor_of({7}, i + 1);
   ActorId last = requests.back().actor;
   participant_.plane().spawn(std::move(requests));

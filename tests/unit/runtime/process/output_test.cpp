@@ -13,7 +13,7 @@ class ScreenTest : public testing::Test {
   std::string half(std::uint64_t process, const std::string& text, int columns = 80) {
     return screen.show({"n", process, false, {}, text, 0}, columns);
   }
-  // What stands on a terminal after that.
+  // Returns the text that a terminal shows after this output.
   static std::string seen(const std::string& written) {
     std::string above, line;
     std::size_t at = 0;
@@ -31,7 +31,7 @@ class ScreenTest : public testing::Test {
     }
     return above + line;
   }
-  // In order, which operands of + do not have.
+  // Unlike the operands of +, the parts are evaluated in order.
   static std::string all(std::initializer_list<std::string> parts) {
     std::string out;
     for (const std::string& part : parts) out += part;
@@ -45,7 +45,7 @@ TEST_F(ScreenTest, EachLineHasAPrefix) {
   EXPECT_EQ(screen.show({"n", 3, false, {}, "", 7}, 80), "(n/3) … 7 lines omitted; see `troupe logs`\n");
 }
 
-TEST_F(ScreenTest, AHalfLineIsShownAndGoesOn) {
+TEST_F(ScreenTest, APartialLineIsShownAndContinued) {
   std::string written = half(3, "loading ");
   EXPECT_EQ(seen(written), "(n/3) loading ");
   written += half(3, "loading ... ");
@@ -53,14 +53,14 @@ TEST_F(ScreenTest, AHalfLineIsShownAndGoesOn) {
   EXPECT_EQ(seen(written), "(n/3) loading ... done\n(n/3) next\n");
 }
 
-TEST_F(ScreenTest, AnothersLineEndsItFirst) {
+TEST_F(ScreenTest, AnotherSourceTerminatesAPartialLine) {
   std::string written = all({half(3, "loading ... "), lines(4, {"other"})});
   EXPECT_EQ(seen(written), "(n/3) loading ... \n(n/4) other\n");
   written += all({half(4, "mine"), half(3, "loading ... 5"), lines(3, {"loading ... 5 done"})});
   EXPECT_EQ(seen(written), "(n/3) loading ... \n(n/4) other\n(n/4) mine\n(n/3) loading ... 5 done\n");
 }
 
-TEST_F(ScreenTest, WhatTheProgramPrintsBehindItMixesNothing) {
+TEST_F(ScreenTest, DriverOutputDoesNotCorruptAPartialLine) {
   std::string written = all({half(3, "loading ... "), "answer 42\n", lines(3, {"loading ... done"})});
   EXPECT_EQ(seen(written), "(n/3) loading ... answer 42\n(n/3) loading ... done\n");
 }
@@ -72,18 +72,18 @@ TEST_F(ScreenTest, AProgressBarStaysOnItsLine) {
   EXPECT_EQ(seen(written), "(n/3)  10%\n(n/4) x\n(n/3) done\n");
 }
 
-// Its end was left out.
-TEST_F(ScreenTest, AnotherLineOfTheSameSourceBegins) {
+// The end of the first line was dropped.
+TEST_F(ScreenTest, ANewLineOfTheSameSourceTerminatesAPartialLine) {
   EXPECT_EQ(seen(all({half(3, "loading"), lines(3, {"ready"})})), "(n/3) loading\n(n/3) ready\n");
 }
 
-TEST_F(ScreenTest, LongLinesAreOnlyGoneOnWith) {
+TEST_F(ScreenTest, LongLinesAreContinuedWithoutRedrawing) {
   EXPECT_EQ(half(3, "....", 10), "(n/3) ....");
   EXPECT_EQ(half(3, ".....", 10), ".");
   EXPECT_EQ(lines(3, {"......"}, 10), ".\n");
 }
 
-TEST_F(ScreenTest, AFileGetsWholeLinesOnly) {
+TEST_F(ScreenTest, AFileGetsOnlyCompleteLines) {
   EXPECT_EQ(all({half(3, "loading", 0), lines(4, {"x"}, 0), lines(3, {"\rloading done"}, 0)}),
             "(n/4) x\n(n/3) loading done\n");
 }
