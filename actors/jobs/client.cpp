@@ -35,6 +35,7 @@ std::vector<Status> list_statuses(JobSession& session, const JobIds& ids) {
 
 std::vector<Status> wait_for_statuses(JobSession& session, const JobIds& ids,
                                       std::optional<milliseconds> timeout) {
+  if (timeout) session.limit_outages(*timeout);
   wait_until_finished(session, ids, timeout);
   std::vector<Status> statuses = list_statuses(session, ids);
   for (const Status& job : statuses) {
@@ -74,7 +75,7 @@ Job& Job::label(const std::string& key, const std::string& value) {
 }
 
 Job& Job::launch(JobLaunch mode) {
-  return set(request_.launch, mode == JobLaunch::once ? "" : name_of(mode));
+  return set(request_.launch, name_of(mode));
 }
 
 Job& Job::after(JobNumber job) {
@@ -145,8 +146,12 @@ std::vector<Status> Client::wait_all(const std::vector<JobNumber>& jobs,
   return with_session(head_, [&](JobSession& session) { return wait_for_statuses(session, jobs, timeout); });
 }
 
-void Client::stop(JobNumber job) const {
-  with_session(head_, [&](JobSession& session) { stop_and_wait(session, {job}); });
+void Client::stop(JobNumber job, std::optional<milliseconds> timeout) const {
+  with_session(head_, [&](JobSession& session) {
+    if (!timeout) return stop_and_wait(session, {job});
+    stop_jobs(session.client(), {.ids = {job}});
+    wait_for_statuses(session, {job}, timeout);
+  });
 }
 
 bool Client::hold(JobNumber job) const {

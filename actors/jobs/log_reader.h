@@ -1,7 +1,7 @@
 // Reads the output of a batch job, attempt by attempt, and reports every part that is missing or left out.
 //
-// Thread: the client's. Errors: HeadFailed, after which read() can be repeated
-// without duplicating output, and Failure for an attempt or rank that does not exist, or after the deadline.
+// Thread: the client's. Errors: HeadFailed, after which read() can be repeated without duplicating output,
+// and Failure for an attempt or rank that does not exist, or after the deadline.
 #pragma once
 
 #include <array>
@@ -32,7 +32,7 @@ struct LogSink {
   WriteOutput write;
   std::function<void(const std::string& line)> header;
   std::function<void(const std::string& sentence)> note;
-  std::string hint;  // It says how to get the output that the selection leaves out.
+  std::string hint;  // It explains how to get the output that the selection omits.
 };
 
 class JobLogReader {

@@ -110,7 +110,7 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
 }
 
 JobLaunch launch_mode(const std::string& name) {
-  if (name.empty()) return JobLaunch::once;
+  if (name.empty() || name == "once") return JobLaunch::once;
   return name == "gpu" ? JobLaunch::gpu : JobLaunch::node;
 }
 

@@ -20,7 +20,7 @@ JobSpec make_job_spec(const JobRequest& request);
 // Restricts the job to nodes that have the label.
 void require_label(JobSpec& spec, const std::string& label);
 
-// Returns the output pattern that stands for exactly this text.
+// Returns the output pattern that expands to exactly this text.
 std::string escape_percent(const std::string& text);
 
 // A size below 1 MiB is almost certainly missing its unit.

@@ -26,6 +26,8 @@ JobSession::Clock::time_point JobSession::begin_outage() {
 
 void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
   while (Clock::now() < deadline) {
+    if (deadline_ && Clock::now() >= *deadline_)
+      throw_failure(ErrorKind::deadline_exceeded, "the head was still unreachable at the timeout: " + reason);
     std::this_thread::sleep_for(kReconnectInterval);
     try {
       client_ = cluster_ ? std::make_unique<HeadClient>(*cluster_) : std::make_unique<HeadClient>(head_);

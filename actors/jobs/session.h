@@ -40,6 +40,9 @@ class JobSession {
     }
   }
 
+  // From now on, retry() throws DeadlineExceeded instead of reconnecting after this time.
+  void limit_outages(std::chrono::milliseconds timeout) { deadline_ = Clock::now() + timeout; }
+
   // Returns whether the head came back so recently that its nodes may not have rejoined yet.
   bool has_just_reconnected() const;
 
@@ -51,7 +54,7 @@ class JobSession {
   std::optional<std::string> head_;
   std::optional<ClusterLocation> cluster_;
   std::unique_ptr<HeadClient> client_;
-  std::optional<Clock::time_point> reconnected_at_;
+  std::optional<Clock::time_point> reconnected_at_, deadline_;
 };
 
 // `ids` are jobs or arrays. Returns whether all have finished within the timeout.

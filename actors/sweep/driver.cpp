@@ -21,7 +21,7 @@ namespace {
 using namespace std::chrono_literals;
 using Clock = std::chrono::steady_clock;
 
-// How many trials fit on a node that is empty.
+// Returns how many trials fit on an idle node.
 double fits(const Resources& total, const Needs& needs) {
   double out = HUGE_VAL;
   for (auto [name, need] :
@@ -30,7 +30,7 @@ double fits(const Resources& total, const Needs& needs) {
   return out;
 }
 
-// A function that takes its process along is at fault itself, unless something outside has killed that.
+// A function whose process dies is at fault, unless the process was killed from outside.
 bool is_at_fault(const Plan& plan, const Error& death) {
   const Error* cause = &death;
   while (cause->wait_status < 0 && cause->cause) cause = cause->cause.get();
@@ -55,7 +55,7 @@ std::string node_with_access(const std::string& directory, const std::string& pr
       (answers[i].get() ? seeing : blind) = all[i].name;
       if (!seeing.empty() && seeing == preferred) return seeing;
     } catch (const Failure&) {
-      continue;  // it is drained, or has gone since
+      continue;  // The node is drained, or has left meanwhile.
     }
   }
   if (seeing.empty() && !blind.empty())
@@ -100,7 +100,7 @@ std::string Driver::gpu_warning() const {
   return {};
 }
 
-void Driver::tell_lost(const Worker& worker, const Error& why, bool at_fault) {
+void Driver::report_lost(const Worker& worker, const Error& why, bool at_fault) {
   controller_.with(CallOptions().retries(5))
       .call<&SweepController::lost>(worker.number, why.message, at_fault)
       .get();
@@ -113,7 +113,7 @@ void Driver::collect() {
       try {
         (void)std::exchange(worker.placed, {}).get();
       } catch (const Infeasible&) {
-        if (!has_run_) throw;  // Otherwise, the group waits for its nodes to come back.
+        if (!has_run_) throw;  // Otherwise, the group waits for its nodes to rejoin.
       }
     }
   for (Worker& worker : workers_)
@@ -126,42 +126,42 @@ void Driver::collect() {
       bool at_fault = is_at_fault(plan_, death.error());
       const Error* why = &death.error();
       while (!at_fault && why->cause) why = why->cause.get();
-      tell_lost(worker, *why, at_fault);
+      report_lost(worker, *why, at_fault);
     } catch (const Infeasible&) {
       if (!has_run_) throw;
-      room_ = 0;  // its nodes may come back
-      look_at_ = Clock::now() + 10s;
+      capacity_ = 0;  // Its nodes may rejoin.
+      next_capacity_check_ = Clock::now() + 10s;
     } catch (const ActorError& error) {
-      // The node cannot do it at all, or else something went wrong with this one trial.
-      if (error.error().type.find("InvalidArgument") != std::string::npos)
+      // InvalidArgument means that the node cannot run any trial. Other errors affect only this one.
+      if (error.error().type == "troupe::InvalidArgument")
         throw_failure(Error(ErrorKind::invalid_argument, error.error().message));
-      tell_lost(worker, error.error(), false);
+      report_lost(worker, error.error(), false);
     } catch (const Unavailable& failure) {
-      tell_lost(worker, failure.error(), false);
+      report_lost(worker, failure.error(), false);
     }
   }
 }
 
-void Driver::look_for_room() {
-  if (Clock::now() < look_at_) return;
-  look_at_ = Clock::now() + 2s;
-  double room = 0;
+void Driver::update_capacity() {
+  if (Clock::now() < next_capacity_check_) return;
+  next_capacity_check_ = Clock::now() + 2s;
+  double capacity = 0;
   for (const NodeDescription& node : nodes())
     if (node.alive && (plan_.needs.node.empty() || plan_.needs.node == node.name)) {
       double fit = fits(node.total, plan_.needs);
-      room += std::isinf(fit) ? std::max(1.0, node.total.amount("cpu")) : fit;
+      capacity += std::isinf(fit) ? std::max(1.0, node.total.amount("cpu")) : fit;
     }
-  // One that no node could ever hold is submitted, and the error says why.
-  room_ = static_cast<std::uint32_t>(std::clamp(room / plan_.needs.nodes, 1.0, 10'000.0));
-  // Nodes may come for those that find no room.
-  if (plan_.concurrency > 0) room_ = static_cast<std::uint32_t>(std::min(plan_.concurrency, 10'000));
+  // A trial that fits on no node is still submitted, so that the error explains the problem.
+  capacity_ = static_cast<std::uint32_t>(std::clamp(capacity / plan_.needs.nodes, 1.0, 10'000.0));
+  // The autoscaler may add nodes for the trials that do not fit.
+  if (plan_.concurrency > 0) capacity_ = static_cast<std::uint32_t>(std::min(plan_.concurrency, 10'000));
 }
 
-void Driver::hire(std::uint32_t wanted) {
+void Driver::start_workers(std::uint32_t wanted) {
   FunctionOptions options;
   options.cpus(plan_.needs.cpus).gpus(plan_.needs.gpus).node(plan_.needs.node).retries(0);
   if (plan_.needs.memory > 0) options.memory(plan_.needs.memory);
-  while (workers_.size() < std::min(wanted, room_)) {
+  while (workers_.size() < std::min(wanted, capacity_)) {
     std::uint32_t number = ++last_worker_;
     if (plan_.needs.nodes == 1) {
       workers_.push_back({number, launch_(options, controller_, number, source_, directory_)});
@@ -174,7 +174,7 @@ void Driver::hire(std::uint32_t wanted) {
 
 View Driver::turn() {
   collect();
-  look_for_room();
+  update_capacity();
   View view = controller_.with(CallOptions().retries(5)).call<&SweepController::view>().get();
   if (!view.error.empty()) {
     interrupt();
@@ -192,7 +192,7 @@ View Driver::turn() {
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
     controller_.call<&SweepController::close>("the time limit was reached").get();
   } else if (!view.over) {
-    hire(view.wanted);
+    start_workers(view.wanted);
   }
   return view;
 }

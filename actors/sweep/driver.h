@@ -1,7 +1,7 @@
-// Runs a sweep from a program: makes its conductor, and keeps as many functions that run trials as there is
-// room for.
+// Runs a sweep from a program. It spawns the controller, and keeps as many workers running as fit in the
+// cluster.
 //
-// Owner: the program that sweeps. Thread: one. Throws Failure with what to do when the sweep cannot go on.
+// Owner: the sweep's program. Thread: one. Throws Failure, with advice, if the sweep cannot continue.
 #pragma once
 
 #include <chrono>
@@ -20,8 +20,8 @@ inline constexpr const char* kWarningPrefix = "warning: ";
 
 class Driver {
  public:
-  // `folder` has a journal (storage/directory.h); it is absolute, as nodes have other working folders.
-  // `launch` submits the function that runs its trials. AlreadyExists: another program runs this sweep.
+  // `directory` has a journal (storage/directory.h), and is absolute because working directories differ by
+  // node. `launch` submits a worker. Throws AlreadyExists if another program runs this sweep.
   Driver(std::string directory, detail::Launch launch);
   ~Driver();
   Driver(const Driver&) = delete;
@@ -30,12 +30,12 @@ class Driver {
   const Plan& plan() const { return plan_; }
   // Returns a warning if trials get none of the cluster's GPUs although the sweep file does not say so.
   std::string gpu_warning() const;
-  // Looks after everything, and tells how it stands. To be called several times a second.
+  // Collects and starts workers, and returns the sweep's progress. Call it several times per second.
   View turn();
   // Waits until the next turn is due: at most 200 ms, and less at the start or when a worker has finished.
   void wait();
   Outcome outcome();  // Returns the result of a sweep that is over.
-  // Asks the running trials to end, and waits for that as long as they may take. The sweep can be resumed.
+  // Asks the running trials to stop, and waits up to their time limit. The sweep can be resumed.
   void interrupt();
 
  private:
@@ -45,10 +45,10 @@ class Driver {
     Future<std::vector<std::string>> placed = {};  // These two are set only for trials on several nodes.
     std::shared_ptr<void> resources = {};
   };
-  void tell_lost(const Worker& worker, const Error& why, bool at_fault);
+  void report_lost(const Worker& worker, const Error& why, bool at_fault);
   void collect();
-  void look_for_room();
-  void hire(std::uint32_t wanted);
+  void update_capacity();
+  void start_workers(std::uint32_t wanted);
 
   std::string directory_;
   RecordFile lock_;
@@ -58,10 +58,10 @@ class Driver {
   Handle<SweepController> controller_;
   std::vector<Worker> workers_;
   std::uint32_t last_worker_ = 0;
-  std::uint32_t room_ = 0;
-  bool has_run_ = false;  // a trial, so the cluster can hold one
+  std::uint32_t capacity_ = 0;
+  bool has_run_ = false;  // A trial has run, so the cluster can hold one.
   std::chrono::milliseconds pause_{1};
-  std::chrono::steady_clock::time_point look_at_{}, began_;
+  std::chrono::steady_clock::time_point next_capacity_check_{}, began_;
 };
 
 // Returns a node that can access the sweep's directory, preferably the given one, or `preferred` itself if

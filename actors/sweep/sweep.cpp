@@ -22,7 +22,7 @@ namespace troupe::sweep {
 namespace {
 
 namespace fs = std::filesystem;
-constexpr const char* kAsked = "TROUPE_SWEEP";  // the folder, set by `troupe sweep run`
+constexpr const char* kSweepVariable = "TROUPE_SWEEP";  // `troupe sweep run` sets it to the directory.
 
 Value value_of(const Plan& plan, const Assignment& trial, const std::string& name) {
   for (auto& [known, value] : plan.parameters(trial.trial, trial.at))
@@ -40,7 +40,7 @@ Value value_of(const Plan& plan, const Assignment& trial, const std::string& nam
 
 std::string usual_directory() { return "sweeps/" + fs::path(own_executable()).filename().string(); }
 
-// `is_watched`: by `troupe sweep run`, which ends this program when it is to stop.
+// `is_watched` means that `troupe sweep run` handles stop requests, by terminating this program.
 Outcome drive(const std::string& directory, const detail::Launch& launch, bool is_watched) {
   Driver driver(directory, launch);
   std::vector<std::string> warnings = driver.plan().warnings;
@@ -101,7 +101,7 @@ bool Trial::has(const std::string& name) const {
 }
 
 std::string Trial::folder() const {
-  std::string out = folder_of(sweep_, assignment_.trial) + "/files";
+  std::string out = trial_directory_of(sweep_, assignment_.trial) + "/files";
   fs::create_directories(out);
   return out;
 }
@@ -121,7 +121,7 @@ void run_functions(const Handle<SweepController>& controller, std::uint32_t work
               was_cut ? Ending::interrupted : Ending::complete,
               was_cut ? context().cancelled() ? "the trial was interrupted" : "its node is draining" : "");
         } catch (const std::exception&) {
-          if (link.is_broken()) throw;  // the conductor is gone: not the trial's fault
+          if (link.is_broken()) throw;  // The controller is unreachable, so the trial is not at fault.
           link.ended(Ending::failed, fmt::format("the trial threw an exception: {}", exception_text()));
         }
       });
@@ -138,15 +138,15 @@ Outcome run(const std::string& text, const std::string& directory, const Launch&
         Error(ErrorKind::already_exists, fmt::format("{} contains a different sweep; choose another "
                                                      "directory with Sweep::directory(), or remove this one",
                                                      path)));
-  (void)is_asked_to_stop(path);  // of an earlier time
+  (void)is_asked_to_stop(path);  // Discards a stale stop request.
   return drive(path, launch, false);
 }
 
 bool run_asked(const Launch& launch) {
-  const char* directory = std::getenv(kAsked);
+  const char* directory = std::getenv(kSweepVariable);
   if (directory == nullptr) return false;
   std::string path = directory;
-  ::unsetenv(kAsked);
+  ::unsetenv(kSweepVariable);
   drive(path, launch, true);
   return true;
 }
@@ -195,7 +195,7 @@ Sweep& Sweep::set(const std::string& key, const std::string& value) {
 
 std::string Sweep::text() const {
   std::string own = "\"functions\": true, \"searcher\": \"random\"", all, parameters;
-  std::vector<std::pair<std::string, std::string>> last;  // the last word on each key counts
+  std::vector<std::pair<std::string, std::string>> last;  // The last value of each key applies.
   for (const auto& [key, value] : keys_) {
     std::erase_if(last, [&, name = key](const auto& one) { return one.first == name; });
     last.emplace_back(key, value);

@@ -52,7 +52,7 @@ bool runs_elsewhere(const Workflow& workflow) {
   return true;
 }
 
-// Stands for a cluster that this process cannot ask, and whose controller keeps the journal current.
+// Represents a cluster that this process cannot query, and whose controller keeps the journal current.
 class RecordedJobs : public ClusterJobs {
  public:
   explicit RecordedJobs(const Workflow& workflow) : ClusterJobs(nullptr, workflow) {}

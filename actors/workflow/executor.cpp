@@ -67,7 +67,7 @@ std::optional<StepStatus> find_obstacle(const Workflow& workflow, const Step& st
   return obstacle;
 }
 
-// Returns the record of a running step after a look at its job.
+// Returns the record of a running step, updated from the state of its job.
 StepRecord after_job(const Workflow& workflow, StepRecord record, const std::optional<JobView>& job) {
   record.state = job ? job->state : StepState::pending;
   record.message = job ? job->message : "the cluster does not know its job";

@@ -1,4 +1,4 @@
-// Runs the steps of a workflow as jobs, and tells where a workflow stands.
+// Runs the steps of a workflow as jobs, and reports the workflow's status.
 //
 // The workflow and the jobs must outlive the calls. Thread: one at a time. Errors: those of Journal and of
 // Jobs. A problem with the files of a step fails only that step.

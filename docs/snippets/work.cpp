@@ -32,8 +32,8 @@ inline constexpr auto troupe::actor<Sampler> =
 class Publisher {
  public:
   void subscribe(const troupe::ActorCallback<void(std::string)>& reader) { readers_.push_back(reader); }
-  void publish(const std::string& news) const {
-    for (auto& reader : readers_) reader(news);  // dead subscribers are skipped
+  void publish(const std::string& message) const {
+    for (auto& reader : readers_) reader(message);  // dead subscribers are skipped
   }
 
  private:
@@ -46,7 +46,7 @@ inline constexpr auto troupe::actor<Publisher> =
 
 class Reader {
  public:
-  void read(const std::string& news) { seen_ += news; }
+  void read(const std::string& message) { seen_ += message; }
   std::string seen() const { return seen_; }
 
  private:
@@ -102,7 +102,7 @@ void pool() {
   std::printf("pool: %.3f, mean %.1f\n", one, sum / 1000);
 }
 
-void news() {
+void callbacks() {
   auto publisher = troupe::spawn<Publisher>();
   auto reader = troupe::spawn<::Reader>();
   publisher.call<&Publisher::subscribe>(reader.bind<&::Reader::read>()).get();
@@ -128,6 +128,6 @@ int main(int argc, char** argv) {
   functions();
   waiting();
   pool();
-  news();
+  callbacks();
   time();
 }

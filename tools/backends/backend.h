@@ -1,5 +1,5 @@
-// What the programs share that serve a library's own files. A gateway starts one in a model's folder, for
-// each replica; so the command itself links no such library.
+// The shared code of the programs that serve a library's model files. A gateway starts one for each replica,
+// in the model's directory, so the `troupe` command itself links no such library.
 #pragma once
 
 #include <troupe/serve.h>

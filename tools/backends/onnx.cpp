@@ -1,4 +1,4 @@
-// troupe-onnx: serves a file of ONNX, by onnxruntime.
+// troupe-onnx: serves an ONNX file with ONNX Runtime.
 #include <onnxruntime_cxx_api.h>
 
 #include <algorithm>
@@ -13,7 +13,7 @@ using troupe::serve::Port;
 using troupe::serve::Value;
 using troupe::serve::Values;
 
-// By ONNX's numbers of types.
+// Indexed by ONNX's type numbers.
 constexpr std::string_view kDatatypes[] = {"",       "FP32",   "UINT8", "INT8", "UINT16", "INT16",
                                            "INT32",  "INT64",  "BYTES", "BOOL", "FP16",   "FP64",
                                            "UINT32", "UINT64", "",      "",     "BF16"};

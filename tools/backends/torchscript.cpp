@@ -1,4 +1,4 @@
-// troupe-torchscript: serves what torch.jit.save has written, by libtorch.
+// troupe-torchscript: serves a file of torch.jit.save with libtorch.
 #include <ATen/Context.h>
 #include <ATen/ScalarOps.h>
 #include <c10/core/InferenceMode.h>
@@ -15,7 +15,7 @@ class TorchScript final : public troupe::serve::Model {
  public:
   explicit TorchScript(const std::string& file) : module_(load(file)) { module_.eval(); }
 
-  const troupe::serve::Signature& signature() const override { return none_; }  // the file has no shapes
+  const troupe::serve::Signature& signature() const override { return none_; }  // The file has no shapes.
 
   Values predict(const Values& inputs) override {
     c10::InferenceMode only_forward;
@@ -37,7 +37,7 @@ class TorchScript final : public troupe::serve::Model {
     try {
       add(out, forward({}, given));
     } catch (const std::exception& failure) {
-      // The log has the traceback, with the model's code; the client its last line.
+      // The traceback shows the model's code, so it is only logged. The client gets its last line.
       std::string why = failure.what();
       std::fprintf(stderr, "%s\n", why.c_str());
       why.erase(why.find_last_not_of('\n') + 1);

@@ -1,5 +1,5 @@
-// Data: how fast text becomes tokens, alone and on its way from files to batches. tools/bench/versus_data
-// names the text, and measures others with it.
+// Measures the speed of tokenization, alone and in the pipeline from files to batches.
+// tools/bench/versus_data supplies the text, and measures other systems with it.
 #include <sys/resource.h>
 #include <troupe/data.h>
 
@@ -21,8 +21,8 @@ namespace fs = std::filesystem;
 constexpr std::size_t kText = 32 << 20, kPiece = 1 << 16, kAll = 1'000'000'000;
 constexpr double kMiB = 1 << 20;
 
-// Lines of words, the frequent ones short.
-std::string made_up(std::size_t size) {
+// Returns lines of synthetic words, in which frequent words are short.
+std::string synthetic_text(std::size_t size) {
   std::mt19937 random(1);
   std::vector<std::string> words(30'000);
   for (std::size_t i = 0; i < words.size(); ++i)
@@ -38,13 +38,13 @@ std::string made_up(std::size_t size) {
   return out;
 }
 
-// The text as files, and a tokeniser that was learnt from it.
+// The text as files, and a tokenizer that was trained on it.
 struct Workplace {
   Workplace() : directory(fs::temp_directory_path() / ("troupe-bench-data-" + std::to_string(::getpid()))) {
     const char* named = std::getenv("TROUPE_BENCH_TEXT");
     std::ostringstream read;
     if (named != nullptr) read << std::ifstream(named).rdbuf();
-    text = named != nullptr ? read.str() : made_up(kText);
+    text = named != nullptr ? read.str() : synthetic_text(kText);
     const char* known = std::getenv("TROUPE_BENCH_TOKENISER");
     data::TokeniserLearner learner;
     if (known == nullptr) learner.add(std::string_view(text).substr(0, 4 << 20));
@@ -71,9 +71,9 @@ const Workplace& place() {
   return made;
 }
 
-double tokenise() {
+double tokenize() {
   const std::string& text = place().text;
-  auto encode = [](std::string_view half) {  // in pieces, as the peer gets it
+  auto encode = [](std::string_view half) {  // In chunks, as the other system receives it.
     for (std::size_t at = 0; at < half.size(); at += kPiece)
       (void)place().tokenizer->encode(half.substr(at, kPiece));
   };
@@ -90,13 +90,13 @@ bool is_good(const std::string& text) { return text.size() >= 20; }
 double pipeline() {
   double begin = seconds_now(), batches = 0;
   auto texts = data::read(place().directory.string()).map<&clean>().filter<&is_good>();
-  for (const data::Batch& batch : texts.tokenise(*place().tokenizer).pack(512).batch(32))
+  for (const data::Batch& batch : texts.tokenize(*place().tokenizer).pack(512).batch(32))
     batches += static_cast<double>(batch.tokens.size(0)) / 32;
   double all = static_cast<double>(place().text.size() * place().files) / kMiB;
   return batches > 0 ? all / (seconds_now() - begin) : 0;
 }
 
-// Of the program, which all batches pass through.
+// Returns the memory use of the driver, through which all batches pass.
 double memory() {
   (void)pipeline();
   rusage used{};
@@ -108,7 +108,7 @@ double memory() {
 
 std::vector<Case> data_cases() {
   return {
-      {"data_tokenise", "MiB/s", "tokenizer throughput on two threads", tokenise, nullptr, nullptr, false},
+      {"data_tokenise", "MiB/s", "tokenizer throughput on two threads", tokenize, nullptr, nullptr, false},
       {"data_pipeline", "MiB/s", "read, clean, filter, tokenize and pack files into batches", pipeline},
       {"data_memory", "MiB", "peak driver memory in data_pipeline, including the input text", memory}};
 }

@@ -46,13 +46,13 @@ void work_for_1_ms() {
 
 double map_s() {
   static ActorPool<Echo> pool(ActorOptions(), 2);
-  for (int n : pool.map<&Echo::add>(numbers_from(0, 1'000))) (void)n;  // both are there
+  for (int n : pool.map<&Echo::add>(numbers_from(0, 1'000))) (void)n;  // Waits until both actors run.
   double begin = seconds_now();
   for (auto done : pool.map<&Echo::spin>(std::vector<double>(kPieces, 0.001))) (void)done;
   return seconds_now() - begin;
 }
 
-// The same work by two threads that share it beforehand.
+// Runs the same work on two threads, with a static partition.
 double ideal_s() {
   double begin = seconds_now();
   auto half = [] {

@@ -1,4 +1,4 @@
-// Gangs of two places, made and removed, on the real head and its store.
+// Creates and removes gangs of two bundles, on a real head and its store.
 #include "tools/bench/harness.h"
 #include "troupe/gang.h"
 
@@ -7,7 +7,7 @@ namespace {
 
 Gang small_gang() { return {2, Bundle().cpus(0.001)}; }
 
-// So many are asked for at once.
+// `at_once` is the number of concurrent requests.
 double gang_rate(int at_once) {
   constexpr int kGangs = 4000;
   double begin = seconds_now();

@@ -1,4 +1,4 @@
-// The head's tables for a large cluster: its own code, without the connections to so many nodes.
+// Measures the head's tables for a large cluster, with the real code but without connections to nodes.
 #include <malloc.h>
 
 #include <memory>
@@ -82,7 +82,7 @@ double memory_gib() {
   return cluster.core().count(ActorPhase::alive) == kActors ? cluster.bytes() / kGiB : 0;
 }
 
-// From what its store gives back to a head that knows all of it.
+// Measures the time to restore the head's state from the records of its store.
 double head_recovery_seconds() {
   Tables stored;
   {

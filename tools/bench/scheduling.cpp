@@ -1,4 +1,4 @@
-// The scheduler of queued gangs alone: nothing is started, and time is a number.
+// Measures the gang scheduler alone, in simulated time and without starting processes.
 #include <algorithm>
 #include <ctime>
 #include <deque>
@@ -24,7 +24,7 @@ Resources amounts(double cpus, double gpus) {
   return all;
 }
 
-// Of this thread: other work on the machine does not count.
+// Returns the CPU time of this thread, which excludes other work on the machine.
 double cpu_seconds() {
   timespec time{};
   ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
@@ -83,7 +83,7 @@ class Cluster {
   std::vector<std::pair<GangId, std::vector<BundlePlace>>> running_;
 };
 
-// All wait; of those that run a hundredth ends between two decisions.
+// All gangs are queued at first. Between two decisions, 1% of the running ones finish.
 double admit_rate() {
   constexpr double kWidths[] = {1, 1, 1, 2, 2, 4, 8};
   std::mt19937 random(1);
@@ -108,7 +108,7 @@ double admit_rate() {
   return kJobs / (cpu_seconds() - begin);
 }
 
-// The places alone, taken and given back.
+// Only reserves and releases bundles.
 double take_rate() {
   gcs::NodeSlots slots(amounts(96, 8));
   Resources wanted = amounts(4, 2);
@@ -117,8 +117,7 @@ double take_rate() {
   return kJobs / (cpu_seconds() - begin);
 }
 
-// From its submission to its places, on a cluster of which seven tenths are taken; the slowest but one of
-// 100.
+// Returns the 99th percentile of the time from submission to placement, on a cluster that is 70% full.
 double gang_ms(bool requires_block) {
   std::mt19937 random(1);
   Cluster cluster(10'000, requires_block);

@@ -1,5 +1,5 @@
-// Serving: a small network over HTTP, beside nginx that answers "ok"; batches, and more clients than it can
-// take. wrk asks, on the same processors.
+// Serves a small network over HTTP, and compares it with nginx returning "ok". It also measures batching and
+// overload. wrk generates the load on the same CPUs.
 #include <fmt/core.h>
 #include <signal.h>
 #include <troupe/http.h>
@@ -34,7 +34,7 @@ using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
 constexpr int kSeconds = 3;
-constexpr int kSaturating = 128;  // connections: with fewer than some batches the model waits for its clients
+constexpr int kSaturating = 128;  // Connections. With fewer than a few batches, the model is idle.
 
 serve::DenseNetwork network(std::vector<std::size_t> sizes) {
   std::minstd_rand random(1);
@@ -55,7 +55,7 @@ std::string picture() {
   return R"({"name":"input","datatype":"FP32","shape":[1,64],"data":[)" + numbers + "]}";
 }
 
-// Real ones, and each request another: a batch of equal rows would be cheaper than any that clients send.
+// Returns real images, a different one per request. A batch of equal rows would be unrealistically cheap.
 std::vector<std::string> pictures() {
   std::vector<std::string> out;
   std::istringstream lines(output_of({"gzip", "-dc", kDigitsFile}));
@@ -66,7 +66,7 @@ std::vector<std::string> pictures() {
   return out;
 }
 
-// `pause`: milliseconds between an answer and the next request.
+// `pause` is the time in milliseconds between a response and the next request.
 Answers ask(const ServeDirectory& place, const std::string& address, int connections, int pause = 0,
             const std::vector<std::string>& inputs = {picture()}, int seconds = kSeconds) {
   std::ofstream script(place.path("ask.lua"));
@@ -93,11 +93,11 @@ Answers served(std::vector<std::size_t> sizes, serve::Deployment deployment, int
              deployment.batch_rows > 0 ? pictures() : std::vector{picture()});
 }
 
-// Kills a model's process that this one has started. False: there is none now.
+// Kills a model process that this process has started. Returns false if none is running.
 bool kill_a_model() {
-  for (pid_t keeper : children_of_this_process()) {
+  for (pid_t supervisor : children_of_this_process()) {
     pid_t child = 0;
-    std::ifstream(fmt::format("/proc/{0}/task/{0}/children", keeper)) >> child;
+    std::ifstream(fmt::format("/proc/{0}/task/{0}/children", supervisor)) >> child;
     std::error_code none;
     fs::path program = fs::read_symlink("/proc/" + std::to_string(child) + "/exe", none);
     if (program.filename() == ".program" && ::kill(child, SIGKILL) == 0) return true;
@@ -105,8 +105,8 @@ bool kill_a_model() {
   return false;
 }
 
-// One model after the other is killed while clients ask for what they compute.
-Answers served_by_mortals() {
+// Kills one model process after another while clients send requests.
+Answers serve_while_killing_models() {
   static constexpr int kKills = 20, kMaxTries = 100;
   static constexpr auto kBetween = 120ms;
   ServeDirectory place;
@@ -179,7 +179,7 @@ Answers served_by_python(serve::Deployment deployment) {
   ServeDirectory place;
   fs::create_directory(place.path("model"));
   std::ofstream(place.path("model/model.py")) << kLargeInNumPy;
-  ::setenv("OPENBLAS_NUM_THREADS", "1", 1);  // as the built-in network has
+  ::setenv("OPENBLAS_NUM_THREADS", "1", 1);  // The built-in network also uses one thread.
   Blobs blobs;
   auto version = serve::Registry(blobs).push("bench", place.path("model"), {});
   deployment.name = "bench";
@@ -232,8 +232,8 @@ double failures_while_it_changes() {
   return failures;
 }
 
-// A network so slow that wrk can ask for five times its capacity with the other processor. Its speed depends
-// on the memory bandwidth that the host leaves it, so both loads use the same replica, in short turns.
+// A network so slow that wrk can request five times its capacity from the other CPU. Its speed depends on the
+// memory bandwidth that the host leaves it, so both loads use the same replica, in short turns.
 class Overload {
  public:
   Answers at_capacity() { return ask_with(8, 0); }
@@ -330,7 +330,7 @@ std::vector<Case> serve_cases() {
           [] { return served_rate("resnet"); }, [] { return bare_rate("resnet"); }),
       each(
           "serve_kills", "", "requests without a response while 20 replicas are killed",
-          [] { return served_by_mortals().lost; }, nullptr),
+          [] { return serve_while_killing_models().lost; }, nullptr),
   };
 }
 

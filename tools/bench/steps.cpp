@@ -1,4 +1,4 @@
-// Small steps of a group on one node, as those of a simulation are, beside the same steps made by calls.
+// Compares small steps of a group on one node, as in a simulation, with the same steps as actor calls.
 #include "tools/bench/actors.h"
 #include "tools/bench/harness.h"
 
@@ -36,7 +36,7 @@ double by_group() {
   return mine;
 }
 
-// The program passes on what each of the two gives.
+// The driver relays the results between the two actors.
 double by_calls() {
   auto& ranks = pair();
   Tensor first = Tensor::zeros(DType::f32, {kNumbers}), second = first.clone();

@@ -1,4 +1,4 @@
-// Sweeps: how many trials a second, as functions and as processes, and what a trial that has ended takes up.
+// Measures the trials per second of a sweep, as functions and as processes, and the size of a finished trial.
 #include <malloc.h>
 #include <spawn.h>
 #include <sys/wait.h>
@@ -21,17 +21,17 @@ extern char** environ;
 namespace troupe::bench {
 namespace {
 
-// A folder for one sweep, in memory where there is room for that.
-class Folder {
+// A temporary directory for one sweep, in /dev/shm if that exists.
+class SweepDirectory {
  public:
-  Folder() {
+  SweepDirectory() {
     std::string base = std::filesystem::exists("/dev/shm") ? "/dev/shm" : "/tmp";
     path_ = base + "/troupe-bench-sweep-" + std::to_string(::getpid());
     std::filesystem::remove_all(path_);
   }
-  ~Folder() { std::filesystem::remove_all(path_); }
-  Folder(const Folder&) = delete;
-  Folder& operator=(const Folder&) = delete;
+  ~SweepDirectory() { std::filesystem::remove_all(path_); }
+  SweepDirectory(const SweepDirectory&) = delete;
+  SweepDirectory& operator=(const SweepDirectory&) = delete;
   const std::string& path() const { return path_; }
 
  private:
@@ -42,7 +42,7 @@ void trivial(sweep::Trial& trial) { trial.report(1, {{"loss", trial.get<double>(
 
 double functions_per_second() {
   constexpr int kTrials = 50'000;
-  Folder directory;
+  SweepDirectory directory;
   sweep::Sweep all;
   all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").trials(kTrials).folder(directory.path());
   double begun = seconds_now();
@@ -52,7 +52,7 @@ double functions_per_second() {
 
 double programs_per_second() {
   constexpr int kTrials = 2'000;
-  Folder directory;
+  SweepDirectory directory;
   sweep::PlanSource source{"bench",
                            "{command: [/bin/true], program: x, method: random, run_cap: " +
                                std::to_string(kTrials) + ", parameters: {x: {min: 0.0, max: 1.0}}}",
@@ -68,7 +68,7 @@ double programs_per_second() {
 }
 
 double hundred_trials() {
-  Folder directory;
+  SweepDirectory directory;
   sweep::Sweep all;
   all.uniform("x", 0, 1).uniform("y", 0, 1).minimize("loss").searcher("tpe").trials(100).folder(
       directory.path());
@@ -77,9 +77,9 @@ double hundred_trials() {
   return (seconds_now() - begun) * 1000;
 }
 
-// The same by Optuna alone, with its journal.
+// Runs the same sweep with Optuna and its journal storage.
 double hundred_of_optuna() {
-  Folder directory;
+  SweepDirectory directory;
   std::filesystem::create_directories(directory.path());
   std::string command = "/usr/bin/python3 " TROUPE_HUNDRED " " + directory.path() + "/journal";
   std::unique_ptr<FILE, int (*)(FILE*)> pipe(::popen(command.c_str(), "r"), ::pclose);
@@ -89,7 +89,7 @@ double hundred_of_optuna() {
   return seconds * 1000;
 }
 
-// As many threads as processors start it and wait for it.
+// One thread per CPU starts the process and waits for it.
 double spawn_rate() {
   constexpr int kEach = 1'000;
   unsigned processors = std::max(1U, std::thread::hardware_concurrency());

@@ -1,4 +1,4 @@
-// Training: what checkpoints, failures and the library itself cost.
+// Measures the cost of checkpoints, of failures and of the training library itself.
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
 #include <gloo/rendezvous/context.h>
@@ -27,7 +27,7 @@ using namespace train;
 constexpr std::size_t kWide = 64, kSamples = 1024;
 constexpr std::uint32_t kBatch = 200;
 
-// The size of examples/digits, on random numbers.
+// It has the size of examples/digits, and trains on random data.
 class Perceptron : public Model {
  public:
   Perceptron() : pixels_(kSamples * kWide) {
@@ -63,7 +63,7 @@ class Perceptron : public Model {
 
 constexpr std::uint64_t kSteps = 4000, kUnmeasured = 500;
 
-// Microseconds a step, of two ranks.
+// Returns the microseconds per step with two ranks.
 double step_us() {
   double begin = 0, end = 0;
   std::uint64_t first = 0, last = 0;
@@ -76,7 +76,7 @@ double step_us() {
   return (end - begin) * 1e6 / static_cast<double>(last - first);
 }
 
-// The same loop as a program that uses Gloo alone.
+// The same loop, written directly with Gloo.
 double loop_by_hand(const std::string& directory, int rank) {
   std::shared_ptr<gloo::transport::Device> device = gloo::transport::tcp::CreateDevice("127.0.0.1");
   gloo::rendezvous::FileStore store(directory);
@@ -104,7 +104,7 @@ double loop_by_hand(const std::string& directory, int rank) {
     state.step(flat.span<float>(), kBatch, 1e-3);
   }
   double took = seconds_now() - begin;
-  ::usleep(50'000);  // nobody leaves before all have ended
+  ::usleep(50'000);  // No rank may exit before all have finished.
   return took * 1e6 / static_cast<double>(kSteps - kUnmeasured);
 }
 
@@ -117,8 +117,8 @@ double by_hand_us() {
   for (int rank : {0, 1}) {
     if ((ranks[rank] = ::fork()) != 0) continue;
     double value = loop_by_hand(directory, rank);
-    bool told = rank != 0 || ::write(answer[1], &value, sizeof value) == sizeof value;
-    ::_exit(told ? 0 : 1);
+    bool has_reported = rank != 0 || ::write(answer[1], &value, sizeof value) == sizeof value;
+    ::_exit(has_reported ? 0 : 1);
   }
   ::close(answer[1]);
   double value = 0;
@@ -129,7 +129,7 @@ double by_hand_us() {
   return good ? value : 0;
 }
 
-// From the SIGKILL of one of four ranks to the next step that all have taken.
+// Returns the time from the SIGKILL of one of four ranks to the next step that all complete.
 double recovery_seconds() {
   double killed = 0, again = 0;
   auto trainer = Trainer().ranks(4).cpus(0.25).batch(kBatch).steps(1'000'000).evaluate_every(1);
@@ -151,15 +151,15 @@ double recovery_seconds() {
   return 0;
 }
 
-constexpr std::size_t kState = std::size_t{1} << 30;  // bytes
+constexpr std::size_t kState = std::size_t{1} << 30;  // In bytes.
 
-// How long a rank stands still, once memory for the copy is there.
+// Returns how long a checkpoint stalls a rank, once the memory for the copy is allocated.
 double stall_seconds() {
   fs::path directory = fs::temp_directory_path() / ("troupe_bench_" + std::to_string(::getpid()));
   double took = 0;
   {
     State state({{"all", Tensor::zeros(DType::f32, {static_cast<std::int64_t>(kState / 12)})}}, {});
-    state.digest();  // training knows it
+    state.digest();  // In training, the digest is already known.
     Saver saver(directory.string());
     for (int i = 0; i < 2; ++i) {
       double begin = seconds_now();

@@ -43,7 +43,7 @@ void expect_type(const Section& section, std::initializer_list<const char*> alia
 }
 
 void read_notice(const Section& section, gcs::NodeType& type) {
-  constexpr double kLongest = 65'535;  // seconds, of sbatch
+  constexpr double kLongest = 65'535;  // The limit of sbatch, in seconds.
   const char* key = section.key("grace_period", "notice");
   if (!section.has(key)) return;
   double seconds = section.seconds(key);
@@ -56,7 +56,7 @@ void read_slurm(const Section& section, gcs::NodeType& type) {
   read_notice(section, type);
   if (section.has("partition")) type.settings["partition"] = section.text("partition");
   if (!section.has("time")) return;
-  long minutes = std::lround(std::ceil(section.seconds("time") / 60));  // as sbatch has it
+  long minutes = std::lround(std::ceil(section.seconds("time") / 60));  // sbatch rounds in the same way.
   if (minutes * 60 <= gcs::notice_of(type) + kEarlySignal)
     section.fail(fmt::format("time must be more than {}s longer than the grace period of {}s, got \"{}\"; "
                              "set a longer time with its unit, such as 30m, or a shorter grace_period",
@@ -93,7 +93,7 @@ void read_pod(const Section& section, gcs::NodeType& type) {
     if (section.has(part))
       type.settings[part] = settings::to_json(settings::to_value(section.section(part, part).all()));
   }
-  type.join = 600'000;  // a machine may have to come first, and then the image
+  type.join = 600'000;  // A machine may have to start first, and then pull the image.
 }
 
 std::vector<std::string> read_options(const Section& section) {
@@ -108,7 +108,7 @@ std::vector<std::string> read_options(const Section& section) {
   return words;
 }
 
-// What `troupe node` would refuse, or nobody means, is told now and not when the first node fails.
+// Resources that `troupe node` would reject, or that are implausible, fail now rather than on the first node.
 Resources read_resources(const Section& section) {
   Resources all = read_amounts(section);
   if (all.units("cpu") == 0)
@@ -145,7 +145,7 @@ gcs::NodeType read_type(const std::string& name, const Section& section) {
   const char* timeout_key = section.key("startup_timeout", "join");
   type.join = milliseconds(section, timeout_key, type.join);
   if (type.join == 0) reject(section, timeout_key, "a duration > 0, such as 2m");
-  constexpr double kGpu = 20;  // CPUs that cost as much
+  constexpr double kGpu = 20;  // The cost of one GPU, in CPUs.
   type.cost = section.number("cost", type.resources.amount("cpu") + kGpu * type.resources.amount("gpu"));
   if (!(section.number("price", 0) >= 0)) reject(section, "price", "an hourly price >= 0");
   if (section.has("price")) type.settings["price"] = std::to_string(section.number("price", 0));
@@ -164,7 +164,7 @@ FleetFile read_fleet(const std::string& path) {
   FleetFile file;
   file.rules.idle = milliseconds(all, all.key("idle_timeout", "idle"), file.rules.idle);
   file.rules.young = std::min(file.rules.young, file.rules.idle);
-  if (all.has("types")) (void)all.section("types", "types");  // a map, with no name twice
+  if (all.has("types")) (void)all.section("types", "types");  // It must be a map with unique names.
   for (const auto& [name, settings] : all.node("types").pairs) {
     if (!is_name(name.text))
       all.fail(fmt::format("a node type's name must be 1 to {} lowercase letters, digits and dashes, and "

@@ -30,7 +30,7 @@ struct FleetFile {
   std::vector<gcs::NodeType> types;
   gcs::FleetRules rules;
   std::optional<gcs::kubernetes::Access> kubernetes;
-  std::string head_for_pods;  // empty: where it listens
+  std::string head_for_pods;  // If it is empty, pods use the head's listening address.
 };
 
 FleetFile read_fleet(const std::string& path);

@@ -20,7 +20,7 @@ std::string server_of_pods() {
   return "https://" + (name.find(':') == name.npos ? name : "[" + name + "]") + ":" + port;
 }
 
-// From the folder of the file that names it.
+// A relative path is resolved against the directory of the fleet file.
 std::string readable(const settings::Section& section, const char* key, const char* of_pods) {
   std::string path =
       std::filesystem::absolute(section.file()).parent_path() / section.text(key, kAccount + of_pods);
@@ -45,7 +45,7 @@ void read_kubernetes(const settings::Section& file, FleetFile& to) {
                     "pod, set \"kubernetes: {{server: 'https://HOST:6443', token_file: token, ca_file: "
                     "ca.crt, namespace: NAME}}\"",
                     access.server));
-  // What a pod has is for its own server alone.
+  // A pod's service account is valid only for the pod's own API server.
   for (const char* key : {"token_file", "ca_file", "namespace"}) {
     if (section.has("server") && !section.has(key))
       section.fail(fmt::format("kubernetes.{} is required when kubernetes.server is set", key));

@@ -1,4 +1,4 @@
-// The section `kubernetes` of a fleet's file. What it leaves out is as a pod has it.
+// Reads the section `kubernetes` of a fleet file. The defaults are those that apply inside a pod.
 //
 // Thread: one at a time. Errors: InvalidArgument, with file and line.
 #pragma once

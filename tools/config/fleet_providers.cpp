@@ -54,13 +54,13 @@ std::string clusters_from_environment() {
   return {};
 }
 
-// Their home is a folder of their own, which has what they need to find this head, and the next one there.
+// Slurm nodes get their own home directory, with the token and the address of this head or its successor.
 std::shared_ptr<gcs::Provider> make_slurm(const FleetFile& file, const HeadPlace& place) {
   std::string home = place.state + "/slurm";
   checked(make_private_directory(home));
   checked(replace_file(home + "/token", place.token.hex() + "\n"));
   checked(write_cluster_file(home, {place.address, ::getpid(), host_id(), place.state}));
-  // Short, the same for each head on this state, and no secret.
+  // This tag is short, is the same for every head with this state directory, and reveals no secret.
   std::string mark = std::to_string(std::hash<std::string>()(place.token.hex() + place.state)).substr(0, 6);
   bool is_here = place.address.rfind("127.", 0) == 0;
   return std::make_shared<gcs::SlurmProvider>(
@@ -85,7 +85,7 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   auto fleet = std::make_shared<gcs::FleetOptions>();
   fleet->types = file.types;
   fleet->rules = file.rules;
-  // They look for the next head where this one says it is; one that does not say so stays where it is.
+  // Nodes follow the cluster file if it names this head. Otherwise, they get this head's fixed address.
   auto find_head = [home = place.home, address = place.address]() -> std::vector<std::string> {
     auto current = read_cluster_file(home);
     if (current && current->address == address) return {};
@@ -96,7 +96,7 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   bool has_slurm = std::any_of(file.types.begin(), file.types.end(),
                                [](const gcs::NodeType& type) { return type.engine == "slurm"; });
   std::error_code none;
-  // Or a head before this one may have left nodes there.
+  // A previous head may have left nodes in Slurm even if no type uses it now.
   if (has_slurm || std::filesystem::exists(place.state + "/slurm", none))
     fleet->engines["slurm"] = make_slurm(file, place);
   if (file.kubernetes)

@@ -1,6 +1,6 @@
-// The engines that a head starts nodes with.
+// Creates the providers through which a head launches nodes.
 //
-// Owner: the head command. Thread: the control thread. The loop outlives what is made here.
+// Owner: the head command. Thread: the control thread. The loop must outlive the providers.
 #pragma once
 
 #include <memory>
@@ -16,8 +16,8 @@ namespace troupe::tools {
 struct HeadPlace {
   ControlLoop& loop;
   Token token;
-  std::string home, state;  // folders
-  std::string address;      // of the head
+  std::string home, state;  // Directories.
+  std::string address;      // The head's address.
 };
 
 std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const HeadPlace& place);

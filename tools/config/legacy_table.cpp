@@ -177,7 +177,7 @@ gcs::LegacyJob convert(std::uint64_t id, const Job& old, const Output& output) {
   job.ended = job.is_finished() ? std::max(old.ended, old.submitted) * 1000 : 0;
   if (job.state == JobState::succeeded || (job.is_finished() && old.status != 0)) job.status = old.status;
   if (old.began == 0) return out;
-  // That release kept no history, so one attempt stands for all.
+  // That release kept no history, so one attempt represents all.
   job.starts = std::max(old.attempts, 1U);
   JobAttempt& attempt = job.history.emplace_back();
   attempt.number = job.starts;

@@ -1,6 +1,6 @@
-// The queues of a cluster, and the nodes of an imagined one, as people write them in YAML:
+// Reads the YAML file with the queues of a cluster, and the nodes of a simulated one:
 //
-//   half_life: 1d                            # after which past use counts half; 0: it does not count
+//   half_life: 1d                            # decay time of past usage; 0 ignores past usage
 //   queues:
 //     vision: {weight: 2, quota: {gpus: 8}, limit: {gpus: 16}}
 //     teaching: {limit: {gpus: 0}, default_time_limit: 1h, max_time_limit: 8h}
@@ -30,6 +30,6 @@ struct ClusterPlan {
 gcs::QueueTree read_queues(const std::string& path);
 ClusterPlan read_cluster(const std::string& path);
 
-Resources read_amounts(const settings::Section& section);  // its cpus, gpus, memory and resources
+Resources read_amounts(const settings::Section& section);  // Reads cpus, gpus, memory and resources.
 
 }  // namespace troupe::tools

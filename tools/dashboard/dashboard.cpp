@@ -18,7 +18,7 @@ using nlohmann::json;
 
 constexpr const char* kText = "text/plain; charset=utf-8";
 constexpr std::uint32_t kLines = 1000;
-// Nothing comes from elsewhere, and no other page may hold this one.
+// The page loads nothing from other origins, and no other page may embed it.
 constexpr HttpField kOwnOnly = {"Content-Security-Policy",
                                 "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'"};
 constexpr HttpField kNoStore = {"Cache-Control", "no-store"};
@@ -33,7 +33,7 @@ const char* type_of(std::string_view file) {
   return file.ends_with(".css") ? "text/css; charset=utf-8" : "text/html; charset=utf-8";
 }
 
-// What answers later is copied with the functions that do it.
+// A deferred reply is shared by the callbacks that send it.
 using Later = std::shared_ptr<HttpReply>;
 Later later(HttpReply reply) { return std::make_shared<HttpReply>(std::move(reply)); }
 
@@ -86,7 +86,7 @@ void send_log(HeadClient& client, const std::string& target, bool is_download, H
 
 }  // namespace
 
-// A request of an identified visitor. Copies share the reply.
+// A request of an authenticated user. Copies share the reply.
 struct Dashboard::Visit {
   std::string claim;
   Later reply;
@@ -97,7 +97,7 @@ struct Dashboard::Visit {
   std::string body;
   bool is_administrator = true;
 
-  // Runs the task with the visitor's rights.
+  // Runs the task with the user's permissions.
   void ask(HeadWorker& worker, HeadWorker::Task task) const {
     auto as_visitor = [claim = claim, reply = reply, task = std::move(task)](HeadClient& client) {
       client.act_as(claim);
@@ -176,7 +176,7 @@ void Dashboard::admit(const HttpRequest& request, HttpReply reply) {
                       kText, {kNoStore, kNoReferrer});
   std::string set = cookie_ + "=" + cookie + "; Path=/; Max-Age=604800; HttpOnly; SameSite=Strict";
   if (is_encrypted_) set += "; Secure";
-  // A page of another origin has led here, as far as the browser knows: it would not send the cookie at once.
+  // After a redirect, the browser would treat the request as cross-site and omit the cookie.
   reply.send(200, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=/\"><title>Troupe</title>",
              "text/html; charset=utf-8", {{"Set-Cookie", set}, kNoStore, kNoReferrer});
 }
@@ -191,7 +191,7 @@ void Dashboard::answer_known(const Visit& visit) {
     });
   if (visit.method == "POST") return act(visit);
   if (path == "/api/events") {
-    // The client asks again by itself when the stream has ended.
+    // The client reconnects by itself when the stream ends.
     (void)worker_.follow(reply.stream("text/event-stream", {kNoStore}));
     return;
   }

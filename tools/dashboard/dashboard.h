@@ -1,5 +1,5 @@
-// The cluster to look at, in a browser: served to those whom `troupe dashboard` lets in, and /metrics to
-// clients with a token. The head checks each request with the rights of the visitor.
+// The web dashboard. It serves users who have logged in with `troupe dashboard`, and /metrics to clients with
+// a token. The head checks each request against the user's permissions.
 //
 // Owner: the head's command. Thread: its server's, and the workers'.
 #pragma once
@@ -16,7 +16,7 @@ namespace troupe::tools {
 
 class Dashboard {
  public:
-  // already_exists: the port is taken. 0: any that is free.
+  // Fails with already_exists if the port is in use. Port 0 selects a free one.
   static Result<std::unique_ptr<Dashboard>> start(HttpOptions options, const Token& token,
                                                   const std::string& head);
   std::uint16_t port() const { return server_->port(); }
@@ -42,7 +42,7 @@ class Dashboard {
   std::unique_ptr<HttpServer> server_;
 };
 
-// "index.html", "app.js", …; null: there is none of that name.
+// Returns the contents of a file such as "index.html" or "app.js", or null if there is none.
 const char* page_file(std::string_view name);
 
 }  // namespace troupe::tools

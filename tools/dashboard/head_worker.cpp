@@ -11,7 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr auto kPollInterval = 50ms, kBetweenChanges = 500ms, kBetweenReports = 1000ms;
-constexpr auto kSign = 10s;  // at the latest: ages go on, and streams that are gone are noticed
+constexpr auto kKeepaliveInterval = 10s;  // It refreshes ages, and detects closed streams.
 constexpr int kShare = 40;
 constexpr std::size_t kMaxStreams = 200;
 
@@ -57,12 +57,12 @@ void HeadWorker::run() {
     for (const Act& one : acts) act_now(one);
     spent_ += Clock::now() - began;
     if (is_due) {
-      act_now({[this](HeadClient& client) { look(client); }, [](const std::string&) {}});
+      act_now({[this](HeadClient& client) { poll_changes(client); }, [](const std::string&) {}});
       due = Clock::now() + kPollInterval;
     }
     hold.lock();
   }
-  client_.reset();  // on the thread of its loop
+  client_.reset();  // It must be destroyed on the thread of its event loop.
 }
 
 void HeadWorker::act_now(const Act& act) {
@@ -78,19 +78,20 @@ void HeadWorker::act_now(const Act& act) {
   }
 }
 
-void HeadWorker::look(HeadClient& client) {
+void HeadWorker::poll_changes(HeadClient& client) {
   auto seen = client.wait(observer(client).changesRequest().send());
   auto now = Clock::now();
   auto after = [&](Clock::time_point last, Clock::duration min) {
     return now - last >= std::max(min, kShare * spent_);
   };
-  if (seen.getTables() != tables_ && after(tables_told_at_, kBetweenChanges))
-    tables_told_at_ = now;
-  else if (!(seen.getReports() != reports_ && after(told_at_, kBetweenReports)) && now - told_at_ < kSign)
+  if (seen.getTables() != tables_ && after(tables_notified_at_, kBetweenChanges))
+    tables_notified_at_ = now;
+  else if (!(seen.getReports() != reports_ && after(notified_at_, kBetweenReports)) &&
+           now - notified_at_ < kKeepaliveInterval)
     return;
   tables_ = seen.getTables();
   reports_ = seen.getReports();
-  told_at_ = now;
+  notified_at_ = now;
   spent_ = {};
   std::lock_guard hold(mutex_);
   std::string text = "data: " + std::to_string(++number_) + "\n\n";

@@ -1,8 +1,7 @@
-// The dashboard's connection to the head: does what visitors ask for, and tells those who follow when
-// something has changed: at once, and in a busy cluster so seldom that their questions take a fortieth of its
-// time.
+// The dashboard's connection to the head. It runs the users' requests, and notifies subscribers of changes.
+// In a busy cluster, it delays notifications so that the resulting queries take a fortieth of its time.
 //
-// Owner: the dashboard. Thread: one of its own talks to the head; calls may come from any.
+// Owner: the dashboard. Thread: any may call it. A thread of its own communicates with the head.
 #pragma once
 
 #include <chrono>
@@ -26,10 +25,10 @@ class HeadWorker {
   HeadWorker(const HeadWorker&) = delete;
   HeadWorker& operator=(const HeadWorker&) = delete;
 
-  // What the task throws is the reason.
+  // If the task throws, the exception's message is the reason for the failure.
   using Task = std::function<void(HeadClient& client)>;
   void act(Task task, std::function<void(const std::string& why)> failed);
-  // Told a higher number after each change. False: there are enough of them.
+  // The stream receives a higher number after each change. Returns false if there are too many streams.
   bool follow(HttpStream stream);
 
  private:
@@ -40,7 +39,7 @@ class HeadWorker {
   };
   void run();
   void act_now(const Act& act);
-  void look(HeadClient& client);
+  void poll_changes(HeadClient& client);
 
   std::string head_;
   std::mutex mutex_;
@@ -49,12 +48,12 @@ class HeadWorker {
   std::vector<HttpStream> streams_;
   std::uint64_t number_ = 0;
   bool ends_ = false;
-  // Of the thread alone.
+  // Only the worker's thread uses these.
   std::unique_ptr<HeadClient> client_;
-  std::uint64_t tables_ = 0, reports_ = 0;  // as they were last told
-  Clock::time_point told_at_{}, tables_told_at_{};
-  Clock::duration spent_{};  // since it last told
-  std::thread thread_;       // last: it uses all else
+  std::uint64_t tables_ = 0, reports_ = 0;  // Their values at the last notification.
+  Clock::time_point notified_at_{}, tables_notified_at_{};
+  Clock::duration spent_{};  // The time spent on tasks since the last notification.
+  std::thread thread_;       // It is last, because it uses the other members.
 };
 
 }  // namespace troupe::tools

@@ -47,7 +47,7 @@ json gangs_of(const wire::Admin::QueuesResults::Reader& answer) {
 
 std::uint64_t number_in(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
 
-// Of the long lists, which the head searches itself.
+// Queries one of the long lists, which the head filters itself.
 json searched(HeadClient& client, bool of_actors, Fields& query) {
   std::uint64_t page = std::clamp<std::uint64_t>(number_in(query["page"]), 1, 1'000'000);
   gcs::Query wanted{query["q"],

@@ -1,4 +1,4 @@
-// What the page asks for under /api/. Throws Failure.
+// Responds to the page's requests under /api/. Throws Failure.
 #pragma once
 
 #include <map>
@@ -9,7 +9,7 @@
 
 namespace troupe::tools {
 
-// JSON; lists as Rows::select has them. None: there is nothing of that name.
+// Returns JSON, with lists in the form of Rows::select, or nothing for an unknown name.
 std::optional<std::string> answer_page(HeadClient& client, const std::string& name,
                                        std::map<std::string, std::string> query);
 

@@ -1,5 +1,5 @@
-// Who may look at the dashboard: whoever comes with a key of `troupe dashboard`, which works once, and then
-// has a cookie. Both begin with the claim of the token that made the key, and are signed with that token.
+// Authenticates dashboard users. A user exchanges a one-time key from `troupe dashboard` for a cookie. Both
+// begin with the claim of the token that created the key, and are signed with that token.
 //
 // Owner: the dashboard. Thread: any. Times are Unix seconds.
 #pragma once
@@ -21,10 +21,10 @@ class Logins {
  public:
   explicit Logins(const Token& token) : token_(token) {}
 
-  // The cookie's value; empty: the key was used, is too old, or is none.
+  // Returns the cookie's value, or an empty string if the key is used, expired or invalid.
   std::string admit(std::string_view key, std::int64_t now);
-  // What the browser sends: "a=1; troupe_8000=…". Cookies are of a host, whatever its port: hence the name.
-  // Returns the visitor's claim, which is empty for the cluster token. Only the head knows if it is revoked.
+  // `cookies` is the header, such as "a=1; troupe_8000=…". Browsers ignore ports, so the name includes it.
+  // Returns the user's claim, which is empty for the cluster token. Only the head knows if it is revoked.
   std::optional<std::string> identify(std::string_view cookies, std::string_view name,
                                       std::int64_t now) const;
 
@@ -33,7 +33,7 @@ class Logins {
 
   Token token_;
   std::mutex mutex_;
-  std::map<std::string, std::int64_t, std::less<>> used_;  // and until when they would work
+  std::map<std::string, std::int64_t, std::less<>> used_;  // The used keys and their expiry times.
 };
 
 }  // namespace troupe::tools

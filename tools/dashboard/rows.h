@@ -1,4 +1,4 @@
-// Lists as a page shows them: filtered, sorted, and no more than fit on it. Pure.
+// Filters, sorts and paginates the lists of the dashboard. Pure.
 #pragma once
 
 #include <cstddef>
@@ -12,10 +12,10 @@ namespace troupe::tools {
 
 class Rows {
  public:
-  explicit Rows(const nlohmann::json& list);  // of objects
+  explicit Rows(const nlohmann::json& list);  // Takes a list of objects.
 
-  // By fields of the address: "q" occurs in one of a row's values, in small or capital letters; "sort" names
-  // a value, "-age" from the greatest on; "page" counts from 1; all others are values that a row has.
+  // In the query, "q" is a case-insensitive substring of any value, "sort" names a field ("-age" sorts in
+  // descending order), and "page" starts at 1. Any other key must match the row's field. The result is:
   // {"total": 1234, "pages": 13, "page": 1, "rows": […]}
   nlohmann::json select(const std::map<std::string, std::string>& query) const;
   // Returns the matching rows of all pages, in order. They point into this object.
@@ -25,10 +25,10 @@ class Rows {
 
  private:
   std::vector<nlohmann::json> rows_;
-  std::vector<std::string> words_;  // of each, in small letters
+  std::vector<std::string> words_;  // The searchable text of each row, in lowercase.
 };
 
-// "q=a%20b&page=2", as forms write it.
+// Parses a form-encoded query such as "q=a%20b&page=2".
 std::map<std::string, std::string> parse_query(std::string_view text);
 
 }  // namespace troupe::tools

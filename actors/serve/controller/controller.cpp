@@ -17,7 +17,7 @@ using namespace std::chrono_literals;
 
 const LibraryClasses<Controller> known;
 
-constexpr auto kLook = 100ms;
+constexpr auto kGatewayPollInterval = 100ms;
 constexpr std::uint32_t kFormat = 1;
 
 // Keys from a file can be replaced by set_keys(), but not turned on or off.
@@ -31,12 +31,12 @@ bool differ_only_in_keys(const GatewayOptions& open, GatewayOptions wanted) {
 Controller::Controller()
     : self_(context().self<Controller>()),
       timer_(every(
-          kLook, [this] { look_after_gateways(); }, TimerAccess::read_only)) {}
+          kGatewayPollInterval, [this] { poll_gateways(); }, TimerAccess::read_only)) {}
 
 void Controller::open_gateway(const std::string& node, const std::optional<GatewayOptions>& options) {
   auto found = gateways_.find(node);
   if (found == gateways_.end()) {
-    // Others that are opened beside it ask for the same key.
+    // Gateways that are added later require the same key.
     GatewayOptions usual = gateways_.empty() ? GatewayOptions() : gateways_.begin()->second.options;
     gateways_[node] = {options.value_or(usual), ++openings_};
   } else if (options && !differ_only_in_keys(found->second.options, *options)) {
@@ -94,7 +94,7 @@ std::string Controller::name_of(const std::string& node) const {
   return std::string(kControllerName) + "/" + node + "." + std::to_string(gateways_.at(node).number);
 }
 
-// Its port is free when its process has gone, and not before.
+// A gateway's port is free only after its process has exited.
 bool Controller::has_closed(Known& one) {
   if (!one.gateway) return true;
   if (!one.end.valid()) {
@@ -104,7 +104,7 @@ bool Controller::has_closed(Known& one) {
   return one.end.ready();
 }
 
-void Controller::look_after_gateways() {
+void Controller::poll_gateways() {
   for (auto one = known_.begin(); one != known_.end();) {
     auto wanted = gateways_.find(one->first);
     bool is_wanted = wanted != gateways_.end() && wanted->second.number == one->second.number;
@@ -113,7 +113,7 @@ void Controller::look_after_gateways() {
   for (const auto& [node, opened] : gateways_) {
     Known& one = known_[node];
     if (one.number == 0) one.number = opened.number;
-    if (one.number != opened.number) continue;  // the last one ends still
+    if (one.number != opened.number) continue;  // The previous gateway is still exiting.
     try {
       if (!one.gateway)
         one.gateway = spawn<Gateway>(
@@ -121,7 +121,7 @@ void Controller::look_after_gateways() {
             opened.options);
       if (one.answer.valid()) {
         if (!one.answer.ready()) continue;
-        hear(node, one, one.answer.get());
+        handle_view(node, one, one.answer.get());
       }
       Wanted wanted = state_.wanted();
       wanted.keys = opened.options.keys;
@@ -130,7 +130,7 @@ void Controller::look_after_gateways() {
       one.failure = failure.error().message;
       one.view = {};
       one.answer = {};
-      // It goes on elsewhere, or is made again.
+      // The next poll finds the gateway by its name, or recreates it.
       if (failure.error().kind == ErrorKind::actor_died || failure.error().kind == ErrorKind::actor_error)
         one.gateway = {};
     }
@@ -144,7 +144,7 @@ void Controller::confirm_live_ones() {
       (void)self_.call<&Controller::confirm>(one.deployment.name, one.generation);
 }
 
-void Controller::hear(const std::string& node, Known& from, GatewayView view) {
+void Controller::handle_view(const std::string& node, Known& from, GatewayView view) {
   from.failure = view.failure;
   from.view = std::move(view);
   for (const DeploymentState& state : from.view.deployments) {
@@ -200,7 +200,7 @@ ControllerView Controller::view() const {
     std::set<std::string> notes;
     for (std::size_t i = 0; i < views.size(); ++i) {
       const GatewayView* view = views[i];
-      // One that is lost holds up nobody: it changes over when it is back.
+      // An unreachable gateway does not block the update. It switches when it reconnects.
       bool is_live = view == nullptr && !out.gateways[i].failure.empty();
       if (view != nullptr) {
         for (const DeploymentState& one : view->deployments) {

@@ -1,7 +1,7 @@
-// The actor that knows what is to be served where. It starts gateways, tells them, and goes back when they
-// cannot.
+// The actor that decides which deployments are served on which nodes. It starts the gateways, sends them the
+// deployments, and rolls back those that they cannot serve.
 //
-// Owner: the cluster: detached and durable, one of its name. What is served does not need it.
+// Owner: the cluster. It is detached, durable and unique by name. Gateways keep serving without it.
 #pragma once
 
 #include <map>
@@ -22,8 +22,8 @@ inline constexpr const char* kControllerName = "troupe.serve";
 
 struct GatewayStatus {
   std::string node;
-  std::string actor;  // its name
-  // Where it listens, or why it does not. Both are empty until the controller has reached it.
+  std::string actor;  // The actor's name.
+  // The listening address, or why there is none. Both are empty until the controller has reached it.
   std::string address, failure;
   std::string grpc_address{};
   bool has_keys = false;
@@ -34,30 +34,30 @@ struct GatewayStatus {
 struct DeploymentStatus {
   Deployment deployment;
   std::uint64_t generation = 0;
-  bool is_live = false;  // in all gateways that are not lost
+  bool is_live = false;  // It is live in all reachable gateways.
   std::string note;
-  std::vector<VersionCounts> counts;  // of all gateways together
+  std::vector<VersionCounts> counts;  // The totals of all gateways.
   std::string gateway_note{};         // The notes of its DeploymentStates.
   bool is_unavailable = false;
 };
 struct ControllerView {
   std::vector<GatewayStatus> gateways;
   std::vector<DeploymentStatus> deployments;
-  std::map<std::string, std::string> failures;  // of those that were never served, or that a node cannot load
+  std::map<std::string, std::string> failures;  // Deployments never served, or that a node cannot load.
 };
 
 class Controller {
  public:
   Controller();
 
-  // A gateway on that node, if there is none; without options as the others are. InvalidArgument: it has one
-  // with other options.
+  // Starts a gateway on the node if it has none, by default with the options of the other gateways. Throws
+  // InvalidArgument if the node has a gateway with different options.
   void open_gateway(const std::string& node, const std::optional<GatewayOptions>& options);
   void close_gateway(const std::string& node);
   std::uint64_t deploy(const Deployment& what);
-  void remove(const std::string& name);                         // NotFound
-  std::uint64_t roll_back(const std::string& name);             // NotFound; the generation that has it
-  void scale(const std::string& name, std::uint32_t replicas);  // NotFound
+  void remove(const std::string& name);              // Throws NotFound.
+  std::uint64_t roll_back(const std::string& name);  // Returns the new generation. Throws NotFound.
+  void scale(const std::string& name, std::uint32_t replicas);  // Throws NotFound.
   void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
   void revert(const std::string& name, std::uint64_t generation, const std::string& why);
@@ -71,26 +71,26 @@ class Controller {
  private:
   struct Opened {
     GatewayOptions options;
-    std::uint64_t number = 0;  // of this opening
+    std::uint64_t number = 0;  // Distinguishes successive gateways on one node.
   };
-  struct Known {  // of a gateway, lately
+  struct Known {  // The last known state of a gateway.
     std::uint64_t number = 0;
-    Future<Error> end;  // of one that is being closed
+    Future<Error> end;  // It is valid while the gateway is being stopped.
     Handle<Gateway> gateway;
     GatewayView view;
     std::string failure;
-    Future<GatewayView> answer;  // to the last question
+    Future<GatewayView> answer;  // The response to the last poll.
   };
   std::string name_of(const std::string& node) const;
   static bool has_closed(Known& one);
-  void look_after_gateways();
-  void hear(const std::string& node, Known& from, GatewayView view);
+  void poll_gateways();
+  void handle_view(const std::string& node, Known& from, GatewayView view);
   void confirm_live_ones();
 
   std::uint64_t openings_ = 0;
-  std::map<std::string, Opened> gateways_;  // by node
+  std::map<std::string, Opened> gateways_;  // By node.
   ServeState state_;
-  // Not kept: found out again.
+  // This is not persisted. Polling the gateways rebuilds it.
   std::map<std::string, Known> known_;
   Handle<Controller> self_;
   RepeatingTimer timer_;

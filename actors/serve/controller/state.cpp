@@ -7,7 +7,7 @@
 namespace troupe::serve {
 namespace {
 
-constexpr std::size_t kMaxBefore = 10;
+constexpr std::size_t kMaxHistory = 10;
 constexpr std::size_t kMaxFailures = 100;
 
 bool is_same_but_for_scale(Deployment one, const Deployment& other) {
@@ -20,8 +20,8 @@ bool is_same_but_for_scale(Deployment one, const Deployment& other) {
 std::uint64_t ServeState::deploy(const Deployment& what) {
   failures_.erase(what.name);
   Entry& entry = entries_[what.name];
-  // A change that is still on its way is taken back first: the history has only what has answered.
-  if (going_back_.erase(what.name) > 0) {
+  // A pending change is undone first, so that the history has only deployments that were live.
+  if (rolling_back_.erase(what.name) > 0) {
     entry.before.push_back(std::exchange(entry.now, proven_.at(what.name)));
   } else if (is_updated(what.name)) {
     entry.now = entry.before.back();
@@ -30,7 +30,7 @@ std::uint64_t ServeState::deploy(const Deployment& what) {
   if (entry.generation != 0 && !(entry.now == what)) {
     updated_.insert(what.name);
     entry.before.push_back(entry.now);
-    if (entry.before.size() > kMaxBefore) entry.before.erase(entry.before.begin());
+    if (entry.before.size() > kMaxHistory) entry.before.erase(entry.before.begin());
   }
   entry.now = what;
   entry.note.clear();
@@ -41,7 +41,7 @@ bool ServeState::remove(const std::string& name) {
   if (entries_.erase(name) == 0) return failures_.erase(name) > 0;
   proven_.erase(name);
   updated_.erase(name);
-  going_back_.erase(name);
+  rolling_back_.erase(name);
   ++generation_;
   return true;
 }
@@ -61,7 +61,7 @@ bool ServeState::roll_back(const std::string& name) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.before.empty()) return false;
   Entry& entry = found->second;
-  if (is_proven(name)) going_back_.insert(name);
+  if (is_proven(name)) rolling_back_.insert(name);
   updated_.erase(name);
   entry.now = entry.before.back();
   entry.before.pop_back();
@@ -74,7 +74,7 @@ void ServeState::confirm(const std::string& name, std::uint64_t generation) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.generation != generation) return;
   proven_[name] = found->second.now;
-  going_back_.erase(name);
+  rolling_back_.erase(name);
 }
 
 bool ServeState::is_proven(const std::string& name) const {
@@ -83,14 +83,14 @@ bool ServeState::is_proven(const std::string& name) const {
 }
 
 bool ServeState::is_updated(const std::string& name) const {
-  return proven_.count(name) > 0 && !is_proven(name) && going_back_.count(name) == 0 &&
+  return proven_.count(name) > 0 && !is_proven(name) && rolling_back_.count(name) == 0 &&
          !entries_.at(name).before.empty();
 }
 
 void ServeState::give_up(const std::string& name, std::uint64_t generation, const std::string& why) {
   auto found = entries_.find(name);
   if (found == entries_.end() || found->second.generation != generation || is_proven(name)) return;
-  if (going_back_.erase(name) > 0) {  // all is to be as before that rollback
+  if (rolling_back_.erase(name) > 0) {  // Restores the state before that rollback.
     found->second.before.push_back(found->second.now);
     found->second.before.push_back(proven_.at(name));
   }

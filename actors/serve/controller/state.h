@@ -1,6 +1,6 @@
-// What is to be served, and how it came to that: the part of the controller that outlives it.
+// The durable state of the controller: the desired deployments and their history.
 //
-// Pure: it knows neither gateways nor time. Owner: the controller.
+// Pure: it does not depend on gateways or on the time. Owner: the controller.
 #pragma once
 
 #include <map>
@@ -17,19 +17,18 @@ class ServeState {
  public:
   struct Entry {
     Deployment now;
-    std::vector<Deployment> before;  // what was served earlier, the latest last
-    std::uint64_t generation = 0;    // of the last change
-    std::string note;                // why it is not what was asked for last
+    std::vector<Deployment> before;  // The earlier deployments, oldest first.
+    std::uint64_t generation = 0;    // The generation of the last change.
+    std::string note;                // Why it differs from the deployment that was last requested.
   };
 
-  std::uint64_t deploy(const Deployment& what);  // the generation that has it
-  // False: there is none of this name.
+  std::uint64_t deploy(const Deployment& what);  // Returns the new generation.
+  // These return false if there is no deployment with this name.
   bool remove(const std::string& name);
-  bool scale(const std::string& name, std::uint32_t replicas);  // no step that a rollback would take back
-  // To what was served before; false: there is nothing.
+  bool scale(const std::string& name, std::uint32_t replicas);  // A rollback does not undo it.
+  // Restores the previous deployment. Returns false if there is none.
   bool roll_back(const std::string& name);
-  // What came with this generation answers everywhere, or cannot be served. An older one means nothing any
-  // more.
+  // These record that a generation is live everywhere, or cannot be served. Older generations are ignored.
   void confirm(const std::string& name, std::uint64_t generation);
   void give_up(const std::string& name, std::uint64_t generation, const std::string& why);
 
@@ -37,7 +36,7 @@ class ServeState {
   bool can_revert(const std::string& name) const { return updated_.contains(name); }
   void revert(const std::string& name, std::uint64_t generation, const std::string& why);
 
-  // What is wanted is what answered last. It is not given up: if it fails, that is a machine's fault.
+  // Returns whether the desired deployment is the last live one. If so, a failure is blamed on the machine.
   bool is_proven(const std::string& name) const;
   Wanted wanted() const;
   std::uint64_t generation() const { return generation_; }
@@ -49,22 +48,22 @@ class ServeState {
   void serialize(Archive& archive) {
     archive(generation_, entries_, failures_);
     if constexpr (requires { archive.remaining(); })
-      if (archive.remaining() == 0) return;  // earlier builds have saved no more
-    archive(proven_, going_back_);
+      if (archive.remaining() == 0) return;  // The snapshots of earlier builds end here.
+    archive(proven_, rolling_back_);
     if constexpr (requires { archive.remaining(); })
       if (archive.remaining() == 0) return;
     archive(updated_);
   }
 
  private:
-  bool is_updated(const std::string& name) const;  // from what is proven to what does not answer yet
+  bool is_updated(const std::string& name) const;  // An update of a proven deployment is not live yet.
 
-  std::uint64_t generation_ = 1;  // 0: a gateway that has heard nothing
+  std::uint64_t generation_ = 1;  // 0 means that a gateway has received no state yet.
   std::map<std::string, Entry> entries_;
   std::map<std::string, std::string> failures_;
   std::map<std::string, Deployment> proven_;
-  std::set<std::string> going_back_;  // from what is proven, by a rollback that does not answer yet
-  std::set<std::string> updated_;     // The deployments whose last change was an update.
+  std::set<std::string> rolling_back_;  // Proven deployments whose rollback is not live yet.
+  std::set<std::string> updated_;       // The deployments whose last change was an update.
 };
 
 }  // namespace troupe::serve

@@ -272,7 +272,7 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
       auto same = std::ranges::find(to, one.record, &VersionShare::record);
       if (same == to.end())
         to.push_back(one);
-      else  // two labels of one version
+      else  // Two labels refer to the same version.
         same->percent = std::min(same->percent + percent, 100U);
     }
   };

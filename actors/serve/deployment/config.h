@@ -1,6 +1,6 @@
-// What a deployment's file says, and what follows from it with the models that there are.
+// Reads a deployment file, and resolves it against the model registry.
 //
-// Any thread. Errors: InvalidArgument with the file and its line; NotFound: there is no such model.
+// Thread: any. Errors: InvalidArgument with the file and line, and NotFound for a missing model.
 #pragma once
 
 #include <cstdint>
@@ -15,14 +15,14 @@
 namespace troupe::serve {
 
 struct DeploymentConfig {
-  Deployment deployment;  // without its versions
-  std::string model;      // as Registry::find() takes it
-  std::string backend;    // empty: as its files say
+  Deployment deployment;  // Its versions are not set.
+  std::string model;      // In the syntax of Registry::find().
+  std::string backend;    // If it is empty, the model's files determine it.
   std::string file;       // The model among the files of each version, or empty if there is only one.
   bool requires_requirements = false;        // The user has named the requirements file.
   std::vector<std::string> warmup_requests;  // As JSON.
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
-  Shares traffic, shadow;  // labels or numbers of versions, and percents
+  Shares traffic, shadow;  // Version labels or numbers, with percentages.
   bool has_timeout = false;
   bool names_engine = false;
   std::map<std::string, std::string> adapters;  // From the name that clients use to the model.

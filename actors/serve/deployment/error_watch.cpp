@@ -15,7 +15,7 @@ double error_rate(ErrorCounts counts) {
   return all == 0 ? 0 : static_cast<double>(counts.errors) / static_cast<double>(all);
 }
 
-// The lower end of the Wilson score interval (Wilson, 1927), so that a few unlucky requests are no jump.
+// The lower bound of the Wilson score interval (Wilson, 1927), so that a few failures cause no rollback.
 double lowest_plausible_rate(ErrorCounts counts) {
   constexpr double kZ = 3;
   auto n = static_cast<double>(counts.successes + counts.errors);

@@ -20,7 +20,7 @@ json to_json(const std::vector<VersionShare>& shares) {
   return out;
 }
 
-// What the text does not have stays as it is.
+// A field that the JSON lacks keeps its value.
 template <class T>
 void read(const json& from, const char* key, T& to) {
   if (auto found = from.find(key); found != from.end()) found->get_to(to);

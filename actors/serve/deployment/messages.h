@@ -1,5 +1,5 @@
-// What the controller and the gateways tell each other. What the controller keeps is written as JSON, so that
-// later versions, which know more, can read it.
+// The messages between the controller and the gateways. The controller's state is stored as JSON, so that
+// later releases with more fields can read it.
 #pragma once
 
 #include <cstdint>
@@ -12,19 +12,19 @@
 namespace troupe::serve {
 
 struct VersionShare {
-  std::string record;        // of the model's version
-  std::uint32_t number = 0;  // what clients call it
+  std::string record;        // The blob that describes the model version.
+  std::uint32_t number = 0;  // The version number that clients use.
   std::uint32_t percent = 100;
   std::string format{}, file{};  // A ModelChoice. They are empty in deployments of revision 1.
   bool operator==(const VersionShare&) const = default;
 };
 
-// How many replicas there are to be, by the requests that are in progress. Times in milliseconds.
+// Scales the number of replicas by the requests in progress. Times are in milliseconds.
 struct Scaling {
-  std::uint32_t min = 1, max = 0;          // most 0: their number does not change by itself
-  double target = 2;                       // requests in progress for each replica
-  std::int64_t window = 5'000;             // whose average counts
-  std::int64_t up = 1'000, down = 60'000;  // how long there must be more, or less, to do
+  std::uint32_t min = 1, max = 0;          // A `max` of 0 disables autoscaling.
+  double target = 2;                       // The requests in progress per replica.
+  std::int64_t window = 5'000;             // The period over which the load is averaged.
+  std::int64_t up = 1'000, down = 60'000;  // How long the load must stay higher or lower.
   bool operator==(const Scaling&) const = default;
 };
 
@@ -37,20 +37,20 @@ struct RollbackRule {
   bool operator==(const RollbackRule&) const = default;
 };
 
-// What is to answer under one name.
+// The model versions and settings that are served under one name.
 struct Deployment {
   std::string name;
   std::vector<VersionShare> versions;
-  std::vector<VersionShare> shadows;  // they get copies of so many of the requests; nobody sees their answers
-  std::uint32_t replicas = 1;         // in each gateway
+  std::vector<VersionShare> shadows;  // They get copies of requests, and their responses are discarded.
+  std::uint32_t replicas = 1;         // Per gateway.
   Scaling scaling;
   std::int64_t batch_rows = 0, batch_delay_us = 0;
   std::uint32_t queue = 1000;
   std::int64_t timeout_ms = 30'000;
-  std::string python;  // the interpreter; empty: python3, and that only where the build has no backend
-  // What the cluster reserves for each replica; nothing: they run beside the gateway.
+  std::string python;  // The interpreter. If it is empty, python3 runs the formats without a native backend.
+  // The resources to reserve for each replica. Without any, the replicas run on the gateway's node.
   double cpus = 0, gpus = 0, memory = 0;
-  std::string node;  // the only one that may have them
+  std::string node;  // If it is set, the replicas run only on this node.
   // A stored deployment of revision 1 was not rejected for a programming error in its warm-up, and has no
   // `requirements`. It keeps loading as it did.
   std::uint32_t revision = 2;
@@ -68,7 +68,7 @@ struct Deployment {
   std::uint32_t max_concurrency = 0;  // For each replica. 0 selects the default of its engine.
 
   bool is_placed() const { return cpus > 0 || gpus > 0 || memory > 0 || !node.empty(); }
-  // One version in this way need not be loaded again for the other.
+  // Returns whether a version that is loaded for this deployment can serve the other without a reload.
   bool is_served_like(const Deployment& other) const;
   bool operator==(const Deployment&) const = default;
 
@@ -92,7 +92,7 @@ struct ApiKeys {
 };
 
 struct Wanted {
-  std::uint64_t generation = 0;  // grows with each change
+  std::uint64_t generation = 0;  // It increases with each change.
   std::vector<Deployment> deployments;
   ApiKeys keys{};  // The current keys of the gateway that receives this, if it has any.
 };
@@ -101,8 +101,8 @@ struct GatewayOptions {
   std::string host = "127.0.0.1";
   std::uint16_t port = 8000;
   ApiKeys keys;
-  std::string certificate, certificate_key;  // files on the gateway's node; empty: plain HTTP
-  std::string access_log;                    // a file there; empty: none
+  std::string certificate, certificate_key;  // Files on the gateway's node, or empty for plain HTTP.
+  std::string access_log;                    // A file on that node, or empty for no log.
   std::uint16_t grpc_port = 0;               // 0: gRPC is off.
   std::vector<std::string> cors_origins;
 
@@ -123,24 +123,24 @@ struct VersionCounts {
   std::string deployment;
   std::uint32_t number = 0;
   bool is_shadow = false;
-  std::uint32_t replicas = 0;  // that can compute now
+  std::uint32_t replicas = 0;  // The number that are ready.
   std::uint64_t answered = 0, failed = 0;
 };
 
 struct DeploymentState {
   std::string name;
-  std::uint64_t generation = 0;  // that it was last asked for
-  bool is_live = false;          // that is what answers
-  std::string failure;           // why it is not, and will not be
-  std::string note{};            // What an update waits for, a warning of its trial, or missing replicas.
+  std::uint64_t generation = 0;  // The generation that was last requested.
+  bool is_live = false;          // That generation is being served.
+  std::string failure;           // Why it cannot become live.
+  std::string note{};            // What an update waits for, a warm-up warning, or missing replicas.
   bool is_unavailable = false;   // A live version has no replica, and cannot load one.
   std::string regression{};      // Why the live version should be rolled back, or empty.
 };
 
 struct GatewayView {
   std::uint64_t generation = 0;
-  std::string address;  // "http://127.0.0.1:8000"; empty: it does not listen
-  std::string failure;  // why
+  std::string address;  // For example "http://127.0.0.1:8000". It is empty if the gateway is not listening.
+  std::string failure;  // Why it is not listening.
   std::string grpc_address;
   ApiKeys keys;  // The last ones that it was given.
   std::vector<DeploymentState> deployments;

@@ -23,22 +23,22 @@ void Engine::drain(std::chrono::milliseconds limit, const std::function<bool()>&
     std::this_thread::sleep_for(kEnginePollInterval);
 }
 
-EnginePart read_whole(EngineCall& call, std::chrono::milliseconds limit,
-                      const std::function<bool()>& gives_up) {
+EnginePart read_complete_response(EngineCall& call, std::chrono::milliseconds limit,
+                                  const std::function<bool()>& gives_up) {
   auto end = std::chrono::steady_clock::now() + limit;
-  EnginePart whole;
-  while (whole.state == EnginePart::State::more) {
+  EnginePart response;
+  while (response.state == EnginePart::State::more) {
     auto promise = std::make_shared<std::promise<EnginePart>>();
     std::future<EnginePart> next = promise->get_future();
     call.read([promise](EnginePart part) { promise->set_value(std::move(part)); });
     do {
-      if (std::chrono::steady_clock::now() > end || gives_up()) return whole;
+      if (std::chrono::steady_clock::now() > end || gives_up()) return response;
     } while (next.wait_for(kEnginePollInterval) != std::future_status::ready);
     EnginePart part = next.get();
-    part.data = std::move(whole.data) + part.data;
-    whole = std::move(part);
+    part.data = std::move(response.data) + part.data;
+    response = std::move(part);
   }
-  return whole;
+  return response;
 }
 
 }  // namespace troupe::serve

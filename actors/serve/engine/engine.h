@@ -79,7 +79,7 @@ class Engine {
 
 // Returns the whole response as one part. Its state is `more` if the limit has passed or `gives_up`, which is
 // polled, has returned true. It must not be called on the engine loop.
-EnginePart read_whole(EngineCall& call, std::chrono::milliseconds limit,
-                      const std::function<bool()>& gives_up);
+EnginePart read_complete_response(EngineCall& call, std::chrono::milliseconds limit,
+                                  const std::function<bool()>& gives_up);
 
 }  // namespace troupe::serve

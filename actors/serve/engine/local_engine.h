@@ -14,7 +14,7 @@
 
 namespace troupe::serve {
 
-// How a server wants to be told the model of a request.
+// Describes how a server expects a request to select its model.
 struct EngineDialect {
   struct Selection {
     std::string model;

@@ -15,7 +15,7 @@ constexpr std::string_view kModelList = "/v1/models";
 
 bool has_v1_handler(const Table& table) {
   const Served* served = table.find("v1");
-  if (served == nullptr) return table.coming.contains("v1");
+  if (served == nullptr) return table.pending.contains("v1");
   return std::ranges::any_of(served->versions, [](const Served::Version& version) {
     const ModelChoice& choice = version.host->options().choice;
     return choice.format == "program" || (choice.format == "python" && choice.file.ends_with(".py"));
@@ -128,7 +128,7 @@ bool answer_openai(const Router& router, const std::shared_ptr<Exchange>& exchan
       answer_model_list(*exchange, table);
     } else {
       throw ApiError{
-          table.is_told ? 404 : 503,
+          table.is_configured ? 404 : 503,
           fmt::format("no such route: {:.200}; this server has /v1/chat/completions, /v1/completions, "
                       "/v1/embeddings and /v1/models",
                       exchange->path())};

@@ -1,6 +1,6 @@
-// Bounds the bytes of the requests that are under way: a queue bounds only their number.
+// Limits the total bytes of the requests in progress. A queue limits only their number.
 //
-// It outlives what it gives. Thread: any.
+// It must outlive its shares. Thread: any.
 #pragma once
 
 #include <atomic>
@@ -20,7 +20,7 @@ class ByteBudget {
   using Share = std::unique_ptr<ByteBudget, Release>;
 
   constexpr explicit ByteBudget(std::size_t bytes) : max_bytes_(bytes) {}
-  // BadRequest, 429: there is none. Small requests are not counted.
+  // Throws BadRequest with status 429 if the budget is exhausted. Small requests are not counted.
   Share take(std::size_t bytes) {
     if (bytes < kSmall) return {};
     Share share(this, {bytes});

@@ -11,7 +11,7 @@ namespace {
 
 constinit ByteBudget body_budget(std::size_t{1} << 30);
 
-// A client's W3C traceparent is taken over: the span bears it, and its flag "sampled" decides.
+// The span adopts the client's W3C traceparent, whose flag "sampled" decides whether it is recorded.
 telemetry::Span span_of(const Exchange& request) {
   if (!telemetry::is_recording()) return {};
   std::string parent(request.header("traceparent"));
@@ -71,7 +71,7 @@ const Served* find_served(const Table& table, const std::string& name) {
   if (served == nullptr && table.failed.contains(name))
     throw BadRequest(fmt::format("model '{}' failed to load on this node; see `troupe serve status`", name),
                      503);
-  if (served == nullptr && (!table.is_told || table.coming.contains(name)))
+  if (served == nullptr && (!table.is_configured || table.pending.contains(name)))
     throw BadRequest(fmt::format("model '{}' is loading; retry later", name), 503);
   return served;
 }

@@ -9,7 +9,7 @@ namespace {
 
 using nlohmann::ordered_json;
 
-// Texts that clients gave may hold any bytes.
+// Strings from clients may be invalid UTF-8.
 std::string dump(const ordered_json& json) {
   return json.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
 }
@@ -115,7 +115,7 @@ std::string index_json(const Table& table, bool only_ready) {
   };
   for (const auto& [model, served] : table.served)
     for (const auto& one : served.versions) add(model, std::to_string(one.number), one.host->is_ready());
-  for (const std::string& model : table.coming) add(model, "", false);
+  for (const std::string& model : table.pending) add(model, "", false);
   return dump(all);
 }
 

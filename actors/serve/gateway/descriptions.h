@@ -1,4 +1,4 @@
-// What clients are told of a server and its models, as JSON. Any thread.
+// The JSON descriptions of a server and its models for clients. Thread: any.
 #pragma once
 
 #include <string>

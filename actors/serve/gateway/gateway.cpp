@@ -19,10 +19,10 @@ namespace {
 
 const LibraryClasses<Gateway> known;
 
-constexpr int kLoaders = 4;  // a model that takes minutes holds up no other
-constexpr auto kBurials = std::chrono::milliseconds(100);
-constexpr std::size_t kMaxKept = 10;  // changes whose files stay, for a way back
-constexpr auto kLastWords = std::chrono::seconds(5);
+constexpr int kLoaders = 4;  // A model that loads for minutes does not block the others.
+constexpr auto kCleanupInterval = std::chrono::milliseconds(100);
+constexpr std::size_t kMaxKept = 10;  // The number of generations whose files are kept for a rollback.
+constexpr auto kFinalDrainTimeout = std::chrono::seconds(5);
 // How long a gateway on a drained node keeps serving while its readiness check fails.
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
 
@@ -74,8 +74,9 @@ Gateway::~Gateway() {
   has_update_.notify_all();
   for (std::thread& loader : loaders_) loader.join();
   // Streams that do not finish in time end with an error event, which must still be sent.
-  std::future<void> drained = std::async(std::launch::async, [this] { listeners_.drain(kLastWords); });
-  drained.wait_for(kLastWords - std::chrono::seconds(1));
+  std::future<void> drained =
+      std::async(std::launch::async, [this] { listeners_.drain(kFinalDrainTimeout); });
+  drained.wait_for(kFinalDrainTimeout - std::chrono::seconds(1));
   abort_dispatched();
   drained.wait();
   abort_dispatched();
@@ -127,8 +128,8 @@ GatewayView Gateway::apply(const Wanted& wanted) {
     if (wanted.generation > generation_) {
       generation_ = wanted.generation;
       auto next = std::make_shared<Table>(*table_);
-      next->is_told = true;
-      next->coming.clear();
+      next->is_configured = true;
+      next->pending.clear();
       next->adapter_bases.clear();
       std::set<std::string> names;
       for (const Deployment& deployment : wanted.deployments) {
@@ -139,17 +140,17 @@ GatewayView Gateway::apply(const Wanted& wanted) {
         if (now == deployment && states_[deployment.name].failure.empty()) continue;
         now = deployment;
         states_[deployment.name] = {deployment.name, generation_, false, ""};
-        wish(deployment);
+        schedule_load(deployment);
       }
       for (const Deployment& deployment : wanted.deployments)
-        if (next->find(deployment.name) == nullptr) next->coming.insert(deployment.name);
-      std::erase_if(next->failed, [&](const std::string& name) { return next->coming.count(name) == 0; });
+        if (next->find(deployment.name) == nullptr) next->pending.insert(deployment.name);
+      std::erase_if(next->failed, [&](const std::string& name) { return next->pending.count(name) == 0; });
       publish(std::move(next));
       for (auto& [name, deployment] : wanted_)
         if (names.count(name) == 0) {
           Deployment none;
           none.name = name;
-          wish(none);
+          schedule_load(none);
         }
       std::erase_if(wanted_, [&](const auto& one) { return names.count(one.first) == 0; });
       has_update_.notify_all();
@@ -160,8 +161,8 @@ GatewayView Gateway::apply(const Wanted& wanted) {
   return out;
 }
 
-// Under the lock. Whoever loads something else for this name may stop.
-void Gateway::wish(const Deployment& deployment) {
+// Requires the lock. It cancels any earlier load for this name.
+void Gateway::schedule_load(const Deployment& deployment) {
   std::stop_source unwanted;
   std::exchange(latest_[deployment.name], unwanted).request_stop();
   std::erase_if(loading_, [&](const Loading& one) { return one.deployment.name == deployment.name; });
@@ -186,9 +187,9 @@ void Gateway::load_all() {
     if (old_.empty() && retired_.empty() && loading_.empty())
       has_update_.wait(lock);
     else
-      has_update_.wait_for(lock, kBurials);
+      has_update_.wait_for(lock, kCleanupInterval);
     lock.unlock();
-    bury();
+    destroy_unused_hosts();
     lock.lock();
   }
 }
@@ -196,7 +197,7 @@ void Gateway::load_all() {
 void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
   const std::string& name = next.deployment.name;
   if (next.deployment.versions.empty()) {
-    if (wanted_.count(name) > 0) return;  // it is back
+    if (wanted_.count(name) > 0) return;  // It was deployed again meanwhile.
     states_.erase(name);
     latest_.erase(name);
     spare_.erase(name);
@@ -215,12 +216,12 @@ void Gateway::change(const Loading& next, std::unique_lock<std::mutex>& lock) {
   if (failure != states_[name].failure) telemetry::tell_end("deploying " + name, failure, true);
   states_[name] = {name, next.generation, false, failure};
   if (next.unwanted.stop_requested()) return;
-  if (table_->coming.count(name) > 0) {
+  if (table_->pending.count(name) > 0) {
     auto table = std::make_shared<Table>(*table_);
     table->failed.insert(name);
     publish(std::move(table));
   }
-  // Until the controller wants something else: what is missing here may come back.
+  // Retries until the deployment changes, because the failure may be temporary.
   Backoff backoff = next.backoff;
   auto due = std::chrono::steady_clock::now() + backoff.next();
   loading_.push_back({next.deployment, next.generation, next.unwanted, backoff, due});
@@ -297,7 +298,7 @@ std::string Gateway::find_regression(const std::string& name) const {
   return "";
 }
 
-// Whoever tidies up this machine's folder of blobs must not take them.
+// Binds the model's blobs to a name, so that this machine's garbage collection keeps them.
 void Gateway::keep_files(const Loading& done, const Served* served) try {
   Blobs blobs;
   std::string directory = "serving/" + std::to_string(options_.port) + "/" + done.deployment.name;
@@ -308,7 +309,7 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
     auto keep = [&](const ModelVersion& version) {
       needed.push_back(version.record);
       for (const ModelFile& file : version.files)
-        if (blobs.has(file.blob)) needed.push_back(file.blob);  // else only the replicas' machines have it
+        if (blobs.has(file.blob)) needed.push_back(file.blob);  // Others are only on the replicas' machines.
     };
     for (const auto* all : {&served->versions, &served->shadows})
       for (const auto& one : *all) keep(one.host->version());
@@ -324,26 +325,26 @@ void Gateway::keep_files(const Loading& done, const Served* served) try {
   for (std::size_t i = 0; i < surplus; ++i) blobs.unbind(all[i].first);
   if (surplus > 0) blobs.collect();
 } catch (const Failure& failure) {
-  // A full disk, perhaps: clients are served all the same.
+  // The disk may be full. The gateway can still serve clients.
   std::printf("%s: cannot cache the model's files on this node: %s\n", done.deployment.name.c_str(),
               failure.what());
 }
 
-// Under the lock.
+// Requires the lock.
 void Gateway::show(const std::string& name, const Served* served) {
   auto next = std::make_shared<Table>(*table_);
   if (served != nullptr)
     next->served[name] = *served;
   else
     next->served.erase(name);
-  next->coming.erase(name);
+  next->pending.erase(name);
   next->failed.erase(name);
   publish(std::move(next));
 }
 
-// Requests hold their host. It works off its queue, and ends here, never on a thread of its own.
-void Gateway::bury() {
-  std::vector<std::shared_ptr<Host>> unused;  // they end after the lock
+// Requests keep their host alive. It drains its queue and is destroyed here, never on one of its own threads.
+void Gateway::destroy_unused_hosts() {
+  std::vector<std::shared_ptr<Host>> unused;  // They are destroyed after the lock is released.
   std::lock_guard lock(mutex_);
   for (const auto& table : std::exchange(old_, {})) retired_.merge(table->hosts());
   for (const auto& host : table_->hosts()) retired_.erase(host);

@@ -1,8 +1,8 @@
-// The actor that answers HTTP on a node: it loads what the controller wants, and changes over when that is
-// ready.
+// The actor that serves HTTP on a node. It loads the deployments that the controller requests, and switches
+// to them when they are ready.
 //
-// Owner: the cluster (detached). What it serves goes on whoever else is gone. Threads: the HTTP server's, one
-// that loads, and the models'.
+// Owner: the cluster (detached). It keeps serving if the controller or the driver exits. Threads: those of
+// the HTTP server, the loaders and the models.
 #pragma once
 
 #include <chrono>
@@ -34,7 +34,7 @@ class Gateway {
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
 
-  // Begins to change what it serves to this, and tells how far it is.
+  // Starts switching to these deployments, and returns the progress.
   GatewayView apply(const Wanted& wanted);
   GatewayView view() const;
 
@@ -42,7 +42,7 @@ class Gateway {
   struct Loading {
     Deployment deployment;
     std::uint64_t generation;
-    std::stop_source unwanted;  // there is a later one
+    std::stop_source unwanted;  // It is stopped when a later change supersedes this one.
     Backoff<std::chrono::seconds> backoff{std::chrono::seconds(1), std::chrono::seconds(30)};
     std::chrono::steady_clock::time_point not_before{};
   };
@@ -60,16 +60,16 @@ class Gateway {
   void watch_errors(const Deployment& deployment, const Served& previous, const Served& next);
   std::string find_regression(const std::string& name) const;
   void publish(std::shared_ptr<Table> table);
-  void wish(const Deployment& deployment);
+  void schedule_load(const Deployment& deployment);
   void keep_files(const Loading& done, const Served* served);
   void change(const Loading& next, std::unique_lock<std::mutex>& lock);
-  void show(const std::string& name, const Served* served);  // null: no longer
+  void show(const std::string& name, const Served* served);  // Null removes the deployment.
   std::shared_ptr<const Table> table() const;
-  void bury();  // models that nobody uses any more: their end may take a while
+  void destroy_unused_hosts();  // Destroying a model can take a while.
 
   const Router router_{[this] { return table(); }};
   StatusPublisher status_publisher_;
-  std::set<std::shared_ptr<Host>> retired_;  // under the lock
+  std::set<std::shared_ptr<Host>> retired_;  // Guarded by the lock.
   GatewayOptions options_;
   mutable std::mutex mutex_;
   std::condition_variable has_update_;
@@ -77,11 +77,11 @@ class Gateway {
   std::map<std::string, Deployment> wanted_;
   std::map<std::string, DeploymentState> states_;
   std::deque<Loading> loading_;
-  std::map<std::string, std::stop_source> latest_;  // by deployment: whoever loads it
+  std::map<std::string, std::stop_source> latest_;  // Cancels the current load of each deployment.
   std::shared_ptr<const Table> table_ = std::make_shared<Table>();
-  std::vector<std::shared_ptr<const Table>> old_;  // tables that requests may be using
+  std::vector<std::shared_ptr<const Table>> old_;  // Requests may still use these tables.
   bool ends_ = false;
-  std::set<std::string> busy_;  // deployments that are being changed
+  std::set<std::string> busy_;  // The deployments that are being changed.
   // These are by deployment too.
   std::map<std::string, std::shared_ptr<SpareReservations>> spare_;
   mutable std::multimap<std::string, Watch> watches_;

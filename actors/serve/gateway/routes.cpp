@@ -21,9 +21,9 @@ namespace {
 constexpr std::string_view kModels = "/v2/models";
 constexpr std::string_view kRepository = "/v2/repository";
 
-constinit ByteBudget shadow_budget(std::size_t{256} << 20);  // their own: no client is refused for them
+constinit ByteBudget shadow_budget(std::size_t{256} << 20);  // Shadows must not use the clients' budget.
 
-// The path's next part, decoded where it has to be; "" at its end.
+// Returns the next segment of the path, percent-decoded, or an empty string at the end.
 std::string next_part(std::string_view& path) {
   path.remove_prefix(std::min<std::size_t>(path.empty() ? 0 : 1, path.size()));
   std::string_view part = path.substr(0, path.find('/'));
@@ -69,17 +69,17 @@ void send_answer(Exchange& exchange, const InferRequest& request, const Outcome&
   }
 }
 
-// Copies for versions that are only tried. What becomes of them is in their counts.
-void ask_shadows(const Served& served, const InferRequest& asked, const std::string& model,
-                 std::size_t bytes) {
+// Sends copies of the request to the shadow versions. The results appear only in their statistics.
+void send_to_shadows(const Served& served, const InferRequest& asked, const std::string& model,
+                     std::size_t bytes) {
   thread_local std::minstd_rand random{std::random_device()()};
   for (const auto& shadow : served.shadows) {
     if (random() % 100 >= shadow.percent || shadow.host->is_full()) continue;
     InferRequest copy = asked;
     try {
       match(copy, shadow.host->signature(), model);
-      auto room = std::make_shared<ByteBudget::Share>(shadow_budget.take(bytes));
-      shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [room](const Outcome&) {});
+      auto budget_share = std::make_shared<ByteBudget::Share>(shadow_budget.take(bytes));
+      shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [budget_share](const Outcome&) {});
     } catch (const BadRequest&) {
       shadow.host->count_failure();
     }
@@ -119,7 +119,7 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
         if (!call->handle_failure(outcome))
           send_answer(*call->exchange, call->request, outcome, call->model, number);
       });
-  if (copy) ask_shadows(*target.served, *copy, target.model, bytes);
+  if (copy) send_to_shadows(*target.served, *copy, target.model, bytes);
 }
 
 class Generation final : public GenerationClient {
@@ -179,7 +179,7 @@ Request plain_request(const Exchange& exchange, std::string_view path) {
 void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table) {
   std::string_view rest = exchange->path();
   std::string name = next_part(rest);
-  if (table.is_told && table.find(name) == nullptr && table.coming.count(name) == 0)
+  if (table.is_configured && table.find(name) == nullptr && table.pending.count(name) == 0)
     throw BadRequest(
         "no such route; see /v2 for server metadata, or end the base URL of an OpenAI client with /v1", 404);
   struct Plain : Call {
@@ -212,7 +212,7 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
   if (path == "/stats" && table.find("stats") == nullptr)
     return exchange->send_json(200, statistics_json(table, "", ""));
   if (std::string_view rest = path; is_health_check(*exchange)) {
-    if (std::string name = next_part(rest); !table.is_told || table.coming.contains(name))
+    if (std::string name = next_part(rest); !table.is_configured || table.pending.contains(name))
       return exchange->send_json(503, model_ready_json(name, false));
   }
   Target target = find_target(table, path);

@@ -27,7 +27,7 @@ void StatusPublisher::show(const Table& table, const std::string& address) {
         add("deployments", id,
             fmt::format(R"({},"percent":{},"shadow":{},"answered":{},"failed":{},"history":{})", version,
                         percent, all == &served.shadows, host->counts().answered.load(),
-                        host->counts().failed.load(), host->traffic().look()));
+                        host->counts().failed.load(), host->traffic().take_sample()));
         if (!host->has_tokens()) continue;
         Host::Load load = host->load();
         add("language_models", id,

@@ -1,4 +1,4 @@
-// What the dashboard sees of a gateway: a note for each version that it serves.
+// Publishes a gateway's status for the dashboard, with one record for each version that it serves.
 //
 // Owner: the gateway. Thread: its actor's.
 #pragma once
@@ -9,10 +9,10 @@ namespace troupe::serve {
 
 class StatusPublisher {
  public:
-  void show(const Table& table, const std::string& address);  // often; it does so each second
+  void show(const Table& table, const std::string& address);  // It publishes at most once per second.
 
  private:
-  const std::string gateway_ = std::to_string(telemetry::new_arrow());  // several may have one address
+  const std::string gateway_ = std::to_string(telemetry::new_arrow());  // Gateways may share an address.
   std::set<std::pair<std::string, std::string>> shown_;  // The board and the key of each record.
   std::chrono::steady_clock::time_point due_{};
 };

@@ -16,7 +16,7 @@ using nlohmann::ordered_json;
 
 static_assert(std::endian::native == std::endian::little, "the dense model format is little-endian");
 
-constexpr std::size_t kQuickWeights = 20'000;  // about 10 µs a row
+constexpr std::size_t kQuickWeights = 20'000;  // About 10 µs per row.
 constexpr std::size_t kMaxWidth = std::size_t{1} << 24, kMaxWeights = std::size_t{1} << 30;
 constexpr std::size_t kLongestHeader = std::size_t{1} << 20;
 
@@ -101,7 +101,7 @@ std::vector<float> compute(const std::vector<PackedLayer>& layers, const float* 
   if (layers.empty()) return {};
   std::unique_ptr<float[]> now;
   for (std::size_t i = 0; i + 1 < layers.size(); ++i) {
-    std::unique_ptr<float[]> next(new float[count * layers[i].outputs()]);  // all of it is written
+    std::unique_ptr<float[]> next(new float[count * layers[i].outputs()]);  // Every element is overwritten.
     layers[i].compute(rows, count, next.get());
     now = std::move(next);
     rows = now.get();

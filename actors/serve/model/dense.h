@@ -1,8 +1,8 @@
-// Dense networks: a small format of our own, and what computes them.
+// Troupe's own file format for small dense networks, and their inference.
 //
-//   "troupe dense 1\n", a line of JSON, and then the numbers as 32-bit floats, the lowest byte first:
+//   "troupe dense 1\n", a line of JSON, and then the parameters as little-endian 32-bit floats:
 //   {"input":"pixels","output":"scores","layers":[{"inputs":64,"outputs":32,"activation":"relu"},…]}
-//   for each layer its weights, one input's after the other's, and its biases.
+//   Each layer has its weights, grouped by input, followed by its biases.
 //
 // Thread: any. Errors: InvalidArgument names the file.
 #pragma once

@@ -1,6 +1,6 @@
-// Multiplies rows with a layer's weights, with the widest instructions that the processor has.
+// Multiplies rows by a layer's weights, with the widest vector instructions that the CPU supports.
 //
-// A row's result has the same bits whatever rows come with it. Any thread.
+// The result for a row is bitwise identical in any batch. Thread: any.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@ class PackedLayer {
  public:
   explicit PackedLayer(const DenseLayer& layer);
   std::size_t outputs() const { return outputs_; }
-  // `count` rows of the layer's inputs; `to` has room for as many of its outputs.
+  // `rows` has `count` rows of inputs. `to` must have space for as many rows of outputs.
   void compute(const float* rows, std::size_t count, float* to,
                const Multiplier& by = multipliers()[0]) const;
 
@@ -25,9 +25,9 @@ class PackedLayer {
   };
   std::size_t inputs_, outputs_;
   Activation activation_;
-  bool is_finite_;                  // all weights are: zero times any of them is zero
-  std::vector<CacheLine> weights_;  // for each 16 outputs those of the first input, of the second, …
-  std::vector<float> biases_;       // padded to 16
+  bool is_finite_;                  // All weights are finite, so zero inputs can be skipped.
+  std::vector<CacheLine> weights_;  // Grouped by panel of 16 outputs, and then by input.
+  std::vector<float> biases_;       // Padded to a multiple of 16.
 };
 
 }  // namespace troupe::serve

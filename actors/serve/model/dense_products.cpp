@@ -8,8 +8,8 @@
 namespace troupe::serve {
 namespace {
 
-// The sums stay in registers, if the loops are unrolled. They go over the inputs in their order, so that no
-// number depends on the tile. `stride`: from a panel's weights to the next one's.
+// The sums stay in registers if the loops are unrolled. Inputs are added in order, so that no result depends
+// on the tiling. `stride` is the distance between the weights of consecutive panels.
 template <class Wide, std::size_t Rows, std::size_t Panels>
 [[gnu::always_inline]] inline void add_up(std::span<const TileWord> words, const float* weights,
                                           std::size_t stride, const float* ahead, float* kept) {
@@ -19,7 +19,7 @@ template <class Wide, std::size_t Rows, std::size_t Panels>
 #pragma GCC unroll 16
   for (std::size_t p = 0; p < kParts; ++p) {
     parts[p] = reinterpret_cast<const char*>(weights + p / kEach * stride + p % kEach * kWide);
-    asm("" : "+r"(parts[p]));  // or it is computed again for each input
+    asm("" : "+r"(parts[p]));  // Prevents recomputing the address for each input.
   }
 #pragma GCC unroll 16
   for (std::size_t i = 0; i < Rows * kParts; ++i) sums[i] = reinterpret_cast<Wide*>(kept)[i];
@@ -30,7 +30,7 @@ template <class Wide, std::size_t Rows, std::size_t Panels>
     for (std::size_t p = 0; p < kParts; ++p) {
       Wide part = *reinterpret_cast<const Wide*>(parts[p] + x->offset);
 #if defined(__x86_64__) && !defined(__clang__)
-      if constexpr (kEach == 1 && Rows > 1) asm("" : "+v"(part));  // or it is loaded again for each row
+      if constexpr (kEach == 1 && Rows > 1) asm("" : "+v"(part));  // Prevents a reload for each row.
 #endif
 #pragma GCC unroll 16
       for (std::size_t r = 0; r < Rows; ++r) sums[r * kParts + p] += part * x[1 + r].value;
@@ -40,14 +40,14 @@ template <class Wide, std::size_t Rows, std::size_t Panels>
   for (std::size_t i = 0; i < Rows * kParts; ++i) reinterpret_cast<Wide*>(kept)[i] = sums[i];
 }
 
-// `first`: the output of the first sum.
+// `first` is the index of the output that the first sum belongs to.
 template <class Wide>
 [[gnu::always_inline]] inline void store(const Product& product, const float* sums, float* row,
                                          std::size_t first) {
   constexpr std::size_t kWide = sizeof(Wide) / sizeof(float);
   Wide sum;
   std::memcpy(&sum, sums, sizeof sum);
-  // Adding zero makes of -0 what it would be had no zero been left out.
+  // Adding zero turns -0 into +0, as the skipped zero inputs would have done.
   Wide result = sum < product.min ? Wide{} + product.min : sum + 0.0F;
   if (first + kWide <= product.outputs)
     std::memcpy(row + first, &result, sizeof result);
@@ -55,7 +55,7 @@ template <class Wide>
     for (std::size_t i = first; i < product.outputs; ++i) row[i] = result[i - first];
 }
 
-// All rows' outputs of some panels.
+// Computes the outputs of some panels for all rows.
 template <class On, std::size_t Panels>
 [[gnu::always_inline]] inline void multiply_panels(const Product& product, std::size_t panel) {
   constexpr std::size_t kOutputs = Panels * kPanel, kWide = sizeof(typename On::Wide) / sizeof(float);
@@ -70,7 +70,7 @@ template <class On, std::size_t Panels>
     for (std::size_t r = 0; r < tiles[t].count; ++r)
       std::memcpy(&sums[t][r * kOutputs], product.biases + panel * kPanel, kOutputs * sizeof(float));
   for (std::size_t block = 0; block * size < product.inputs; ++block) {
-    // The tiles take turns in fetching the next block's panels. A single one has no time to spare for it.
+    // The tiles take turns prefetching the next block's panels. A single tile has no time to spare for that.
     std::size_t ahead = 0;
     if ((block + 1) * size < product.inputs)
       ahead = (block + 1) * size * kPanel;
@@ -91,17 +91,17 @@ template <class On, std::size_t Panels>
 template <class On>
 [[gnu::always_inline]] inline void multiply_all(Product product) {
   std::size_t panels = (product.outputs + kPanel - 1) / kPanel, panel = 0;
-  // As many sums at a time as there are registers for: each waits for its last addition.
+  // Uses as many independent sums as there are registers, because each waits for its previous addition.
   if (product.tiles.all().back().count <= On::kRowsOfFourPanels)
     for (; panel + 4 <= panels; panel += 4) multiply_panels<On, 4>(product, panel);
   for (; panel + 2 <= panels; panel += 2) multiply_panels<On, 2>(product, panel);
   if (panel < panels) multiply_panels<On, 1>(product, panel);
 }
 
-// Adding is a function of its own: inside of a large one the compiler keeps some sums in memory, which takes
-// three times as long.
+// The addition is a separate function. Inside a large one, the compiler spills some sums to memory, which is
+// three times as slow.
 struct AnyProcessor {
-  using Wide = float __attribute__((vector_size(32)));  // what a register holds
+  using Wide = float __attribute__((vector_size(32)));  // One vector register.
   static constexpr std::size_t kRows = 3, kRowsOfFourPanels = 1;
   template <std::size_t Rows, std::size_t Panels>
   [[gnu::noinline]] static void add(std::span<const TileWord> words, const float* weights, std::size_t stride,
@@ -120,7 +120,7 @@ struct Avx2 : AnyProcessor {
   }
   [[gnu::target("avx2,fma")]] static void multiply(const Product& product) { multiply_all<Avx2>(product); }
 };
-// Two rows keep it busy, and share more zeros than three.
+// Two rows saturate the CPU, and share more zeros than three.
 struct Avx512 {
   using Wide = float __attribute__((vector_size(64)));
   static constexpr std::size_t kRows = 2, kRowsOfFourPanels = 2;

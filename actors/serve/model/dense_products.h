@@ -1,5 +1,5 @@
-// The products of a dense layer, once for each kind of processor. All kinds add in the same order; those that
-// fuse multiplying and adding round once less.
+// The matrix product of a dense layer, with one implementation for each instruction set. All add in the same
+// order, but those with fused multiply-add round once less.
 //
 // Pure; any thread.
 #pragma once
@@ -14,19 +14,19 @@ namespace troupe::serve {
 struct Product {
   const Tiles& tiles;
   std::size_t inputs, outputs;
-  const float* weights;  // for each panel those of the first input, of the second, …
-  const float* biases;   // padded to whole panels
+  const float* weights;  // Grouped by panel, and then by input.
+  const float* biases;   // Padded to complete panels.
   float* to;
-  float min;  // of a result: ReLU costs next to nothing here
+  float min;  // The lower bound of the results, which makes ReLU almost free.
 };
 
 struct Multiplier {
   const char* name;
-  std::size_t tile_rows;  // at most
+  std::size_t tile_rows;  // The maximum number of rows in a tile.
   void (*multiply)(const Product&);
 };
 
-// Those that this processor can run, the fastest first.
+// Returns the implementations that this CPU supports, the fastest first.
 std::span<const Multiplier> multipliers();
 
 }  // namespace troupe::serve

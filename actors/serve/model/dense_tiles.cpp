@@ -11,9 +11,9 @@
 namespace troupe::serve {
 namespace {
 
-using Bits = std::uint64_t;  // one for each input that counts, the first is the lowest
+using Bits = std::uint64_t;  // A bit mask of the inputs that are not skipped. The first input is bit 0.
 constexpr std::size_t kBits = 64, kBlock = 2 * kBits;
-constexpr std::size_t kMaxCompared = 8;  // of them: more take longer than they save
+constexpr std::size_t kMaxCompared = 8;  // Comparing more masks costs more time than it saves.
 
 Bits not_zero(const float* numbers, std::size_t count) {
   Bits bits = 0;
@@ -63,7 +63,7 @@ constexpr std::array kPackByRows = {pack<1>, pack<2>, pack<3>};
 
 }  // namespace
 
-// Which inputs count in each row. The first row of a tile gets those of its others too.
+// The masks of the inputs that each row needs. The first row of a tile also gets those of the other rows.
 class Tiles::Counting {
  public:
   Counting(const float* rows, std::size_t count, std::size_t inputs, Rules rules)
@@ -81,12 +81,12 @@ class Tiles::Counting {
     for (std::size_t i = 0; i < each_; ++i) all_[row * each_ + i] |= others[i];
   }
 
-  // Which of the candidates differs in the fewest.
+  // Returns the index of the candidate whose mask differs from the row's in the fewest inputs.
 #ifdef __x86_64__
   [[gnu::target("popcnt")]]
 #endif
   std::size_t
-  max_like(std::size_t row, std::span<const std::uint8_t> candidates) const {
+  closest_to(std::size_t row, std::span<const std::uint8_t> candidates) const {
     std::size_t best = 0, compared = std::min(each_, kMaxCompared);
     int fewest = INT32_MAX;
     for (std::size_t c = 0; c < candidates.size(); ++c) {
@@ -124,11 +124,11 @@ void Tiles::choose(Counting& counting, std::size_t count) {
   std::iota(order.begin(), order.end(), 0);
   bool compares = count_ > 1 && counts_bits_quickly();
   for (std::size_t t = 0, first = 0; t < count_; first += tiles_[t++].count) {
-    // Of one size, rather than full ones and a single row, whose few sums would wait for each other.
+    // Tiles have equal sizes, because the few sums of a single remaining row would wait for each other.
     std::size_t size = (count - first) / (count_ - t);
     for (std::size_t next = first + 1; next < first + size; ++next) {
       std::span left(&order[next], count - next);
-      if (compares) std::swap(left[0], left[counting.max_like(order[first], left)]);
+      if (compares) std::swap(left[0], left[counting.closest_to(order[first], left)]);
       counting.add_to(order[first], counting.of(left[0]));
     }
     tiles_[t].count = static_cast<std::uint8_t>(size);

@@ -66,7 +66,8 @@ void EngineProcess::fail_to_start(const std::string& why) {
 }
 
 EnginePart EngineProcess::check_health(const std::function<bool()>& gives_up) {
-  return read_whole(*start_http_call(engine_->address(), {health_path_}), kHealthTimeout, gives_up);
+  return read_complete_response(*start_http_call(engine_->address(), {health_path_}), kHealthTimeout,
+                                gives_up);
 }
 
 void EngineProcess::wait_until_healthy(const std::stop_token& unwanted) {
@@ -90,8 +91,8 @@ void EngineProcess::wait_until_healthy(const std::stop_token& unwanted) {
 }
 
 void EngineProcess::warm_up(const EngineRequest& request, const std::stop_token& unwanted) {
-  EnginePart response = read_whole(*engine_->start(request), limits_.warmup,
-                                   [&] { return !program_.runs() || unwanted.stop_requested(); });
+  EnginePart response = read_complete_response(*engine_->start(request), limits_.warmup,
+                                               [&] { return !program_.runs() || unwanted.stop_requested(); });
   if (is_success(response)) return;
   if (!program_.runs(kWatchInterval)) fail_to_start(program_.ending());
   fail_to_start(fmt::format("failed its warm-up request to {} (`warmup: false` skips it); {}", request.path,
@@ -126,8 +127,8 @@ void EngineProcess::watch(const std::stop_token& stop) {
 Values EngineProcess::predict(const Values& inputs) {
   if (!is_plain(inputs)) throw BadRequest(std::string(kOnlyOpenAiRoutes));
   Request request = to_request(inputs);
-  EnginePart response = read_whole(*engine_->start({request.path, request.body}), limits_.warmup,
-                                   [this] { return has_ended(); });
+  EnginePart response = read_complete_response(*engine_->start({request.path, request.body}), limits_.warmup,
+                                               [this] { return has_ended(); });
   if (response.state != EnginePart::State::complete)
     throw_failure(Error(ErrorKind::actor_died, fmt::format("the engine {} sent no response", name_)));
   return to_values(Response{std::move(response.data), "application/json", response.status});

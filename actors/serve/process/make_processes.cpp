@@ -20,8 +20,8 @@ namespace fs = std::filesystem;
 
 namespace {
 
-// Packages bring the backends without their large libraries. Asked so, the loader lists them and runs
-// nothing.
+// Packages install the backends without their large libraries. In this mode, the dynamic loader only lists
+// the libraries, and does not run the program.
 bool has_its_libraries(const std::string& backend) {
   ChildProgram loader({.command = {"/usr/bin/env", "LD_TRACE_LOADED_OBJECTS=1", backend}});
   std::string list;
@@ -45,7 +45,7 @@ std::string library_path_of(const ModelVersion& version, const std::string& dire
   std::string originals;
   for (const ModelFile& file : version.files) {
     if (!is_library(file)) continue;
-    copies += fs::path(place_in(directory, file)).parent_path().string() + ":";
+    copies += fs::path(model_file_path(directory, file)).parent_path().string() + ":";
     originals += ":" + fs::path(file.path.substr(kLibraryPrefix.size())).parent_path().string();
   }
   const char* inherited = std::getenv("LD_LIBRARY_PATH");
@@ -79,9 +79,9 @@ ProcessOptions process_options(const std::vector<std::string>& command, const Mo
                      options.limits,
                      options.warmup.requests.size(),
                      options.max_concurrency};
-  if (std::string keeper = sibling_program("troupe"); !keeper.empty())
-    out.command = {keeper, std::string(kReplicaSupervisorArgument), std::to_string(::getpid())};
-  // The variables of the dynamic loader must not apply to the keeper.
+  if (std::string supervisor = sibling_program("troupe"); !supervisor.empty())
+    out.command = {supervisor, std::string(kReplicaSupervisorArgument), std::to_string(::getpid())};
+  // The variables of the dynamic loader must not apply to the supervisor.
   std::vector<std::string> for_loader;
   for (const std::string& variable : options.environment)
     (variable.starts_with("LD_") ? for_loader : out.environment).push_back(variable);

@@ -12,7 +12,7 @@ namespace troupe::serve {
 // or the parent exits.
 inline constexpr std::string_view kReplicaSupervisorArgument = "--keep-replica";
 
-// Returns the options that run the command under a keeper.
+// Returns the options that run the command under that supervisor.
 ProcessOptions process_options(const std::vector<std::string>& command, const ModelVersion& version,
                                const std::string& directory, const ModelOptions& options);
 

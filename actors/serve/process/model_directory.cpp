@@ -22,7 +22,7 @@ namespace fs = std::filesystem;
 
 constexpr std::uint64_t kLargestCopy = std::uint64_t{64} << 20;
 
-// With fs::copy_file, a replica that starts meanwhile would inherit the open copy, and nobody could run it.
+// With fs::copy_file, a replica that starts meanwhile would inherit the open copy, and running it would fail.
 void copy_blob(const std::string& from, const std::string& to) {
   int in = ::open(from.c_str(), O_RDONLY | O_CLOEXEC);
   int out = in < 0 ? -1 : ::open(to.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0700);
@@ -84,7 +84,7 @@ void ModelDirectory::lock_against_cleaners() {
 void ModelDirectory::restore_model() {
   std::set<std::string> copies = files_that_must_be_copies(version_, blobs_);
   for (const ModelFile& file : version_.files) {
-    fs::path at = place_in(path(), file);
+    fs::path at = model_file_path(path(), file);
     if (fs::exists(at)) continue;
     fs::remove(at);  // It may be a dangling link.
     fs::create_directories(at.parent_path());

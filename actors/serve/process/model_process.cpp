@@ -53,19 +53,19 @@ struct ModelProcess::State {
   std::array<std::size_t, 3> cold_calls{};
   std::chrono::milliseconds timeout{0};  // The limit of the current step, and its key in the deployment file.
   const char* timeout_key = "load_timeout";
-  std::stop_token unwanted;  // while it is loaded
+  std::stop_token unwanted;  // It applies while the model loads.
   bool has_ended = false;
 
   ~State() { program.reset(); }
 
   bool runs(std::chrono::milliseconds limit = 0ms) { return program->runs(limit); }
-  // What it wrote may be about other clients' requests: only who deploys it is told.
+  // The process's output may contain other clients' requests, so only a failed load includes it.
   [[noreturn]] void ended(const std::string& what) {
     has_ended = true;
     if (has_begun) telemetry::tell_end("a replica of " + title, what, true);
-    const std::string& said = program->last_output();
-    bool is_told = !has_begun && !said.empty();
-    throw_failure(Error(ErrorKind::actor_died, what + (is_told ? ":\n" + said : "")));
+    const std::string& output = program->last_output();
+    bool shows_output = !has_begun && !output.empty();
+    throw_failure(Error(ErrorKind::actor_died, what + (shows_output ? ":\n" + output : "")));
   }
 
   bridge::Channel::OnIdle watch_until(Clock::time_point limit) {
@@ -84,13 +84,13 @@ struct ModelProcess::State {
   static std::string dump(const ordered_json& json) {
     return json.dump(-1, ' ', true, ordered_json::error_handler_t::replace);
   }
-  void say(const std::string& words) {
-    if (channel.send(words + "\n", watch_until(Clock::now() + timeout))) return;
+  void send(const std::string& message) {
+    if (channel.send(message + "\n", watch_until(Clock::now() + timeout))) return;
     (void)runs();
     ended("the model's process closed its connection");
   }
   ordered_json answer() {
-    ordered_json out = hear(Clock::now() + timeout);
+    ordered_json out = receive(Clock::now() + timeout);
     if (!out.contains("error")) return out;
     std::string why = out["error"];
     if (out.value("is_input", false)) throw BadRequest(why);
@@ -101,13 +101,13 @@ struct ModelProcess::State {
     std::size_t& cold = cold_calls.at(static_cast<std::size_t>(route));
     timeout = cold > 0 ? limits.warmup : limits.hang;
     timeout_key = cold > 0 ? "warmup_timeout" : "hang_timeout";
-    say(dump(question));
+    send(dump(question));
     ordered_json out = answer();
     cold -= cold > 0 ? 1 : 0;
     return out;
   }
 
-  ordered_json hear(Clock::time_point limit) {
+  ordered_json receive(Clock::time_point limit) {
     std::optional<std::string> line = channel.receive_line(watch_until(limit));
     if (!line) {
       while (runs(kOutputPollInterval) && Clock::now() < limit) {
@@ -124,7 +124,7 @@ void ModelProcess::generate(const std::string& request, const OnPiece& on_piece)
   State& now = *state_;
   ordered_json answer = now.ask(Route::generate, {{"generate", ordered_json::parse(request)}});
   while (answer.contains("piece")) {
-    now.say(on_piece(State::dump(answer["piece"])) ? "more" : "stop");
+    now.send(on_piece(State::dump(answer["piece"])) ? "more" : "stop");
     answer = now.answer();
   }
 }
@@ -138,13 +138,13 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
   now.cold_calls.fill(std::max<std::size_t>(options.warmup_requests, 1));
   now.title = options.title;
   now.memory = std::make_unique<SharedMemory>(now.channel.directory() + "/memory");
-  ProcessOptions with_place = options;
-  with_place.command.push_back(now.channel.directory());
-  now.program = std::make_unique<ReplicaProgram>(with_place);
+  ProcessOptions with_directory = options;
+  with_directory.command.push_back(now.channel.directory());
+  now.program = std::make_unique<ReplicaProgram>(with_directory);
   auto limit = Clock::now() + now.timeout;
   now.channel.accept(now.watch_until(limit));
   try {
-    ordered_json begun = now.hear(limit);
+    ordered_json begun = now.receive(limit);
     now.has_begun = true;
     now.unwanted = {};
     now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),

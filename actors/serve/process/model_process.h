@@ -1,9 +1,9 @@
-// One process that has a model: arrays in memory that both see, words through a socket. What runs there is
-// the Python runner, or a program that calls troupe::serve::run_model().
+// A process that runs one model. Tensors pass through shared memory, and messages through a socket. The
+// process is the Python runner, or a program that calls troupe::serve::run_model().
 //
 //   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"concurrent":bool}
 //     when the model is loaded. A concurrent model also takes generations on a second socket (chunk_reader.h).
-//   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: in the memory; N: where outputs may begin
+//   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: a memory offset; N: where outputs may begin
 //   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input","is_bug"}
 //   → {"plain":[…],"end":N}, answered likewise (protocol/plain.h)
 //   → {"generate":{…}}, ← {"piece":{…}}, → more or stop, …, ← {"end":true}
@@ -24,8 +24,8 @@ namespace troupe::serve {
 
 class ModelProcess final : public Worker {
  public:
-  // Returns when the model has been loaded. Throws with what the program has written when it has not. The
-  // directory of the memory and the socket is appended to the command.
+  // Returns when the model has loaded, and otherwise throws with the program's output. The directory of the
+  // shared memory and the socket is appended to the command.
   ModelProcess(const ProcessOptions& options, const std::stop_token& unwanted);
   ~ModelProcess() override;  // Gives the process a few seconds to exit by itself.
 

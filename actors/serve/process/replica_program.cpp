@@ -23,7 +23,7 @@ bool ReplicaProgram::runs(std::chrono::milliseconds limit) {
   });
 }
 
-// SIGKILL would not let the keeper terminate the processes that have left the group.
+// SIGKILL would not let the supervisor terminate the processes that have left the group.
 void ReplicaProgram::stop() {
   terminate();
   while (runs(std::chrono::milliseconds(50))) {

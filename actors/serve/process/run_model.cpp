@@ -30,9 +30,10 @@ ordered_json ports(const std::vector<Port>& all) {
   return out;
 }
 
-class Words {
+class GatewayConnection {
  public:
-  explicit Words(const std::string& path) : socket_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
+  explicit GatewayConnection(const std::string& path)
+      : socket_(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
     sockaddr_un at{};
     at.sun_family = AF_UNIX;
     if (path.size() < sizeof at.sun_path) std::memcpy(at.sun_path, path.c_str(), path.size() + 1);
@@ -40,24 +41,24 @@ class Words {
       throw_failure(system_error(errno, "cannot reach the gateway at " + path));
     in_ = ::fdopen(socket_, "r");
   }
-  ~Words() { std::fclose(in_); }
-  Words(const Words&) = delete;
-  Words& operator=(const Words&) = delete;
+  ~GatewayConnection() { std::fclose(in_); }
+  GatewayConnection(const GatewayConnection&) = delete;
+  GatewayConnection& operator=(const GatewayConnection&) = delete;
 
-  // False: the gateway has gone.
-  bool hear(std::string& line) {
+  // Returns false if the gateway has disconnected.
+  bool receive(std::string& line) {
     char* text = nullptr;
-    std::size_t room = 0;
-    ssize_t size = ::getline(&text, &room, in_);
+    std::size_t capacity = 0;
+    ssize_t size = ::getline(&text, &capacity, in_);
     if (size > 0) line.assign(text, static_cast<std::size_t>(size) - 1);
-    std::free(text);  // NOLINT(*-no-malloc): getline's
+    std::free(text);  // NOLINT(*-no-malloc): getline() allocated it.
     return size > 0;
   }
-  void say(const ordered_json& words) const {
-    std::string line = dump_ascii(words) + "\n";
+  void send(const ordered_json& message) const {
+    std::string line = dump_ascii(message) + "\n";
     for (std::size_t sent = 0; sent < line.size();) {
       ssize_t size = ::send(socket_, line.data() + sent, line.size() - sent, MSG_NOSIGNAL);
-      if (size <= 0) return;  // hear() tells of it
+      if (size <= 0) return;  // receive() reports the disconnection.
       sent += static_cast<std::size_t>(size);
     }
   }
@@ -67,47 +68,47 @@ class Words {
   std::FILE* in_;
 };
 
-void answer(Model& model, const ordered_json& question, SharedMemory& memory, Words& words) {
+void answer(Model& model, const ordered_json& question, SharedMemory& memory, GatewayConnection& connection) {
   if (question.contains("generate")) {
     model.generate(dump_ascii(question["generate"]), [&](const std::string& piece) {
-      words.say({{"piece", ordered_json::parse(piece)}});
+      connection.send({{"piece", ordered_json::parse(piece)}});
       std::string reply;
-      return words.hear(reply) && reply == "more";
+      return connection.receive(reply) && reply == "more";
     });
-    return words.say({{"end", true}});
+    return connection.send({{"end", true}});
   }
   std::size_t end = question.at("end");
   if (question.contains("plain")) {
     Response response = model.handle(to_request(memory.read(question["plain"])));
-    return words.say({{"outputs", memory.write(to_values(std::move(response)), end)}});
+    return connection.send({{"outputs", memory.write(to_values(std::move(response)), end)}});
   }
   Values inputs = memory.read(question.at("inputs"));
-  words.say({{"outputs", memory.write(model.predict(inputs), end)}});
+  connection.send({{"outputs", memory.write(model.predict(inputs), end)}});
 }
 
 }  // namespace
 
 int run_model(Model& model, int argc, char** argv) {
-  std::string place = argc == 2 ? argv[1] : "";
-  if (::access((place + "/socket").c_str(), F_OK) != 0) {
+  std::string directory = argc == 2 ? argv[1] : "";
+  if (::access((directory + "/socket").c_str(), F_OK) != 0) {
     std::fprintf(stderr,
                  "%s is a model; register it with `troupe model push NAME %s`, and serve it with `troupe "
                  "serve deploy NAME`\n",
                  argv[0], argv[0]);
     return 2;
   }
-  Words words(place + "/socket");
-  SharedMemory memory(place + "/memory");
-  words.say({{"inputs", ports(model.signature().inputs)},
-             {"outputs", ports(model.signature().outputs)},
-             {"parameters", model.signature().takes_parameters},
-             {"informational", model.signature().is_informational}});
-  for (std::string line; words.hear(line);) {
+  GatewayConnection connection(directory + "/socket");
+  SharedMemory memory(directory + "/memory");
+  connection.send({{"inputs", ports(model.signature().inputs)},
+                   {"outputs", ports(model.signature().outputs)},
+                   {"parameters", model.signature().takes_parameters},
+                   {"informational", model.signature().is_informational}});
+  for (std::string line; connection.receive(line);) {
     auto refuse = [&](const char* why, bool is_input) {
-      words.say({{"error", why}, {"is_input", is_input}});
+      connection.send({{"error", why}, {"is_input", is_input}});
     };
     try {
-      answer(model, ordered_json::parse(line), memory, words);
+      answer(model, ordered_json::parse(line), memory, connection);
     } catch (const InvalidArgument& wrong) {
       refuse(wrong.error().message.c_str(), true);
     } catch (const std::invalid_argument& wrong) {

@@ -17,7 +17,7 @@ using nlohmann::ordered_json;
 
 constexpr std::size_t kFirstSize = std::size_t{1} << 20, kAlignment = 64;
 
-// Each with its length before it, as the protocol has them.
+// Prefixes each string with its length, as the protocol requires.
 std::string join(const std::vector<std::string>& texts) {
   std::string out;
   for (const std::string& text : texts) {
@@ -52,11 +52,11 @@ SharedMemory::~SharedMemory() {
   ::close(file_);
 }
 
-// The other side may have made it larger.
+// The other process may have grown the file.
 void SharedMemory::hold(std::size_t size) {
   if (size <= size_) return;
   auto now = static_cast<std::size_t>(std::max<off_t>(::lseek(file_, 0, SEEK_END), 0));
-  // Without holes: on a full disk, writing into one would end this process.
+  // The file must not be sparse: on a full disk, writing into a hole would kill this process.
   if (int error = now < size ? ::posix_fallocate(file_, 0, static_cast<off_t>(now = 2 * size)) : 0;
       error != 0)
     throw_failure(
@@ -88,9 +88,9 @@ ordered_json SharedMemory::write(const Values& values, std::size_t begin) {
   return out;
 }
 
-Values SharedMemory::read(const ordered_json& said) {
+Values SharedMemory::read(const ordered_json& descriptors) {
   Values out;
-  for (const auto& from : said) {
+  for (const auto& from : descriptors) {
     Value value{from.at("name"), from.at("shape"), {}, {}};
     std::size_t begin = from.at("at"), size = from.at("size");
     hold(begin + size);

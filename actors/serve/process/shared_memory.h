@@ -1,6 +1,6 @@
-// A file in memory that a gateway and a model's process both see: tensors lie there, and words say where.
+// A memory-mapped file that holds the tensors of a gateway and a model's process. Messages carry the offsets.
 //
-// Owner: each side has its own. Thread: one at a time. Errors: Failure.
+// Owner: each process has its own object. Thread: one at a time. Errors: Failure.
 #pragma once
 
 #include <cstddef>
@@ -13,16 +13,16 @@ namespace troupe::serve {
 
 class SharedMemory {
  public:
-  explicit SharedMemory(const std::string& path);  // makes it if it is not there
+  explicit SharedMemory(const std::string& path);  // Creates the file if it does not exist.
   ~SharedMemory();
   SharedMemory(const SharedMemory&) = delete;
   SharedMemory& operator=(const SharedMemory&) = delete;
 
-  // Copies them there, from `begin` on, and says where they are.
+  // Copies the values into the file, starting at `begin`, and returns their descriptors.
   nlohmann::ordered_json write(const Values& values, std::size_t begin);
-  // Copies of what is there.
-  Values read(const nlohmann::ordered_json& said);
-  std::size_t end() const { return end_; }  // of what was written last
+  // Returns copies of the described values.
+  Values read(const nlohmann::ordered_json& descriptors);
+  std::size_t end() const { return end_; }  // The offset after the last write.
 
  private:
   void hold(std::size_t size);

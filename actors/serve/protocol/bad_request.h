@@ -1,4 +1,4 @@
-// What is wrong with a request, and the HTTP status that says so.
+// The error for an invalid request, with its HTTP status.
 #pragma once
 
 #include <stdexcept>

@@ -1,4 +1,4 @@
-// Requests and answers of the Open Inference Protocol, in JSON and with binary tensors.
+// Requests and responses of the Open Inference Protocol, in JSON and with binary tensors.
 //
 // Pure; any thread. Errors: BadRequest.
 #pragma once
@@ -18,32 +18,32 @@ namespace troupe::serve {
 struct WantedOutput {
   std::string name;
   bool is_binary = false;
-  std::int64_t classes = 0;  // so many of the highest, as text; 0: the numbers
+  std::int64_t classes = 0;  // The number of top classes to return as text, or 0 for the raw values.
 };
 
 struct InferRequest {
   std::string id;
   Values inputs;
-  std::vector<WantedOutput> outputs;  // empty: all
-  bool is_binary = false;             // outputs that do not say
-  std::uint64_t priority = 0;         // 1 is the highest; 0: the model's usual one
-  std::uint64_t timeout = 0;          // µs, 0: the model's
-  std::string parameters = "{}";      // all but those above, in JSON
+  std::vector<WantedOutput> outputs;  // If it is empty, all outputs are returned.
+  bool is_binary = false;             // The default for outputs that do not specify it.
+  std::uint64_t priority = 0;         // 1 is the highest. 0 selects the model's default.
+  std::uint64_t timeout = 0;          // In microseconds. 0 selects the model's default.
+  std::string parameters = "{}";      // All other parameters, as JSON.
 };
 
-// `header`: the value of Inference-Header-Content-Length; empty: all is JSON. kHttpPadding bytes after the
-// body may be read.
+// `header` is the value of Inference-Header-Content-Length, or empty if the body is only JSON. kHttpPadding
+// bytes after the body may be read.
 InferRequest read_infer(const std::string& body, std::string_view header, const Signature& signature);
-// Orders the inputs as the signature has them, and adds the parameters if it takes them. What is missing,
-// unknown or of another kind is refused, unless the signature is informational.
+// Sorts the inputs into the signature's order, and adds the parameters if it takes them. Missing, unknown or
+// mistyped inputs are rejected, unless the signature is informational.
 void match(InferRequest& request, const Signature& signature, const std::string& model);
 
-// Whether the body of a request for the index is {"ready": true}.
+// Returns whether the body of an index request is {"ready": true}.
 bool asks_for_ready(const std::string& body);
 
 struct InferAnswer {
   std::string body;
-  std::optional<std::size_t> header;  // bytes of JSON, if tensors follow
+  std::optional<std::size_t> header;  // The size of the JSON, if binary tensors follow it.
 };
 InferAnswer write_answer(const InferRequest& request, const Values& outputs, std::string_view model,
                          std::uint32_t version);

@@ -21,7 +21,7 @@ void match_ports(InferRequest& request, const Signature& signature, const std::s
     if (&*found != &request.inputs[i]) std::swap(request.inputs[i], *found);
     Value& value = request.inputs[i];
     if (port.datatype == "FP64" &&
-        datatype_of(value) == "FP32") {  // nothing is lost, and clients send it by habit
+        datatype_of(value) == "FP32") {  // The conversion is lossless, and clients often send FP32.
       auto narrow = value.numbers.span<const float>();
       Tensor wide = Tensor::empty(DType::f64, Dims(value.shape));
       std::copy(narrow.begin(), narrow.end(), wide.span<double>().begin());

@@ -90,7 +90,7 @@ Response to_response(Values values) {
     throw std::out_of_range(fmt::format("the response status must be from 200 to 599, got {}", texts[2]));
   if (out.type.find_first_of("\r\n") != std::string::npos)
     throw std::out_of_range("the response content type must not contain a line break");
-  if (out.status == 204 || out.status == 304) out.body.clear();  // clients would take it for the next answer
+  if (out.status == 204 || out.status == 304) out.body.clear();  // It would corrupt the next response.
   return out;
 }
 

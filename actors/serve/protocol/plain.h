@@ -1,5 +1,5 @@
-// Requests of the plain route and their answers as values, so that they reach a model's process, on whatever
-// node, by the way of tensors. Pure; std::out_of_range: these values are none.
+// Encodes plain HTTP requests and responses as values, so that they reach a model's process on any node in
+// the same way as tensors. Pure; throws std::out_of_range for values that are not such an encoding.
 #pragma once
 
 #include "troupe/serve.h"

@@ -41,14 +41,14 @@ Shape read_shape(const element& from, const std::string& name) {
   return out;
 }
 
-// Writes the numbers of a list, which may have lists in it, one after the other.
+// Flattens the numbers of a possibly nested list into a buffer.
 template <class T>
 class Filler {
  public:
   Filler(T* begin, std::int64_t count, const std::string& name)
       : at_(begin), end_(begin + count), name_(name) {}
 
-  // simdjson's small steps are not inlined by themselves, and there are several for each number.
+  // The compiler does not inline simdjson's small functions by itself, and each number needs several.
   [[gnu::flatten]] void add(const element& from) {
     if (!from.is_array()) return put(from);
     for (element one : simdjson::dom::array(from)) one.is_array() ? add(one) : put(one);
@@ -74,9 +74,9 @@ class Filler {
         if constexpr (std::is_integral_v<T>) refuse();
         return rounded(double(from));
       case element_type::INT64:
-        return whole(std::int64_t(from));
+        return from_integer(std::int64_t(from));
       case element_type::UINT64:
-        return whole(std::uint64_t(from));
+        return from_integer(std::uint64_t(from));
       case element_type::BOOL:
         if constexpr (std::is_same_v<T, bool>) return bool(from);
         refuse();
@@ -108,8 +108,8 @@ class Filler {
     return out;
   }
 
-  template <class Whole>
-  T whole(Whole value) const {
+  template <class Integer>
+  T from_integer(Integer value) const {
     if constexpr (std::is_same_v<T, bool>) {
       if (value != 0 && value != 1) refuse();
       return value != 0;
@@ -144,8 +144,8 @@ std::int64_t leaves_of(const element& from) {
   return count;
 }
 
-// Several lists for several rows are those rows: a transposed or ragged matrix would get answers that look
-// right.
+// Nested lists must match the rows of the shape. A transposed or ragged matrix would otherwise get responses
+// that look correct.
 void expect_rows(const element& data, const Shape& shape, const std::string& name) {
   if (shape.size() < 2 || shape[0] < 2 || !data.is_array()) return;
   simdjson::dom::array rows(data);
@@ -161,7 +161,7 @@ void read_json_data(const element& data, const std::string& datatype, std::size_
                     bool allows_null_text, Value& into) {
   std::string name = in_quotes(into.name);
   std::int64_t count = count_of(into.shape);
-  // Each takes two letters at least: what is too much is refused before there is memory for it.
+  // Each element needs at least two characters, so an excessive count is rejected before the allocation.
   if (count < 0 || static_cast<std::size_t>(count) > length)
     throw BadRequest(fmt::format("input {} has fewer values than its shape requires", name));
   expect_rows(data, into.shape, name);
@@ -341,7 +341,7 @@ std::string why_unreadable(simdjson::error_code error) {
                      error == simdjson::NUMBER_ERROR ? "; integers must fit in 64 bits" : "");
 }
 
-// All of the body is the only input, which has one open dimension at most.
+// The entire body is the only input, which has at most one variable dimension.
 InferRequest read_raw(std::string_view bytes, const Signature& signature) {
   if (signature.inputs.size() != 1) throw BadRequest("a raw request needs a model with one input");
   const Port& port = signature.inputs[0];
@@ -355,7 +355,7 @@ InferRequest read_raw(std::string_view bytes, const Signature& signature) {
   for (std::int64_t& size : value.shape)
     size = size == -1 ? std::exchange(count, known) / std::max<std::int64_t>(known, 1) : size;
   if (!dtype && count_of(value.shape) == 1)
-    value.texts.emplace_back(bytes);  // a file as it is, without its length before it
+    value.texts.emplace_back(bytes);  // The raw file has no length prefix.
   else
     read_binary_data(bytes, port.datatype, value);
   out.inputs.push_back(std::move(value));
@@ -373,13 +373,13 @@ InferRequest read_infer(const std::string& body, std::string_view header, const 
                        std::to_string(body.size()));
     if (length == 0) return read_raw(body, signature);
   }
-  // A parser keeps a multiple of its largest body.
+  // A parser retains memory in proportion to the largest body that it has parsed.
   constexpr std::size_t kLargestKept = std::size_t{4} << 20;
   thread_local simdjson::dom::parser kept;
   std::optional<simdjson::dom::parser> own;
   simdjson::dom::parser& parser = length > kLargestKept ? own.emplace() : kept;
   element all;
-  // The body has room behind it, as the parser wants it.
+  // The body is followed by the padding that the parser requires.
   if (auto error = parser.parse(body.data(), length, false).get(all); error != simdjson::SUCCESS) {
     std::optional<std::string> valid = replace_non_finite({body.data(), length});
     if (!valid || parser.parse(*valid).get(all) != simdjson::SUCCESS) throw BadRequest(why_unreadable(error));

@@ -17,7 +17,7 @@ std::string dump(const ordered_json& json) {
 
 }  // namespace
 
-// Copying and writing it take the stack for each level.
+// Copying and serializing JSON use stack space for each level of nesting.
 const std::string& check_depth(const std::string& json) {
   constexpr int kDeepest = 100;
   int depth = 0;

@@ -1,4 +1,4 @@
-// Datatypes, shapes and rows of what models take and give (troupe/serve.h). Any thread.
+// The datatypes, shapes and rows of a model's inputs and outputs (troupe/serve.h). Thread: any.
 #pragma once
 
 #include <cstdint>
@@ -12,13 +12,13 @@
 namespace troupe::serve {
 
 std::string datatype_of(const Value& value);
-std::string_view to_datatype(DType dtype);                 // f32: FP32
-std::optional<DType> to_dtype(std::string_view datatype);  // none: BYTES, or unknown
+std::string_view to_datatype(DType dtype);                 // For example, FP32 for f32.
+std::optional<DType> to_dtype(std::string_view datatype);  // Returns nothing for BYTES or an unknown type.
 std::string to_string(const Shape& shape);                 // "[-1,64]"
 bool fits(const Shape& given, const Shape& expected);
-std::int64_t count_of(const Shape& shape);  // elements; -1: more than there could be
+std::int64_t count_of(const Shape& shape);  // Returns the number of elements, or -1 if it is too large.
 
-// Those of several requests under each other, and apart again.
+// These concatenate the rows of several requests, and split them again.
 Values join_rows(const std::vector<const Values*>& parts);
 std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows);
 
@@ -29,10 +29,10 @@ Value parameters_value(std::string json);
 // The only value of a plain HTTP request or response (plain.h).
 inline constexpr std::string_view kPlainName = ".plain";
 
-// Stands for a null among the strings of a request to a model with an informational signature. It is not
+// Represents a null among the strings of a request to a model with an informational signature. It is not
 // valid UTF-8.
 inline constexpr std::string_view kMissingText = "\xff";
 
-Values zeros_for(const Signature& signature);  // one row
+Values zeros_for(const Signature& signature);  // Returns one row.
 
 }  // namespace troupe::serve

@@ -20,7 +20,7 @@ void append_number(std::string& out, T number) {
     append_number(out, static_cast<float>(number));
   } else {
     if constexpr (std::is_floating_point_v<T>) {
-      if (!std::isfinite(number)) {  // JSON has no word for it
+      if (!std::isfinite(number)) {  // JSON cannot represent it.
         out += "null";
         return;
       }
@@ -72,7 +72,7 @@ std::size_t binary_size(const Value& value) {
   return size;
 }
 
-// "0.93:7" for each row's highest: their value and place.
+// Returns the top classes of each row as value and index, such as "0.93:7".
 Value classify(const Value& from, std::int64_t classes) {
   Value out{from.name, from.shape, {}, {}};
   if (!from.numbers.defined() || from.shape.empty())
@@ -90,7 +90,7 @@ Value classify(const Value& from, std::int64_t classes) {
     std::stable_sort(order.begin(), order.end(), is_higher);
     for (std::int64_t i = 0; i < out.shape.back(); ++i) {
       std::int64_t place = order[static_cast<std::size_t>(i)];
-      char text[64];  // the largest float takes 47
+      char text[64];  // The largest float needs 47 characters.
       int size = std::snprintf(text, sizeof text, "%f",
                                static_cast<double>(all[row + static_cast<std::size_t>(place)]));
       out.texts.push_back(std::string(text, static_cast<std::size_t>(size)) + ":" + std::to_string(place));
@@ -109,9 +109,9 @@ std::string error_json(std::string_view why) {
 
 InferAnswer write_answer(const InferRequest& request, const Values& outputs, std::string_view model,
                          std::uint32_t version) {
-  constexpr std::size_t kUsual = 512;
+  constexpr std::size_t kTypicalBytes = 512;
   std::string out, binary;
-  out.reserve(kUsual);
+  out.reserve(kTypicalBytes);
   append_json(out += "{\"model_name\":", model);
   append_number(out += ",\"model_version\":\"", version);
   out += '"';

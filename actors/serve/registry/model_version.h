@@ -1,4 +1,4 @@
-// What is known of one version of a model.
+// The description of one version of a model.
 //
 // Plain data; any thread.
 #pragma once
@@ -11,21 +11,21 @@
 namespace troupe::serve {
 
 struct ModelFile {
-  std::string path;  // in the model's folder, with slashes
+  std::string path;  // Relative to the model's directory, with forward slashes.
   std::string blob;
-  std::uint64_t size = 0;  // bytes
+  std::uint64_t size = 0;  // In bytes.
 };
 
 struct ModelVersion {
   std::string model;
-  std::uint32_t number = 0;  // from 1
-  std::string record;        // the blob that says all this
-  std::string id;            // 12 digits that follow from the files alone
+  std::uint32_t number = 0;  // Numbers start at 1.
+  std::string record;        // The blob that stores this description.
+  std::string id;            // 12 digits that depend only on the files.
   std::string format;        // As in ModelChoice (format.h), "lora" or "files".
   std::int64_t created = 0;  // Unix seconds
   std::vector<ModelFile> files;
-  std::vector<std::pair<std::string, std::string>> facts;  // where it comes from, and how good it is
-  std::vector<std::string> labels;                         // stable, canary
+  std::vector<std::pair<std::string, std::string>> facts;  // Metadata, such as its origin and its metrics.
+  std::vector<std::string> labels;                         // For example, stable or canary.
 
   std::vector<std::string> blobs() const {
     std::vector<std::string> out;

@@ -28,12 +28,12 @@ constexpr std::size_t kIdDigits = 12;
 constexpr std::size_t kMaxFiles = 100'000;
 constexpr int kTries = 100;
 
-std::string folder_of(const std::string& model) { return "models/" + model; }
+std::string model_prefix(const std::string& model) { return "models/" + model; }
 std::string version_name(const std::string& model, std::uint32_t number) {
-  return folder_of(model) + "/versions/" + std::to_string(number);
+  return model_prefix(model) + "/versions/" + std::to_string(number);
 }
 std::string label_name(const std::string& model, const std::string& label) {
-  return folder_of(model) + "/labels/" + label;
+  return model_prefix(model) + "/labels/" + label;
 }
 
 // It exists for the highest number that was deleted.
@@ -104,7 +104,7 @@ void check_name(const std::string& name, const char* what) {
         name);
 }
 
-std::string place_in(const std::string& directory, const ModelFile& file) {
+std::string model_file_path(const std::string& directory, const ModelFile& file) {
   fs::path path(file.path);
   if (path.empty() || path.is_absolute() || std::find(path.begin(), path.end(), "..") != path.end())
     throw_invalid("the model file \"{}\" is outside the model's directory; push the model again", file.path);
@@ -135,11 +135,11 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
     }
   } else {
     for (fs::recursive_directory_iterator at(path), end; at != end; ++at) {
-      // What editors, Git and Python keep beside a model is no part of it.
+      // The files that editors, Git and Python keep beside a model are not part of it.
       std::string name = at->path().filename().string();
-      bool is_aside = name[0] == '.' || name == "__pycache__";
-      if (is_aside && at->is_directory()) at.disable_recursion_pending();
-      if (!is_aside && at->is_regular_file())
+      bool is_ignored = name[0] == '.' || name == "__pycache__";
+      if (is_ignored && at->is_directory()) at.disable_recursion_pending();
+      if (!is_ignored && at->is_regular_file())
         add(at->path(), at->path().lexically_relative(path).generic_string());
     }
     if (out.empty()) throw_invalid(path + " has no files");
@@ -197,7 +197,7 @@ ModelVersion Registry::push(const std::string& model, const std::string& path,
     try {
       return add_version(model, add_files(blobs_, path), facts);
     } catch (const NotFound&) {
-      // Some of them were a removed version's too, and went with it before they had a name here.
+      // Some blobs were shared with a version that was deleted before this push could bind them.
       if (tries == kTries) throw;
     }
   }
@@ -235,7 +235,7 @@ ModelVersion Registry::add_version(const std::string& model, std::vector<ModelFi
     try {
       blobs_.bind(version_name(model, next.number), next.record, "", next.blobs());
       return next;
-    } catch (const AlreadyExists&) {  // somebody else was quicker
+    } catch (const AlreadyExists&) {  // Another process has taken this number.
       if (tries == kTries) throw;
     }
   }
@@ -252,12 +252,12 @@ std::vector<std::string> Registry::models() const {
 
 std::vector<ModelVersion> Registry::versions(const std::string& model) const {
   std::vector<ModelVersion> out;
-  auto labels = blobs_.list(folder_of(model) + "/labels");
-  for (const auto& [name, blob] : blobs_.list(folder_of(model) + "/versions")) {
+  auto labels = blobs_.list(model_prefix(model) + "/labels");
+  for (const auto& [name, blob] : blobs_.list(model_prefix(model) + "/versions")) {
     try {
       out.push_back(read(blob));
     } catch (const NotFound&) {
-      if (!names(blobs_, name, blob)) continue;  // it was removed meanwhile
+      if (!names(blobs_, name, blob)) continue;  // It was deleted meanwhile.
       fail_without(blob, model);
     }
     for (const auto& [label, labeled] : labels)
@@ -304,7 +304,7 @@ void Registry::label(const ModelVersion& version, const std::string& label) {
 
 std::uint64_t Registry::remove(const ModelVersion& version) {
   remember_deleted(blobs_, version);
-  for (const auto& [label, record] : blobs_.list(folder_of(version.model) + "/labels"))
+  for (const auto& [label, record] : blobs_.list(model_prefix(version.model) + "/labels"))
     if (record == version.record) blobs_.unbind(label);
   blobs_.unbind(version_name(version.model, version.number));
   std::vector<std::string> all = version.blobs();
@@ -314,7 +314,7 @@ std::uint64_t Registry::remove(const ModelVersion& version) {
 
 void Registry::pull(const ModelVersion& version, const std::string& directory) const {
   for (const ModelFile& file : version.files) {
-    fs::path to = place_in(directory, file);
+    fs::path to = model_file_path(directory, file);
     fs::create_directories(to.parent_path());
     fs::copy_file(blobs_.path(file.blob), to, fs::copy_options::overwrite_existing);
     fs::permissions(

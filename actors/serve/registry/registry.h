@@ -1,4 +1,4 @@
-// Versions of models: files as blobs, with what is known of them, and labels that move from one to the next.
+// The model registry. It stores the files of each version as blobs, with metadata and movable labels.
 //
 // Thread: one at a time; several processes may use it. Errors: NotFound, InvalidArgument.
 #pragma once
@@ -12,7 +12,7 @@
 
 namespace troupe::serve {
 
-// InvalidArgument: `what` cannot have that name.
+// Throws InvalidArgument if the name is not valid for `what`.
 void check_name(const std::string& name, const char* what);
 
 class Registry {
@@ -27,11 +27,11 @@ class Registry {
   ModelVersion find(const std::string& which) const;
   ModelVersion read(const std::string& record) const;
   std::vector<std::string> models() const;
-  std::vector<ModelVersion> versions(const std::string& model) const;  // the oldest first
+  std::vector<ModelVersion> versions(const std::string& model) const;  // The oldest comes first.
   void label(const ModelVersion& version, const std::string& label);
-  // Its files go too, but what others have or what is being served. The bytes that are free now.
+  // Also deletes its files, unless other versions or gateways use them. Returns the number of bytes freed.
   std::uint64_t remove(const ModelVersion& version);
-  // Makes the folder, and writes its files there.
+  // Creates the directory, and writes the version's files into it.
   void pull(const ModelVersion& version, const std::string& directory) const;
 
  private:
@@ -41,7 +41,7 @@ class Registry {
   Blobs& blobs_;
 };
 
-// Its path there. InvalidArgument: its name leads elsewhere.
-std::string place_in(const std::string& directory, const ModelFile& file);
+// Returns the file's path in the directory. Throws InvalidArgument if the path would be outside of it.
+std::string model_file_path(const std::string& directory, const ModelFile& file);
 
 }  // namespace troupe::serve

@@ -123,11 +123,11 @@ class PlacedReplica final : public Worker {
       throw;
     } catch (const ActorError& failure) {
       const Error& error = failure.error();
-      auto is = [&](const char* type) { return error.type.find(type) != std::string::npos; };
-      if (is("BadRequest")) throw BadRequest(error.message);
-      if (is("ProgrammingError")) throw ProgrammingError(error.message);
-      if (is("ActorDied")) throw_failure(Error(ErrorKind::actor_died, error.message));
-      if (!is("Unavailable")) throw;
+      auto is = [&](const char* type) { return error.type == type; };
+      if (is("troupe::serve::BadRequest")) throw BadRequest(error.message);
+      if (is("troupe::serve::ProgrammingError")) throw ProgrammingError(error.message);
+      if (is("troupe::ActorDied")) throw_failure(Error(ErrorKind::actor_died, error.message));
+      if (!is("troupe::Unavailable")) throw;
       has_died_ = true;  // The pool then loads a replica itself, and learns why that fails.
       throw_failure(Error(ErrorKind::unavailable, error.message));
     } catch (const ActorDied&) {

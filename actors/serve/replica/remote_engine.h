@@ -1,5 +1,5 @@
 // An engine in a Replica actor. The engine listens only on its node's loopback interface, so requests and
-// responses travel as a streaming call to the actor.
+// responses pass through a streaming call to the actor.
 //
 // Owner and thread: as in engine.h.
 #pragma once

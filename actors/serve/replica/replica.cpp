@@ -27,7 +27,7 @@ Future<EnginePart> next_part(EngineCall& call) {
 
 }  // namespace
 
-// A model pushes its pieces, and a stream's reader pulls them: one waits for the other.
+// Connects a model, which pushes chunks, to a stream's reader, which pulls them. Each waits for the other.
 class Replica::Pieces {
  public:
   Pieces(Model& model, const std::string& request)

@@ -1,7 +1,6 @@
-// A replica that the cluster places: an actor with a model, and the CPUs, GPUs and memory that were asked
-// for.
+// A replica that the cluster schedules: an actor with a model and its reserved CPUs, GPUs and memory.
 //
-// Owner: the gateway that made it. Thread: its own process's.
+// Owner: the gateway that spawned it. Thread: the actor's, in a process of its own.
 #pragma once
 
 #include <memory>
@@ -14,7 +13,7 @@
 
 namespace troupe::serve {
 
-std::string this_machine();  // its name
+std::string this_machine();  // Returns the machine's name.
 
 struct ReplicaLocation {
   std::string machine;

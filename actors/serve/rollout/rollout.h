@@ -24,7 +24,7 @@ class Rollout {
  public:
   struct Callbacks {
     std::function<void(const Served&)> publish;      // Routes the requests by this entry.
-    std::function<void(const std::string&)> report;  // Tells what the rollout is doing or waiting for.
+    std::function<void(const std::string&)> report;  // Reports what the rollout is doing or waiting for.
   };
 
   // `previous` has no versions for a first deployment.

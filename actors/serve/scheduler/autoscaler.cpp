@@ -17,26 +17,29 @@ std::uint32_t Autoscaler::needed(double in_progress) const {
 std::uint32_t Autoscaler::update(Time now, std::size_t in_progress) {
   using std::chrono::milliseconds;
   if (begun_ == Time()) begun_ = now;
-  auto is_within = [&](const Sample& look, std::int64_t time) { return now - look.at < milliseconds(time); };
+  auto is_within = [&](const Sample& sample, std::int64_t time) {
+    return now - sample.at < milliseconds(time);
+  };
   double sum = static_cast<double>(in_progress), count = 1;
-  for (auto look = looks_.rbegin(); look != looks_.rend() && is_within(*look, rules_.window); ++look) {
-    sum += look->in_progress;
+  for (auto sample = samples_.rbegin(); sample != samples_.rend() && is_within(*sample, rules_.window);
+       ++sample) {
+    sum += sample->in_progress;
     ++count;
   }
-  looks_.push_back({now, static_cast<double>(in_progress), needed(sum / count)});
+  samples_.push_back({now, static_cast<double>(in_progress), needed(sum / count)});
   std::int64_t longest = std::max({rules_.window, rules_.up, rules_.down});
-  while (looks_.size() > 1 && !is_within(looks_.front(), longest)) looks_.pop_front();
+  while (samples_.size() > 1 && !is_within(samples_.front(), longest)) samples_.pop_front();
 
   if (replicas_ == 0) {
     if (in_progress > 0) replicas_ = 1;
     return replicas_;
   }
   std::uint32_t max = in_progress > 0 ? 1 : 0, min = rules_.max;
-  for (auto look = looks_.rbegin(); look != looks_.rend(); ++look) {
-    if (is_within(*look, rules_.down) || look == looks_.rbegin()) max = std::max(max, look->needed);
-    if (is_within(*look, rules_.up) || look == looks_.rbegin()) min = std::min(min, look->needed);
+  for (auto sample = samples_.rbegin(); sample != samples_.rend(); ++sample) {
+    if (is_within(*sample, rules_.down) || sample == samples_.rbegin()) max = std::max(max, sample->needed);
+    if (is_within(*sample, rules_.up) || sample == samples_.rbegin()) min = std::min(min, sample->needed);
   }
-  // What was before the first look is not known.
+  // The load before the first sample is unknown.
   if (min > replicas_ && now - begun_ >= milliseconds(rules_.up))
     replicas_ = min;
   else if (max < replicas_ && now - begun_ >= milliseconds(rules_.down))

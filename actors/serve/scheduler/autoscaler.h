@@ -1,9 +1,8 @@
-// How many replicas there are to be, by what they have to do.
+// Computes the number of replicas from their load.
 //
-// Pure: time is told. Owner: a Host, under its lock. It follows the average of requests in progress over a
-// window; it grows when there has been more to do for the whole time `up`, and shrinks when there has been
-// less for the whole time `down`: under a steady load it is steady. With none it begins at once when a
-// request comes.
+// Pure: the caller passes the time. Owner: a Host, under its lock. It averages the requests in progress over
+// a window. It scales up if the load has been higher throughout the period `up`, and down if it has been
+// lower throughout `down`, so a steady load causes no change. At zero replicas, a request starts one at once.
 #pragma once
 
 #include <chrono>
@@ -19,7 +18,7 @@ class Autoscaler {
   using Time = std::chrono::steady_clock::time_point;
 
   Autoscaler(const Scaling& rules, std::uint32_t replicas);
-  // To be called a few times a second.
+  // Call it a few times per second.
   std::uint32_t update(Time now, std::size_t in_progress);
   std::uint32_t replicas() const { return replicas_; }
 
@@ -33,7 +32,7 @@ class Autoscaler {
 
   Scaling rules_;
   std::uint32_t replicas_;
-  std::deque<Sample> looks_;  // the latest last
+  std::deque<Sample> samples_;  // The oldest comes first.
   Time begun_{};
 };
 

@@ -32,28 +32,28 @@ BatchQueue::Decision BatchQueue::next(Time now, std::int64_t idle_workers) {
   if (queues_.empty()) return {};
   if (rows_ < rules_.rows && alone_ == 0) {
     Time oldest = Time::max();
-    for (const auto& [priority, queue] : queues_) oldest = std::min(oldest, queue.front().came);
+    for (const auto& [priority, queue] : queues_) oldest = std::min(oldest, queue.front().arrived);
     if (now < oldest + rules_.delay) return {{}, oldest + rules_.delay};
   }
   std::uint64_t kind = rules_.rows == 0 ? 0 : queues_.begin()->second.front().kind;
-  std::int64_t room = std::min(rules_.rows, (rows_ + idle_workers - 1) / idle_workers);
+  std::int64_t free_rows = std::min(rules_.rows, (rows_ + idle_workers - 1) / idle_workers);
   Decision out;
   bool is_complete = false;
   for (auto queue = queues_.begin(); queue != queues_.end() && !is_complete;) {
     std::deque<Entry>& entries = queue->second;
     for (auto entry = entries.begin(); entry != entries.end() && !is_complete;) {
-      if (out.batch.empty() || (entry->kind == kind && entry->rows <= room)) {
+      if (out.batch.empty() || (entry->kind == kind && entry->rows <= free_rows)) {
         out.batch.push_back(entry->ticket);
-        room -= entry->rows;
+        free_rows -= entry->rows;
         forget(*entry);
         entry = entries.erase(entry);
         is_complete = kind == 0;
       } else if (entry->kind != kind || idle_workers > 1) {
         // It has counted toward this batch, so it does not wait for another one to fill.
-        if (entry->kind == kind) room = 0;  // Later requests must not overtake it.
-        (entry++)->came = Time::min();
+        if (entry->kind == kind) free_rows = 0;  // Later requests must not overtake it.
+        (entry++)->arrived = Time::min();
         // With two batches waiting, the next one is due anyway.
-        is_complete = room <= 0 && rows_ >= 2 * rules_.rows;
+        is_complete = free_rows <= 0 && rows_ >= 2 * rules_.rows;
       } else {
         is_complete = true;
       }

@@ -1,4 +1,4 @@
-// Which requests a model computes together, and when.
+// Decides which requests form a batch, and when it runs.
 //
 // Pure: it knows tickets, not requests. Owner: a Host, under its lock. A batch has requests of one kind, by
 // priority and then in order of arrival. It never has more rows than allowed, no request waits longer than
@@ -16,9 +16,9 @@
 namespace troupe::serve {
 
 struct BatchRules {
-  std::int64_t rows = 0;               // of one batch at most; 0: each request alone
-  std::chrono::microseconds delay{0};  // how long to wait for more rows
-  std::size_t waiting = 1000;          // requests at most
+  std::int64_t rows = 0;               // The maximum per batch. 0 disables batching.
+  std::chrono::microseconds delay{0};  // How long to wait for more rows.
+  std::size_t waiting = 1000;          // The maximum number of waiting requests.
 };
 
 class BatchQueue {
@@ -30,17 +30,17 @@ class BatchQueue {
   struct Entry {
     std::uint64_t ticket = 0;
     std::int64_t rows = 1;
-    Time came;
+    Time arrived;
     std::uint64_t kind = 1;  // Only requests of the same kind share a batch. Those of kind 0 run alone.
   };
   bool is_full() const { return waiting_ >= rules_.waiting; }
   void add(const Entry& entry, std::uint64_t priority);
   void remove(std::uint64_t ticket, std::uint64_t priority);
   std::size_t waiting() const { return waiting_; }
-  // After add(): whether a batch may be due earlier than next() has said.
-  bool is_worth_a_look() const { return waiting_ == 1 || rows_ >= rules_.rows || alone_ > 0; }
+  // After add(), returns whether a batch may be due earlier than next() has reported.
+  bool may_be_due_earlier() const { return waiting_ == 1 || rows_ >= rules_.rows || alone_ > 0; }
 
-  // The next batch; empty: there is none before `wake`, or at all.
+  // The next batch. If it is empty, none is due before `wake`, or no request is waiting.
   struct Decision {
     std::vector<std::uint64_t> batch;
     std::optional<Time> wake;
@@ -57,9 +57,9 @@ class BatchQueue {
   void forget(const Entry& entry);
 
   BatchRules rules_;
-  std::map<std::uint64_t, std::deque<Entry>> queues_;  // by priority
+  std::map<std::uint64_t, std::deque<Entry>> queues_;  // By priority.
   std::size_t waiting_ = 0;
-  std::int64_t rows_ = 0;  // of those
+  std::int64_t rows_ = 0;  // The total of the waiting requests.
   std::size_t alone_ = 0;  // The number of waiting requests of kind 0.
   std::array<std::chrono::nanoseconds, 9> recent_{};
   std::size_t measured_ = 0;

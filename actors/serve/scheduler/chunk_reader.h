@@ -1,6 +1,5 @@
 // Reads the response of a Python model with an async generate(). Each line is {"piece": {…}}, {"end": true}
-// or
-// {"error": "…", "is_input": bool}.
+// or {"error": "…", "is_input": bool}.
 //
 // Owner and thread: as in dispatcher.h.
 #pragma once

@@ -24,7 +24,7 @@ struct Dispatcher::Job {
   EngineRequest request;
   PromptPrefixes prompt;
   std::shared_ptr<ResponseReader> reader;
-  Clock::time_point came = Clock::now();
+  Clock::time_point arrived = Clock::now();
   Clock::time_point deadline{};
   std::uint64_t ticket = 0;
   std::unique_ptr<EngineCall> call{};
@@ -77,7 +77,7 @@ void Dispatcher::abort_all() {
 
 void Dispatcher::admit(const JobPointer& job) {
   job->ticket = ++last_ticket_;
-  job->deadline = job->came + options_.timeout;
+  job->deadline = job->arrived + options_.timeout;
   queue_.emplace(job->ticket, job);
   start_waiting();
   if (queue_.size() > options_.queue && queue_.contains(job->ticket))
@@ -126,7 +126,7 @@ void Dispatcher::publish_queue_length() {
 
 void Dispatcher::start_attempt(const JobPointer& job, ReplicaId replica) {
   running_.insert(queue_.extract(job->ticket));
-  if (job->attempt++ == 0) options_.traffic->count_queue_time(Clock::now() - job->came);
+  if (job->attempt++ == 0) options_.traffic->count_queue_time(Clock::now() - job->arrived);
   job->replica = replica;
   router_.start(replica, job->prompt);
   job->reader->start_attempt();
@@ -183,7 +183,7 @@ void Dispatcher::finish(const JobPointer& job, const Outcome& outcome) {
   queue_.erase(job->ticket);
   publish_queue_length();
   --in_progress_;
-  if (!outcome.is_rerouted) options_.count(outcome.status, Clock::now() - job->came);
+  if (!outcome.is_rerouted) options_.count(outcome.status, Clock::now() - job->arrived);
   std::exchange(job->reader, nullptr)->finish(outcome);
 }
 
@@ -202,7 +202,7 @@ void Dispatcher::schedule_check() {
 void Dispatcher::check(const JobPointer& job, Clock::time_point now) {
   if (job->reader->is_unwanted())
     finish(job, {{}, 499, "the client disconnected"});
-  else if (job->request.is_stream && now > job->came + options_.stream_timeout)
+  else if (job->request.is_stream && now > job->arrived + options_.stream_timeout)
     finish(job, {{}, 504, "the stream has reached its time limit (stream_timeout)"});
   else if (job->is_paused)
     read_next(job);

@@ -97,7 +97,7 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
   std::map<ReplicaId, Target> targets_;
   ReplicaId last_replica_ = 0;
   PrefixRouter router_;
-  std::map<std::uint64_t, JobPointer> queue_;    // By ticket, so a retried request keeps its place.
+  std::map<std::uint64_t, JobPointer> queue_;    // By ticket, so a retried request keeps its position.
   std::map<std::uint64_t, JobPointer> running_;  // By ticket.
   std::uint64_t last_ticket_ = 0;
   bool is_unavailable_ = false;

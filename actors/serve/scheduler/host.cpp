@@ -35,7 +35,7 @@ struct Host::Work {
   Values inputs;
   std::int64_t rows = 1;
   std::uint64_t kind = 0;  // As in BatchQueue.
-  Clock::time_point came = Clock::now();
+  Clock::time_point arrived = Clock::now();
   IsUnwanted is_unwanted;
   OnOutcome on_outcome;
   Task task;  // If it is set, it runs instead of an inference.
@@ -161,7 +161,7 @@ void Host::adapt() {
     // A thread that has a batch, but no worker yet, would make the pool start a new one.
     pool_->resize(target == 0 && working_ > 0 ? 1 : target);
     loaded = std::min(target, static_cast<std::uint32_t>(pool_->size()));
-    // Without replicas, one thread tries to load one, and tells the clients if that fails.
+    // Without replicas, one thread tries to load one, and reports a failure to the clients.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
   if (pool_ != nullptr && dispatcher_)
@@ -211,16 +211,16 @@ void Host::count(int status, Clock::duration time) {
 
 void Host::finish(Work& work, Outcome outcome, std::optional<int> counted_status) {
   if (work.is_answered.exchange(true)) return;
-  if (!outcome.is_rerouted) count(counted_status.value_or(outcome.status), Clock::now() - work.came);
+  if (!outcome.is_rerouted) count(counted_status.value_or(outcome.status), Clock::now() - work.arrived);
   work.on_outcome(std::move(outcome));
 }
 
 void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                    IsUnwanted is_unwanted, OnOutcome on_outcome) {
   if (computes_here_) {
-    auto came = Clock::now();
+    auto arrived = Clock::now();
     Outcome out = run(inputs);
-    count(out.status, Clock::now() - came);
+    count(out.status, Clock::now() - arrived);
     return on_outcome(std::move(out));
   }
   auto work = std::make_shared<Work>();
@@ -271,7 +271,7 @@ bool Host::pass_chunk(Work& work, GenerationClient& client, const std::string& c
   bool wants_more = client.add(chunk);
   if (client.is_stream()) {
     deadline = std::min(Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms),
-                        work.came + std::chrono::milliseconds(deployment_.stream_timeout_ms));
+                        work.arrived + std::chrono::milliseconds(deployment_.stream_timeout_ms));
   }
   lock.lock();
   set_deadline(work, deadline);
@@ -329,13 +329,13 @@ void Host::enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds 
     return finish(*work, std::move(*refusal));
   }
   work->ticket = ++last_ticket_;
-  queue_.add({work->ticket, work->rows, work->came, work->kind}, work->priority);
+  queue_.add({work->ticket, work->rows, work->arrived, work->kind}, work->priority);
   waiting_.emplace(work->ticket, work);
   queue_changed();
-  set_deadline(*work, work->came + timeout);
+  set_deadline(*work, work->arrived + timeout);
   // A model at zero replicas starts one at once.
   if (wanted_ == 0) has_deadline_.notify_one();
-  bool is_update = queue_.is_worth_a_look();
+  bool is_update = queue_.may_be_due_earlier();
   lock.unlock();  // Otherwise, the thread that wakes up would block on it.
   if (is_update) has_work_.notify_one();
 }
@@ -395,8 +395,8 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
   std::vector<Work*> together;
   auto now = Clock::now();
   for (const auto& work : batch) {
-    counts_.waited_ns += ns(now - work->came);
-    traffic_.count_queue_time(now - work->came);
+    counts_.waited_ns += ns(now - work->arrived);
+    traffic_.count_queue_time(now - work->arrived);
     if (work->has_left)
       finish(*work, {{}, 499, "the client disconnected"});
     else if (work->task)
@@ -420,7 +420,7 @@ bool Host::answer_together(std::span<Work* const> alike) {
     rows.push_back(work->rows);
   }
   Outcome all = run(join_rows(parts));
-  if (all.is_lost) {  // A retry would end the next replica too.
+  if (all.is_lost) {  // A retry would crash the next replica too.
     for (Work* work : alike) finish(*work, all);
     return true;
   }

@@ -1,4 +1,4 @@
-// Which requests can be computed together. Pure; any thread.
+// Decides which requests can share a batch. Pure; any thread.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,7 @@ namespace troupe::serve {
 std::optional<std::int64_t> rows_of(const Values& inputs, const Signature& signature);
 // Returns a hash other than 0, which is equal for inputs that are alike.
 std::uint64_t batch_kind_of(const Values& inputs);
-// Of two that are rows: they differ only in how many, and in their values.
+// Returns whether two inputs that consist of rows differ only in their numbers of rows and their values.
 bool are_alike(const Values& a, const Values& b);
 
 }  // namespace troupe::serve

@@ -55,8 +55,8 @@ std::set<std::shared_ptr<Host>> Table::hosts() const {
 }
 
 bool Table::is_ready() const {
-  if (!is_told || is_draining) return false;
-  if (served.empty()) return coming.empty();
+  if (!is_configured || is_draining) return false;
+  if (served.empty()) return pending.empty();
   return has_started && std::ranges::any_of(served, [](const auto& entry) {
            return std::ranges::any_of(entry.second.versions,
                                       [](const Served::Version& one) { return !one.host->is_unavailable(); });

@@ -1,6 +1,6 @@
-// Which versions answer under which name, and how a request finds its one.
+// The routing table, which maps each deployment's name to its versions and selects the version for a request.
 //
-// A table never changes; the gateway puts a new one in its place. Any thread.
+// A table is immutable, so the gateway replaces it for each change. Thread: any.
 #pragma once
 
 #include <map>
@@ -23,22 +23,22 @@ struct Served {
   // The previous versions during a rollout. They receive requests in proportion to their remaining replicas.
   std::vector<Version> leaving;
 
-  const Version* numbered(std::string_view number) const;  // null: there is none
-  const Version& any() const;                              // by the shares
+  const Version* numbered(std::string_view number) const;  // Returns null if there is no such version.
+  const Version& any() const;                              // Chooses by the traffic shares.
   bool answers_with(const Host& host) const;
-  std::vector<Probe> samples() const;  // of what they have answered lately
+  std::vector<Probe> samples() const;  // Returns requests that the versions have recently served.
 };
 
 struct Table {
   std::map<std::string, Served, std::less<>> served;
-  std::set<std::string, std::less<>> coming;  // names whose first version is being loaded
-  std::set<std::string, std::less<>> failed;  // those of them that are tried again: nobody waits for them
+  std::set<std::string, std::less<>> pending;        // The deployments whose first version is being loaded.
+  std::set<std::string, std::less<>> failed;         // The pending deployments whose load is being retried.
   std::map<std::string, std::string> adapter_bases;  // The deployment of each adapter, even while it loads.
-  bool is_told = false;                              // what it is to serve
+  bool is_configured = false;                        // The controller has sent the deployments.
   bool has_started = false;  // It has served a model without waiting for any other one.
   bool is_draining = false;
 
-  bool is_loading() const { return coming.size() > failed.size(); }
+  bool is_loading() const { return pending.size() > failed.size(); }
   // Returns whether a load balancer should send requests. After its start, a gateway waits for all of its
   // models. From then on, it is ready as long as it can serve any of them.
   bool is_ready() const;

@@ -3,9 +3,9 @@
 namespace troupe::serve {
 namespace {
 
-constexpr std::size_t kLooks = 120;
+constexpr std::size_t kHistorySamples = 120;
 
-// Inside of its bucket as if that were filled evenly, as Prometheus does it.
+// Interpolates linearly within the bucket, as Prometheus does.
 std::string value_at(double rank, const telemetry::Sample& of) {
   for (std::size_t i = 0; rank > 0 && i < of.bounds.size(); rank -= static_cast<double>(of.counts[i++])) {
     double below = i > 0 ? of.bounds[i - 1] : 0, count = static_cast<double>(of.counts[i]);
@@ -55,13 +55,13 @@ void Traffic::count(int status, std::chrono::nanoseconds time) const {
   (status < 500 ? refused_ : failed_).add();
 }
 
-std::string Traffic::look() {
+std::string Traffic::take_sample() {
   auto now = std::chrono::steady_clock::now();
-  std::chrono::duration<double> passed = now - std::exchange(looked_, now);
+  std::chrono::duration<double> passed = now - std::exchange(sampled_at_, now);
   recent_.advance();
   history_.push_back("[" + std::to_string(std::llround(recent_.count() / passed.count())) + "," +
                      recent_.quantile(0.5) + "," + recent_.quantile(0.99) + "]");
-  if (history_.size() > kLooks) history_.pop_front();
+  if (history_.size() > kHistorySamples) history_.pop_front();
   std::string out;
   for (const std::string& one : history_) out.append(out.empty() ? "[" : ",").append(one);
   return out + "]";

@@ -1,6 +1,6 @@
 // The requests of one version under one name, for Prometheus and the dashboard.
 //
-// Owner: its Host. Thread: any counts; the gateway's actor looks.
+// Owner: its Host. Thread: any may count, but only the gateway's actor takes samples.
 #pragma once
 
 #include <chrono>
@@ -36,8 +36,8 @@ class Traffic {
   void count_queue_time(std::chrono::nanoseconds time) const;
   void count_batch(std::size_t rows) const { batch_size_.observe(static_cast<double>(rows)); }
   void set_queue_length(std::size_t requests) const { queue_length_.set(static_cast<double>(requests)); }
-  // Each second. [[answers a second, median, 99th percentile in seconds], …] of the last two minutes.
-  std::string look();
+  // Call it every second. Returns [[responses/s, median, 99th percentile in s], …] of the last two minutes.
+  std::string take_sample();
 
  private:
   explicit Traffic(const telemetry::Labels& labels);
@@ -47,7 +47,7 @@ class Traffic {
   telemetry::Histogram queue_time_, batch_size_;
   telemetry::Gauge queue_length_;
   RecentObservations recent_{answered_};
-  std::chrono::steady_clock::time_point looked_ = std::chrono::steady_clock::now();
+  std::chrono::steady_clock::time_point sampled_at_ = std::chrono::steady_clock::now();
   std::deque<std::string> history_;
 };
 

@@ -1,4 +1,4 @@
-// What a sweep is to do, as its file says it.
+// The settings of a sweep, as its file defines them.
 //
 // Plain data, const once it is read; any thread.
 #pragma once
@@ -19,9 +19,9 @@ struct Metric {
   // The value that a failed trial has for the searcher.
   enum class Impute : std::uint8_t { worst, best, latest };
 
-  std::string name;  // empty: none, all trials are as good
+  std::string name;  // If it is empty, there is no metric and all trials rank equally.
   bool maximize = false;
-  std::optional<double> target;  // the sweep ends when a trial reaches it
+  std::optional<double> target;  // The sweep finishes when a trial reaches it.
   Impute impute = Impute::worst;
   double loss(double value) const { return maximize ? -value : value; }
   bool reaches_target(double value) const {
@@ -29,21 +29,21 @@ struct Metric {
   }
 };
 
-// What each trial reserves on each of its nodes.
+// The resources that each trial reserves on each of its nodes.
 struct Needs {
   double cpus = 1, gpus = 0, memory = 0;
   bool states_gpus = false;  // The sweep file sets `gpus`, possibly to 0.
   int nodes = 1;
-  std::string node;  // empty: any
+  std::string node;  // If it is empty, any node can run the trial.
 };
 
 struct Stopping {
   enum class Kind : std::uint8_t { none, bands, asha, hyperband, median } kind = Kind::none;
-  std::int64_t min = 0, max = 0;  // steps; 0: not given
+  std::int64_t min = 0, max = 0;  // In steps, or 0 if not set.
   double eta = 3;                 // It is an integer except for bands.
   int brackets = 0;
-  bool strict = false;   // bands: judged by the present value, not the best so far
-  bool promote = false;  // trials end at a rung, and the best go on later
+  bool strict = false;   // Bands judge the current value instead of the best so far.
+  bool promote = false;  // Trials pause at each rung, and the best ones resume later.
 };
 
 // The settings of population-based training.
@@ -57,9 +57,9 @@ struct PbtOptions {
 struct Plan {
   int version = 0;  // See PlanSource.
   std::string name, description;
-  std::string program;               // as the file names it; empty: a function of the program that sweeps
-  std::vector<std::string> command;  // with its ${…}; empty: trials are functions of the program
-  std::string directory;             // that commands run in
+  std::string program;               // As written in the file. Empty for a function of the driver.
+  std::vector<std::string> command;  // With unexpanded macros. Empty if trials are functions.
+  std::string directory;             // The working directory of the commands.
   Space space;
   std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
   Metric metric;                           // A report of this metric is a step.
@@ -72,15 +72,15 @@ struct Plan {
   std::optional<PbtOptions> pbt;
   std::uint64_t seed = 0;
   bool states_seed = false;
-  std::uint32_t trials = 0;                     // 0: no end
-  int concurrency = 0;                          // 0: as many as the cluster has room for
-  int retries = 0;                              // of a trial that fails
-  std::chrono::seconds trial_time{0}, time{0};  // 0: no limit
+  std::uint32_t trials = 0;                     // 0 means no limit.
+  int concurrency = 0;                          // 0 means as many as fit in the cluster.
+  int retries = 0;                              // For each trial that fails.
+  std::chrono::seconds trial_time{0}, time{0};  // 0 means no limit.
   std::chrono::seconds finish_timeout{600};     // How long a trial may run after its last step.
   std::chrono::seconds grace_period{5};         // The time between SIGTERM and SIGKILL.
   Needs needs;
-  std::uint32_t keep = 5;             // folders of so many of the best trials stay
-  bool answers_wandb = true;          // `import wandb` works in trials, without that service
+  std::uint32_t keep = 5;             // The number of best trials whose directories are kept.
+  bool answers_wandb = true;          // `import wandb` works in trials without the W&B service.
   std::vector<std::string> warnings;  // Ignored keys and suspicious values.
 
   // Returns the parameters of a trial. Initial trials get their values exactly as the file gives them.
@@ -98,19 +98,19 @@ struct Plan {
 
 inline constexpr int kSweepVersion = 2;
 
-// What a plan is read from; it is stored with the sweep.
+// The input from which a plan is read. It is stored with the sweep.
 struct PlanSource {
-  std::string file;  // for messages
-  std::string text;  // YAML or JSON, in any encoding that people save
+  std::string file;  // For error messages.
+  std::string text;  // YAML or JSON, in any common encoding.
   std::string directory;
-  // "run_cap=20", "troupe.seed=1": what the command line says beside it.
+  // Overrides from the command line, such as "run_cap=20" or "troupe.seed=1".
   std::vector<std::string> changes;
   // A stored sweep is read by the rules of its version, so that its trials keep their parameters. Version 2
   // reads 1_000 and 1e5 as integers, keeps rounded values within their bounds, and defaults to strict bands.
   int version = kSweepVersion;
 };
 
-// InvalidArgument, with file and line: "sweep.yaml:7: unknown key methd; did you mean method?"
+// Throws InvalidArgument, such as "sweep.yaml:7: unknown key methd; did you mean method?".
 Plan read_plan(const PlanSource& source);
 
 }  // namespace troupe::sweep

@@ -1,4 +1,4 @@
-// Sweep files: the keys of Weights & Biases, and our own under `troupe`.
+// Reads sweep files, which have the keys of Weights & Biases, and Troupe's own keys under `troupe`.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -19,7 +19,7 @@ using text::to_utf8;
 
 constexpr std::size_t kLongestFile = 64U << 20;
 
-// "troupe.seed=1"
+// Applies an override such as "troupe.seed=1".
 void change(YamlNode& all, const std::string& text) {
   auto equals = text.find('=');
   if (equals == text.npos || equals == 0)

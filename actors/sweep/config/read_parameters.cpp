@@ -22,8 +22,8 @@ constexpr int kDeepest = 16;
 
 struct Named {
   Kind kind;
-  bool rounded = false;    // to q
-  bool by_values = false;  // bounds are values, not exponents
+  bool rounded = false;    // Values are rounded to multiples of q.
+  bool by_values = false;  // The bounds are values, not exponents.
 };
 
 const std::map<std::string, Named>& distributions() {
@@ -54,9 +54,9 @@ const std::map<std::string, Named>& distributions() {
 Value listed_value(const YamlNode& node, int version) {
   Value value = to_value(node);
   const auto* number = std::get_if<double>(&value);
-  bool is_integer = number != nullptr && node.text.find('.') == node.text.npos &&
-                    *number == std::floor(*number) && std::abs(*number) < 9e15;
-  return is_integer && version >= 2 ? Value(static_cast<std::int64_t>(*number)) : value;
+  bool is_integral = number != nullptr && node.text.find('.') == node.text.npos &&
+                     *number == std::floor(*number) && std::abs(*number) < 9e15;
+  return is_integral && version >= 2 ? Value(static_cast<std::int64_t>(*number)) : value;
 }
 
 std::vector<Value> values_of(const Section& from, const char* key, int version) {
@@ -70,16 +70,16 @@ std::vector<Value> values_of(const Section& from, const char* key, int version) 
   return out;
 }
 
-bool is_whole(const Section& from, const char* key) {
+bool is_integer(const Section& from, const char* key) {
   return std::holds_alternative<std::int64_t>(to_value(from.node(key)));
 }
 
-// Which one is meant where no name stands.
+// Infers the distribution of a parameter that does not name one.
 std::string guess(const Section& from) {
   if (from.all().find("value") != nullptr) return "constant";
   if (from.has("values")) return "categorical";
   if (from.has("min") && from.has("max"))
-    return is_whole(from, "min") && is_whole(from, "max") ? "int_uniform" : "uniform";
+    return is_integer(from, "min") && is_integer(from, "max") ? "int_uniform" : "uniform";
   if (from.has("mu") || from.has("sigma")) return "normal";
   from.fail("a parameter requires value, values, or min and max");
 }
@@ -163,11 +163,11 @@ Distribution read_one(const Section& from, const std::string& parameter, Plan& p
     if (from.has("probabilities")) {
       for (const Value& one : values_of(from, "probabilities", plan.version)) {
         const auto* number = std::get_if<double>(&one);
-        const auto* whole = std::get_if<std::int64_t>(&one);
-        if (number == nullptr && whole == nullptr)
+        const auto* integer = std::get_if<std::int64_t>(&one);
+        if (number == nullptr && integer == nullptr)
           from.fail(fmt::format("probabilities must be numbers, got {}", settings::to_json(one)),
                     from.node("probabilities"));
-        out.probabilities.push_back(number != nullptr ? *number : static_cast<double>(*whole));
+        out.probabilities.push_back(number != nullptr ? *number : static_cast<double>(*integer));
       }
     }
   } else if (kind == Kind::beta) {
@@ -179,7 +179,7 @@ Distribution read_one(const Section& from, const std::string& parameter, Plan& p
   } else {
     out.low = needed(from, "min", name);
     out.high = needed(from, "max", name);
-    if (kind == Kind::int_uniform && (!is_whole(from, "min") || !is_whole(from, "max")))
+    if (kind == Kind::int_uniform && (!is_integer(from, "min") || !is_integer(from, "max")))
       from.fail(fmt::format("min and max of int_uniform must be integers, got {} and {}", from.text("min"),
                             from.text("max")));
   }

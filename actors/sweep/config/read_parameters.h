@@ -1,4 +1,4 @@
-// The `parameters` of a sweep file. Those within others get names with dots. Throws as Section does.
+// Reads the `parameters` of a sweep file. Nested ones get dotted names. The functions throw as Section does.
 #pragma once
 
 #include "actors/support/settings/section.h"

@@ -19,7 +19,7 @@ namespace {
   throw_invalid(parameter + ": " + what);
 }
 
-// At the commas that stand in no brackets or quotes.
+// Splits at the commas outside of brackets and quotes.
 std::vector<std::string> split(const std::string& text) {
   std::vector<std::string> out(1);
   int depth = 0;
@@ -53,7 +53,7 @@ std::string listed(const std::string& text, const std::string& parameter) {
 
 double number(const std::string& text, const std::string& parameter) {
   Value read = value(text, parameter);
-  if (const auto* whole = std::get_if<std::int64_t>(&read)) return static_cast<double>(*whole);
+  if (const auto* integer = std::get_if<std::int64_t>(&read)) return static_cast<double>(*integer);
   if (const auto* real = std::get_if<double>(&read)) return *real;
   fail(parameter, fmt::format("expected a number, got \"{}\"", text));
 }
@@ -78,11 +78,11 @@ std::string range(const std::vector<std::string>& parts, const std::string& para
     fail(parameter,
          fmt::format("range() must produce 1 to 1000000 values, got range({}, {}, {})", from, to, step));
   std::string out;
-  bool is_whole = from == std::floor(from) && step == std::floor(step);
+  bool is_integer = from == std::floor(from) && step == std::floor(step);
   for (int i = 0; i < count; ++i) {
     double one = std::stod(fmt::format("{:.15g}", from + i * step));  // 0.3 rather than 0.30000000000000004
     out += (i == 0 ? "" : ", ") +
-           (is_whole ? std::to_string(static_cast<std::int64_t>(one)) : to_json(Value(one)));
+           (is_integer ? std::to_string(static_cast<std::int64_t>(one)) : to_json(Value(one)));
   }
   return "{\"values\": [" + out + "]}";
 }

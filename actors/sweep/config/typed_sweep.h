@@ -11,11 +11,11 @@ namespace troupe::sweep {
 struct TypedSweep {
   std::string program;
   std::vector<std::string> parameters;  // name=VALUES
-  std::string metric, goal, searcher;   // empty: not given
+  std::string metric, goal, searcher;   // They are empty if not set.
 };
 
-// The text of a sweep file that says the same. Values are: one; several, `0.1,0.01` or `[0.1,0.01]`;
-// range(0,10,2), the end not among them; uniform(a,b), loguniform(a,b), int(a,b); choice(a,b).
+// Returns the text of the equivalent sweep file. VALUES is a single value, a list (`0.1,0.01` or
+// `[0.1,0.01]`), range(0,10,2) with an exclusive end, uniform(a,b), loguniform(a,b), int(a,b) or choice(a,b).
 std::string sweep_file_of(const TypedSweep& typed);
 // Converts items such as "lr=0.001,layers=2" into the value of `troupe.initial_trials`.
 std::string initial_trials_of(const std::vector<std::string>& items);

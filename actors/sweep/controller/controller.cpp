@@ -26,7 +26,8 @@ double now() {
 
 }  // namespace
 
-SweepController::SweepController(const std::string& directory, bool goes_on) : directory_(directory) {
+SweepController::SweepController(const std::string& directory, bool keeps_running_trials)
+    : directory_(directory) {
   if (::access(journal_of(directory).c_str(), R_OK) != 0)
     throw_failure(Error(ErrorKind::not_found,
                         fmt::format("no sweep found in {}; a node must have access to the sweep directory, "
@@ -47,16 +48,16 @@ SweepController::SweepController(const std::string& directory, bool goes_on) : d
   troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
   results_ = std::make_unique<Results>(directory, *plan_);
   files_ = std::make_unique<TrialFiles>(directory, *plan_, *state_);
-  // What ran when the last one ended runs again.
+  // Trials that were running when the previous controller exited run again.
   for (const TrialState& trial : state_->trials()) {
     files_->review(trial);
-    if (trial.status == TrialStatus::running && !goes_on)
+    if (trial.status == TrialStatus::running && !keeps_running_trials)
       end(trial.number, trial.attempt, Ending::interrupted, "");
   }
   commit();
 }
 
-// Nothing takes effect before the journal has it.
+// A change takes effect only after the journal has recorded it.
 void SweepController::commit() {
   journal_->write();
   for (std::uint32_t number : std::exchange(unreviewed_, {})) {
@@ -121,7 +122,7 @@ void SweepController::take_reports(const Message& message) {
 }
 
 Assignment SweepController::assign(std::uint32_t worker) {
-  // It asked before, and its answer was lost.
+  // The worker has requested a trial before, and the response was lost.
   if (auto lost = active_.extract(worker))
     end(lost.mapped().trial, lost.mapped().attempt, Ending::interrupted,
         "its worker never received the assignment");
@@ -158,13 +159,13 @@ Assignment SweepController::assign(std::uint32_t worker) {
           state_->usual_source()};
 }
 
-Answer SweepController::hear(const Message& message) {
+Answer SweepController::handle_message(const Message& message) {
   Answer answer;
   take_reports(message);
   auto active = active_.find(message.worker);
   bool has_timed_out = active != active_.end() && active->second.has_timed_out;
   if (message.ended) {
-    bool was_cut = has_timed_out && active->second.was_told_to_end && message.ending == Ending::complete;
+    bool was_cut = has_timed_out && active->second.was_asked_to_stop && message.ending == Ending::complete;
     active_.erase(message.worker);
     end(message.trial, message.attempt, was_cut ? Ending::timed_out : message.ending,
         was_cut ? plan_->timeout_note() : message.note);
@@ -177,14 +178,14 @@ Answer SweepController::hear(const Message& message) {
       active->second.has_timed_out = false;
     }
     if (active != active_.end() && answer.directive.kind != Directive::Kind::proceed)
-      active->second.was_told_to_end = true;
+      active->second.was_asked_to_stop = true;
   }
   if (message.wants_next) answer.next = assign(message.worker);
   commit();
   return answer;
 }
 
-// A function that was told to end gets time to save its files. One that does not report cannot be told.
+// A function that was asked to stop gets time to save its files. One that never reports cannot be asked.
 std::vector<std::uint32_t> SweepController::end_overdue_functions() {
   std::vector<std::uint32_t> overdue;
   for (auto& [worker, active] : active_) {
@@ -193,7 +194,7 @@ std::vector<std::uint32_t> SweepController::end_overdue_functions() {
     bool proceeds = directive.kind == Directive::Kind::proceed;
     if (proceeds && plan_->trial_time.count() > 0 && elapsed > plan_->trial_time) active.has_timed_out = true;
     if (proceeds && !active.has_timed_out) continue;
-    auto allowed = active.was_told_to_end
+    auto allowed = active.was_asked_to_stop
                        ? plan_->finish_timeout
                        : std::chrono::seconds(directive.timeout_seconds) + plan_->grace_period;
     active.must_end_since = active.must_end_since.value_or(elapsed);
@@ -246,16 +247,16 @@ std::string SweepController::lend_program() {
 
 std::string SweepController::lend_trial(std::uint32_t worker) {
   auto active = active_.find(worker);
-  if (active == active_.end()) return {};  // an earlier conductor's: it is stopped with its first report
+  if (active == active_.end()) return {};  // An earlier controller's trial stops at its first report.
   active->second.is_lent = true;
   return DirectoryTransfer(directory_)
-      .send_trial(active->second.trial, folder_of(directory_, active->second.trial));
+      .send_trial(active->second.trial, trial_directory_of(directory_, active->second.trial));
 }
 
-void SweepController::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel) {
-  // Else a later attempt has begun without it.
+void SweepController::take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& archive_blob) {
+  // Otherwise, a later attempt has already started without these files.
   if (state_->trials().at(trial - 1).attempt == attempt || is_still_run(trial, attempt + 1))
-    DirectoryTransfer(directory_).receive_trial(trial, parcel, folder_of(directory_, trial));
+    DirectoryTransfer(directory_).receive_trial(trial, archive_blob, trial_directory_of(directory_, trial));
 }
 
 Outcome SweepController::outcome() const {

@@ -1,7 +1,7 @@
-// The actor that has a sweep's state and its journal: it hands out trials, judges their reports, and writes
-// the results. Made anew, it reads the journal and goes on.
+// The actor that owns a sweep's state and journal. It assigns trials, judges their reports, and writes the
+// results. After a restart, it replays the journal and resumes.
 //
-// Owner: the driver. Files: the sweep's folder (storage/directory.h).
+// Owner: the driver. Files: the sweep's directory (storage/directory.h).
 #pragma once
 
 #include <chrono>
@@ -26,33 +26,32 @@ namespace troupe::sweep {
 
 class SweepController {
  public:
-  // `goes_on`: trials that run are run by somebody else, who still does. Else they were interrupted, and run
-  // again.
-  explicit SweepController(const std::string& directory, bool goes_on = false);
+  // With `keeps_running_trials`, another process still runs the trials that the journal shows as running.
+  // Otherwise, they count as interrupted and run again.
+  explicit SweepController(const std::string& directory, bool keeps_running_trials = false);
   SweepController(const SweepController&) = delete;
   SweepController& operator=(const SweepController&) = delete;
 
-  Answer hear(const Message& message);
-  // The worker has ended and tells nothing more; why, if it died.
+  Answer handle_message(const Message& message);
+  // The worker has exited and sends no more messages. `why` is the reason if it died.
   void lost(std::uint32_t worker, const std::string& why, bool at_fault);
-  // For whoever shows it, a few times a second. Writes the results that are due.
+  // The driver calls it a few times per second. It also writes the results that are due.
   View view();
   // Updates the dashboard and the result files now. The driver of an interrupted sweep calls it last.
   void publish();
   Outcome outcome() const;
   void close(const std::string& why);
   // Assigns no more trials and interrupts the running ones, except those that are saving their files. The
-  // driver
-  // waits for those only briefly.
+  // driver waits for those only briefly.
   void interrupt() { is_interrupted_ = true; }
 
   // A trial that was paused may be promoted while its last worker still saves.
-  bool is_still_run(std::uint32_t trial, std::uint32_t attempt) const;  // in an earlier attempt
-  // For nodes that do not see the folders: parcels (storage/directory_transfer.h). The sweep is not over
-  // while one is lent.
+  bool is_still_run(std::uint32_t trial, std::uint32_t attempt) const;  // Checks for an earlier attempt.
+  // These transfer directories to and from nodes that cannot access them (storage/directory_transfer.h). The
+  // sweep does not finish while a trial's directory is on another node.
   std::string lend_program();
   std::string lend_trial(std::uint32_t worker);
-  void take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& parcel);
+  void take_back(std::uint32_t trial, std::uint32_t attempt, const std::string& archive_blob);
 
   const Plan& plan() const { return *plan_; }
   const SweepState& state() const { return *state_; }
@@ -64,10 +63,10 @@ class SweepController {
   struct Active {
     std::uint32_t trial, attempt;
     bool is_lent = false;
-    // A function has no process that its worker could terminate, so the conductor enforces its limits.
+    // A function has no process that its worker could terminate, so the controller enforces its limits.
     TrialClock clock = {};
     std::optional<TrialClock::Duration> must_end_since = {};
-    bool has_timed_out = false, was_told_to_end = false;
+    bool has_timed_out = false, was_asked_to_stop = false;
   };
   void commit();
   void announce(const std::string& notice);
@@ -76,12 +75,12 @@ class SweepController {
   std::vector<std::uint32_t> end_overdue_functions();
 
   std::string directory_;
-  std::string program_;  // its parcel, once somebody has needed it
+  std::string program_;  // The archive of the program's directory, created on first use.
   std::unique_ptr<Plan> plan_;
   std::unique_ptr<SweepState> state_;
   std::unique_ptr<RecordFile> journal_;
   std::unique_ptr<Results> results_;
-  std::map<std::uint32_t, Active> active_;  // by worker
+  std::map<std::uint32_t, Active> active_;  // By worker.
   Curves curves_;
   std::unique_ptr<StatusPublisher> status_publisher_;
   std::unique_ptr<TrialFiles> files_;
@@ -99,7 +98,7 @@ template <>
 inline constexpr auto troupe::actor<troupe::sweep::SweepController> =
     troupe::describe<troupe::sweep::SweepController>("troupe::sweep::Conductor")
         .constructor<std::string>()
-        .methods<&troupe::sweep::SweepController::hear, &troupe::sweep::SweepController::lost,
+        .methods<&troupe::sweep::SweepController::handle_message, &troupe::sweep::SweepController::lost,
                  &troupe::sweep::SweepController::view, &troupe::sweep::SweepController::close,
                  &troupe::sweep::SweepController::is_still_run, &troupe::sweep::SweepController::lend_program,
                  &troupe::sweep::SweepController::lend_trial, &troupe::sweep::SweepController::take_back,

@@ -1,4 +1,4 @@
-// The messages between the conductor of a sweep and the workers that run its trials.
+// The messages between the controller of a sweep and the workers that run its trials.
 #pragma once
 
 #include <cstdint>
@@ -11,8 +11,8 @@
 namespace troupe::sweep {
 
 struct Assignment {
-  std::uint32_t trial = 0, attempt = 0;  // trial 0: nothing to do now
-  std::int64_t until = 0;                // the step at which it may end; 0: it runs to its end
+  std::uint32_t trial = 0, attempt = 0;  // Trial 0 means that there is nothing to run now.
+  std::int64_t until = 0;                // The step at which it may stop, or 0 to run to completion.
   Point at;
   Progress progress;
   Source usual_source = Source::none;

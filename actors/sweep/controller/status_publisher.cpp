@@ -28,7 +28,7 @@ void StatusPublisher::take(const Record& record) {
   if (const double* value = find_named(record.metrics, plan_.metric.name))
     curves_.try_emplace(record.trial, kPoints)
         .first->second.add(record.step, *value, plan_.metric.loss(*value));
-  // Many go at once: after each removal the page fetches all.
+  // Trials are removed in bulk, because the page fetches all of them after each removal.
   if (record.trial < first_ + kShown + kShown / 5) return;
   for (; first_ + kShown <= record.trial; ++first_) {
     curves_.erase(first_);

@@ -84,11 +84,11 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
 }
 
 JournalReader::JournalReader(const std::string& directory) : journal_(journal_of(directory), kJournalKind) {
-  look();
+  read_new_records();
   if (!state_) throw_invalid("{} contains no sweep configuration; the sweep never started", directory);
 }
 
-void JournalReader::look() {
+void JournalReader::read_new_records() {
   journal_.poll([this](std::string_view text) { take(decode_record(text)); });
 }
 

@@ -11,7 +11,7 @@ namespace troupe::sweep {
 
 struct WarmStart {
   std::vector<Record> priors;
-  std::string summary;  // Tells the user how many results were used and skipped.
+  std::string summary;  // Reports how many results were used and skipped.
 };
 
 // Throws what JournalReader throws, and InvalidArgument if the metrics differ or no result fits the new

@@ -30,7 +30,7 @@ bool is_one_of(std::string_view word, std::initializer_list<std::string_view> wo
   return std::find(words.begin(), words.end(), word) != words.end();
 }
 
-std::string_view after_blanks(std::string_view text) {
+std::string_view skip_spaces(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(" \t"), text.size()));
 }
 
@@ -79,7 +79,7 @@ struct Field {
   std::string_view name;
   char separator = ' ';
   bool is_quoted = false;
-  bool is_about_training = false;  // The line said "train" before, and neither "val" nor "test" since.
+  bool is_about_training = false;  // "train" precedes it, with no "val" or "test" in between.
   std::string_view words_before;
   std::string_view value;  // The rest of the line.
 };
@@ -148,7 +148,7 @@ void read_unusual_name(const Plan& plan, std::string_view line, Readings& to) {
   std::size_t at = line.rfind(name);
   if (at == line.npos || (at > 0 && is_word(line[at - 1]))) return;
   std::string_view rest = line.substr(at + name.size());
-  rest = after_blanks(rest.substr(!rest.empty() && is_quote(rest[0]) ? 1 : 0));
+  rest = skip_spaces(rest.substr(!rest.empty() && is_quote(rest[0]) ? 1 : 0));
   std::optional<double> value =
       rest.starts_with('=') || rest.starts_with(':') ? read_number(rest.substr(1)) : std::nullopt;
   if (value) add_metric(plan, to, Source::printed, *value);
@@ -212,7 +212,7 @@ void set_metric(Metrics& metrics, const std::string& name, double value) {
 
 std::optional<double> read_number(std::string_view text, bool is_counter) {
   constexpr std::size_t kMaxLength = 400;
-  text = after_blanks(text);
+  text = skip_spaces(text);
   for (std::string_view wrapper : {"tensor(", "np.float64(", "np.float32(", "np.float16(", "np.int64(",
                                    "array(", "Array(", "tf.Tensor(", "'", "\"", "+"})
     if (text.starts_with(wrapper)) text.remove_prefix(wrapper.size());
@@ -283,10 +283,10 @@ Readings read_text(const Plan& plan, std::string_view line) {
     field.words_before = words;
     field.is_quoted = at < line.size() && is_quote(line[at]);
     std::string_view rest = line.substr(field.is_quoted ? at + 1 : at);
-    field.value = after_blanks(rest);
+    field.value = skip_spaces(rest);
     if (field.value.starts_with('=') || field.value.starts_with(':')) {
       field.separator = field.value[0];
-      field.value = after_blanks(field.value.substr(1));
+      field.value = skip_spaces(field.value.substr(1));
     } else if (field.value.size() == rest.size()) {
       continue;
     }

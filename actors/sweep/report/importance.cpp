@@ -15,7 +15,7 @@ std::vector<double> importance(const Plan& plan, const SweepState& state) {
     return plan.metric.loss(a->value) < plan.metric.loss(b->value);
   });
   auto n = static_cast<double>(trials.size());
-  double middle = (n - 1) / 2, all = (n * n - 1) / 12;  // of the ranks 0 … n-1: mean and variance
+  double middle = (n - 1) / 2, all = (n * n - 1) / 12;  // The mean and variance of the ranks 0 … n-1.
   std::vector<double> out;
   auto dimensions = plan.space.dimensions();
   for (std::size_t d = 0; d < dimensions.size(); ++d) {
@@ -34,7 +34,7 @@ std::vector<double> importance(const Plan& plan, const SweepState& state) {
       between += sums[part] * sums[part] / counts[part];
       used += 1;
     }
-    // What as many parts would explain by chance is taken off.
+    // Subtracts the variance that this number of groups would explain by chance.
     double share = between / (n * all), chance = (used - 1) / (n - 1);
     out.push_back(chance < 1 ? std::clamp((share - chance) / (1 - chance), 0.0, 1.0) : 0);
   }

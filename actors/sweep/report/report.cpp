@@ -175,7 +175,7 @@ std::string report_page(const std::string& directory) {
   data["best"] = state.best() != nullptr ? Json(state.best()->number) : Json();
   data["parameters"] = parameters_of(plan, state);
   data["trials"] = trials_of(directory, plan, state, data["parameters"]);
-  // Users' text stays text: no tag can end the element that holds it.
+  // Escapes the user's text, so that no tag can close the enclosing element.
   std::string text;
   for (char letter : data.dump(-1, ' ', true, Json::error_handler_t::replace)) {
     if (letter == '<') {

@@ -1,7 +1,7 @@
-// A page with pictures of a sweep, in one file that needs no network: the best value over time, learning
-// curves, parallel coordinates, and which parameters matter.
+// A self-contained HTML report of a sweep, with charts of the best value over time, the learning curves,
+// parallel coordinates and the importance of each parameter.
 //
-// Thread: one at a time. Errors: as of JournalReader.
+// Thread: one at a time. Errors: those of JournalReader.
 #pragma once
 
 #include <string>
@@ -13,10 +13,10 @@ namespace troupe::sweep {
 
 std::string report_page(const std::string& directory);
 
-// For each parameter that varies, the part of the trials' differences that goes with it alone: 0 to 1. By
-// ranks, so that a few very bad trials do not decide. Empty: too few trials.
+// Returns the share of the variance, from 0 to 1, that each varying parameter explains alone. It uses ranks,
+// so that a few very bad trials do not dominate. The result is empty if there are too few trials.
 std::vector<double> importance(const Plan& plan, const SweepState& state);
 
-extern const char* const kReportPage;  // with %DATA% where the numbers go
+extern const char* const kReportPage;  // The data replaces its placeholder %DATA%.
 
 }  // namespace troupe::sweep

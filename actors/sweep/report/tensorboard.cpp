@@ -16,13 +16,13 @@ std::string write_tensorboard(const std::string& directory) {
   namespace fs = std::filesystem;
   std::string out = directory + "/tensorboard";
   fs::remove_all(out);
-  // By trial, as much as fits into memory; files are not kept open.
+  // Events are buffered by trial up to this size, so that no files stay open.
   constexpr std::size_t kMax = 64 << 20;
   std::map<std::uint32_t, std::string> waiting;
   std::size_t size = 0;
   auto flush = [&] {
     for (auto& [trial, text] : waiting) {
-      fs::path run = fs::path(out) / fs::path(folder_of("", trial)).filename();
+      fs::path run = fs::path(out) / fs::path(trial_directory_of("", trial)).filename();
       fs::create_directories(run);
       std::string path = (run / "events.out.tfevents.0000000000.troupe").string();
       bool is_new = !fs::exists(path);

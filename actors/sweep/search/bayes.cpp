@@ -13,12 +13,12 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::size_t kMaxBest = 100,
-                      kMaxNew = 100;  // trials that a suggestion looks at: its cost is bounded
+                      kMaxNew = 100;  // These limit the trials used, and so a suggestion's cost.
 constexpr std::size_t kMaxRunning = 100;
-constexpr int kFirst = 400, kNear = 60, kRounds = 8, kStarts = 5;  // candidates
+constexpr int kFirst = 400, kNear = 60, kRounds = 8, kStarts = 5;  // For the candidate search.
 
-// The logarithm of the improvement to expect, in deviations, where the mean is `z` deviations better than the
-// best. Far below it is the first term of a series: the sum would be rounded to zero.
+// Returns the logarithm of the expected improvement, in standard deviations, for a mean that is `z` of them
+// better than the best. For very low `z`, it uses a series' first term, because the sum would round to zero.
 double log_gain(double z) {
   double density = -0.5 * z * z - 0.5 * std::log(2 * std::numbers::pi);
   if (z < -6) return density - 2 * std::log(-z);
@@ -40,7 +40,7 @@ class BayesSearcher final : public Searcher {
     if (shape_.lengths.empty()) shape_ = GaussianProcess::likeliest(dimensions_, fit_points_, fit_values_);
     GaussianProcess process(dimensions_, points, values, shape_);
     double best = *std::min_element(values.begin(), values.end());
-    // Those that run count as if they had reached what is expected: others look elsewhere.
+    // Running trials count with their predicted losses, so that new trials explore other regions.
     GaussianProcess::Points running;
     for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it) {
       running.push_back(&trials_.at(*it).at);
@@ -64,7 +64,7 @@ class BayesSearcher final : public Searcher {
     by_loss_.emplace(found->second.loss, number);
     if (by_loss_.size() < startup_ || by_loss_.size() < fit_at_ || !std::isfinite(by_loss_.begin()->first))
       return;
-    // A new shape for each tenth more trials, from all that is known now: not when suggest() is called.
+    // The kernel is refitted for every 10% more trials, from the data known now rather than in suggest().
     fit_at_ = by_loss_.size() + std::max<std::size_t>(by_loss_.size() / 10, 1);
     std::tie(fit_points_, fit_values_) = known();
     shape_ = {};
@@ -73,10 +73,10 @@ class BayesSearcher final : public Searcher {
  private:
   struct Trial {
     Point at;
-    double loss;  // NaN: it runs
+    double loss;  // NaN while the trial is running.
   };
 
-  // The best and the newest.
+  // Returns the best and the newest trials.
   std::pair<GaussianProcess::Points, std::vector<double>> known() const {
     std::set<std::uint32_t> chosen;
     for (auto it = by_loss_.begin(); it != by_loss_.end() && chosen.size() < kMaxBest; ++it)
@@ -92,14 +92,14 @@ class BayesSearcher final : public Searcher {
       points.push_back(&trial.at);
       losses.push_back(trial.loss);
     }
-    normalise(losses);
+    normalize(losses);
     return {std::move(points), std::move(losses)};
   }
 
-  // To mean 0 and variance 1, after a logarithm that makes little of outliers. It begins at half of the
-  // distance from the best to the median: nearer, each new best would be a spike, and the search would turn
-  // away from it.
-  static void normalise(std::vector<double>& losses) {
+  // Scales to mean 0 and variance 1, after a logarithm that dampens outliers. Its offset is half the distance
+  // from the best loss to the median. With a smaller one, each new best would be a spike that the search
+  // avoids.
+  static void normalize(std::vector<double>& losses) {
     std::vector<double> sorted = losses;
     std::sort(sorted.begin(), sorted.end());
     double best = sorted.front(), middle = sorted[sorted.size() / 2];
@@ -122,7 +122,7 @@ class BayesSearcher final : public Searcher {
     }
   }
 
-  // Candidates everywhere, then ever nearer to the best few of them.
+  // Samples candidates from the entire cube, and then ever closer to the best few.
   Point search(const GaussianProcess& process, double best, const GaussianProcess::Points& known,
                Random& random) const {
     std::vector<std::pair<double, Point>> found;
@@ -168,11 +168,11 @@ class BayesSearcher final : public Searcher {
   std::unique_ptr<Searcher> first_;
   std::map<std::uint32_t, Trial> trials_;
   std::set<std::uint32_t> running_;
-  std::set<std::pair<double, std::uint32_t>> by_loss_;  // those that ended
+  std::set<std::pair<double, std::uint32_t>> by_loss_;  // The finished trials.
   std::size_t fit_at_ = 0;
   GaussianProcess::Points fit_points_;
   std::vector<double> fit_values_;
-  GaussianProcess::Shape shape_;  // for them; empty: not sought yet
+  GaussianProcess::Shape shape_;  // It is empty until it has been fitted.
 };
 
 }  // namespace

@@ -1,7 +1,7 @@
-// CMA-ES (Hansen: The CMA evolution strategy: a tutorial, 2016; its equations are named below), in the unit
-// cube. A generation is over when as many trials have ended as it has members, whichever they are, so that
-// parallel trials are neither waited for nor wasted: those that an older distribution suggested count as
-// injected ones (Hansen: Injecting external solutions into CMA-ES, 2011).
+// CMA-ES in the unit cube (Hansen: The CMA evolution strategy: a tutorial, 2016, whose equation numbers
+// appear below). A generation is complete when as many trials have finished as it has members, so parallel
+// trials are neither waited for nor wasted. Trials that an older distribution suggested count as injected
+// solutions (Hansen: Injecting external solutions into CMA-ES, 2011).
 #include <Eigen/Dense>
 #include <algorithm>
 #include <cmath>
@@ -18,9 +18,9 @@ using Eigen::Index;
 using Matrix = Eigen::MatrixXd;
 using Vector = Eigen::VectorXd;
 
-constexpr double kFirstStep = 1.0 / 6;  // of the cube's side
-constexpr double kSmallest = 1e-9;      // no steps below this: it begins again elsewhere
-constexpr int kMaxTries = 100;          // for a point inside the cube
+constexpr double kFirstStep = 1.0 / 6;  // A fraction of the cube's side.
+constexpr double kSmallest = 1e-9;      // Below this step size, the search restarts elsewhere.
+constexpr int kMaxTries = 100;          // The attempts to draw a point inside the cube.
 
 // The constants that depend on the size of a generation.
 struct Rates {
@@ -78,7 +78,7 @@ class CmaEsSearcher final : public Searcher {
 
   void ended(std::uint32_t number, double loss) override {
     auto found = running_.find(number);
-    if (found == running_.end()) return;  // one that went on: its first end has counted
+    if (found == running_.end()) return;  // A resumed trial counts only with its first result.
     ended_.push_back({std::isnan(loss) ? std::numeric_limits<double>::infinity() : loss, number,
                       Eigen::Map<const Vector>(found->second.data(), n_)});
     running_.erase(found);
@@ -105,7 +105,7 @@ class CmaEsSearcher final : public Searcher {
     Eigen::SelfAdjointEigenSolver<Matrix> solver(shape_);
     axes_ = solver.eigenvectors();
     lengths_ = solver.eigenvalues().cwiseMax(1e-20).cwiseSqrt();
-    // So that the neighbours of a value among few stay in reach.
+    // Keeps the neighboring values of a discrete parameter within reach.
     reach_ = Vector::Ones(n_);
     for (Index i = 0; i < n_; ++i) {
       if (dimensions_[i].choices == 0) continue;
@@ -155,8 +155,8 @@ class CmaEsSearcher final : public Searcher {
     }
   }
 
-  // With twice the members (Auger, Hansen: A restart CMA evolution strategy with increasing population size,
-  // 2005).
+  // Restarts with twice the population (Auger, Hansen: A restart CMA evolution strategy with increasing
+  // population size, 2005).
   void restart(std::uint32_t number) {
     members_ = std::min<Index>(members_ * 2, 1024);
     rates_ = Rates(n_, members_);
@@ -169,15 +169,15 @@ class CmaEsSearcher final : public Searcher {
   std::vector<Dimension> dimensions_;
   Index n_;
   std::uint64_t seed_;
-  Index members_;  // of a generation
+  Index members_;  // The size of a generation.
   Rates rates_;
   std::unordered_map<std::uint32_t, Point> running_;
-  std::vector<Ended> ended_;  // of this generation
+  std::vector<Ended> ended_;  // The finished trials of this generation.
 
   Vector mean_, path_, step_path_;
   double step_ = 0;
-  Matrix shape_, axes_;     // the covariance without the step; its directions
-  Vector lengths_, reach_;  // along them; what is added for values among few
+  Matrix shape_, axes_;     // The covariance without the step size, and its eigenvectors.
+  Vector lengths_, reach_;  // The lengths of these axes, and the scale factors for discrete parameters.
   int generation_ = 0;
 };
 

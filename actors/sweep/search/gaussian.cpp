@@ -12,10 +12,10 @@ using Eigen::Index;
 using Matrix = Eigen::MatrixXd;
 using Vector = Eigen::VectorXd;
 
-constexpr int kSteps = 40;         // of the search for a shape
-constexpr double kMinNoise = -14;  // about 1e-6
+constexpr int kSteps = 40;         // The iterations that fit the kernel.
+constexpr double kMinNoise = -14;  // The logarithm of about 1e-6.
 
-// Squares of the distances along one parameter. Names are alike or not.
+// Returns the squared distances along one parameter. For a categorical parameter, they are 0 or 1.
 Matrix squares(const Dimension& dimension, std::size_t j, const GaussianProcess::Points& a,
                const GaussianProcess::Points& b) {
   bool is_name = dimension.choices > 0 && !dimension.ordered;
@@ -30,7 +30,7 @@ Matrix squares(const Dimension& dimension, std::size_t j, const GaussianProcess:
   return all;
 }
 
-// Of squares of distances, in lengths.
+// Takes squared distances in units of the length scales.
 Matrix kernel(const Matrix& apart) {
   Eigen::ArrayXXd r = (5 * apart.array()).sqrt();
   return (1 + r + r.square() / 3) * (-r).exp();
@@ -47,8 +47,8 @@ Matrix kernel(const std::vector<Dimension>& dimensions, const std::vector<double
 
 }  // namespace
 
-// Climbs by the signs of the slope alone (Riedmiller, Braun: RPROP, 1993): no step is too long for a steep
-// place. A weak belief in middling lengths decides where a few values say nothing.
+// Ascends by the signs of the gradient alone (Riedmiller, Braun: RPROP, 1993), so that a steep slope causes
+// no excessive step. A weak prior for moderate length scales decides when the data is sparse.
 GaussianProcess::Shape GaussianProcess::likeliest(const std::vector<Dimension>& dimensions, const Points& at,
                                                   const std::vector<double>& values) {
   auto n = static_cast<Index>(at.size()), d = static_cast<Index>(dimensions.size());
@@ -76,7 +76,7 @@ GaussianProcess::Shape GaussianProcess::likeliest(const std::vector<Dimension>& 
     Vector slope(d + 1);
     Matrix pull = 0.5 * (weights * weights.transpose() / signal - inverse);
     Eigen::ArrayXXd r = (5 * sum.array()).sqrt();
-    pull.array() *= 5.0 / 3 * (1 + r) * (-r).exp();  // the kernel's slope, but for the distance
+    pull.array() *= 5.0 / 3 * (1 + r) * (-r).exp();  // The kernel's derivative, without the distance factor.
     for (Index j = 0; j < d; ++j) {
       slope(j) = std::exp(-2 * shape(j)) * pull.cwiseProduct(apart[j]).sum() - (shape(j) - middle);
       likelihood -= 0.5 * (shape(j) - middle) * (shape(j) - middle);

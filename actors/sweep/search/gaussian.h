@@ -1,5 +1,5 @@
-// A Gaussian process over the unit cube: what losses to expect where none were seen (Rasmussen, Williams:
-// Gaussian processes for machine learning, 2006). Matérn's kernel 5/2, with a length for each parameter.
+// A Gaussian process that predicts losses over the unit cube (Rasmussen, Williams: Gaussian processes for
+// machine learning, 2006). It uses the Matérn 5/2 kernel, with a length scale for each parameter.
 // Owner: the Bayesian searcher. Thread: any, one at a time.
 #pragma once
 
@@ -12,14 +12,14 @@ namespace troupe::sweep {
 
 class GaussianProcess {
  public:
-  // What the data say about the kernel.
+  // The hyperparameters of the kernel.
   struct Shape {
-    std::vector<double> lengths;  // their logarithms
-    double noise = 0;             // the logarithm of its variance, as a part of the signal's
+    std::vector<double> lengths;  // The logarithms of the length scales.
+    double noise = 0;             // The logarithm of the noise variance, relative to that of the signal.
   };
   using Points = std::vector<const Point*>;
 
-  // The likeliest shape for these values, which have mean 0 and variance 1 or so.
+  // Returns the most likely shape for these values, which should have about mean 0 and variance 1.
   static Shape likeliest(const std::vector<Dimension>& dimensions, const Points& at,
                          const std::vector<double>& values);
 

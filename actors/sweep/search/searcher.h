@@ -1,9 +1,9 @@
-// What looks for good parameters. A searcher works in the unit cube: one coordinate for each parameter, which
-// the space (space.h) turns into values, so that uniform in the cube is what the user's distributions say.
+// The interface of search algorithms. A searcher works in the unit cube, with one coordinate per parameter.
+// The space (space.h) maps coordinates to values, so that uniform points follow the user's distributions.
 //
-// Pure: no I/O, no clock, no state but what it was told. suggest() is a function of the seed, the trial's
-// number and all that was told before, so a sweep that is read back from its journal goes on as if nothing
-// had happened. Owner: the sweep. Thread: one at a time.
+// Pure: it has no I/O and no clock. suggest() depends only on the seed, the trial's number and the earlier
+// calls, so a sweep that is restored from its journal continues as if it had not stopped. Owner: the sweep.
+// Thread: one at a time.
 #pragma once
 
 #include <cstdint>
@@ -13,30 +13,30 @@
 
 namespace troupe::sweep {
 
-using Point = std::vector<double>;  // each in [0, 1)
+using Point = std::vector<double>;  // Each coordinate is in [0, 1).
 
 // One parameter, as searchers see it.
 struct Dimension {
-  // How many values there are, each with an equal part of [0, 1) and at its middle when told; 0: a continuum.
+  // The number of values, or 0 if continuous. Each is at the center of an equal interval of [0, 1).
   std::uint32_t choices = 0;
-  bool ordered = true;  // neighbours are alike; false: names
+  bool ordered = true;  // Adjacent values are similar. It is false for categorical parameters.
 };
 
 class Searcher {
  public:
   virtual ~Searcher() = default;
-  // Where trial `number` should look; none: there is nothing left.
+  // Returns the point for trial `number`, or nothing if the space is exhausted.
   virtual std::optional<Point> suggest(std::uint32_t number) = 0;
-  // What was made of it: the point may have been moved to the middle of a value. Also for trials that others
-  // chose.
+  // Reports the point that a trial uses, which may have moved to the center of a value's interval. It is also
+  // called for trials that this searcher did not suggest.
   virtual void began(std::uint32_t number, const Point& at) { (void)number, (void)at; }
-  // The best loss that it reached, lower is better; NaN: it failed. A trial that goes on later may end again.
+  // Reports a trial's lowest loss, or NaN if it failed. It may be called again for a trial that has resumed.
   virtual void ended(std::uint32_t number, double loss) { (void)number, (void)loss; }
 };
 
 std::unique_ptr<Searcher> random_searcher(std::size_t dimensions, std::uint64_t seed);
-// Points that fill the cube evenly (Sobol, in the order of Joe and Kuo's direction numbers). `scrambled`:
-// moved by the seed.
+// Points that fill the cube evenly (the Sobol sequence, with Joe and Kuo's direction numbers). With
+// `scrambled`, the seed shifts them.
 std::unique_ptr<Searcher> sobol_searcher(std::size_t dimensions, std::uint64_t seed, bool scrambled = true);
 // Tree-structured Parzen estimator.
 std::unique_ptr<Searcher> tpe_searcher(std::vector<Dimension> dimensions, std::uint64_t seed);

@@ -24,12 +24,12 @@ class SobolSearcher final : public Searcher {
   }
 
   std::optional<Point> suggest(std::uint32_t number) override {
-    if (number > 0) engine_.seed(number - 1);  // Boost leaves out the first point, zero
+    if (number > 0) engine_.seed(number - 1);  // Boost skips the first point, which is zero.
     Point at;
     at.reserve(shift_.size());
     for (std::uint32_t shift : shift_) {
       std::uint32_t one = number > 0 ? engine_() : 0;
-      at.push_back((one ^ shift) * 0x1p-32);  // all by the same bits: as even as before
+      at.push_back((one ^ shift) * 0x1p-32);  // XOR with a constant keeps the points evenly spread.
     }
     return at;
   }

@@ -1,6 +1,6 @@
 // Tree-structured Parzen estimator (Bergstra et al.: Algorithms for hyper-parameter optimization, 2011), with
-// kernels over all parameters at once (Falkner et al.: BOHB, 2018): looks where good trials are dense and
-// others are not.
+// multivariate kernels (Falkner et al.: BOHB, 2018). It samples where good trials are dense and the others
+// are sparse.
 #include <Eigen/Core>
 #include <algorithm>
 #include <cmath>
@@ -15,14 +15,14 @@
 namespace troupe::sweep {
 namespace {
 
-constexpr std::size_t kStartup = 10;     // trials at random before there is a density
-constexpr std::size_t kMaxGood = 25;     // of the best 15 %
-constexpr std::size_t kMaxOthers = 400;  // of more a sample, so that a suggestion costs the same at any time
+constexpr std::size_t kStartup = 10;     // The random trials before a density is estimated.
+constexpr std::size_t kMaxGood = 25;     // The good trials are the best 15%, up to this number.
+constexpr std::size_t kMaxOthers = 400;  // More are subsampled, so the cost of a suggestion is constant.
 constexpr int kCandidates = 24;
-constexpr double kWidest = 0.3;  // kernel
-constexpr double kOther = 0.2;   // how likely a name is drawn anew
+constexpr double kWidest = 0.3;  // The maximum width of a kernel.
+constexpr double kOther = 0.2;   // The probability of resampling a categorical value.
 
-// A kernel of equal weight for each point, and an even one for where none is.
+// A mixture of one equally weighted kernel per point, and a uniform kernel for regions without points.
 class Density {
  public:
   Density(const std::vector<Dimension>& dimensions, std::vector<const double*> points, double narrowest,
@@ -82,7 +82,7 @@ class Density {
   bool is_name(std::size_t j) const { return dimensions_[j].choices > 0 && !dimensions_[j].ordered; }
   double scale_of(std::size_t j) const { return is_name(j) ? 1 : 1 / (widths_[j] * std::numbers::sqrt2); }
 
-  // How much of a kernel is in the cube.
+  // Returns the share of a kernel's mass that is inside the cube.
   static double inside(double x, double scale) {
     if (std::min(x, 1 - x) * scale > 4) return 1;
     return 0.5 * (std::erf((1 - x) * scale) + std::erf(x * scale));
@@ -100,8 +100,8 @@ class Density {
   const std::vector<Dimension>& dimensions_;
   std::vector<const double*> points_;
   std::vector<double> widths_;
-  Eigen::ArrayXXf scaled_;  // the points, so that a kernel is exp(-distance^2)
-  Eigen::ArrayXf factors_;  // logarithms of the kernels' heights
+  Eigen::ArrayXXf scaled_;  // The points, scaled so that a kernel is exp(-distance^2).
+  Eigen::ArrayXf factors_;  // The logarithms of the kernels' heights.
 };
 
 class TpeSearcher final : public Searcher {
@@ -114,7 +114,7 @@ class TpeSearcher final : public Searcher {
     Random random(seed_, number);
     std::vector<const double*> good, others;
     split(good, others);
-    // Narrower as trials become dense, or the search would end at a distance from the best place.
+    // Kernels narrow as trials become dense. Otherwise, the search would stall short of the optimum.
     double narrowest = 0.23 / std::cbrt(static_cast<double>(by_loss_.size()));
     Density likely(dimensions_, std::move(good), narrowest, true);
     Density unlikely(dimensions_, std::move(others), narrowest, false);
@@ -129,14 +129,14 @@ class TpeSearcher final : public Searcher {
   }
 
   void began(std::uint32_t number, const Point& at) override {
-    if (!places_.try_emplace(number, losses_.size()).second) return;
+    if (!indexes_.try_emplace(number, losses_.size()).second) return;
     points_.insert(points_.end(), at.begin(), at.end());
     losses_.push_back(std::nan(""));
   }
 
   void ended(std::uint32_t number, double loss) override {
-    auto found = places_.find(number);
-    if (found == places_.end()) return;
+    auto found = indexes_.find(number);
+    if (found == indexes_.end()) return;
     double& known = losses_[found->second];
     if (!std::isnan(known)) by_loss_.erase({known, found->second});
     known = std::isnan(loss) ? std::numeric_limits<double>::infinity() : loss;
@@ -144,7 +144,7 @@ class TpeSearcher final : public Searcher {
   }
 
  private:
-  // Trials that run count as bad: the next ones look elsewhere.
+  // Running trials count as bad, so that the next ones explore other regions.
   void split(std::vector<const double*>& good, std::vector<const double*>& others) const {
     std::size_t count = std::min((by_loss_.size() * 15 + 99) / 100, kMaxGood), width = dimensions_.size();
     auto end = by_loss_.begin();
@@ -158,11 +158,11 @@ class TpeSearcher final : public Searcher {
   std::vector<Dimension> dimensions_;
   std::uint64_t seed_;
   std::unique_ptr<Searcher> first_;
-  // By place, in the order in which trials began.
-  std::unordered_map<std::uint32_t, std::size_t> places_;
+  // Maps each trial to its index in the vectors below, which are in starting order.
+  std::unordered_map<std::uint32_t, std::size_t> indexes_;
   std::vector<double> points_;
-  std::vector<double> losses_;                        // NaN: it runs
-  std::set<std::pair<double, std::size_t>> by_loss_;  // those that ended
+  std::vector<double> losses_;                        // NaN while the trial is running.
+  std::set<std::pair<double, std::size_t>> by_loss_;  // The finished trials.
 };
 
 }  // namespace

@@ -13,9 +13,9 @@ namespace {
 
 using Kind = Distribution::Kind;
 
-constexpr double kMaxChoices = 1 << 20;  // beyond, integers are a continuum to searchers
+constexpr double kMaxChoices = 1 << 20;  // Searchers treat larger integer ranges as continuous.
 
-// So far into its end a distribution without bounds is followed.
+// An unbounded distribution is truncated at this tail probability.
 constexpr double kEdge = 0x1p-40;
 
 double normal_at(double at) {
@@ -65,7 +65,7 @@ double raw(const Distribution& of, double at) {
   }
 }
 
-// Of n equal parts, the one with `at`.
+// Divides [0, 1) into n equal intervals, and returns the index of the one that contains `at`.
 std::size_t part(double at, double n) {
   return static_cast<std::size_t>(std::clamp(std::floor(at * n), 0.0, n - 1));
 }
@@ -77,10 +77,10 @@ double count(const Distribution& of) {
 bool are_in_order(const std::vector<Value>& values) {
   double last = -HUGE_VAL;
   for (const Value& value : values) {
-    const auto* whole = std::get_if<std::int64_t>(&value);
+    const auto* integer = std::get_if<std::int64_t>(&value);
     const auto* number = std::get_if<double>(&value);
-    if (whole == nullptr && number == nullptr) return false;
-    double now = whole != nullptr ? static_cast<double>(*whole) : *number;
+    if (integer == nullptr && number == nullptr) return false;
+    double now = integer != nullptr ? static_cast<double>(*integer) : *number;
     if (!(now > last)) return false;
     last = now;
   }
@@ -89,7 +89,7 @@ bool are_in_order(const std::vector<Value>& values) {
 
 double multiple(double value, double q) { return std::round(value / q) * q; }
 
-// 0.30000000000000004 is 3 times 0.1: people wrote the digits of q, so that many are meant.
+// Rounds to the digits of q, so that 3 times 0.1 is 0.3 rather than 0.30000000000000004.
 double cleaned(double value, double q) {
   double digits = std::pow(10.0, std::clamp(std::ceil(-std::log10(q)) + 6, 0.0, 15.0));
   double nearest = std::round(value * digits) / digits;
@@ -185,7 +185,7 @@ double Distribution::settle(double at, bool weighted) const {
   if (weighted && !probabilities.empty()) {
     double sum = 0;
     while (index + 1 < values.size() && (sum += probabilities[index]) <= at) ++index;
-    while (index > 0 && probabilities[index] == 0) --index;  // sums that end a little below 1
+    while (index > 0 && probabilities[index] == 0) --index;  // The sum may be slightly below 1.
   } else {
     index = part(at, count(*this));
   }

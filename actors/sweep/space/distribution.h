@@ -1,5 +1,5 @@
-// How the values of one parameter are distributed: a map from [0, 1) to them, so that a number drawn evenly
-// gives a value drawn as asked. The kinds are those of Weights & Biases' sweep files.
+// The distribution of one parameter, as a map from [0, 1) to its values. A uniform coordinate yields a value
+// with this distribution. The kinds are those of Weights & Biases' sweep files.
 //
 // Pure; any thread.
 #pragma once
@@ -17,29 +17,29 @@ struct Distribution {
   enum class Kind : std::uint8_t {
     constant,
     categorical,
-    int_uniform,      // low to high, both among them
-    uniform,          // low to high
-    log_uniform,      // its logarithm is uniform from low to high: exponents of e
-    inv_log_uniform,  // as is that of 1/x
-    normal,           // low: mean, high: standard deviation
-    log_normal,       // of the logarithm
-    beta,             // low, high: its two parameters
+    int_uniform,      // From low to high, inclusive.
+    uniform,          // From low to high.
+    log_uniform,      // ln(x) is uniform from low to high.
+    inv_log_uniform,  // ln(1/x) is uniform from low to high.
+    normal,           // low is the mean, and high is the standard deviation.
+    log_normal,       // The same for ln(x).
+    beta,             // low and high are its two parameters.
   };
   Kind kind = Kind::constant;
   double low = 0, high = 0;
-  double q = 0;                       // rounded to its multiples; 0: not at all
-  std::vector<Value> values;          // constant: one
-  std::vector<double> probabilities;  // empty: all alike
+  double q = 0;                       // Values are rounded to multiples of q, unless it is 0.
+  std::vector<Value> values;          // A constant has one value.
+  std::vector<double> probabilities;  // If it is empty, all values are equally likely.
   // Rounding never leaves the bounds, and a grid starts at the minimum. It is false in sweeps of version 1.
   bool rounds_within_bounds = true;
 
-  // What is wrong with it, for messages; empty: nothing.
+  // Returns why the distribution is invalid, or an empty string.
   std::string fault() const;
   Dimension dimension() const;
-  // `at` is a coordinate of the cube. One that was drawn evenly becomes the middle of its value's part, where
-  // the value has a part; `weighted`: by the probabilities.
+  // Moves a uniform coordinate to the center of its value's interval, if the values are discrete. With
+  // `weighted`, the probabilities select the value.
   double settle(double at, bool weighted) const;
-  Value value(double at) const;  // of a settled one
+  Value value(double at) const;  // `at` must be settled.
   // Returns the settled coordinate of a value, or nothing if the distribution does not contain the value.
   std::optional<double> locate(const Value& wanted) const;
   bool has_bounds() const { return kind >= Kind::int_uniform && kind <= Kind::inv_log_uniform; }
@@ -47,7 +47,7 @@ struct Distribution {
   std::pair<double, double> bounds() const;
   bool is_discrete() const { return kind <= Kind::int_uniform || q > 0; }
   bool is_logarithmic() const;
-  // How many values a grid has of it; none: too many.
+  // Returns the number of its values in a grid, or nothing if there are too many.
   std::optional<std::uint32_t> grid_size() const;
   Value grid_value(std::uint32_t index) const;
 };

@@ -24,8 +24,8 @@ class Space {
   void add(std::vector<std::string> path, Distribution distribution);
   // Returns false, and adds nothing, if the parent depends on this parameter.
   bool add_condition(std::size_t index, Condition condition);
-  // Every value of every parameter has a place, in order: the last parameter changes first. Returns the name
-  // of one that has no end of values; empty: done.
+  // Enumerates all combinations of values, with the last parameter changing fastest. Returns the name of a
+  // parameter that has too many values, or an empty string on success.
   std::string become_grid();
 
   std::size_t size() const { return parameters_.size(); }
@@ -33,12 +33,12 @@ class Space {
   const Distribution& distribution(std::size_t index) const { return parameters_[index].distribution; }
   std::optional<std::size_t> find(std::string_view name) const;
   bool has(std::string_view name) const { return find(name).has_value(); }
-  bool varies(std::size_t index) const { return varies(parameters_[index]); }  // else it has one value
+  bool varies(std::size_t index) const { return varies(parameters_[index]); }  // Otherwise, it is constant.
   // Returns whether two sampled points are likely to have the same values.
   bool can_repeat() const;
 
   std::vector<Dimension> dimensions() const;
-  // What a searcher has suggested becomes the place of a trial.
+  // Converts a searcher's suggestion into the point of a trial.
   Point settle(Point at, bool weighted) const;
   // Returns the parameters whose conditions hold.
   Parameters values(const Point& at) const;
@@ -49,7 +49,7 @@ class Space {
   // Returns the JSON that Weights & Biases would pass: only nested `parameters` are nested, not dotted names.
   std::string wandb_json(const Parameters& parameters) const;
 
-  // Of a grid: its places, at most 2^63, and one of them.
+  // These return the number of points of a grid, which is at most 2^63, and one of these points.
   std::uint64_t places() const { return places_; }
   Point place(std::uint64_t index) const;
   // Returns the number of different trials in a grid, which conditions make smaller than places().
@@ -61,7 +61,7 @@ class Space {
     std::vector<std::string> path;
     Distribution distribution;
     std::size_t coordinate = 0;  // It is meaningful only if the parameter varies.
-    std::uint32_t grid = 0;      // values on it; 0: no grid
+    std::uint32_t grid = 0;      // Its number of values in the grid, or 0 without a grid.
     std::vector<Condition> conditions = {};
   };
   static bool varies(const Parameter& one) { return one.distribution.kind != Distribution::Kind::constant; }

@@ -1,4 +1,4 @@
-// What sweeps and other libraries share with their settings' files.
+// The parameter values of sweeps, which use the value type of settings files.
 #pragma once
 
 #include <optional>

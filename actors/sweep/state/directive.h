@@ -14,7 +14,7 @@ struct Directive {
   };
   Kind kind = Kind::proceed;
   std::int64_t timeout_seconds = 0;
-  // The number of reports since the trial was told to finish. Each restarts the timeout.
+  // The number of reports since the trial was asked to finish. Each restarts the timeout.
   std::uint32_t renewals = 0;
 };
 

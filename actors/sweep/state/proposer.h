@@ -38,7 +38,7 @@ class Proposer {
   std::unordered_set<std::uint64_t> tried_;
   bool avoids_repeats_;
   bool is_exhausted_ = false;
-  std::uint64_t grid_cursor_ = 0;  // Every earlier place was tried.
+  std::uint64_t grid_cursor_ = 0;  // Every earlier grid point was tried.
   std::uint32_t priors_ = 0;       // The searcher numbers them before the trials.
 };
 

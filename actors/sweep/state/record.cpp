@@ -16,7 +16,7 @@ using Json = nlohmann::json;
 
 constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen"};
 
-// Written by hand: thousands a second.
+// Writes JSON directly, because there are thousands of records per second.
 class Object {
  public:
   Object& add(const char* key, std::int64_t value) {
@@ -62,7 +62,7 @@ class Object {
     ((text_ += '"') += key) += "\":";
   }
   void number(double value) {
-    // JSON has no words for these.
+    // JSON cannot represent non-finite numbers.
     if (std::isfinite(value))
       text_ += show_number(value);
     else
@@ -77,7 +77,7 @@ double number_of(const Json& json) {
   return text == "inf" ? HUGE_VAL : text == "-inf" ? -HUGE_VAL : std::nan("");
 }
 
-// Earlier journals have them as one text, a line for each.
+// Older journals store the overrides as one string, with one per line.
 std::vector<std::string> changes_of(const nlohmann::json& record) {
   auto changes = record.find("changes");
   if (changes == record.end()) return {};

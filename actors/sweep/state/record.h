@@ -1,7 +1,7 @@
-// What a sweep's journal holds: each decision before it takes effect, and each thing that was heard. JSON, so
-// that later releases and other programs can read it.
+// The records of a sweep's journal: each decision before it takes effect, and each report that was received.
+// They are JSON, so that later releases and other programs can read them.
 //
-// Plain data; any thread. Reading throws Failure when a record makes no sense.
+// Plain data; any thread. Reading an invalid record throws Failure.
 #pragma once
 
 #include <cstdint>
@@ -18,24 +18,24 @@ namespace troupe::sweep {
 
 inline constexpr const char* kJournalKind = "troupe sweep 1";
 
-inline constexpr const char* kDone = "done";  // the note of a sweep whose trials have all ended
+inline constexpr const char* kDone = "done";  // The note of a sweep whose trials have all finished.
 
 enum class Ending : std::uint8_t {
-  complete,  // by itself, and well
+  complete,  // It finished successfully.
   failed,
-  lost,         // its process or node died; after some of these it is at fault itself
-  interrupted,  // with the whole sweep
+  lost,         // Its process or node died. After repeated losses, the trial is blamed.
+  interrupted,  // The entire sweep was interrupted.
   stopped,      // The sweep or the caller of `tell` ended it.
   timed_out,    // It exceeded trial_time.
 };
 
 struct Record {
   enum class Kind : std::uint8_t {
-    plan,    // the first: source
-    start,   // a trial starts or resumes: trial, attempt, until, at, parent
+    plan,    // The first record: source.
+    start,   // A trial starts or resumes: trial, attempt, until, at, parent.
     report,  // trial, attempt, step, metrics, label, metric_source, note (its origin), and the verdict on it
     end,     // trial, attempt, ending, note
-    close,   // nothing more begins: note says why
+    close,   // No more trials start. The note has the reason.
     prior,   // A result of an earlier sweep, which only the searcher uses: at, metrics.
     reopen,  // The sweep continues although it was closed: max_trials (0 keeps the limit), retries_failed.
   };
@@ -49,7 +49,7 @@ struct Record {
   Source metric_source = Source::logged;
   Verdict verdict = Verdict::go_on;
   Ending ending = Ending::complete;
-  double time = 0;  // since 1970, in seconds
+  double time = 0;  // In Unix seconds.
   Point at;
   Metrics metrics;
   std::string note;

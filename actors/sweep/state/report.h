@@ -42,7 +42,7 @@ struct Report {
   std::string origin = {};   // The line or call. Only the first report from a source has it.
 };
 
-// How far the earlier attempts of a trial came.
+// The progress of a trial's earlier attempts.
 struct Progress {
   struct Mark {
     std::int64_t step = 0;

@@ -160,7 +160,7 @@ void SweepState::start(const Record& record) {
   }
   if (population_) {
     if (trial.status != TrialStatus::waiting) population_->started();
-    history.progress.last = history.progress.checkpoint;  // The conductor restores that checkpoint.
+    history.progress.last = history.progress.checkpoint;  // The controller restores that checkpoint.
   }
   std::erase(again_, record.trial);
   trial.at = record.at;

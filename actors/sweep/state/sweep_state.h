@@ -1,8 +1,7 @@
 // The state of a sweep: the reports of its trials, and the decisions that follow from them.
 //
 // It is pure: it has no I/O and no clock. A decision takes effect when its record is applied, so replaying a
-// journal restores the same state. The conductor or a reader of the journal owns it, and one thread at a time
-// may use it.
+// journal restores the same state. Owner: the controller or a reader of the journal. Thread: one at a time.
 #pragma once
 
 #include <deque>
@@ -33,7 +32,7 @@ class SweepState {
   // Returns the record that starts a trial, if one can start. The caller writes and applies it before asking
   // again.
   std::optional<Record> next();
-  // Applies a report and returns its record, which the caller writes before it tells the trial anything.
+  // Applies a report and returns its record, which the caller writes before it responds to the trial.
   // There is no record for an outdated attempt, or for steps after the last one.
   std::optional<Record> judge(std::uint32_t trial, std::uint32_t attempt, Report report, double time);
   void apply(const Record& record);
@@ -92,8 +91,8 @@ class SweepState {
   void retry_or_fail(TrialState& trial, Ending ending);
   void conclude(TrialState& trial, TrialStatus status);
   void count_source(const TrialState& trial);
-  void tell_searcher(const TrialState& trial);
-  void tell_population(TrialState& trial);
+  void notify_searcher(const TrialState& trial);
+  void notify_population(TrialState& trial);
 
   const Plan& plan_;
   Proposer proposer_;

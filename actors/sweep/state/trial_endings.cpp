@@ -64,7 +64,7 @@ void SweepState::end(const Record& record) {
     rule_->ended(trial.number);
     conclude(trial, TrialStatus::complete);
   }
-  tell_population(trial);
+  notify_population(trial);
 }
 
 void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
@@ -82,7 +82,7 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
   }
   rule_->failed(trial.number);
   conclude(trial, ending == Ending::timed_out ? TrialStatus::timed_out : TrialStatus::failed);
-  tell_population(trial);
+  notify_population(trial);
   if (has_result_) return;
   if (++early_failures_ == kMaxEarlyFailures) first_wave_ = static_cast<std::uint32_t>(trials_.size());
   if (first_wave_ != 0 && running() == 0 && again_.empty() && closed_.empty())
@@ -109,7 +109,7 @@ void SweepState::conclude(TrialState& trial, TrialStatus status) {
                 (status != TrialStatus::failed && (status != TrialStatus::timed_out || trial.has_metric));
   if (plan_.ranks_by_last && has_ended(status) && !std::isnan(trial.value)) check_target(trial, trial.value);
   count_source(trial);
-  tell_searcher(trial);
+  notify_searcher(trial);
   if (status == TrialStatus::paused) {
     TrialHistory& history = histories_[trial.number];
     history.progress.checkpoint = history.progress.last;
@@ -131,7 +131,7 @@ void SweepState::count_source(const TrialState& trial) {
   if (usual_source_ == Source::none || count > source_counts_[usual_source_]) usual_source_ = source;
 }
 
-void SweepState::tell_searcher(const TrialState& trial) {
+void SweepState::notify_searcher(const TrialState& trial) {
   if (plan_.metric.name.empty())
     return proposer_.ended(trial.number, trial.status == TrialStatus::complete ? 0 : NAN);
   if (plan_.other_metrics.empty()) {
@@ -145,7 +145,7 @@ void SweepState::tell_searcher(const TrialState& trial) {
     proposer_.ended(number, pareto_rank);
 }
 
-void SweepState::tell_population(TrialState& trial) {
+void SweepState::notify_population(TrialState& trial) {
   if (!population_) return;
   if (trial.status == TrialStatus::paused) {
     last_replaced_ = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);

@@ -57,14 +57,14 @@ struct TrialHistory {
   std::vector<std::pair<std::int64_t, double>> improvements;  // Each step that set a new best value.
   Source source = Source::none;
   std::int64_t judged_step = 0;  // The stopping rule has seen the steps up to this one.
-  std::int64_t final_step = 0;   // The step at which it was told to finish, if any.
+  std::int64_t final_step = 0;   // The step at which it was asked to finish, if any.
 
   bool has_failed = false;  // No later attempt has started since.
 
   // These describe the current attempt.
   bool has_reported = false;
   bool is_finishing = false;
-  int extra_reports = 0;       // Reports after it was told to pause or finish.
+  int extra_reports = 0;       // Reports after it was asked to pause or finish.
   std::uint32_t renewals = 0;  // See Directive.
   bool overruns = false;       // It kept training instead.
 };

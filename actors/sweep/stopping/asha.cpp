@@ -22,7 +22,7 @@ class AshaRule final : public Rule {
     return steps_.front();
   }
 
-  // A trial that runs again from its start passes the rungs that it has left behind.
+  // A trial that restarts from its first step skips the rungs that it has already passed.
   Verdict reported(std::uint32_t trial, std::int64_t step, double loss) override {
     if (trial >= rung_of_.size()) rung_of_.resize(trial + 1);
     std::size_t at = rung_of_[trial];
@@ -52,13 +52,13 @@ class AshaRule final : public Rule {
  private:
   struct Rung {
     Ranks all;
-    std::priority_queue<Placed, std::vector<Placed>, std::greater<>> waiting;  // paused, the best first
+    std::priority_queue<Placed, std::vector<Placed>, std::greater<>> waiting;  // Paused trials, best first.
   };
   std::vector<std::int64_t> steps_;
-  bool ends_;  // at the last rung
+  bool ends_;  // Trials finish at the last rung.
   std::size_t eta_;
   std::vector<Rung> rungs_;
-  std::vector<std::uint8_t> rung_of_;  // by trial: to which it runs
+  std::vector<std::uint8_t> rung_of_;  // The rung up to which each trial runs.
 };
 
 }  // namespace

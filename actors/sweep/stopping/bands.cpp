@@ -50,7 +50,7 @@ class BandsRule final : public Rule {
  private:
   struct Trial {
     double best = std::numeric_limits<double>::infinity();
-    std::uint32_t band = 0;  // the next one
+    std::uint32_t band = 0;  // The next band that the trial reaches.
   };
   std::vector<std::int64_t> steps_;
   double share_;

@@ -39,7 +39,7 @@ class HalvingRule final : public Rule {
       Ranks& rung = rungs_[next++];
       if (std::isnan(loss)) return Verdict::stop;
       rung.add({loss, trial});
-      rung.keep(std::max<std::size_t>(rung.size() / eta_, 1));  // the best goes on, also before there are eta
+      rung.keep(std::max<std::size_t>(rung.size() / eta_, 1));  // The best trial always continues.
       if (loss > rung.last_of_best().first) return Verdict::stop;
     }
     return max_ > 0 && step >= max_ ? Verdict::stop : Verdict::go_on;
@@ -50,7 +50,7 @@ class HalvingRule final : public Rule {
   std::int64_t max_;
   std::size_t eta_;
   std::vector<Ranks> rungs_;
-  std::vector<std::uint8_t> next_;  // by trial: the rung that it has not come to
+  std::vector<std::uint8_t> next_;  // The next rung of each trial.
 };
 
 }  // namespace

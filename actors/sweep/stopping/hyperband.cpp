@@ -14,7 +14,7 @@ std::vector<Bracket> hyperband_brackets(const HyperbandOptions& options) {
   auto brackets = static_cast<std::int64_t>(powers.size());
   std::vector<Bracket> found;
   for (std::int64_t s = brackets; s-- > 0;) {
-    std::int64_t trials = (brackets * powers[s] + s) / (s + 1);  // rounded up
+    std::int64_t trials = (brackets * powers[s] + s) / (s + 1);  // Rounded up.
     Bracket& bracket = found.emplace_back();
     for (std::int64_t i = 0; i <= s; ++i) {
       bracket.push_back({static_cast<std::uint32_t>(trials / powers[i]), max / powers[s - i]});
@@ -40,7 +40,7 @@ class HyperbandRule final : public Rule {
     return vacancies_ > 0 || limit_ != 0 || runs_.size() < brackets_.size();
   }
 
-  // One too many runs to its end, and counts nowhere.
+  // A surplus trial runs to completion, and belongs to no bracket.
   std::int64_t begins(std::uint32_t number) override {
     if (!wants_more()) return 0;
     if (vacancies_ == 0) open_bracket(number);
@@ -78,7 +78,7 @@ class HyperbandRule final : public Rule {
   };
   struct Run {
     Bracket bracket;
-    std::size_t missing;  // trials that have not come to the end of the rung
+    std::size_t missing;  // The number of trials that have not completed the rung.
     std::size_t rung = 0;
     std::vector<Placed> paused = {};
   };
@@ -95,7 +95,7 @@ class HyperbandRule final : public Rule {
     runs_.push_back({std::move(bracket), vacancies_});
   }
 
-  // When a rung's last one is through, its best go on. Fewer where trials failed.
+  // When the last trial completes a rung, the best ones are promoted. There are fewer if trials have failed.
   void leave(std::uint32_t number) {
     trials_[number].runs = false;
     count_arrival(runs_[trials_[number].bracket]);

@@ -16,11 +16,10 @@ class MedianRule final : public Rule {
     options_.startup = std::max(options_.startup, 1u);
   }
 
-  // The step before the last decides whether a look is due, so that one is not missed where steps are left
-  // out.
+  // The previously reported step decides whether a check is due, so that skipped steps do not skip a check.
   Verdict reported(std::uint32_t number, std::int64_t step, double loss) override {
     Trial& trial = running_[number];
-    if (!trial.curve.empty() && step <= trial.curve.back().first) return Verdict::go_on;  // it began again
+    if (!trial.curve.empty() && step <= trial.curve.back().first) return Verdict::go_on;  // It has restarted.
     std::int64_t before = trial.curve.empty() ? -1 : trial.curve.back().first;
     trial.curve.emplace_back(step, loss);
     trial.best = std::fmin(trial.best, loss);
@@ -65,7 +64,7 @@ class MedianRule final : public Rule {
     double median = losses.last_of_best().first;
     if (losses.size() % 2 == 0) {
       double above = losses.first_of_rest().first;
-      median = above - (above - median) * 0.5;  // rounded as numpy does
+      median = above - (above - median) * 0.5;  // It rounds as NumPy does.
     }
     return best > median;
   }

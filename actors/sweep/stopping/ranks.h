@@ -1,4 +1,4 @@
-// The best of a growing crowd, at the cost of two heaps: its size and how many are best only grow.
+// Tracks the best trials of a set with two heaps. The set and the number of best trials can only grow.
 #pragma once
 
 #include <algorithm>
@@ -11,7 +11,7 @@
 
 namespace troupe::sweep {
 
-using Placed = std::pair<double, std::uint32_t>;  // loss and trial: ties go to the earlier trial
+using Placed = std::pair<double, std::uint32_t>;  // A loss and a trial. Ties go to the earlier trial.
 
 inline double loss_or_worst(double loss) {
   return std::isnan(loss) ? std::numeric_limits<double>::infinity() : loss;
@@ -26,7 +26,7 @@ class Ranks {
     }
     push(rest_, one, std::greater<>{});
   }
-  // From now on so many are the best; at most all, and never fewer than before.
+  // Raises the number of best trials to `count`, or to the size of the set. It never decreases.
   void keep(std::size_t count) {
     while (best_.size() < count && !rest_.empty()) push(best_, pop(rest_, std::greater<>{}), std::less<>{});
   }
@@ -48,7 +48,7 @@ class Ranks {
     heap.pop_back();
     return one;
   }
-  std::vector<Placed> best_, rest_;  // heaps; in front: the worst of the best, the best of the rest
+  std::vector<Placed> best_, rest_;  // Heaps, with the worst of the best and the best of the rest on top.
 };
 
 }  // namespace troupe::sweep

@@ -1,7 +1,7 @@
-// What decides how long trials run. Steps are those that trials report, from 1; losses are lower for better
-// trials.
+// The interface of stopping rules, which decide how long trials run. Steps are those that trials report,
+// starting at 1. Losses are lower for better trials.
 //
-// Pure: no I/O, no clock. A rule that was told the same in the same order decides the same.
+// Pure: it has no I/O and no clock. The same sequence of calls yields the same decisions.
 // Owner: the sweep. Thread: one at a time.
 #pragma once
 
@@ -14,9 +14,8 @@ namespace troupe::sweep {
 enum class Verdict : std::uint8_t {
   go_on,
   pause,   // The trial is paused, and next() may resume it.
-  stop,    // it ends for good
-  finish,  // It has run its last step, and keeps running until it has saved its files. Rules never return
-           // this.
+  stop,    // The trial stops permanently.
+  finish,  // It has run its last step, and runs until it has saved its files. Rules never return this.
 };
 
 class Rule {
@@ -24,12 +23,12 @@ class Rule {
   virtual ~Rule() = default;
 
   // ---- events ----
-  // A new trial begins; the step to which it runs at first, 0: to its end.
+  // A new trial starts. Returns the step up to which it runs at first, or 0 to run it to completion.
   virtual std::int64_t begins(std::uint32_t trial) { return (void)trial, 0; }
   virtual Verdict reported(std::uint32_t trial, std::int64_t step, double loss) = 0;
-  // By itself. Not for those that were paused or stopped.
+  // The trial has finished by itself. It is not called for paused or stopped trials.
   virtual void ended(std::uint32_t trial) { (void)trial; }
-  // What it reported counts for nothing where trials are compared with those that ended well.
+  // The trial's reports are excluded from comparisons with the completed trials.
   virtual void failed(std::uint32_t trial) { ended(trial); }
 
   // The sweep runs this many trials in total. It is called before the first trial and whenever the number
@@ -39,11 +38,11 @@ class Rule {
   // ---- decisions ----
   struct Again {
     std::uint32_t trial;
-    std::int64_t until;  // step; 0: to its end
+    std::int64_t until;  // A step, or 0 to run to completion.
   };
-  // A paused trial that goes on now, before any new one begins. It counts as begun.
+  // Returns a paused trial to resume before any new one starts. The trial then counts as running.
   virtual std::optional<Again> next() { return {}; }
-  // Whether a new trial may begin now; false: others must end first, or none is wanted any more.
+  // Returns whether a new trial may start. If not, others must finish first, or no more are needed.
   virtual bool wants_more() const { return true; }
 };
 

@@ -1,6 +1,6 @@
-// The stopping rules that there are, and the plans that `preview` prints. Trials are numbered without large
-// gaps: rules keep what they know in tables. NaN is worse than any loss. Errors: options that make no sense
-// (steps or factors below their least) are raised to it; the sweep's file is checked before.
+// The stopping rules, and the schedules that `preview` prints. Trial numbers must not have large gaps,
+// because they index tables. NaN is worse than any loss. Errors: none. The sweep file was validated before,
+// and steps or factors below their minimum are raised to it.
 #pragma once
 
 #include <cstdint>
@@ -12,28 +12,28 @@
 namespace troupe::sweep {
 
 // ---- Weights & Biases' `early_terminate: hyperband` ----
-// At each band a trial stops when it is worse than the best 1/eta of those that came there.
+// At each band, a trial stops if it is worse than the best 1/eta of the trials that have reached the band.
 struct BandsOptions {
-  std::int64_t min_iter = 0;  // bands at min_iter, min_iter * eta, ...
-  std::int64_t max_iter = 0;  // if not 0: at max_iter / eta, max_iter / eta^2, ..., s of them
+  std::int64_t min_iter = 0;  // Bands are at min_iter, min_iter * eta, ...
+  std::int64_t max_iter = 0;  // If it is not 0, there are s bands at max_iter / eta, max_iter / eta^2, ...
   int s = 1;
   double eta = 3;
-  bool strict = false;  // its loss at the band counts, not its best so far
+  bool strict = false;  // Judges the loss at the band instead of the best loss so far.
 };
 std::vector<std::int64_t> band_steps(const BandsOptions& options);
 std::unique_ptr<Rule> bands_rule(const BandsOptions& options);
 
 // ---- successive halving without waiting ----
 struct HalvingOptions {
-  std::int64_t min = 1;  // rungs at min, min * eta, ...
-  std::int64_t max = 0;  // and here, where trials end; 0: when they end by themselves
-  std::int64_t eta = 3;  // of so many one goes on
+  std::int64_t min = 1;  // Rungs are at min, min * eta, ...
+  std::int64_t max = 0;  // The last rung, where trials finish. With 0, they finish by themselves.
+  std::int64_t eta = 3;  // One in eta trials is promoted.
 };
-std::vector<std::int64_t> rung_steps(const HalvingOptions& options);  // as many as fit when there is no `max`
-// Trials pause at each rung, and the best go on whenever there are eta times as many (Li et al.: A system for
+std::vector<std::int64_t> rung_steps(const HalvingOptions& options);  // Without `max`, as many as fit.
+// Trials pause at each rung, and one is promoted for every eta that have reached it (Li et al.: A system for
 // massively parallel hyperparameter tuning, 2020).
 std::unique_ptr<Rule> asha_rule(const HalvingOptions& options);
-// Trials never pause: at a rung each goes on or stops for good, as is right for those that came there before.
+// Trials never pause. At each rung, a trial continues or stops according to its rank among the earlier ones.
 std::unique_ptr<Rule> halving_rule(const HalvingOptions& options);
 
 // ---- Hyperband ----
@@ -54,13 +54,12 @@ std::vector<Bracket> hyperband_brackets(const HyperbandOptions& options);
 std::unique_ptr<Rule> hyperband_rule(const HyperbandOptions& options);
 
 // ---- median ----
-// A trial stops when its best so far is worse than the median, at the same step, of the trials that ended by
-// themselves.
+// A trial stops if its best loss so far is worse than the median of the completed trials at the same step.
 struct MedianOptions {
-  std::uint32_t startup = 5;  // so many must have ended
-  std::int64_t warmup = 0;    // none stops before this step
-  std::int64_t interval = 1;  // after it, one look in so many steps
-  std::uint32_t min = 1;      // trials that came to the step
+  std::uint32_t startup = 5;  // The number of trials that must have completed first.
+  std::int64_t warmup = 0;    // No trial stops before this step.
+  std::int64_t interval = 1;  // The steps between two checks after the warm-up.
+  std::uint32_t min = 1;      // The minimum number of trials that have reached the step.
 };
 std::unique_ptr<Rule> median_rule(const MedianOptions& options);
 

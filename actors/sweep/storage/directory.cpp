@@ -24,14 +24,14 @@ constexpr std::chrono::seconds kObserverTimeout{10};
 
 }  // namespace
 
-std::string folder_of(const std::string& directory, std::uint32_t trial) {
+std::string trial_directory_of(const std::string& directory, std::uint32_t trial) {
   char number[16];
   std::snprintf(number, sizeof number, "%04u", trial);
   return directory + "/trials/" + number;
 }
 
 std::string create_trial_directory(const std::string& directory, std::uint32_t trial) {
-  std::string own = folder_of(directory, trial);
+  std::string own = trial_directory_of(directory, trial);
   std::string files = own + "/files";
   if (::mkdir(own.c_str(), 0777) != 0 || ::mkdir(files.c_str(), 0777) != 0)
     std::filesystem::create_directories(files);
@@ -104,7 +104,7 @@ bool is_driven(const std::string& directory) {
 
 bool ask_to_stop(const std::string& directory) {
   if (!is_driven(directory)) return false;
-  std::ofstream(directory + "/stop") << "asked to stop\n";
+  write_file(directory + "/stop", "asked to stop\n");
   return true;
 }
 

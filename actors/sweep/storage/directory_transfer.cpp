@@ -27,17 +27,17 @@ std::string DirectoryTransfer::send_trial(std::uint32_t trial, const std::string
   return tree.blob;
 }
 
-void DirectoryTransfer::receive_trial(std::uint32_t trial, const std::string& parcel,
+void DirectoryTransfer::receive_trial(std::uint32_t trial, const std::string& archive_blob,
                                       const std::string& directory) const {
-  if (parcel.empty()) return;
+  if (archive_blob.empty()) return;
   Blobs blobs;
-  // What the trial has removed does not come back, and what it had stays until all is here.
-  std::string aside = directory + ".new";
-  std::filesystem::remove_all(aside);
-  std::filesystem::create_directories(aside + "/files");
-  directories::unpack(blobs, parcel, aside);
+  // Deleted files must not reappear, and the old files stay until the new ones are complete.
+  std::string staging = directory + ".new";
+  std::filesystem::remove_all(staging);
+  std::filesystem::create_directories(staging + "/files");
+  directories::unpack(blobs, archive_blob, staging);
   std::filesystem::remove_all(directory);
-  std::filesystem::rename(aside, directory);
+  std::filesystem::rename(staging, directory);
   blobs.unshare(name() + "/" + std::to_string(trial));
 }
 

@@ -1,7 +1,7 @@
-// Folders on their way between a sweep's conductor and nodes that do not see them, as blobs.
+// Transfers directories as blobs between a sweep's controller and the nodes that cannot access them.
 //
-// The head keeps a parcel under a name of the sweep's until it has arrived. Thread: any. Errors: those of
-// Blobs, and InvalidArgument for a folder beyond the limits of actors/support/directories/tree.h.
+// The head keeps each archive under the sweep's name until it has arrived. Thread: any. Errors: those of
+// Blobs, and InvalidArgument for a directory that exceeds the limits of actors/support/directories/tree.h.
 #pragma once
 
 #include <cstdint>
@@ -11,14 +11,14 @@ namespace troupe::sweep {
 
 class DirectoryTransfer {
  public:
-  explicit DirectoryTransfer(std::string sweep)
-      : sweep_(std::move(sweep)) {}  // its folder, where the conductor is
+  explicit DirectoryTransfer(std::string sweep) : sweep_(std::move(sweep)) {}  // The controller's directory.
 
-  // Both give the parcel. A program's folder goes without the results of sweeps.
+  // Both return the archive's blob. The program's directory is sent without the results of sweeps.
   std::string send_program(const std::string& directory) const;
   std::string send_trial(std::uint32_t trial,
-                         const std::string& directory) const;  // empty: there is no folder
-  void receive_trial(std::uint32_t trial, const std::string& parcel, const std::string& directory) const;
+                         const std::string& directory) const;  // Empty if it does not exist.
+  void receive_trial(std::uint32_t trial, const std::string& archive_blob,
+                     const std::string& directory) const;
   void drop_all() const;
 
  private:

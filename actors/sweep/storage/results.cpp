@@ -41,7 +41,7 @@ std::string csv_field(const std::string& text) {
   return out + "\"";
 }
 
-// Readers go by the names of columns: those of parameters that another column has get a word in front.
+// Readers identify columns by name, so a parameter whose name is already taken gets a prefix.
 std::string Results::column(const std::string& parameter, const SweepState& state) const {
   bool is_taken = std::find(state.names().begin(), state.names().end(), parameter) != state.names().end();
   for (const char* own : {"trial", "state", "step", "seconds", "note"})

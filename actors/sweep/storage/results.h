@@ -1,7 +1,7 @@
-// The tables of a sweep, for spreadsheets and programs: trials.csv and trials.jsonl, replaced whole, so that
-// a reader never sees half of one.
+// The result tables of a sweep, trials.csv and trials.jsonl. They are replaced atomically, so that a reader
+// never sees a partial file.
 //
-// Owner: the conductor. Thread: one at a time.
+// Owner: the controller. Thread: one at a time.
 #pragma once
 
 #include <chrono>
@@ -14,7 +14,7 @@ namespace troupe::sweep {
 class Results {
  public:
   Results(std::string directory, const Plan& plan) : directory_(std::move(directory)), plan_(plan) {}
-  // When it is due: the longer the tables take to write, the less often. Throws Failure when it cannot.
+  // Writes the tables if they are due. The interval grows with the time that writing takes. Throws Failure.
   void write(const SweepState& state, bool at_once);
   void expedite() { due_ = {}; }  // Makes the next write due.
 

@@ -22,13 +22,13 @@ void replace_directory(const std::string& source, const std::string& target) {
 
 void TrialFiles::remove_files(std::uint32_t trial) const {
   std::error_code ignored;
-  fs::remove_all(folder_of(directory_, trial) + "/files", ignored);
+  fs::remove_all(trial_directory_of(directory_, trial) + "/files", ignored);
 }
 
 void TrialFiles::review(const TrialState& trial) {
   if (!has_ended(trial.status) || plan_.metric.name.empty()) return;
   std::error_code ignored;
-  if (plan_.pbt) fs::remove_all(folder_of(directory_, trial.number) + "/start", ignored);
+  if (plan_.pbt) fs::remove_all(trial_directory_of(directory_, trial.number) + "/start", ignored);
   kept_.emplace(std::isnan(trial.value) ? HUGE_VAL : plan_.metric.loss(trial.value), trial.number);
   if (kept_.size() <= plan_.keep) return;
   spared_.insert(kept_.extract(std::prev(kept_.end())).value().second);
@@ -41,13 +41,14 @@ void TrialFiles::review(const TrialState& trial) {
 }
 
 bool TrialFiles::prepare_generation(const Record& start) const {
-  std::string own = folder_of(directory_, start.trial);
+  std::string own = trial_directory_of(directory_, start.trial);
   bool is_new = start.trial > state_.trials().size();
   if (!is_new && state_.trials()[start.trial - 1].status == TrialStatus::waiting) {
     replace_directory(own + "/start", own + "/files");
     return true;
   }
-  if (start.parent != 0) replace_directory(folder_of(directory_, start.parent) + "/files", own + "/files");
+  if (start.parent != 0)
+    replace_directory(trial_directory_of(directory_, start.parent) + "/files", own + "/files");
   if (!is_new || start.parent != 0) replace_directory(own + "/files", own + "/start");
   return start.parent == 0 || !fs::is_empty(own + "/files");
 }

@@ -1,7 +1,7 @@
 // Decides what happens to the files that trials save: it removes all but those of the best trials, and copies
 // checkpoints for population-based training.
 //
-// The conductor owns it, and only the conductor's thread may use it. Call it only after the journal has the
+// The controller owns it, and only the controller's thread may use it. Call it only after the journal has the
 // records that its decisions depend on.
 #pragma once
 

@@ -9,25 +9,26 @@
 namespace troupe::sweep {
 namespace {
 
-std::atomic<int> directories_away{0};
+std::atomic<int> local_directories{0};
 std::atomic<bool> is_drained{false};
 
 }  // namespace
 
 DrainGuard::DrainGuard() {
-  ++directories_away;
+  ++local_directories;
   static std::once_flag once;
   std::call_once(once, [] {
     on_preempt([](auto&&...) {
       is_drained = true;
-      while (int away = directories_away) directories_away.wait(away);  // the notice is its limit
+      while (int count = local_directories)
+        local_directories.wait(count);  // The grace period bounds this wait.
     });
   });
 }
 
 DrainGuard::~DrainGuard() {
-  --directories_away;
-  directories_away.notify_all();
+  --local_directories;
+  local_directories.notify_all();
 }
 
 bool node_is_drained() { return is_drained; }

@@ -1,6 +1,6 @@
-// Trials whose files lie on a node that is drained end at once, and the node waits until those are home.
+// On a draining node, trials with local files stop at once, and the node waits until those are copied back.
 //
-// Owner: who has such files. Thread: any.
+// Owner: the worker that has such files. Thread: any.
 #pragma once
 
 namespace troupe::sweep {
@@ -14,6 +14,6 @@ class DrainGuard {
 };
 
 bool node_is_drained();
-bool must_end();  // for that, or since the sweep is interrupted; in the function that runs trials
+bool must_end();  // The node is draining or the sweep is interrupted. Call it in the worker's function.
 
 }  // namespace troupe::sweep

@@ -9,7 +9,7 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::milliseconds kOften{100}, kHeartbeat{500};
-constexpr std::size_t kMaxTold = 1000, kMaxNotices = 16;
+constexpr std::size_t kMaxBufferedReports = 1000, kMaxNotices = 16;
 
 }  // namespace
 
@@ -23,12 +23,11 @@ Answer Link::send() {
   is_broken_ = true;
   Answer answer;
   try {
-    answer = controller_.call<&SweepController::hear>(message).get();
+    answer = controller_.call<&SweepController::handle_message>(message).get();
   } catch (const Cancelled&) {
-    // The sweep is interrupted, and this wait was cut off, as happens once: what became of the trial is still
-    // told.
+    // An interruption of the sweep cancels only one wait. The trial's result must still be reported.
     message.wants_next = false;
-    answer = controller_.call<&SweepController::hear>(message).get();
+    answer = controller_.call<&SweepController::handle_message>(message).get();
   }
   is_broken_ = false;
   return answer;
@@ -45,7 +44,8 @@ Assignment Link::next() {
 
 void Link::report(Report report) {
   message_.reports.push_back(std::move(report));
-  if (judged_ || directive_.kind != Directive::Kind::proceed || message_.reports.size() >= kMaxTold) {
+  if (judged_ || directive_.kind != Directive::Kind::proceed ||
+      message_.reports.size() >= kMaxBufferedReports) {
     directive_ = send().directive;
   } else {
     flush();
@@ -65,7 +65,7 @@ void Link::flush() {
   if (asks || (!message_.reports.empty() && silence >= kOften)) directive_ = send().directive;
 }
 
-// It goes with the wish for the next one.
+// The result is sent together with the request for the next trial.
 void Link::ended(Ending ending, std::string note) {
   message_.ended = true;
   message_.ending = ending;

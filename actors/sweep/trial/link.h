@@ -1,8 +1,8 @@
-// The way from a running trial to the conductor. Reports go at once where a stopping rule judges them, else a
-// few times a second.
+// The connection from a running trial to the controller. Reports are sent at once if a stopping rule judges
+// them, and otherwise a few times per second.
 //
-// Owner: the function that runs trials. Thread: one at a time. Throws what calls do when the conductor is
-// gone: the trial is then to end.
+// Owner: the function that runs trials. Thread: one at a time. If the controller is unreachable, it throws
+// the error of the call, and the trial must stop.
 #pragma once
 
 #include <chrono>
@@ -19,7 +19,7 @@ class Link {
     message_.worker = worker;
   }
 
-  // The next trial; its number is 0 when there is none now.
+  // Returns the next trial, whose number is 0 if none is available now.
   Assignment next();
   void report(Report report);
   void notice(std::string text);
@@ -27,9 +27,9 @@ class Link {
   void flush();
   const Directive& directive() const { return directive_; }
   void ended(Ending ending, std::string note);
-  // Whether a call has failed: the conductor is gone, or this function was cancelled.
+  // Returns whether a call has failed, because the controller is unreachable or this function was canceled.
   bool is_broken() const { return is_broken_; }
-  void close();  // tells the end of the last one; no other is wanted
+  void close();  // Reports the result of the last trial without requesting another.
 
  private:
   Answer send();

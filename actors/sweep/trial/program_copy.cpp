@@ -19,7 +19,7 @@ bool ProgramCopy::is_needed(const std::string& sweep_directory, const Plan& plan
 }
 
 ProgramCopy::ProgramCopy(const Handle<SweepController>& controller, Plan& plan) {
-  if (plan.command.empty()) return;  // trials are functions of this program
+  if (plan.command.empty()) return;  // The trials are functions of this program.
   std::string copy = place_.path() + "/program";
   std::filesystem::create_directory(copy);
   Blobs blobs;

@@ -1,5 +1,4 @@
-// Runs trials that are commands: it supervises the process, enforces the limits, and tells the link how it
-// ended.
+// Runs trials that are commands. It supervises the process, enforces the limits, and reports the result.
 //
 // The worker owns it, and only the worker's thread may use it. It throws what Link throws, and ActorDied if
 // another node of the trial is lost.

@@ -13,17 +13,17 @@ std::string install_python_hooks(const std::string& sweep_directory) {
   // The digest keeps a sweep that is resumed by a later release from using outdated modules.
   std::string path = sweep_directory + "/python-" + kPythonHooksDigest;
   if (fs::exists(path)) return path;
-  std::string aside = path + ".XXXXXX";
-  if (::mkdtemp(aside.data()) == nullptr) throw_failure(system_error(errno, "cannot create " + aside));
-  fs::permissions(aside, fs::status(sweep_directory).permissions());
+  std::string staging = path + ".XXXXXX";
+  if (::mkdtemp(staging.data()) == nullptr) throw_failure(system_error(errno, "cannot create " + staging));
+  fs::permissions(staging, fs::status(sweep_directory).permissions());
   for (const EmbeddedFile& file : python_hook_files()) {
-    fs::path target = fs::path(aside) / file.path;
+    fs::path target = fs::path(staging) / file.path;
     fs::create_directories(target.parent_path());
     write_file(target.string(), file.text);
   }
   std::error_code lost_race;
-  fs::rename(aside, path, lost_race);
-  if (lost_race) fs::remove_all(aside);
+  fs::rename(staging, path, lost_race);
+  if (lost_race) fs::remove_all(staging);
   return path;
 }
 

@@ -30,7 +30,7 @@ void add_rendezvous(const Plan& plan, const Rendezvous& rendezvous, std::vector<
 ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& directory, const Assignment& trial,
                                    const Rendezvous& rendezvous) {
   namespace fs = std::filesystem;
-  std::string own = folder_of(directory, trial.trial);
+  std::string own = trial_directory_of(directory, trial.trial);
   std::string suffix = rendezvous.node_rank == 0 ? "" : "." + std::to_string(rendezvous.node_rank);
   MacroValues values{plan.parameters(trial.trial, trial.at), own + "/parameters" + suffix + ".json",
                      std::to_string(trial.trial), own + "/files", std::to_string(rendezvous.port)};

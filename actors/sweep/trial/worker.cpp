@@ -21,38 +21,38 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::seconds kTurn{10}, kCopyTimeout{600};
-constexpr int kMaxHomecomings = 60;
-constexpr int kTurnsForACopy = 20;  // so that copying takes a twentieth at most
+constexpr int kMaxTransferAttempts = 60;
+constexpr int kTurnsForACopy = 20;  // Copying takes at most a twentieth of the time.
 
-// The sweep's folder and the program's, on a node that does not see them.
+// Copies of the sweep's and the program's directories, on a node that cannot access the originals.
 class Copies {
  public:
   Copies(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& directory,
          Plan& plan)
-      : controller_(controller), worker_(worker), parcels_(directory), program_(controller, plan) {}
+      : controller_(controller), worker_(worker), transfer_(directory), program_(controller, plan) {}
 
   void run(const Plan& plan, const Assignment& trial, Link& link, const RunTrial& run) {
-    std::string own = folder_of(program_.sweep_directory(), trial.trial);
+    std::string own = trial_directory_of(program_.sweep_directory(), trial.trial);
     std::optional<troupe::detail::KeepResources> keep(std::in_place);
-    parcels_.receive_trial(trial.trial, controller_.call<&SweepController::lend_trial>(worker_).get(), own);
+    transfer_.receive_trial(trial.trial, controller_.call<&SweepController::lend_trial>(worker_).get(), own);
     keep.reset();  // The trial's function may wait for functions of its own.
     run(plan, program_.sweep_directory(), trial, link);
     keep.emplace();
-    // This is the only copy: it outlasts a restart of head or conductor, and the wait that an interruption
-    // cuts off.
+    // This is the only copy, so the transfer is retried after a restart of the head or the controller, and
+    // after an interruption.
     for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
       try {
         controller_
             .call<&SweepController::take_back>(trial.trial, trial.attempt,
-                                               parcels_.send_trial(trial.trial, own))
+                                               transfer_.send_trial(trial.trial, own))
             .get();
         break;
       } catch (const Failure& failure) {
-        if (tries < kMaxHomecomings && failure.error().kind != ErrorKind::invalid_argument) continue;
+        if (tries < kMaxTransferAttempts && failure.error().kind != ErrorKind::invalid_argument) continue;
         std::string why = fmt::format("cannot copy the trial's files back from node {}: {}",
                                       context().node_name(), failure.error().message);
         std::fprintf(stderr, "trial %u: %s\n", trial.trial,
-                     why.c_str());  // one that was judged stays as it is
+                     why.c_str());  // A trial that was already judged keeps its status.
         link.ended(Ending::failed, why);
         break;
       }
@@ -63,8 +63,8 @@ class Copies {
  private:
   const Handle<SweepController>& controller_;
   std::uint32_t worker_;
-  DirectoryTransfer parcels_;
-  DrainGuard away_;
+  DirectoryTransfer transfer_;
+  DrainGuard drain_guard_;
   ProgramCopy program_;
 };
 
@@ -81,7 +81,7 @@ void wait_for_earlier_attempts(const Plan& plan, const Handle<SweepController>& 
 
 void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
                 const std::string& directory, const RunTrial& run) {
-  // Functions come to a process for as long as it is there.
+  // A process receives functions for as long as it exists, so it must exit.
   if (node_is_drained()) return (void)troupe::detail::kill(context().id(), true);
   auto began = std::chrono::steady_clock::now();
   Plan plan = read_plan(decode_record(source).source);

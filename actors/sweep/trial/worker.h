@@ -1,7 +1,7 @@
-// The functions that run a sweep's trials on whatever node has room, one after the other.
+// The remote functions that run a sweep's trials, one after another, on any node with free resources.
 //
-// Each comes back after a while, so that other programs get their turn, or when there is nothing to do.
-// Where the node does not see the sweep's folders they work in copies; InvalidArgument: these are too large.
+// Each returns when it is idle, or after a while so that other programs get resources too. On a node that
+// cannot access the sweep's directories, they use copies, and throw InvalidArgument if those are too large.
 #pragma once
 
 #include <cstdint>
@@ -14,11 +14,11 @@
 
 namespace troupe::sweep {
 
-// `source`: the journal's first record, which has the plan. `run` gets the sweep's folder on this node.
+// `source` is the journal's first record, which has the plan. `run` gets the sweep's directory on this node.
 using RunTrial = std::function<void(const Plan&, const std::string&, const Assignment&, Link&)>;
 void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
                 const std::string& directory, const RunTrial& run);
-// Those that are commands.
+// Runs trials that are commands.
 void run_programs(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
                   const std::string& directory);
 

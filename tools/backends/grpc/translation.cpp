@@ -143,7 +143,7 @@ void from_http(std::string_view body, std::size_t json_size, inference::InferRes
 }
 
 grpc::Status to_grpc_status(int http_status, std::string_view body) {
-  // The message travels in a header, and clients limit the size of those to 8 KiB.
+  // The message is sent in a header, and clients limit the size of headers to 8 KiB.
   constexpr std::size_t kMaxMessageBytes = 2000;
   constexpr std::pair<int, grpc::StatusCode> kCodes[] = {
       {400, grpc::INVALID_ARGUMENT},   {401, grpc::UNAUTHENTICATED}, {404, grpc::NOT_FOUND},

@@ -1,5 +1,5 @@
-// Runs each searcher on nine known functions and prints `searcher function best` for each seed; compare.py
-// puts Optuna's beside them. Arguments: seeds, trials, and if wanted one searcher.
+// Runs each searcher on nine known functions and prints `searcher function best` for each seed. compare.py
+// adds Optuna's results. Arguments: SEEDS TRIALS [SEARCHER].
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>

@@ -1,4 +1,4 @@
-// The address says what is shown, so that a view can be sent to a colleague: #actors?phase=dead&q=train&page=2
+// The URL determines the view, so that it can be shared as a link: #actors?phase=dead&q=train&page=2
 import { updateCharts } from "/charts.js";
 import { make, setText, update, updateRows } from "/elements.js";
 import { ask, readNotes, select } from "/head.js";
@@ -175,11 +175,11 @@ const show = async () => {
   try {
     const skipped = [];
     const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted, skipped) ?? ask(`/api/${name}?${wanted}`)]);
-    if (mine !== asked) return; // something else is wanted by now
+    if (mine !== asked) return; // A later request has superseded this one.
     if (list.rows) drawNotes(list, found, wanted, skipped);
     else drawList(list, found);
     drawSummary(cluster, skipped);
-    requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // for whoever observes
+    requestAnimationFrame(() => setTimeout(() => performance.clearMeasures(performance.measure("shown", { start }).name))); // For a PerformanceObserver.
   } catch (error) {
     complain(error);
   }

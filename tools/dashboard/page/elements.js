@@ -1,4 +1,4 @@
-// Changes no more of the page than has changed: layout and paint are most of an update's time.
+// Updates only the parts of the page that have changed, because layout and paint take most of an update's time.
 export const make = (tag, text, ...more) => {
   const element = document.createElement(tag);
   element.textContent = text ?? "";
@@ -10,7 +10,7 @@ export const setText = (element, text) => {
   if (element.textContent !== text) element.textContent = text;
 };
 
-// Elements that are as they were stay: so do the focus, a selection, and the place of a screen reader.
+// Unchanged elements are kept, which preserves the focus, the selection and the position of a screen reader.
 export const update = (old, fresh) => {
   fresh.forEach((one, i) => {
     const there = old.children[i];
@@ -34,7 +34,7 @@ const fill = (line, cells, says) => {
   return Object.assign(line, { shown: cells, says });
 };
 
-// A row is a list of cells, [class, text] or [class, arguments of make() for each child]. Those that have only moved keep their layout.
+// A row is a list of cells: [class, text] or [class, arguments of make() for each child]. Rows that have only moved keep their layout.
 export const updateRows = (body, rows) => {
   if (body.rows[0]?.cells.length !== rows[0]?.length) body.replaceChildren();
   const focused = document.activeElement;

@@ -27,7 +27,7 @@ const lookOf = (trial, rank) => {
 
 const withValues = (points) => points.filter(([, value]) => value !== null);
 
-// The board does not have the parameters' distributions, so the scale follows from the values.
+// The status records lack the parameters' distributions, so the scale follows from the values.
 const parameterAxis = (name, all) => {
   const values = all.filter((value) => value !== null);
   if (values.every((value) => typeof value === "number")) return numberAxis(name, values, { log: suitsLogScale(values) });

@@ -1,7 +1,7 @@
-// Questions to the head. Its own lists it filters and sorts itself; boards, whose notes it does not understand, are kept here, and
-// only their changes are fetched.
+// Queries the head, which filters and sorts its own lists. Status records (the notes on a board) are opaque to the head, so they are cached
+// here, and only their changes are fetched.
 export const ask = async (path, options) => {
-  const answer = await fetch(path, { cache: "no-store", ...options }); // or windows that ask the same wait for each other
+  const answer = await fetch(path, { cache: "no-store", ...options }); // With caching, windows that send the same request would block each other.
   const text = await answer.text();
   if (answer.ok) return answer.headers.get("Content-Type").startsWith("application/json") ? JSON.parse(text) : text;
   throw new Error(text.startsWith("{") ? JSON.parse(text).error : text);
@@ -27,13 +27,13 @@ export const board = async (name, toRow = (note) => note, skipped = []) => {
   const { version, whole, notes } = await ask(`/api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
   if (whole) known.notes.clear();
   if (whole || version > known.version) {
-    for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note ?? {}, { key, lives })); // a spread gives each a shape of its own, which is slow to read
+    for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note ?? {}, { key, lives })); // A spread would give each object its own hidden class, which is slow to read.
     known.version = version;
   }
   return readNotes([...known.notes.values()], toRow, skipped);
 };
 
-// As the head does it; `all` is what the charts show, in the order in which it came.
+// Selects rows as the head does. `all` has the rows for the charts, in their original order.
 export const select = (rows, query) => {
   const [words, phase] = [query.get("q")?.toLowerCase(), query.get("phase")];
   const says = (row) => Object.values(row).flatMap((value) => (Array.isArray(value) ? [] : value instanceof Object ? Object.entries(value).map((pair) => pair.join("=")) : value));

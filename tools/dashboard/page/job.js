@@ -104,7 +104,7 @@ export const drawJob = async (id, act) => {
   }
 };
 
-// Clears the page and discards the responses that are still on their way.
+// Clears the page and discards the pending responses.
 export const leaveJob = () => {
   visit = newVisit();
   find("#job-details").hidden = true;

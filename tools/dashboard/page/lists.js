@@ -1,5 +1,4 @@
-// What each list shows: [value, title, how it is written]. Values come from the head as they are; they are text, never
-// markup.
+// The columns of each list, as [value, title, formatter]. Values from the head are shown as text, never as markup.
 import { age, duration, isLabel, resources, size } from "/amounts.js";
 import { percent } from "/parts.js";
 import { trainings } from "/training.js";
@@ -23,7 +22,7 @@ export const nodeActions = (row) => {
 
 const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
 
-// links: [words, list, its filters]; actions: [route, words, target]. A choice is a value, or [value, words].
+// A link is [label, list, filters], and an action is [route, label, target]. A choice is a value, or [value, label].
 export const lists = {
   nodes: {
     title: "Nodes",

@@ -13,7 +13,7 @@ const byName = (a, b) => a.localeCompare(b, "en", { numeric: true });
 
 export const ownerName = (owners, job) => `job ${job} ${owners[job]?.name ?? ""}${owners[job]?.user ? ` (${owners[job].user})` : ""}`;
 
-// Adds each GPU's measured use, which the nodes report on a board.
+// Adds each GPU's measured utilization from the status records of the nodes.
 export const readOverview = async () => {
   const [overview, uses] = await Promise.all([ask("/api/overview"), board("nodes")]);
   const useOf = new Map(uses.map((use) => [use.key, use]));

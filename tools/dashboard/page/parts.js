@@ -25,7 +25,7 @@ export const table = (title, columns, rows, ifEmpty) => {
   return box("div", "panel", [make("h2", title), rows.length ? box("div", "scroll", [box("table", "", [head, body])]) : make("p", ifEmpty, { className: "empty" })]);
 };
 
-// Takes [points, look] for each line. The vertical axis includes the values in `keep`.
+// Takes [points, style] for each line. The vertical axis includes the values in `keep`.
 export const lineChart = (title, xTitle, lines, keep = [], keepX = []) => {
   const paths = lines.map(([points, look]) => ({ points: points.filter(([, value]) => value !== null), look })).filter(({ points }) => points.length);
   const column = (index) => paths.flatMap(({ points }) => points.map((point) => point[index]));

@@ -1,4 +1,4 @@
-// The list of training runs and the page of one run. Both come from the board that each trainer writes.
+// The list of training runs and the page of one run. Both use the status records that each trainer publishes.
 import { age, duration } from "/amounts.js";
 import { make } from "/elements.js";
 import { ask, board } from "/head.js";

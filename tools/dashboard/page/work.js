@@ -1,4 +1,4 @@
-// The lists of sweeps and deployments, as in lists.js, made of boards.
+// The lists of sweeps and deployments, in the form of lists.js. They are built from status records.
 import { tokenCharts, trafficCharts, trialCharts } from "/figures.js";
 import { board, readNotes } from "/head.js";
 import { formatValue } from "/text.js";
@@ -8,7 +8,7 @@ const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) =>
 // The keys of another user's notes start with "~USER/".
 const ownerPrefix = (key) => key?.match(/^~[^/]+\//)?.[0] ?? "";
 
-let ranking = []; // of the last time: what is nearly in order is soon sorted
+let ranking = []; // The previous order. A nearly sorted list sorts quickly.
 
 const trials = async (query, skipped) => {
   const owner = ownerPrefix(query.get("sweep"));
@@ -16,7 +16,7 @@ const trials = async (query, skipped) => {
   const all = notes.filter((trial) => ownerPrefix(trial.key) === owner);
   const { metric = "", sign = 1, trials: begun = 0 } = sweeps.find((sweep) => sweep.key === query.get("sweep")) ?? {};
   const readable = readNotes(all, (trial) => {
-    if (trial.metric === metric) return trial; // it has not changed
+    if (trial.metric === metric) return trial; // It is unchanged.
     const phase = trial.state === "running" && !trial.lives ? "waiting" : trial.state;
     const eligible = trial.best !== null && phase !== "failed" && phase !== "diverged";
     const loss = eligible ? sign * trial.best : Number.MAX_VALUE;

@@ -1,4 +1,4 @@
-// Commands that have commands of their own: `troupe sweep run`.
+// Commands that have subcommands, as in `troupe sweep run`.
 #include <cstdio>
 #include <filesystem>
 #include <memory>

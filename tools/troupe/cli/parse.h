@@ -1,4 +1,4 @@
-// Parses the command line, and words the usage errors. Thread: main.
+// Parses the command line, and formats the usage errors. Thread: main.
 #pragma once
 
 #include <optional>

@@ -10,7 +10,7 @@ namespace {
 
 struct TraceRow {
   int number;
-  std::vector<std::int64_t> ends;  // of the slices that are open
+  std::vector<std::int64_t> ends;  // The end times of the open slices.
 };
 
 int row_for(const telemetry::Slice& slice, std::vector<TraceRow>& rows, int& last_number) {
@@ -31,7 +31,7 @@ std::string as_microseconds(std::int64_t ns) { return telemetry::number(static_c
 void write_chrome_trace(std::ostream& out, Tracks tracks) {
   using telemetry::quote;
   std::int64_t first = INT64_MAX;
-  std::set<std::uint64_t> sent, arrived;  // an arrow needs both ends
+  std::set<std::uint64_t> sent, arrived;  // A flow arrow needs both of its ends.
   for (auto& track : tracks) {
     std::vector<telemetry::Slice>& slices = track.second;
     std::sort(slices.begin(), slices.end(), [](const auto& a, const auto& b) {

@@ -8,10 +8,10 @@
 
 namespace troupe::tools {
 
-using Tracks = std::map<std::string, std::vector<telemetry::Slice>>;  // by what people call the process
+using Tracks = std::map<std::string, std::vector<telemetry::Slice>>;  // By the display name of the process.
 
-// Times count from the first slice. Viewers want those of a thread inside of or after each other: those that
-// overlap, as coroutines' do, get rows of their own.
+// Times are relative to the first slice. Viewers require a thread's slices to be nested or disjoint, so
+// overlapping slices, such as those of coroutines, get separate rows.
 void write_chrome_trace(std::ostream& out, Tracks tracks);
 
 }  // namespace troupe::tools

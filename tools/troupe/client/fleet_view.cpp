@@ -9,7 +9,7 @@
 namespace troupe::tools {
 namespace {
 
-constexpr std::int64_t kRecentSeconds = 600;  // seconds for which one that has gone is shown
+constexpr std::int64_t kRecentSeconds = 600;  // How long a removed node is still shown.
 
 }  // namespace
 
@@ -19,7 +19,7 @@ FleetAnswer query_fleet(HeadClient& client) {
     auto answer = client.wait(request.send());
     return FleetAnswer(kj::heap(kj::mv(answer)));
   } catch (const HeadFailed&) {
-    return {};  // a head of an earlier version
+    return {};  // The head is of an earlier release.
   }
 }
 

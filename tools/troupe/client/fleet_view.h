@@ -1,4 +1,4 @@
-// Nodes that come and go by themselves, as people and programs see them. Thread: main.
+// Formats the autoscaler's nodes as text and JSON. Thread: main.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -9,7 +9,7 @@
 
 namespace troupe::tools {
 
-// Without types where nodes come and go by hand. It holds the answer it was read from.
+// It has no node types if the cluster has no autoscaler. It owns the response that it reads from.
 class FleetAnswer : public wire::FleetView::Reader {
  public:
   FleetAnswer() = default;
@@ -21,9 +21,9 @@ class FleetAnswer : public wire::FleetView::Reader {
 };
 FleetAnswer query_fleet(HeadClient& client);
 
-bool is_on_its_way(wire::InstanceView::Reader instance);  // no node of the cluster yet
+bool is_on_its_way(wire::InstanceView::Reader instance);  // It has not joined the cluster yet.
 std::string show_fleet(wire::FleetView::Reader fleet);
 nlohmann::json to_json(wire::FleetView::Reader fleet);
-nlohmann::json node_to_json(wire::InstanceView::Reader instance);  // as a node that is not there
+nlohmann::json node_to_json(wire::InstanceView::Reader instance);  // Describes it as an absent node.
 
 }  // namespace troupe::tools

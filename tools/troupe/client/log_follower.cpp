@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kMark = 4096;  // bytes that tell a place in a log from others
+constexpr std::size_t kAnchorBytes = 4096;  // The number of bytes that identify a position in a log.
 
 std::size_t begin_of_last(const std::string& text, std::size_t lines) {
   std::size_t at = text.size();
@@ -29,9 +29,9 @@ std::string LogFollower::of(std::string now) {
     from = begin_of_last(now, lines_);
   } else if (now.compare(0, last_.size(), last_) == 0) {
     from = last_.size();
-  } else {  // its beginning is kept no more
-    std::string mark = last_.substr(last_.size() - std::min(last_.size(), kMark));
-    if (auto at = now.find(mark); at != now.npos) from = at + mark.size();
+  } else {  // The beginning of the log was discarded.
+    std::string anchor = last_.substr(last_.size() - std::min(last_.size(), kAnchorBytes));
+    if (auto at = now.find(anchor); at != now.npos) from = at + anchor.size();
   }
   last_ = std::move(now);
   return last_.substr(from);

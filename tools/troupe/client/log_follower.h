@@ -1,4 +1,4 @@
-// For commands that follow a log of which the head gives the end only: what has come since they last looked.
+// Finds the new output of a log between two polls, each of which returns only the end of the log.
 //
 // Plain values; one thread at a time.
 #pragma once
@@ -10,11 +10,11 @@
 
 namespace troupe::tools {
 
-inline constexpr std::uint32_t kAllLines = 1'000'000;  // of a log that is kept
+inline constexpr std::uint32_t kAllLines = 1'000'000;  // It covers the entire retained log.
 
 class LogFollower {
  public:
-  explicit LogFollower(std::size_t lines) : lines_(lines) {}  // of what was there at first
+  explicit LogFollower(std::size_t lines) : lines_(lines) {}  // Limits the first poll's output.
   std::string of(std::string now);
 
  private:
@@ -23,7 +23,7 @@ class LogFollower {
   std::string last_;
 };
 
-// Between two looks: long compared to what a look takes.
+// The pause between two polls, which is long compared with the duration of a poll.
 class Pause {
  public:
   Pause() : began_(std::chrono::steady_clock::now()) {}

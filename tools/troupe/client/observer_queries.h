@@ -1,5 +1,4 @@
-// What commands and the dashboard ask the head's observer, as JSON. Thread: the client's. They throw
-// HeadFailed.
+// Queries the head's observer for commands and the dashboard. Thread: the client's. Errors: HeadFailed.
 #pragma once
 
 #include <nlohmann/json.hpp>
@@ -18,12 +17,12 @@ capnp::Response<wire::ObserverAdmin::FindActorsResults> find_actors(HeadClient& 
                                                                     const gcs::Query& wanted);
 nlohmann::json actor_rows(capnp::List<wire::FoundActor>::Reader actors);
 nlohmann::json query_jobs(HeadClient& client);
-unsigned count_running_jobs(HeadClient& client);  // programs and submitted commands
-nlohmann::json query_nodes(HeadClient& client);   // with what they use, once they have told
+unsigned count_running_jobs(HeadClient& client);  // Counts drivers and batch jobs.
+nlohmann::json query_nodes(HeadClient& client);   // Includes their usage once they have reported it.
 nlohmann::json query_alerts(HeadClient& client);
-nlohmann::json query_events(HeadClient& client, const gcs::Query& wanted);  // as EventLog::find
+nlohmann::json query_events(HeadClient& client, const gcs::Query& wanted);  // As in EventLog::find.
 std::string query_notes(HeadClient& client, const std::string& board,
-                        std::uint64_t since);  // as Boards::read
+                        std::uint64_t since);  // As in StatusStore::read.
 
 // For tables.
 std::string show_size(double bytes);  // As text::format_size, but "-" for 0.

@@ -1,4 +1,4 @@
-// Queues and what waits in them, for people.
+// Formats the queues and their pending work as text.
 #pragma once
 
 #include <cstdint>

@@ -10,7 +10,7 @@
 namespace troupe::tools {
 namespace {
 
-nlohmann::json ask_slices(HeadClient& client, std::uint64_t job, std::uint64_t from) {
+nlohmann::json query_slices(HeadClient& client, std::uint64_t job, std::uint64_t from) {
   auto request = observer(client).timelineRequest();
   request.setJob(job);
   request.setFrom(from);
@@ -19,9 +19,9 @@ nlohmann::json ask_slices(HeadClient& client, std::uint64_t job, std::uint64_t f
 
 Tracks read_tracks(HeadClient& client, std::uint64_t job, std::uint64_t from) {
   Tracks out;
-  std::int64_t first = INT64_MAX, last = 0;  // of the job's own
+  std::int64_t first = INT64_MAX, last = 0;  // The time range of the job's own slices.
   for (std::uint64_t end = UINT64_MAX; from < end;) {
-    nlohmann::json some = ask_slices(client, job, from);
+    nlohmann::json some = query_slices(client, job, from);
     if (some["dropped"] && end == UINT64_MAX)
       std::fprintf(stderr,
                    "troupe timeline: the head's buffer was full, so the oldest slices were dropped\n");
@@ -59,6 +59,6 @@ void write_timeline(HeadClient& client, const std::string& file, std::uint64_t j
   std::fprintf(stderr, "wrote %s; open it in ui.perfetto.dev or chrome://tracing\n", file.c_str());
 }
 
-std::uint64_t end_of_timeline(HeadClient& client) { return ask_slices(client, 0, UINT64_MAX)["end"]; }
+std::uint64_t end_of_timeline(HeadClient& client) { return query_slices(client, 0, UINT64_MAX)["end"]; }
 
 }  // namespace troupe::tools

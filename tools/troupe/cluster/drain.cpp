@@ -21,7 +21,7 @@ struct DrainOptions {
   bool undo = false;
 };
 
-// Of the actors there; none: the node has gone.
+// Returns the number of actors on the node, or nothing if the node has left.
 std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
   auto answer = client.wait(client.admin().nodesRequest().send());
   for (auto node : answer.getNodes())
@@ -42,9 +42,9 @@ int drain(const DrainOptions& options) {
     std::printf("node %s accepts %s\n", node, options.undo ? "new work again" : "no new work");
     return kOk;
   }
-  // What is ended at the last moment needs a little longer to be gone.
-  constexpr std::chrono::seconds kLast{30};
-  auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(notice) + kLast;
+  // Processes that are killed at the end of the grace period need some more time to exit.
+  constexpr std::chrono::seconds kExitMargin{30};
+  auto end = std::chrono::steady_clock::now() + std::chrono::milliseconds(notice) + kExitMargin;
   std::string before;
   for (;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     auto left = actors_on(client, options.node);

@@ -16,7 +16,7 @@
 namespace troupe::tools {
 namespace {
 
-// Until the input ends, a signal asks for the end, or the cluster can do no more.
+// Waits until standard input closes, a termination signal arrives, or the cluster fails.
 int wait_until_released(LocalCluster& cluster, ProcessWatcher& watcher) {
   for (;;) {
     pollfd waits[2] = {{watcher.descriptor(), POLLIN, 0}, {STDIN_FILENO, POLLIN, 0}};
@@ -32,10 +32,10 @@ int wait_until_released(LocalCluster& cluster, ProcessWatcher& watcher) {
 }
 
 int run_local_cluster(int nodes, const ResourceOptions& resources, bool is_current) {
-  (void)resources.resources();  // bad ones are reported before anything starts
+  (void)resources.resources();  // Reports invalid resources before anything starts.
   become_subreaper();
   ProcessWatcher watcher({SIGINT, SIGTERM, SIGHUP});
-  ::signal(SIGPIPE, SIG_IGN);  // whoever started this may be gone: then there is something to tidy up
+  ::signal(SIGPIPE, SIG_IGN);  // The cleanup must run even if the parent process has exited.
   LocalCluster cluster(nodes, resources.arguments(),
                        is_current ? LocalCluster::Whose::users : LocalCluster::Whose::programs);
   std::printf("TROUPE_HEAD=%s\nTROUPE_TOKEN=%s\n", cluster.address().c_str(), cluster.token().hex().c_str());

@@ -21,23 +21,23 @@ std::string size_text(std::uint64_t bytes) {
   return bytes == RLIM_INFINITY ? "unlimited" : text::format_size(static_cast<double>(bytes));
 }
 
-bool expects_gpus(const MachineInfo& facts) {
-  return facts.offered_gpus > 0 || facts.has_gpu_device_files || facts.gpu.has_driver;
+bool expects_gpus(const MachineInfo& info) {
+  return info.offered_gpus > 0 || info.has_gpu_device_files || info.gpu.has_driver;
 }
 
-CheckResult check_gpu_count(const MachineInfo& facts) {
+CheckResult check_gpu_count(const MachineInfo& info) {
   std::map<std::string, int> models;
-  for (const GpuInventory::Gpu& gpu : facts.gpu.gpus)
+  for (const GpuInventory::Gpu& gpu : info.gpu.gpus)
     ++models[fmt::format("{} ({})", gpu.name, size_text(gpu.memory))];
   std::vector<std::string> entries;
   entries.reserve(models.size());
   for (const auto& [model, count] : models) entries.push_back(fmt::format("{} x {}", count, model));
   std::string detail = fmt::format("{}", fmt::join(entries, ", "));
-  if (facts.has_mig)
+  if (info.has_mig)
     return {"GPUs", Status::skipped, detail + "; a process cannot count MIG instances with CUDA"};
-  if (std::cmp_greater_equal(facts.gpu.gpus.size(), facts.offered_gpus)) return {"GPUs", Status::ok, detail};
+  if (std::cmp_greater_equal(info.gpu.gpus.size(), info.offered_gpus)) return {"GPUs", Status::ok, detail};
   return {"GPUs", Status::error,
-          fmt::format("the node offers {} GPUs, but CUDA sees {}", facts.offered_gpus, detail),
+          fmt::format("the node offers {} GPUs, but CUDA sees {}", info.offered_gpus, detail),
           "restart the node without --gpus, or check dmesg for Xid errors of the missing GPUs"};
 }
 
@@ -53,10 +53,9 @@ CheckResult check_peer_access(const GpuInventory& gpu) {
       "check `nvidia-smi topo -p2p r`; GeForce cards and many virtual machines do not support peer access"};
 }
 
-std::vector<CheckResult> check_gpus(const MachineInfo& facts) {
-  const GpuInventory& gpu = facts.gpu;
-  if (!expects_gpus(facts) ||
-      (!facts.node_host.empty() && facts.offered_gpus == 0 && !gpu.cuda_problem.empty()))
+std::vector<CheckResult> check_gpus(const MachineInfo& info) {
+  const GpuInventory& gpu = info.gpu;
+  if (!expects_gpus(info) || (!info.node_host.empty() && info.offered_gpus == 0 && !gpu.cuda_problem.empty()))
     return {{"CUDA", Status::skipped, "no GPU was found: " + gpu.cuda_problem}};
   std::vector<CheckResult> results;
   if (!gpu.driver_version.empty()) {
@@ -69,7 +68,7 @@ std::vector<CheckResult> check_gpus(const MachineInfo& facts) {
         CheckResult{"CUDA", Status::error, gpu.cuda_problem,
                     "check that nvidia-smi lists the GPUs, and that CUDA_VISIBLE_DEVICES names them"});
   } else {
-    results.push_back(check_gpu_count(facts));
+    results.push_back(check_gpu_count(info));
     results.push_back(check_peer_access(gpu));
   }
   if (!gpu.nccl_problem.empty())
@@ -79,24 +78,24 @@ std::vector<CheckResult> check_gpus(const MachineInfo& facts) {
   return results;
 }
 
-CheckResult check_shm(const MachineInfo& facts) {
-  std::string detail = size_text(facts.shm_free) + " free";
-  if (facts.shm_free >= kMinShm || !expects_gpus(facts)) return {"/dev/shm", Status::ok, detail};
+CheckResult check_shm(const MachineInfo& info) {
+  std::string detail = size_text(info.shm_free) + " free";
+  if (info.shm_free >= kMinShm || !expects_gpus(info)) return {"/dev/shm", Status::ok, detail};
   return {"/dev/shm", Status::warning, detail + ", but NCCL may need " + size_text(kMinShm),
           "start the container with --shm-size=1g or more, or enlarge the tmpfs that is mounted at /dev/shm"};
 }
 
-CheckResult check_open_files(const MachineInfo& facts) {
-  std::string detail = fmt::format("at most {}", facts.max_open_files);
-  if (facts.max_open_files >= kMinOpenFiles) return {"open files", Status::ok, detail};
+CheckResult check_open_files(const MachineInfo& info) {
+  std::string detail = fmt::format("at most {}", info.max_open_files);
+  if (info.max_open_files >= kMinOpenFiles) return {"open files", Status::ok, detail};
   return {"open files", Status::warning, detail + ", but groups need a connection for each pair of ranks",
           "raise the hard limit to 65536 (ulimit -Hn, or LimitNOFILE in systemd)"};
 }
 
-CheckResult check_locked_memory(const MachineInfo& facts) {
-  std::string detail = size_text(facts.max_locked_memory);
-  if (facts.max_locked_memory == RLIM_INFINITY) return {"locked memory", Status::ok, detail};
-  if (!facts.has_infiniband) return {"locked memory", Status::ok, detail + "; only InfiniBand needs more"};
+CheckResult check_locked_memory(const MachineInfo& info) {
+  std::string detail = size_text(info.max_locked_memory);
+  if (info.max_locked_memory == RLIM_INFINITY) return {"locked memory", Status::ok, detail};
+  if (!info.has_infiniband) return {"locked memory", Status::ok, detail + "; only InfiniBand needs more"};
   return {"locked memory", Status::warning, detail + ", but NCCL locks its InfiniBand buffers in memory",
           "remove the limit (ulimit -l unlimited, LimitMEMLOCK=infinity in systemd, or --ulimit memlock=-1 "
           "in Docker)"};
@@ -114,22 +113,22 @@ bool nccl_selects(std::string list, const std::string& interface) {
   return excludes;
 }
 
-CheckResult check_interfaces(const MachineInfo& facts) {
+CheckResult check_interfaces(const MachineInfo& info) {
   std::vector<std::string> entries;
-  bool is_selection_valid = facts.nccl_interfaces.empty();
-  for (const NetworkAddress& one : facts.addresses) {
+  bool is_selection_valid = info.nccl_interfaces.empty();
+  for (const NetworkAddress& one : info.addresses) {
     if (!one.is_loopback) entries.push_back(one.interface + " " + one.address);
-    is_selection_valid = is_selection_valid || nccl_selects(facts.nccl_interfaces, one.interface);
+    is_selection_valid = is_selection_valid || nccl_selects(info.nccl_interfaces, one.interface);
   }
   std::string detail = entries.empty() ? "only loopback" : fmt::format("{}", fmt::join(entries, ", "));
   if (!is_selection_valid)
     return {"network", Status::error,
-            fmt::format("NCCL_SOCKET_IFNAME is \"{}\", which matches no interface: {}", facts.nccl_interfaces,
+            fmt::format("NCCL_SOCKET_IFNAME is \"{}\", which matches no interface: {}", info.nccl_interfaces,
                         detail),
             "unset NCCL_SOCKET_IFNAME, or set it to one of these interfaces"};
-  if (!facts.nccl_interfaces.empty()) detail += "; NCCL_SOCKET_IFNAME is " + facts.nccl_interfaces;
-  if (!facts.node_interface.empty())
-    detail += fmt::format("; the node uses {} on {}", facts.node_host, facts.node_interface);
+  if (!info.nccl_interfaces.empty()) detail += "; NCCL_SOCKET_IFNAME is " + info.nccl_interfaces;
+  if (!info.node_interface.empty())
+    detail += fmt::format("; the node uses {} on {}", info.node_host, info.node_interface);
   return {"network", Status::ok, detail};
 }
 
@@ -149,18 +148,18 @@ const char* name_of(Status status) {
   return "error";
 }
 
-std::vector<CheckResult> check_machine(const MachineInfo& facts) {
-  std::vector<CheckResult> results = check_gpus(facts);
-  results.insert(results.end(), {check_shm(facts), check_open_files(facts), check_locked_memory(facts),
-                                 check_interfaces(facts)});
+std::vector<CheckResult> check_machine(const MachineInfo& info) {
+  std::vector<CheckResult> results = check_gpus(info);
+  results.insert(results.end(), {check_shm(info), check_open_files(info), check_locked_memory(info),
+                                 check_interfaces(info)});
   return results;
 }
 
 CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes) {
   std::map<std::string, std::vector<std::string>> nodes_by_version;
-  for (const auto& [name, facts] : nodes) {
-    if (facts.offered_gpus > 0 && !facts.gpu.nccl_version.empty())
-      nodes_by_version[facts.gpu.nccl_version].push_back(name);
+  for (const auto& [name, info] : nodes) {
+    if (info.offered_gpus > 0 && !info.gpu.nccl_version.empty())
+      nodes_by_version[info.gpu.nccl_version].push_back(name);
   }
   if (nodes_by_version.empty()) return {"NCCL versions", Status::skipped, "no node has GPUs and NCCL"};
   if (nodes_by_version.size() == 1)

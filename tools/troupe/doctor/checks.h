@@ -1,4 +1,4 @@
-// Judges the facts of machines. Pure functions.
+// Checks the information gathered from machines. Pure functions.
 #pragma once
 
 #include <map>
@@ -19,7 +19,7 @@ struct CheckResult {
 };
 const char* name_of(CheckResult::Status status);
 
-std::vector<CheckResult> check_machine(const MachineInfo& facts);
+std::vector<CheckResult> check_machine(const MachineInfo& info);
 // `nodes` is keyed by the node's name.
 CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes);
 

@@ -20,9 +20,8 @@ namespace troupe::tools {
 
 class NodeExaminer {
  public:
-  MachineInfo facts(int agent_pid) {
-    // This actor reserves no GPU, so that it can run on a busy node. It looks at the GPUs that the node may
-    // use.
+  MachineInfo info(int agent_pid) {
+    // This actor reserves no GPU, so that it can run on a busy node. It inspects the node's assigned GPUs.
     const std::string assignment = "CUDA_VISIBLE_DEVICES=";
     ::unsetenv("CUDA_VISIBLE_DEVICES");
     std::ifstream environment("/proc/" + std::to_string(agent_pid) + "/environ");
@@ -30,11 +29,11 @@ class NodeExaminer {
       if (entry.starts_with(assignment))
         ::setenv("CUDA_VISIBLE_DEVICES", entry.c_str() + assignment.size(), 1);
     }
-    MachineInfo facts = gather_machine_info();
-    facts.node_host = Process::get().tcp_host();
-    facts.node_interface = interface_of_host(facts.node_host);
-    facts.machine_id = host_id();
-    return facts;
+    MachineInfo info = gather_machine_info();
+    info.node_host = Process::get().tcp_host();
+    info.node_interface = interface_of_host(info.node_host);
+    info.machine_id = host_id();
+    return info;
   }
   std::vector<std::string> account_problems(int agent_pid,
                                             const std::map<std::string, std::string>& accounts) {
@@ -67,7 +66,7 @@ class NodeExaminer {
 template <>
 inline constexpr auto troupe::actor<troupe::tools::NodeExaminer> =
     troupe::describe<troupe::tools::NodeExaminer>("troupe.NodeExaminer")
-        .methods<&troupe::tools::NodeExaminer::facts, &troupe::tools::NodeExaminer::listen,
+        .methods<&troupe::tools::NodeExaminer::info, &troupe::tools::NodeExaminer::listen,
                  &troupe::tools::NodeExaminer::connect, &troupe::tools::NodeExaminer::send,
                  &troupe::tools::NodeExaminer::receive, &troupe::tools::NodeExaminer::account_problems>();
 
@@ -81,7 +80,7 @@ struct ExaminedNode {
   Handle<NodeExaminer> examiner;
   Future<MachineInfo> pending_info;
   Future<int> pending_port;
-  std::optional<MachineInfo> facts;
+  std::optional<MachineInfo> info;
   int port = 0;
   std::vector<CheckResult> results;
   std::vector<const ExaminedNode*> targets;
@@ -99,11 +98,11 @@ CheckResult examiner_failure(const Failure& failure) {
 
 void collect_machine_info(ExaminedNode& node, const std::map<std::string, std::string>& accounts) {
   try {
-    MachineInfo facts = node.pending_info.get();
+    MachineInfo info = node.pending_info.get();
     node.port = node.pending_port.get();
-    facts.offered_gpus = static_cast<int>(node.description.total.amount("gpu"));
-    node.results = check_machine(facts);
-    node.facts = std::move(facts);
+    info.offered_gpus = static_cast<int>(node.description.total.amount("gpu"));
+    node.results = check_machine(info);
+    node.info = std::move(info);
     if (accounts.empty()) return;
     auto problems = node.examiner.with(examiner_call())
                         .call<&NodeExaminer::account_problems>(node.description.pid, accounts);
@@ -116,22 +115,22 @@ void collect_machine_info(ExaminedNode& node, const std::map<std::string, std::s
   }
 }
 
-bool listens_on_loopback(const MachineInfo& facts) {
-  return std::any_of(facts.addresses.begin(), facts.addresses.end(), [&](const NetworkAddress& one) {
-    return one.is_loopback && one.interface == facts.node_interface;
+bool listens_on_loopback(const MachineInfo& info) {
+  return std::any_of(info.addresses.begin(), info.addresses.end(), [&](const NetworkAddress& one) {
+    return one.is_loopback && one.interface == info.node_interface;
   });
 }
 
 void start_connecting(ExaminedNode& node, const std::vector<ExaminedNode>& all) {
   std::vector<std::pair<std::string, int>> targets;
   for (const ExaminedNode& other : all) {
-    if (&other == &node || !other.facts) continue;
-    if (listens_on_loopback(*other.facts) && other.facts->machine_id != node.facts->machine_id) {
+    if (&other == &node || !other.info) continue;
+    if (listens_on_loopback(*other.info) && other.info->machine_id != node.info->machine_id) {
       node.unreachable.push_back(other.description.name + " (it listens on loopback only)");
       continue;
     }
     node.targets.push_back(&other);
-    targets.emplace_back(other.facts->node_host, other.port);
+    targets.emplace_back(other.info->node_host, other.port);
   }
   node.pending_errors = node.examiner.with(examiner_call()).call<&NodeExaminer::connect>(targets);
 }
@@ -143,7 +142,7 @@ CheckResult check_reachability(ExaminedNode& node) {
       const ExaminedNode& other = *node.targets.at(i);
       if (!errors[i].empty())
         node.unreachable.push_back(
-            fmt::format("{} at {} ({})", other.description.name, other.facts->node_host, errors[i]));
+            fmt::format("{} at {} ({})", other.description.name, other.info->node_host, errors[i]));
     }
   } catch (const Failure& failure) {
     return examiner_failure(failure);
@@ -167,7 +166,7 @@ std::vector<LinkMeasurement> measure_links(const std::vector<const ExaminedNode*
   for (auto [from, to] : pairs)
     calls.emplace_back(nodes[from]
                            ->examiner.with(examiner_call())
-                           .call<&NodeExaminer::send>(nodes[to]->facts.value().node_host, nodes[to]->port),
+                           .call<&NodeExaminer::send>(nodes[to]->info.value().node_host, nodes[to]->port),
                        nodes[to]->examiner.with(examiner_call()).call<&NodeExaminer::receive>());
   std::vector<LinkMeasurement> links;
   for (std::size_t i = 0; i < pairs.size(); ++i) {
@@ -188,7 +187,7 @@ std::vector<CheckResult> check_bandwidth(const std::vector<ExaminedNode>& all) {
   std::vector<const ExaminedNode*> nodes;
   std::vector<std::string> names;
   for (const ExaminedNode& node : all) {
-    if (!node.facts) continue;
+    if (!node.info) continue;
     nodes.push_back(&node);
     names.push_back(node.description.name);
   }
@@ -233,7 +232,7 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
     auto examiner =
         spawn<NodeExaminer>(ActorOptions().node(description.name).on_failure([](const ActorFailure&) {}));
     all.push_back({description, examiner,
-                   examiner.with(examiner_call()).call<&NodeExaminer::facts>(description.pid),
+                   examiner.with(examiner_call()).call<&NodeExaminer::info>(description.pid),
                    examiner.with(examiner_call()).call<&NodeExaminer::listen>()});
   }
   if (all.empty() && places.empty())
@@ -242,13 +241,13 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
                "add a node with `troupe node`"}}}};
   for (ExaminedNode& node : all) collect_machine_info(node, accounts);
   for (ExaminedNode& node : all) {
-    if (node.facts) start_connecting(node, all);
+    if (node.info) start_connecting(node, all);
   }
   std::map<std::string, MachineInfo> info_by_node;
   for (ExaminedNode& node : all) {
-    if (node.facts) {
+    if (node.info) {
       node.results.push_back(check_reachability(node));
-      info_by_node.emplace(node.description.name, *node.facts);
+      info_by_node.emplace(node.description.name, *node.info);
     }
     places.push_back({node.description.name, node.results});
   }

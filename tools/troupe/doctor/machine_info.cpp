@@ -40,20 +40,20 @@ std::vector<NetworkAddress> network_addresses() {
 }  // namespace
 
 MachineInfo gather_machine_info() {
-  MachineInfo facts;
-  facts.gpu = take_gpu_inventory();
-  facts.has_mig = has_mig();
+  MachineInfo info;
+  info.gpu = take_gpu_inventory();
+  info.has_mig = has_mig();
   std::error_code missing;
-  facts.has_gpu_device_files = std::filesystem::exists("/dev/nvidiactl", missing);
-  facts.has_infiniband = !std::filesystem::is_empty("/sys/class/infiniband", missing) && !missing;
+  info.has_gpu_device_files = std::filesystem::exists("/dev/nvidiactl", missing);
+  info.has_infiniband = !std::filesystem::is_empty("/sys/class/infiniband", missing) && !missing;
   if (struct statvfs shm{}; ::statvfs("/dev/shm", &shm) == 0)
-    facts.shm_free = std::uint64_t{shm.f_bavail} * shm.f_frsize;
+    info.shm_free = std::uint64_t{shm.f_bavail} * shm.f_frsize;
   // Troupe's processes raise the soft limit of open files by themselves.
-  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) facts.max_open_files = limit.rlim_max;
-  if (rlimit limit{}; ::getrlimit(RLIMIT_MEMLOCK, &limit) == 0) facts.max_locked_memory = limit.rlim_cur;
-  facts.addresses = network_addresses();
-  facts.nccl_interfaces = configured_nccl_interface().value_or("");
-  return facts;
+  if (rlimit limit{}; ::getrlimit(RLIMIT_NOFILE, &limit) == 0) info.max_open_files = limit.rlim_max;
+  if (rlimit limit{}; ::getrlimit(RLIMIT_MEMLOCK, &limit) == 0) info.max_locked_memory = limit.rlim_cur;
+  info.addresses = network_addresses();
+  info.nccl_interfaces = configured_nccl_interface().value_or("");
+  return info;
 }
 
 }  // namespace troupe::tools

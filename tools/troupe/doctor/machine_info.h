@@ -1,4 +1,4 @@
-// What `troupe doctor` observes on a machine, before it judges anything.
+// The information that `troupe doctor` gathers on a machine for its checks.
 #pragma once
 
 #include <cstdint>
@@ -19,9 +19,9 @@ struct MachineInfo {
   bool has_gpu_device_files = false;
   bool has_mig = false;
   bool has_infiniband = false;
-  std::uint64_t shm_free = 0;  // bytes
+  std::uint64_t shm_free = 0;  // In bytes.
   std::uint64_t max_open_files = 0, max_locked_memory = 0;
-  std::vector<NetworkAddress> addresses;  // of the interfaces that are up
+  std::vector<NetworkAddress> addresses;  // Only interfaces that are up.
   std::string nccl_interfaces;            // NCCL_SOCKET_IFNAME
 
   // Only for the nodes of a cluster.

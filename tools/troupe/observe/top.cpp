@@ -20,7 +20,7 @@ struct TopOptions {
   bool once = false, json = false;
 };
 
-nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
+nlohmann::json query_snapshot(HeadClient& client, const gcs::Query& wanted) {
   auto nodes = nlohmann::json::array();
   for (const auto& node : query_nodes(client))
     if (node["alive"] && (wanted.node.empty() || node["name"] == wanted.node)) nodes.push_back(node);
@@ -35,7 +35,7 @@ nlohmann::json look_once(HeadClient& client, const gcs::Query& wanted) {
 
 std::string draw_top(const nlohmann::json& seen, std::size_t max_nodes) {
   std::string out = std::to_string(seen["nodes"].size()) + " nodes, " + seen["alive"].dump() + " actors\n";
-  for (const auto& alarm : seen["alarms"]) out += "alert: " + one_line(alarm) + "\n";
+  for (const auto& alert : seen["alarms"]) out += "alert: " + one_line(alert) + "\n";
   Table nodes({"NODE", "CPU", "MEMORY", "TOTAL", "ACTORS", "GPUS"}),
       actors({"ACTOR", "CPU", "MEMORY", "JOB", "NODE", "RESTARTS", "CLASS", "NAME"});
   for (const auto& node : seen["nodes"]) {
@@ -58,17 +58,17 @@ std::string draw_top(const nlohmann::json& seen, std::size_t max_nodes) {
 int show_top(TopOptions options) {
   options.wanted.sort.insert(0, 1, '-');
   HeadClient client(options.head);
-  if (options.json) return print_json(look_once(client, options.wanted)), kOk;
+  if (options.json) return print_json(query_snapshot(client, options.wanted)), kOk;
   for (winsize size{}; !options.once && ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_col > 0;
        ::sleep(1)) {
-    std::istringstream lines(draw_top(look_once(client, options.wanted), size.ws_row / 3));
+    std::istringstream lines(draw_top(query_snapshot(client, options.wanted), size.ws_row / 3));
     std::string screen = "\033[H", line;
     for (int row = 1; row < size.ws_row && std::getline(lines, line); ++row)
       screen += one_line(line, size.ws_col - 2U) + "\033[K\n";
     std::printf("%s\033[J", screen.c_str());
     std::fflush(stdout);
   }
-  std::fputs(draw_top(look_once(client, options.wanted), SIZE_MAX).c_str(), stdout);
+  std::fputs(draw_top(query_snapshot(client, options.wanted), SIZE_MAX).c_str(), stdout);
   return kOk;
 }
 

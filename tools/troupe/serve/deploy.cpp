@@ -89,7 +89,7 @@ serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiK
   out.port = options.port;
   if (options.certificate.empty() && !options.certificate_key.empty())
     throw UsageError("--certificate-key requires --certificate");
-  // The gateway runs in another folder.
+  // The gateway has a different working directory.
   auto full = [](const std::string& path) {
     return path.empty() ? path : std::filesystem::absolute(path).lexically_normal().string();
   };
@@ -237,7 +237,7 @@ bool is_own_code(const serve::Deployment& deployment) {
   return version.format == "program" || (version.format == "python" && version.file.ends_with(".py"));
 }
 
-// Whether nobody runs a cluster that this command could use.
+// Returns whether there is no running cluster that this command could use.
 bool needs_cluster(const std::optional<std::string>& head) {
   if (head) {
     HeadClient client(head);  // Throws if the head is unreachable.
@@ -295,7 +295,7 @@ int deploy(const DeployOptions& options) {
   auto deployment = deployment_of(options);
   std::optional<TemporaryCluster> temporary;
   if (needs_cluster(options.head)) temporary.emplace();
-  ::setenv(kAttributesVariable, "", 1);  // the gateways that this may start serve everybody's models
+  ::setenv(kAttributesVariable, "", 1);  // Gateways are shared, so they must not inherit this environment.
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();

@@ -10,7 +10,7 @@ namespace troupe::tools {
 nlohmann::ordered_json read_lineage(const serve::ModelVersion& version, Blobs& blobs) {
   constexpr std::uint64_t kMaxSize = 16 << 20;
   constexpr int kMaxDepth = 200;
-  // The second place is that of a whole output directory, as `troupe sweep best --push` registers it.
+  // The second path applies to an entire output directory, as `troupe sweep best --push` registers it.
   for (const char* directory : {".", "model"}) {
     const serve::ModelFile* file = serve::find_file(version.files, directory, "lineage.json");
     if (file == nullptr) continue;

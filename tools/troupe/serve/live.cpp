@@ -78,15 +78,15 @@ serve::ControllerView wait_until_live(const Handle<serve::Controller>& controlle
                                       std::uint64_t generation) {
   using Clock = std::chrono::steady_clock;
   const auto begun = Clock::now();
-  auto heard = begun;
+  auto last_response = begun;
   std::string progress;
   for (;; std::this_thread::sleep_for(20ms)) {
     serve::ControllerView view = controller.call<&serve::Controller::view>().get();
     if (auto failed = view.failures.find(name); failed != view.failures.end()) throw Failed(failed->second);
     if (view.gateways.empty()) throw Failed("the gateways were stopped during the deployment");
     auto lost = std::stable_partition(view.gateways.begin(), view.gateways.end(), std::not_fn(is_lost));
-    if (lost != view.gateways.begin()) heard = Clock::now();
-    if (Clock::now() - heard > kGatewayTimeout)
+    if (lost != view.gateways.begin()) last_response = Clock::now();
+    if (Clock::now() - last_response > kGatewayTimeout)
       throw Failed(fmt::format("node {} is not responding and will be updated when it reconnects: {}",
                                lost->node, lost->describe_failure()));
     auto status =

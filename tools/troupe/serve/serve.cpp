@@ -32,7 +32,7 @@ struct ServeOptions {
   bool json = false;
 };
 
-// For commands that look at what is there: without a cluster there is nothing.
+// Connects to a running cluster. Without one, there are no deployments to inspect.
 struct Visit {
   explicit Visit(const ServeOptions& options)
       : runtime(program_arguments().count, program_arguments().values, {}, runtime_options(options)) {
@@ -60,7 +60,7 @@ serve::VersionCounts counts_of(const serve::DeploymentStatus& of, std::uint32_t 
   return {};
 }
 
-// Of those that answer, or of the shadows.
+// Returns the totals of the live versions, or of the shadow versions.
 serve::VersionCounts total(const serve::DeploymentStatus& of, bool is_shadow = false) {
   serve::VersionCounts out;
   for (const auto& one : of.counts) {
@@ -161,7 +161,7 @@ int status(const ServeOptions& options) {
   }
   Table table({"NAME", "STATE", "VERSIONS", "REPLICAS", "SERVED", "FAILED", "NOTE"});
   for (const auto& one : view.deployments) {
-    view.failures.erase(one.deployment.name);  // its note has it
+    view.failures.erase(one.deployment.name);  // The deployment's note already has it.
     std::string versions;
     for (const auto& version : one.deployment.versions)
       versions += (versions.empty() ? "" : ", ") + std::to_string(version.number) +

@@ -9,7 +9,7 @@ namespace troupe::tools {
 namespace {
 
 constexpr double kWidth = 960, kHeight = 240, kLeft = 64, kRight = 64, kTop = 40, kBottom = 34;
-constexpr std::size_t kMaxSteps = 4000;  // more are not seen
+constexpr std::size_t kMaxSteps = 4000;  // More steps would not be visible.
 
 std::string number(double value) {
   char text[32];
@@ -22,7 +22,7 @@ std::string label(double x, double y, const char* anchor, const std::string& tex
          ">" + text + "</text>\n";
 }
 
-// 1, 2 or 5 times a power of ten: four to ten marks.
+// Returns 1, 2 or 5 times a power of ten, which yields four to ten ticks.
 double step_for(double max) {
   double step = std::pow(10, std::floor(std::log10(std::max(max, 1e-9))));
   for (double part : {0.1, 0.2, 0.5}) {
@@ -31,7 +31,7 @@ double step_for(double max) {
   return step;
 }
 
-// The same for all panels: they are there to be compared.
+// All panels share the scale, so that they can be compared.
 struct Scale {
   double begin = 0, end = 1, waiting = 1;
 
@@ -47,12 +47,12 @@ struct Scale {
       is_first = false;
       for (const gcs::Load& one : load) waiting = std::max(waiting, static_cast<double>(one.waiting));
     }
-    waiting += std::fmod(waiting, 2);  // half of it is marked too
+    waiting += std::fmod(waiting, 2);  // Half of this value has a tick too.
   }
 };
 
 struct Frame {
-  double top, begin, end;  // of time, in seconds
+  double top, begin, end;  // `begin` and `end` are in seconds.
   double x(double seconds) const {
     return kLeft + (kWidth - kLeft - kRight) * (seconds - begin) / std::max(end - begin, 1e-9);
   }
@@ -73,7 +73,7 @@ std::string steps(const Frame& frame, const std::vector<gcs::Load>& load, double
   return points + number(frame.x(frame.end)) + "," + number(frame.y(0));
 }
 
-// In which times up to the longest are written: 500000 s says nothing to anybody.
+// Returns a readable unit for times up to `longest`.
 std::pair<double, const char*> unit_of(double longest) {
   for (auto unit : {std::pair(86400.0, " d"), std::pair(3600.0, " h"), std::pair(60.0, " min")})
     if (longest >= 3 * unit.first) return unit;

@@ -1,4 +1,4 @@
-// What a replay looks like over time, as SVG. Pure; any thread.
+// Draws a replay over time as SVG. Pure; any thread.
 #pragma once
 
 #include <string>
@@ -8,7 +8,7 @@
 
 namespace troupe::tools {
 
-// One panel for each: what is in use, and how many jobs wait.
+// Each panel shows the resources in use and the number of waiting jobs.
 struct Panel {
   std::string title;
   const gcs::Replay* replay = nullptr;

@@ -66,7 +66,7 @@ nlohmann::json to_json(const std::string& policy, const gcs::Replay& replay,
           {"average_completion_s", seconds(replay.average())},
           {"completion_s", {{"p50", part(0.5)}, {"p90", part(0.9)}, {"p99", part(0.99)}}},
           {"makespan_s", seconds(static_cast<double>(replay.makespan()))},
-          {"utilisation", replay.utilisation()},
+          {"utilisation", replay.utilization()},
           {"preemptions", replay.preemptions},
           {"multi_node_starts", replay.multi_node_starts},
           {"split_starts", replay.split_starts},
@@ -100,7 +100,7 @@ int simulate(const SimulateOptions& options) {
     auto part = [&](double which) { return in_seconds(static_cast<double>(replay.percentile(which))); };
     table.add({policy, in_seconds(replay.average()), part(0.5), part(0.9), part(0.99),
                in_seconds(static_cast<double>(replay.makespan())),
-               std::to_string(std::lround(replay.utilisation() * 100)) + " %",
+               std::to_string(std::lround(replay.utilization() * 100)) + " %",
                std::to_string(replay.preemptions)});
   }
   if (!options.json) {

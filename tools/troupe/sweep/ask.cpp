@@ -22,7 +22,7 @@ struct AskOptions {
   std::vector<double> values;
 };
 
-// Another `ask` or `tell` is soon through.
+// Another `ask` or `tell` holds the lock only briefly.
 RecordFile lock_when_free(const std::string& directory) {
   for (int tries = 0; tries < 500; ++tries) {
     try {
@@ -45,7 +45,7 @@ int ask(const AskOptions& options) {
   sweep::SweepController controller(options.directory, true);
   sweep::Message message;
   message.wants_next = true;
-  sweep::Assignment next = controller.hear(message).next;
+  sweep::Assignment next = controller.handle_message(message).next;
   if (next.trial == 0)
     throw Failed(controller.state().over()
                      ? "the sweep has finished: no trials are left"
@@ -85,7 +85,7 @@ int tell(const AskOptions& options) {
   message.ending = options.state == "fail" ? sweep::Ending::failed : sweep::Ending::complete;
   if (options.state == "pruned") message.ending = sweep::Ending::stopped;
   if (options.state == "fail") message.note = "reported as failed by `troupe sweep tell`";
-  (void)controller.hear(message);
+  (void)controller.handle_message(message);
   (void)controller.view();
   return kOk;
 }

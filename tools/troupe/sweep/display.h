@@ -1,5 +1,4 @@
-// How a sweep looks while it runs: a table that is drawn again and again on a terminal, else a line now and
-// then.
+// Shows a running sweep: as a table that is redrawn on a terminal, and otherwise as occasional lines.
 //
 // Owner: the sweep commands. Thread: main.
 #pragma once
@@ -12,7 +11,7 @@
 
 namespace troupe::tools {
 
-// "▁▂▅█": the shape of a curve; values that are no numbers are gaps.
+// Draws a curve such as "▁▂▅█". Non-finite values become gaps.
 std::string sparkline(const std::vector<double>& values);
 
 class SweepDisplay {

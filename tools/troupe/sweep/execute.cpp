@@ -56,7 +56,7 @@ int execute_program_sweep(const std::string& directory, const std::optional<std:
   }
 }
 
-// Trials that are functions of the program: it runs them itself, and this command watches.
+// If trials are functions, the program runs them itself, and this command only shows their progress.
 int watch_program(const std::string& directory, const sweep::Plan& plan,
                   const std::optional<std::string>& head) {
   std::vector<std::string> environment = {"TROUPE_SWEEP=" + fs::absolute(directory).string()};
@@ -68,7 +68,7 @@ int watch_program(const std::string& directory, const sweep::Plan& plan,
   for (int number : {SIGINT, SIGTERM}) ::signal(number, [](int which) { interruption = which; });
   sweep::JournalReader all(directory);
   SweepDisplay display(plan, directory);
-  std::string said;
+  std::string output;
   std::string line;
   bool runs = true, is_ending = false;
   while (runs) {
@@ -79,9 +79,9 @@ int watch_program(const std::string& directory, const sweep::Plan& plan,
         if (letter == '\n' && line.starts_with(sweep::kWarningPrefix)) display.print(line);
         if (letter == '\n') line.clear();
       }
-      (said += text).erase(0, said.size() - std::min<std::size_t>(said.size(), 4096));
+      (output += text).erase(0, output.size() - std::min<std::size_t>(output.size(), 4096));
     });
-    all.look();
+    all.read_new_records();
     display.show(all.view());
     if (sweep::is_asked_to_stop(directory)) interruption = SIGTERM;
     if (interruption != 0 && !std::exchange(is_ending, true)) program.end();
@@ -94,7 +94,7 @@ int watch_program(const std::string& directory, const sweep::Plan& plan,
   }
   if (!view.over || program.status() != 0)
     throw Failed(fmt::format("{} {} before the sweep finished{}", plan.program, program.ending(),
-                             said.empty() ? "" : ":\n" + said));
+                             output.empty() ? "" : ":\n" + output));
   return print_summary(all, directory);
 }
 
@@ -102,7 +102,7 @@ int watch_program(const std::string& directory, const sweep::Plan& plan,
 
 int execute_sweep(const std::string& directory, const std::optional<std::string>& head) {
   sweep::Plan plan = sweep::read_plan(sweep::decode_record(sweep::plan_record(directory)).source);
-  (void)sweep::is_asked_to_stop(directory);  // of an earlier time
+  (void)sweep::is_asked_to_stop(directory);  // Discards a stale stop request.
   return plan.command.empty() ? watch_program(directory, plan, head) : execute_program_sweep(directory, head);
 }
 

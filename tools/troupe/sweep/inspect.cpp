@@ -1,4 +1,4 @@
-// troupe sweep status, best, trials, stop: what a sweep's folder says, whoever runs it.
+// troupe sweep status, best, trials, stop: they use only the sweep's directory, wherever the sweep runs.
 #include <fmt/core.h>
 
 #include <cmath>
@@ -77,15 +77,15 @@ int status(const InspectOptions& options) {
       return kOk;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
-    all.look();
+    all.read_new_records();
     view = all.view();
   }
 }
 
-// What it has saved becomes a model's next version, with where it comes from.
+// Pushes the trial's files as the next version of a model, with metadata about their origin.
 void push(const InspectOptions& options, const sweep::JournalReader& all, const sweep::TrialState& trial,
           const std::string& directory) {
-  fs::path files = fs::path(sweep::folder_of(directory, trial.number)) / "files";
+  fs::path files = fs::path(sweep::trial_directory_of(directory, trial.number)) / "files";
   std::error_code none;
   if (fs::is_empty(files, none) || none)
     throw Failed(
@@ -157,7 +157,7 @@ int trials(const InspectOptions& options) {
 int stop(const InspectOptions& options) {
   std::string directory = sweep_directory(options.directory);
   if (!sweep::ask_to_stop(directory)) throw Failed(fmt::format("the sweep in {} is not running", directory));
-  // Its trials have their time to end, so that it can be gone on with at once.
+  // Waits for the trials' grace period, so that the sweep can be resumed immediately afterward.
   std::int64_t timeout = sweep::JournalReader(directory).plan().grace_period.count() + 25;
   for (int tries = 0; sweep::is_driven(directory); ++tries) {
     if (tries == 10 * timeout)

@@ -1,4 +1,4 @@
-// troupe sweep preview: what a sweep file would do, without doing it.
+// troupe sweep preview: prints the trials of a sweep file without running them.
 #include <fmt/core.h>
 
 #include <cstdio>

@@ -33,14 +33,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// sweeps/NAME, or sweeps/NAME-2 when there is one.
+// Returns sweeps/NAME, or sweeps/NAME-2 and so on if that exists.
 std::string new_directory(const std::string& file) {
   std::string base = "sweeps/" + fs::path(file).stem().string(), out = base;
   for (int n = 2; fs::exists(out); ++n) out = base + "-" + std::to_string(n);
   return out;
 }
 
-// Programs are named as seen from the sweep file, or else from here.
+// A program's path is relative to the sweep file, or else to the current directory.
 std::string directory_for(const std::string& file, const std::string& program) {
   fs::path beside = fs::absolute(file).parent_path();
   return !program.empty() && fs::exists(beside / program) ? beside.string() : fs::current_path().string();

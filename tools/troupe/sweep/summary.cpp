@@ -22,7 +22,7 @@ void print_best(const sweep::JournalReader& all, const std::string& directory) {
     state = fmt::format(" ({} at step {})", to_string(best->status), best->step);
   fmt::print("best {}: {} in trial {}{}\n  {}\n", plan.metric.name, sweep::show_number(best->value),
              best->number, state, sweep::show(plan.parameters(best->number, best->at)));
-  std::string files = sweep::folder_of(directory, best->number) + "/files";
+  std::string files = sweep::trial_directory_of(directory, best->number) + "/files";
   std::error_code error;
   if (!std::filesystem::is_empty(files, error) && !error) {
     fmt::print("  its files are in {}\n", files);

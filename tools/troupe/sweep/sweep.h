@@ -26,12 +26,12 @@ Run add_sweep_report(App& app);
 Run add_sweep_ask(App& app);
 Run add_sweep_tell(App& app);
 
-// What a sweep in that file is made from. Throws Failed, Failure.
+// Reads the source of a sweep from the file. Throws Failed or Failure.
 sweep::PlanSource source_of(const std::string& file, std::vector<std::string> changes);
 // Throws InvalidArgument for mistakes that would otherwise appear only when a trial starts.
 void check_runnable(const sweep::Plan& plan);
 void print_warnings(const sweep::Plan& plan);
-// The folder that was named, or the newest one under sweeps/. Throws Failed.
+// Returns the named directory, or else the newest one under sweeps/. Throws Failed.
 std::string sweep_directory(const std::string& named);
 std::string read_sweep_file(const std::string& path);
 

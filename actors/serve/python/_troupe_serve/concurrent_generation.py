@@ -64,7 +64,7 @@ class GenerationServer:
         try:
             await self.send_chunks(json.loads(request), writer)
             writer.write(chunks.encode({"end": True}))
-        except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
+        except Exception as error:  # noqa: BLE001  Any exception of the model is reported to the client.
             writer.write(chunks.encode(chunks.report(error)))
         finally:
             writer.close()

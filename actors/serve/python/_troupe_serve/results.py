@@ -1,4 +1,4 @@
-"""Converts the result of a model to named tensors. A value is either converted whole or raises an exception."""
+"""Converts the result of a model to named tensors. A value is either converted completely or raises an exception."""
 
 from __future__ import annotations
 

@@ -184,7 +184,7 @@ class Replica:
                 response = self.answer(json.loads(line))
             except UndefinedFunction as error:
                 response = {"error": f"ValueError: this model does not define {error}()", "is_input": True}
-            except Exception as error:  # noqa: BLE001  The client is told about any exception of the model.
+            except Exception as error:  # noqa: BLE001  Any exception of the model is reported to the client.
                 response = report(error)
             self.send(response)
 

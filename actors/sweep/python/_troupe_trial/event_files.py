@@ -1,4 +1,4 @@
-"""Tells the sweep about new TensorBoard event files, and makes their writers flush every event."""
+"""Notifies the sweep of new TensorBoard event files, and makes their writers flush every event."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ def shared_path(path: Any) -> str | None:
 
 
 def copy_path(path: Any) -> str:
-    """Returns the place in the trial's directory that corresponds to one of the script's paths."""
+    """Returns the path in the trial's directory that corresponds to one of the script's paths."""
     absolute = os.path.abspath(os.fsdecode(path))
     for candidate in (absolute, os.path.realpath(absolute)):
         if _is_inside(candidate, os.getcwd()):

@@ -1,4 +1,4 @@
-"""What the sweep tells a trial through its environment.
+"""The settings that the sweep passes to a trial in its environment.
 
 The values are read once, so a script that later changes or clears its environment keeps them."""
 

@@ -1,4 +1,4 @@
-"""What the loaders for the files of libraries share."""
+"""The shared code of the loaders for the libraries' model files."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ class RunDisabled:
     pass
 
 
-# Every module has these names, because their places differ between releases of W&B.
+# Every module has these names, because their locations differ between releases of W&B.
 _NAMES = {
     "CommError": errors.CommError,
     "Config": Config,

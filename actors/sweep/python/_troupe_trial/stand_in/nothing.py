@@ -51,7 +51,7 @@ class Nothing:
 
 
 def unknown(owner: str, name: str) -> Nothing:
-    """Implements `__getattr__`, and says once for each public name that it has no effect."""
+    """Implements `__getattr__`, and reports once for each public name that it has no effect."""
     if name.startswith("__"):
         raise AttributeError(name)
     if not name.startswith("_") and f"{owner}.{name}" not in _mentioned:
