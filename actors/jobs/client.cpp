@@ -74,9 +74,7 @@ Job& Job::label(const std::string& key, const std::string& value) {
   return *this;
 }
 
-Job& Job::launch(JobLaunch mode) {
-  return set(request_.launch, name_of(mode));
-}
+Job& Job::launch(JobLaunch mode) { return set(request_.launch, name_of(mode)); }
 
 Job& Job::after(JobNumber job) {
   request_.after.push_back(std::to_string(job));

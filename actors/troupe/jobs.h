@@ -127,7 +127,8 @@ class Client {
                                std::optional<std::chrono::milliseconds> timeout = {}) const;
 
   // Returns when the processes of the job or array have exited. A finished job does not change.
-  void stop(JobNumber job) const;
+  // That takes at most the grace period, or --job-node-timeout of the head if a node is unreachable.
+  void stop(JobNumber job, std::optional<std::chrono::milliseconds> timeout = {}) const;
   // These return whether they have changed any job. Only a waiting job can be held.
   bool hold(JobNumber job) const;
   bool release(JobNumber job) const;

@@ -87,7 +87,7 @@ Result<pid_t> LocalProvider::start(const std::string& name, const NodeType& type
   auto node = ChildProcess::spawn(spawn);
   if (!node) return node.error();
   // If the head exits before this, the next one finds the node when it has joined, or the node gives up.
-  if (auto written = replace_file(directory + kPid, std::to_string(node->pid())); !written)
+  if (auto written = replace_file(directory + kPid, std::to_string(node->pid()), {.syncs = false}); !written)
     return written.error();
   return node->release();  // It outlives this head.
 }

@@ -22,7 +22,8 @@ Result<std::string> Journals::prepare(const Durability& plan, const JournalOwner
                              plan.path));
   }
   std::string shared = plan.path + "/" + name;
-  if (auto noted = replace_file(folder_ + "/" + name + kSharedNote, shared); !noted) return noted.error();
+  if (auto noted = replace_file(folder_ + "/" + name + kSharedNote, shared, {.syncs = false}); !noted)
+    return noted.error();
   return shared;
 }
 

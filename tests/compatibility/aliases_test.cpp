@@ -42,6 +42,13 @@ static_assert(requires(Inputs inputs, Pool pool) {
   pool.with({}).map<&Doubler::twice>(inputs, {});
 });
 
+TEST(ReleasedTypes, AnErrorBindsItsNineMembers) {
+  const troupe::Error error(troupe::ErrorKind::not_found, "gone");
+  const auto& [kind, message, type, exception, backtrace, actor, incarnation, node, cause] = error;
+  EXPECT_EQ(&message, &error.message);
+  EXPECT_EQ(kind, troupe::ErrorKind::not_found);
+}
+
 TEST(Release03, BindingsNameAllMembers) {
   auto [body, type, status, headers] = troupe::serve::Response{"text", "type", 201, {{"name", "value"}}};
   EXPECT_EQ(headers.size(), 1U);

@@ -19,7 +19,7 @@ MAY_USE = {
 ON_PUBLIC_HEADERS = ("actors/data/", "actors/serve/", "actors/support/", "actors/sweep/", "actors/train/")
 # They may also include these, which know nothing of clusters.
 UTILITIES = {"core/base/backoff.h", "core/base/labels.h", "core/blobs/directory_listing.h", "core/blobs/hash.h",
-             "core/os/files.h", "core/os/process.h", "core/os/signals.h", "core/programs/elf_file.h",
+             "core/os/capture.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h", "core/programs/elf_file.h",
              "core/text/strings.h"}
 COMMANDS = "tools/troupe/"
 # Directories of the troupe command that are not commands themselves, and that every command may include.

@@ -11,8 +11,9 @@
 #include "actors/support/checked.h"
 #include "actors/support/directories/temporary.h"
 #include "core/blobs/directory_listing.h"
+#include "core/os/capture.h"
+#include "core/os/process.h"
 #include "troupe/http.h"
-#include "troupe/program.h"
 
 namespace troupe::directories {
 namespace {
@@ -35,15 +36,10 @@ std::string to_word(const std::string& path) {
 std::optional<std::string> run_git(const std::string& directory, const std::vector<std::string>& arguments) {
   std::vector<std::string> command = {"git", "-C", directory};
   command.insert(command.end(), arguments.begin(), arguments.end());
-  std::string text;
-  try {
-    ChildProgram git({.command = command});
-    while (git.runs(1s, [&](std::string_view more) { text += more; })) {
-    }
-    return git.status() == 0 ? std::optional(text) : std::nullopt;
-  } catch (const Failure&) {
-    return {};
-  }
+  if (!find_program("git")) return std::nullopt;
+  CapturedOutput git =
+      checked(capture_command(command, {.environment = overlay_environment({}, {}), .limit = 10min}));
+  return git.wait_status == 0 ? std::optional(git.output) : std::nullopt;
 }
 
 // Returns the paths that a .gitignore excludes, even if the directory is not a repository.

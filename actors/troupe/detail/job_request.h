@@ -24,7 +24,7 @@ struct JobRequest {
   std::string node;
   std::vector<std::string> labels;
   std::uint32_t nodes = 1;
-  std::string launch;  // It is "node", "gpu" or empty.
+  std::string launch;  // It is "once", "node", "gpu" or empty.
   std::string queue;
   std::int32_t priority = 0;
   std::optional<std::chrono::milliseconds> estimate;
