@@ -8,8 +8,6 @@ target_include_directories(test_unit_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 target_include_directories(test_unit_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_PRUNERS="${CMAKE_CURRENT_SOURCE_DIR}/unit/sweep/optuna_pruners.py")
-set_source_files_properties(unit/gcs/queue/replay_test.cpp PROPERTIES COMPILE_DEFINITIONS
-                            TROUPE_TRACE="${troupe_SOURCE_DIR}/../shared/data/tiresias_60_job.csv")
 
 troupe_batch(test_unit_core transport FILES */auth/* */control/* */http/* */link/* */archive_test.cpp)
 troupe_batch(test_unit_core other FILES *)

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
 #include <fstream>
 #include <sstream>
 
@@ -20,8 +21,10 @@ class ReplayTest : public ::testing::TestWithParam<Known> {};
 
 // Compares with the results of other simulators for the 60-job trace that the Tiresias project published.
 TEST_P(ReplayTest, MatchesOtherSimulatorsOnTheTiresiasTrace) {
-  std::ifstream file(TROUPE_TRACE);
-  if (!file) GTEST_SKIP() << "the published trace is not at " << TROUPE_TRACE;
+  const char* path = std::getenv("TROUPE_TEST_TIRESIAS_TRACE");
+  if (!path) GTEST_SKIP() << "set TROUPE_TEST_TIRESIAS_TRACE to the path of Tiresias's 60_job.csv";
+  std::ifstream file(path);
+  ASSERT_TRUE(file) << "cannot read " << path;
   std::stringstream text;
   text << file.rdbuf();
   auto trace = read_trace(text.str(), "trace");
