@@ -191,4 +191,21 @@ void write_safetensors(TensorSource& source, const std::vector<ExportedTensor>& 
   checked(file.commit(path));
 }
 
+std::size_t export_safetensors(const Manifest& manifest, Blobs& blobs, const std::string& path,
+                               std::optional<DType> floating_type) {
+  std::vector<ExportedTensor> tensors;
+  for (const StoredTensor& stored : manifest.tensors) {
+    if (stored.role == detail::TensorRole::optimizer) continue;
+    DType dtype = is_floating(stored.dtype) ? floating_type.value_or(stored.dtype) : stored.dtype;
+    tensors.push_back({stored.name, stored.name, dtype});
+    for (const std::string& alias : stored.aliases) tensors.push_back({alias, stored.name, dtype});
+  }
+  // With the widest types first, every tensor is aligned.
+  std::ranges::stable_sort(tensors, std::greater<>(),
+                           [](const ExportedTensor& tensor) { return size_of(tensor.dtype); });
+  CheckpointReader reader(manifest, blobs, false);
+  write_safetensors(reader, tensors, manifest.step, path);
+  return tensors.size();
+}
+
 }  // namespace troupe::train

@@ -1,6 +1,4 @@
 #include "core/auth/proof.h"
-#include "actors/support/checked.h"
-#include "core/blobs/hash.h"
 
 #include <gtest/gtest.h>
 
