@@ -6,7 +6,6 @@
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/log_reader.h"
 #include "actors/jobs/submission.h"
-#include "core/text/units.h"
 #include "troupe/jobs.h"
 
 namespace troupe::jobs {
@@ -16,34 +15,32 @@ using std::chrono::milliseconds;
 
 // Gives the head's errors the exception types of the public API.
 template <class Work>
-auto with_session(const std::optional<std::string>& head, const Work& work) {
+auto with_session(const std::optional<std::string>& head, const Work& work,
+                  std::optional<milliseconds> timeout = {}) {
   try {
-    JobSession session(head);
+    JobSession session(head, timeout);
     return work(session);
   } catch (const HeadFailed& failure) {
     throw_failure(failure.error());
   }
 }
 
-std::vector<Status> list_statuses(JobSession& session, const JobIds& ids) {
+std::vector<Status> list_statuses(HeadClient& client, const JobIds& ids) {
   std::vector<Status> statuses;
-  for (BatchJob& job :
-       session.retry([&](HeadClient& client) { return list_batch_jobs(client, {.ids = ids}); }))
-    statuses.emplace_back(std::move(job));
+  for (BatchJob& job : list_batch_jobs(client, {.ids = ids})) statuses.emplace_back(std::move(job));
   return statuses;
 }
 
 std::vector<Status> wait_for_statuses(JobSession& session, const JobIds& ids,
                                       std::optional<milliseconds> timeout) {
-  if (timeout) session.limit_outages(*timeout);
   wait_until_finished(session, ids, timeout);
-  std::vector<Status> statuses = list_statuses(session, ids);
+  std::vector<Status> statuses =
+      session.retry([&](HeadClient& client) { return list_statuses(client, ids); });
   for (const Status& job : statuses) {
     if (job.has_finished()) continue;
     throw_failure(ErrorKind::deadline_exceeded,
-                  fmt::format("job {} is still {} after {}{}{}", job.id(), name_of(job.state()),
-                              text::format_duration(
-                                  std::chrono::duration<double>(timeout.value_or(milliseconds())).count()),
+                  fmt::format("job {} is still {} after {:g}s{}{}", job.id(), name_of(job.state()),
+                              std::chrono::duration<double>(timeout.value_or(milliseconds())).count(),
                               job.message().empty() ? "" : ": ", job.message()));
   }
   return statuses;
@@ -74,6 +71,17 @@ Job& Job::label(const std::string& key, const std::string& value) {
   return *this;
 }
 
+Job& Job::time_limit(milliseconds time) {
+  if (time <= milliseconds())
+    throw InvalidOption(fmt::format("time_limit: expected a positive duration, got {} ms", time.count()));
+  return set(request_.time_limit, time);
+}
+
+Job& Job::array(std::string indexes) {
+  if (indexes.empty()) throw InvalidOption("array: expected indexes such as 0-99, got an empty string");
+  return set(request_.array, std::move(indexes));
+}
+
 Job& Job::launch(JobLaunch mode) { return set(request_.launch, name_of(mode)); }
 
 Job& Job::after(JobNumber job) {
@@ -99,7 +107,10 @@ AttemptCause Status::end_cause() const {
 }
 
 std::optional<int> Status::exit_status() const {
-  return job_->status == kNoStatus ? std::nullopt : std::optional(job_->status);
+  int status =
+      job_->status == kNoStatus && !job_->history.empty() ? job_->history.back().status : job_->status;
+  if (status == kNoStatus) return std::nullopt;
+  return state() == JobState::succeeded ? status : std::max(status, 1);
 }
 
 Client::Client(const std::string& head) : head_(head.empty() ? std::nullopt : std::optional(head)) {}
@@ -115,10 +126,11 @@ Status Client::status(JobNumber job) const {
 }
 
 Status Client::wait(JobNumber job, std::optional<milliseconds> timeout) const {
-  return with_session(head_, [&](JobSession& session) {
-    get_batch_job(session.client(), job);  // It refuses an array.
+  auto work = [&](JobSession& session) {
+    session.retry([&](HeadClient& client) { return get_batch_job(client, job); });  // It refuses an array.
     return wait_for_statuses(session, {job}, timeout).front();
-  });
+  };
+  return with_session(head_, work, timeout);
 }
 
 Status Client::watch(JobNumber job,
@@ -130,26 +142,28 @@ Status Client::watch(JobNumber job,
 }
 
 std::vector<Status> Client::list() const {
-  return with_session(head_, [&](JobSession& session) { return list_statuses(session, {}); });
+  return with_session(head_, [&](JobSession& session) { return list_statuses(session.client(), {}); });
 }
 
 std::vector<Status> Client::list(const std::vector<JobNumber>& jobs) const {
   if (jobs.empty()) return {};
-  return with_session(head_, [&](JobSession& session) { return list_statuses(session, jobs); });
+  return with_session(head_, [&](JobSession& session) { return list_statuses(session.client(), jobs); });
 }
 
 std::vector<Status> Client::wait_all(const std::vector<JobNumber>& jobs,
                                      std::optional<milliseconds> timeout) const {
   if (jobs.empty()) return {};
-  return with_session(head_, [&](JobSession& session) { return wait_for_statuses(session, jobs, timeout); });
+  auto work = [&](JobSession& session) { return wait_for_statuses(session, jobs, timeout); };
+  return with_session(head_, work, timeout);
 }
 
 void Client::stop(JobNumber job, std::optional<milliseconds> timeout) const {
-  with_session(head_, [&](JobSession& session) {
+  auto work = [&](JobSession& session) {
     if (!timeout) return stop_and_wait(session, {job});
-    stop_jobs(session.client(), {.ids = {job}});
+    session.retry([&](HeadClient& client) { return stop_jobs(client, {.ids = {job}}); });
     wait_for_statuses(session, {job}, timeout);
-  });
+  };
+  with_session(head_, work, timeout);
 }
 
 bool Client::hold(JobNumber job) const {

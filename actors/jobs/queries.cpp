@@ -149,8 +149,8 @@ BatchJob get_batch_job(HeadClient& client, std::uint64_t id) {
     throw_failure(ErrorKind::not_found, fmt::format("job {} not found; see `troupe job list`", id));
   if (page.jobs.front().id != id)
     throw_failure(ErrorKind::invalid_argument,
-                  fmt::format("job {0} is an array; name one of its jobs, such as {0}_{1}", id,
-                              page.jobs.front().array_index));
+                  fmt::format("job {0} is an array; name one of its jobs, such as {0}_{1} (job {2})", id,
+                              page.jobs.front().array_index, page.jobs.front().id));
   return std::move(page.jobs.front());
 }
 

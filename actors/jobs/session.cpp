@@ -11,15 +11,35 @@ namespace {
 constexpr std::chrono::minutes kMaxOutage{10};
 constexpr std::chrono::milliseconds kReconnectInterval{200};
 constexpr std::chrono::seconds kRejoinTime{15};
+// A wait that times out still has this long to fetch the states of its jobs.
+constexpr std::chrono::seconds kTimeToRespond{2};
+constexpr std::chrono::hours kMaxTimeout{24 * 365 * 100};  // A longer one would overflow the clock.
 
 }  // namespace
+
+JobSession::JobSession(std::optional<std::string> head, std::optional<std::chrono::milliseconds> timeout)
+    : head_(std::move(head)) {
+  if (timeout && *timeout < kMaxTimeout) deadline_ = Clock::now() + std::max(*timeout, {});
+}
+
+void JobSession::connect() {
+  Clock::time_point deadline = deadline_ ? *deadline_ + kTimeToRespond : Clock::time_point::max();
+  try {
+    client_ = cluster_ ? std::make_unique<HeadClient>(*cluster_, deadline)
+                       : std::make_unique<HeadClient>(head_, deadline);
+  } catch (const HeadFailed& failure) {
+    // While no head runs, the cluster file may be missing.
+    if (failure.kind() != ErrorKind::not_found) throw;
+    throw HeadFailed(Error(ErrorKind::unavailable, failure.what()));
+  }
+}
 
 bool JobSession::has_just_reconnected() const {
   return reconnected_at_ && Clock::now() - *reconnected_at_ < kRejoinTime;
 }
 
 JobSession::Clock::time_point JobSession::begin_outage() {
-  if (!has_just_reconnected())
+  if (!has_just_reconnected() && !deadline_)
     fmt::print(stderr, "the head is unreachable; reconnecting for up to {} minutes\n", kMaxOutage.count());
   return Clock::now() + kMaxOutage;
 }
@@ -30,12 +50,11 @@ void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
       throw_failure(ErrorKind::deadline_exceeded, "the head was still unreachable at the timeout: " + reason);
     std::this_thread::sleep_for(kReconnectInterval);
     try {
-      client_ = cluster_ ? std::make_unique<HeadClient>(*cluster_) : std::make_unique<HeadClient>(head_);
+      connect();
       reconnected_at_ = Clock::now();
       return;
     } catch (const HeadFailed& failure) {
-      // While no head runs, the cluster file may be missing.
-      if (!failure.is_unreachable() && failure.kind() != ErrorKind::not_found) throw;
+      if (!failure.is_unreachable()) throw;
       reason = failure.what();
     }
   }

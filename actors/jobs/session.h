@@ -20,10 +20,16 @@ class JobSession {
       : head_(head), client_(std::make_unique<HeadClient>(head)) {}
   explicit JobSession(const ClusterLocation& cluster)
       : head_(cluster.text()), cluster_(cluster), client_(std::make_unique<HeadClient>(cluster)) {}
+  // This one connects at its first use, so retry() outlasts an outage that has already begun. After the
+  // timeout, retry() throws DeadlineExceeded instead of reconnecting.
+  JobSession(std::optional<std::string> head, std::optional<std::chrono::milliseconds> timeout);
 
   const std::optional<std::string>& head() const { return head_; }
   // The reference is valid until the next call of retry().
-  HeadClient& client() { return *client_; }
+  HeadClient& client() {
+    if (!client_) connect();
+    return *client_;
+  }
 
   // Calls work(client) again after each loss of the connection, for up to 10 minutes. The work must be safe
   // to repeat, and its result must not refer to the connection.
@@ -31,7 +37,7 @@ class JobSession {
   auto retry(const Work& work) {
     for (std::optional<Clock::time_point> deadline;;) {
       try {
-        return work(*client_);
+        return work(client());
       } catch (const HeadFailed& failure) {
         if (!failure.is_unreachable()) throw;
         if (!deadline) deadline = begin_outage();
@@ -40,14 +46,12 @@ class JobSession {
     }
   }
 
-  // From now on, retry() throws DeadlineExceeded instead of reconnecting after this time.
-  void limit_outages(std::chrono::milliseconds timeout) { deadline_ = Clock::now() + timeout; }
-
   // Returns whether the head came back so recently that its nodes may not have rejoined yet.
   bool has_just_reconnected() const;
 
  private:
   using Clock = std::chrono::steady_clock;
+  void connect();
   Clock::time_point begin_outage();
   void reconnect(Clock::time_point deadline, std::string reason);
 

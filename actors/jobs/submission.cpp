@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <array>
 #include <filesystem>
 
@@ -68,7 +69,11 @@ Submitted send_job(HeadClient& client, const PreparedJob& job) {
 }  // namespace
 
 PreparedJob prepare_job(JobRequest request) {
-  if (request.command.empty()) throw InvalidOption("command: expected a program, got an empty list");
+  if (request.command.empty() || request.command.front().empty())
+    throw InvalidOption("command: expected a program, got nothing");
+  auto has_nul = [](const std::string& text) { return text.find('\0') != std::string::npos; };
+  if (std::ranges::any_of(request.command, has_nul) || std::ranges::any_of(request.environment, has_nul))
+    throw InvalidOption("the command and the environment must not contain a NUL character");
   if (request.name.empty()) request.name = std::filesystem::path(request.command.front()).filename().string();
   PreparedJob job{make_job_spec(request), request.uploads, request.hold,
                   parse_job_names(request.after, "--after")};

@@ -8,7 +8,7 @@
 // A program needs no Runtime for this, and its jobs outlive it.
 //
 // Thread: any; the calls block. Notes and warnings go to standard error. Errors: InvalidArgument for an
-// invalid job, NotFound for an unknown job or if no cluster is configured, Unavailable if the head is
+// invalid job, NotFound for an unknown job, Unavailable if no cluster is configured or its head is
 // unreachable, and Failure with ErrorKind::unauthenticated if the caller lacks the permission.
 #pragma once
 
@@ -25,7 +25,7 @@ namespace troupe::jobs {
 using JobNumber = std::uint64_t;
 
 // The description of a job. Each setter has the name and the default of an option of `troupe job submit`.
-// Client::submit() checks the values.
+// An invalid value throws InvalidArgument, at the latest in Client::submit().
 class Job {
  public:
   // The command is a program or a script with its arguments. It inherits this process's environment.
@@ -53,13 +53,13 @@ class Job {
   Job& queue(std::string name) { return set(request_.queue, std::move(name)); }
   Job& priority(std::int32_t priority) { return set(request_.priority, priority); }
   Job& estimate(std::chrono::milliseconds time) { return set(request_.estimate, time); }
-  Job& time_limit(std::chrono::milliseconds time) { return set(request_.time_limit, time); }
+  Job& time_limit(std::chrono::milliseconds time);
   Job& grace_period(std::chrono::milliseconds time) { return set(request_.grace_period, time); }
   Job& retries(std::uint32_t count) { return set(request_.retries, count); }
   Job& preemptible(bool is_preemptible = true) { return set(request_.preemptible, is_preemptible); }
   Job& output(std::string pattern) { return set(request_.output, std::move(pattern)); }
   Job& error(std::string pattern) { return set(request_.error, std::move(pattern)); }
-  Job& array(std::string indexes) { return set(request_.array, std::move(indexes)); }  // Such as "0-99%8".
+  Job& array(std::string indexes);  // Such as "0-99%8".
   Job& after(JobNumber job);
   Job& hold(bool is_held = true) { return set(request_.hold, is_held); }
 
@@ -88,7 +88,8 @@ class Status {
   bool has_finished() const { return state() >= JobState::succeeded; }
   WaitReason wait_reason() const;
   AttemptCause end_cause() const;  // Of the latest attempt. It is `none` unless that has ended.
-  // As a shell reports it: 128 plus the number of a signal. A job that has never run has none.
+  // Of the latest attempt, if that has ended, and 128 plus the number for a signal. Only a job that has
+  // succeeded has 0: a command that exits with 0 at its time limit has 1, as in `troupe job wait`.
   std::optional<int> exit_status() const;
   std::uint32_t starts() const;
   std::vector<std::string> nodes() const;  // Of the latest attempt, or none while the job is waiting.
@@ -101,8 +102,8 @@ class Status {
 
 enum class OutputStream : std::uint8_t { output, error };
 
-// Each call opens its own connection, so threads may share a client. The calls that wait survive a restart
-// of the head that takes up to 10 minutes.
+// Each call opens its own connection, so threads may share a client. The calls that wait (wait, wait_all,
+// watch and stop) outlast an outage of the head of up to 10 minutes, or until their timeout.
 class Client {
  public:
   // `head` is HOST:PORT. The default is TROUPE_HEAD, which a Runtime sets when it starts its own cluster, and

@@ -38,7 +38,7 @@ const char* name_of(WaitReason reason) {
 }
 
 const char* name_of(AttemptCause cause) {
-  return enumerator_name(cause, {"running", "exited", "time_limit", "out_of_memory", "node_lost", "stopped",
+  return enumerator_name(cause, {"none", "exited", "time_limit", "out_of_memory", "node_lost", "stopped",
                                  "not_started", "killed", "preempted", "drained", "overran_estimate"});
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "core/protocol/users.capnp.h"
 
 namespace troupe {
@@ -22,13 +24,15 @@ std::shared_ptr<ControlLoop> loop_of_this_thread() {
 
 }  // namespace
 
-HeadClient::HeadClient(const std::optional<std::string>& head) : HeadClient(locate_head(head)) {}
+HeadClient::HeadClient(const std::optional<std::string>& head, Deadline deadline)
+    : HeadClient(locate_head(head), deadline) {}
 
-HeadClient::HeadClient(const ClusterLocation& cluster) : loop_(loop_of_this_thread()), token_(cluster.token) {
+HeadClient::HeadClient(const ClusterLocation& cluster, Deadline deadline)
+    : deadline_(deadline), loop_(loop_of_this_thread()), token_(cluster.token) {
   try {
-    connection_ = connect_to_head(*loop_, cluster).wait(loop_->scope());
-  } catch (const kj::Exception& failure) {
-    Error error = error_of(failure);
+    connection_ = wait(connect_to_head(*loop_, cluster));
+  } catch (const HeadFailed& failure) {
+    Error error = failure.error();
     if (error.kind == ErrorKind::unavailable) {
       error.message =
           fmt::format("cannot connect to the head at {} (from {}): {}; start one with `troupe head`",
@@ -38,6 +42,16 @@ HeadClient::HeadClient(const ClusterLocation& cluster) : loop_(loop_of_this_thre
   }
   admin_ = connection_->bootstrap().castAs<wire::Head>().adminRequest().send().getAdmin();
   own_admin_ = admin_;
+}
+
+kj::Promise<void> HeadClient::fail_when_late() {
+  using namespace std::chrono_literals;
+  auto left = std::chrono::ceil<std::chrono::seconds>(deadline_ - Deadline::clock::now());
+  std::int64_t seconds = std::clamp(left, 0s, 30s).count();
+  return loop_->timer().afterDelay(seconds * kj::SECONDS).then([seconds] {
+    kj::throwFatalException(kj_exception(
+        Error(ErrorKind::deadline_exceeded, fmt::format("the head did not respond within {}s", seconds))));
+  });
 }
 
 void HeadClient::act_as(const std::string& claim) {

@@ -4,6 +4,7 @@
 // of its own. Errors: HeadFailed.
 #pragma once
 
+#include <chrono>
 #include <memory>
 #include <optional>
 #include <string>
@@ -33,8 +34,11 @@ struct HeadFailed : ThrowsError {
 
 class HeadClient {
  public:
-  explicit HeadClient(const std::optional<std::string>& head);  // As in find_cluster().
-  explicit HeadClient(const ClusterLocation& cluster);
+  using Deadline = std::chrono::steady_clock::time_point;
+
+  // `head` is as in find_cluster(). Neither connecting nor a call lasts beyond the deadline.
+  explicit HeadClient(const std::optional<std::string>& head, Deadline deadline = Deadline::max());
+  explicit HeadClient(const ClusterLocation& cluster, Deadline deadline = Deadline::max());
 
   wire::Admin::Client admin() { return admin_; }
   // From now on, admin() has the rights of the claim's holder. This requires the cluster token. An empty
@@ -46,10 +50,7 @@ class HeadClient {
   auto wait(T&& promise) {
     using Response = decltype(promise.wait(loop_->scope()));
     try {
-      auto late = loop_->timer().afterDelay(30 * kj::SECONDS).then([]() -> Response {
-        kj::throwFatalException(
-            kj_exception(Error(ErrorKind::deadline_exceeded, "the head did not respond within 30s")));
-      });
+      auto late = fail_when_late().then([]() -> Response { KJ_UNREACHABLE; });
       return kj::Promise<Response>(kj::mv(promise)).exclusiveJoin(kj::mv(late)).wait(loop_->scope());
     } catch (const kj::Exception& failure) {
       throw HeadFailed(failure);
@@ -60,6 +61,9 @@ class HeadClient {
   bool wait_for_end(kj::Duration timeout);
 
  private:
+  kj::Promise<void> fail_when_late();
+
+  Deadline deadline_;
   std::shared_ptr<ControlLoop> loop_;  // The clients of a thread share it.
   Token token_;
   kj::Own<RpcConnection> connection_;

@@ -189,7 +189,7 @@ class Doctor(Emulated):
             self.assertIn(fix, found[check]["fix"])
         self.assertIn("unset NCCL_SOCKET_IFNAME", self.doctor("troupe", "doctor", status=1, NCCL_SOCKET_IFNAME="=l")["network"]["fix"])
         self.assertIn('CUDA_VISIBLE_DEVICES is "7"', self.doctor("troupe", "doctor", status=1, CUDA_VISIBLE_DEVICES="7")["CUDA"]["detail"])
-        self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["fix"])
+        self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["detail"])
 
     def test_a_cluster_with_missing_gpus_and_mixed_versions(self):
         self.start_head()

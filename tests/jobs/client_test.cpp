@@ -1,6 +1,7 @@
 // Tests <troupe/jobs.h>. It runs on a temporary cluster with one node of two CPUs.
 #include <gtest/gtest.h>
 
+#include <asio/ip/tcp.hpp>
 #include <filesystem>
 #include <fstream>
 #include <future>
@@ -39,6 +40,24 @@ TEST(JobClient, WatchSeparatesTheStreamsAndReportsTheExit) {
   EXPECT_EQ(seen.status.end_cause(), AttemptCause::exited);
   EXPECT_EQ(seen.status.exit_status(), 3);
   EXPECT_EQ(seen.status.nodes().size(), 1U);
+}
+
+TEST(JobClient, OnlySuccessHasTheExitStatusZero) {
+  Client client;
+  JobNumber id = client.submit(shell("trap 'exit 0' TERM; echo ready; sleep 600 & wait"));
+  Status status = client.watch(id, [&](OutputStream, std::string_view) { client.stop(id); });
+  EXPECT_EQ(status.state(), JobState::stopped);
+  EXPECT_EQ(status.exit_status(), 1);
+}
+
+TEST(JobClient, AWaitEndsAtItsTimeoutIfTheHeadIsSilentOrGone) {
+  asio::io_context context;
+  asio::ip::tcp::acceptor silent(context, {asio::ip::address_v4::loopback(), 0});
+  const Client client("127.0.0.1:" + std::to_string(silent.local_endpoint().port()));
+  EXPECT_THROW(client.wait(1, 10ms), DeadlineExceeded);
+  silent.close();
+  EXPECT_THROW(client.wait(1, 10ms), DeadlineExceeded);
+  EXPECT_THROW(client.status(1), Unavailable);
 }
 
 TEST(JobClient, TheCallbackCanStopItsJob) {
@@ -99,10 +118,12 @@ TEST(JobClient, ThreadsShareAClient) {
 TEST(JobClient, ErrorsHaveTheirTypes) {
   Client client;
   std::size_t before = client.list().size();
-  for (const Job& job :
-       {Job({}), shell("true").cpus(-1), shell("true").memory(64), shell("true").nodes(0),
-        shell("true").array("x"), shell("true").queue("none"), shell("true").time_limit(-1s)})
+  for (const Job& job : {Job({}), Job({""}), shell("true").cpus(-1), shell("true").memory(64),
+                         shell("true").nodes(0), shell("true").array("x"), shell("true").queue("none"),
+                         shell("true").env("A", std::string("a\0b", 3))})
     EXPECT_THROW(client.submit(job), InvalidArgument);
+  EXPECT_THROW(shell("true").time_limit(0s), InvalidArgument);
+  EXPECT_THROW(shell("true").array(""), InvalidArgument);
   EXPECT_EQ(client.list().size(), before);
   EXPECT_THROW(client.status(1'000'000), NotFound);
   EXPECT_THROW(client.stop(1'000'000), NotFound);

@@ -168,8 +168,10 @@ class Selection(unittest.TestCase):
             path = BUILD / "bin" / program
             if not path.exists() or any(source.stat().st_mtime > path.stat().st_mtime for source in sources):
                 continue
-            names = gtest_names("".join(source.read_text() for source in sources))
-            for name in (name.removeprefix("EmulatedGpu.") for name, (owner, _) in listed.items() if owner == program):
+            prefixes = {suite.name for suite in SUITES if suite.is_gtest and suite.needs[0] == program}
+            defined = gtest_names("".join(source.read_text() for source in sources))
+            names = {prefix + name for prefix in prefixes for name in defined}
+            for name in (name for name, (owner, _) in listed.items() if owner == program):
                 self.assertTrue(name.split("<")[0] in names or name.startswith(tuple(one for one in names if one[-1] == "/")), name)
                 compared += 1
         self.assertGreater(compared, 0)

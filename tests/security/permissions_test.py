@@ -194,9 +194,9 @@ class Tables(unittest.TestCase):
         self.assertEqual(declared, rows | {*ENDINGS, *NODE_PORT, *OBJECT_STORE, *PRIVATE_REQUESTS})
 
     def test_every_route_has_a_row(self):
-        source = TOP / "tools/troupe/dashboard"
+        source = TOP / "tools/dashboard"
         routes = {route for file in source.glob("*.cpp") for route in re.findall(r'path(?: == |\.starts_with\()"(/[^"]*)"', file.read_text())}
-        routes |= {"/api/" + name for name in re.findall(r'name == "(\w+)"', (source / "answers.cpp").read_text())}
+        routes |= {"/api/" + name for name in re.findall(r'name == "(\w+)"', (source / "lists.cpp").read_text())}
         self.assertEqual(routes - {"/api/"}, {*PAGES, *ACTIONS})
 
 

@@ -108,6 +108,7 @@ ordered_json job_summary_json(const jobs::BatchJob& job) {
   out["gpus"] = amount_json(spec.total("gpu"));
   out["nodes"] = nodes;
   out["held"] = job.held;
+  out["wait_reason"] = null_unless(job.wait_reason != WaitReason::none, name_of(job.wait_reason));
   out["restarts"] = std::max(job.starts, 1U) - 1;
   out["array"] = null_unless(job.is_in_array(), job.submission);
   out["array_index"] = null_unless(job.is_in_array(), job.array_index);
@@ -130,7 +131,6 @@ ordered_json job_details_json(const jobs::BatchJob& job) {
   ordered_json history = ordered_json::array();
   for (const JobAttempt& attempt : job.history) history.push_back(attempt_json(attempt));
   ordered_json out = job_summary_json(job);
-  out["wait_reason"] = null_unless(job.wait_reason != WaitReason::none, name_of(job.wait_reason));
   out["run_time"] = run_seconds(job);
   out["workdir"] = spec.workdir;
   out["bundles"] = spec.nodes;

@@ -66,13 +66,14 @@ std::vector<CheckResult> check_gpus(const MachineInfo& info) {
   if (!gpu.cuda_problem.empty()) {
     results.push_back(
         CheckResult{"CUDA", Status::error, gpu.cuda_problem,
-                    "check that nvidia-smi lists the GPUs, and that CUDA_VISIBLE_DEVICES names them"});
+                    "follow the advice above, if any, and check nvidia-smi and CUDA_VISIBLE_DEVICES"});
   } else {
     results.push_back(check_gpu_count(info));
     results.push_back(check_peer_access(gpu));
   }
   if (!gpu.nccl_problem.empty())
-    results.push_back({"NCCL", Status::error, gpu.nccl_problem, "reinstall NCCL"});
+    results.push_back(
+        {"NCCL", Status::error, gpu.nccl_problem, "follow the advice above, if any, or reinstall NCCL"});
   if (!gpu.nccl_version.empty())
     results.push_back({"NCCL", Status::ok, fmt::format("{} ({})", gpu.nccl_version, gpu.nccl_path)});
   return results;

@@ -74,7 +74,8 @@ std::string describe_history(const jobs::BatchJob& job) {
             : text::format_duration(static_cast<double>(attempt.ended - attempt.started) / 1000);
     table.add({std::to_string(attempt.number),
                fmt::to_string(fmt::join(jobs::distinct_nodes(attempt.nodes), ",")),
-               local_time(attempt.started), time, name_of(attempt.cause),
+               local_time(attempt.started), time,
+               attempt.cause == AttemptCause::none ? "running" : name_of(attempt.cause),
                attempt.status < 0 ? "-" : std::to_string(attempt.status), attempt.message});
   }
   std::string out = "\n" + table.text();
