@@ -1,14 +1,6 @@
 file(GLOB troupe_sources CONFIGURE_DEPENDS troupe/*.cpp troupe/*/*.cpp)
 list(REMOVE_ITEM troupe_sources ${CMAKE_CURRENT_SOURCE_DIR}/troupe/main.cpp)
-# What the commands and the dashboard ask the head, and how they show it. It has no options.
-file(GLOB client_sources CONFIGURE_DEPENDS troupe/client/*.cpp troupe/cli/table.cpp)
-list(FILTER client_sources EXCLUDE REGEX "head_client.cpp$")
-list(REMOVE_ITEM troupe_sources ${client_sources})
-add_library(troupe_client STATIC ${client_sources})
-target_link_libraries(troupe_client PUBLIC troupe_jobs troupe_gcs fmt::fmt)
-target_include_directories(troupe_client SYSTEM PUBLIC ${NLOHMANN_INCLUDE})
-troupe_use_precompiled(troupe_precompiled_json troupe_client)
-troupe_batch(troupe_client all LIGHT FILES *)
+add_subdirectory(client)
 add_subdirectory(config)
 add_subdirectory(dashboard)
 # All of the command except main(). The fuzz targets link it too.
@@ -19,7 +11,7 @@ target_include_directories(troupe_command SYSTEM PUBLIC ${NLOHMANN_INCLUDE} PRIV
 target_compile_options(troupe_command PRIVATE ${TROUPE_LIGHT_OPTIONS})
 troupe_use_precompiled(troupe_precompiled_json troupe_command)
 troupe_batch(troupe_command cli FILES troupe/cli/* troupe/command.cpp)  # The only unit that includes CLI11.
-troupe_batch(troupe_command cluster FILES troupe/client/* troupe/cluster/*
+troupe_batch(troupe_command cluster FILES troupe/cluster/*
              EXCEPT */down.cpp */kill.cpp */node.cpp */run.cpp)
 troupe_batch(troupe_command observe FILES troupe/dashboard/* troupe/observe/*
              EXCEPT */logs.cpp */memory.cpp */status.cpp)

@@ -22,8 +22,8 @@ UTILITIES = {"core/base/backoff.h", "core/base/labels.h", "core/blobs/directory_
              "core/os/capture.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h", "core/programs/elf_file.h",
              "core/text/strings.h"}
 COMMANDS = "tools/troupe/"
-# Directories of the troupe command that are not commands themselves, and that every command may include.
-SHARED_BY_COMMANDS = {"tools/troupe/cli", "tools/troupe/client"}
+# The directory of the troupe command that is not a command itself, and that every command may include.
+SHARED_BY_COMMANDS = "tools/troupe/cli"
 # The only permitted cycle.
 KNOWN_CYCLE = {"runtime/call", "runtime/durable", "runtime/lane"}
 
@@ -45,7 +45,7 @@ def directory_of(path: str) -> str:
         return "/".join(parts[:2])
     if parts[0] == "troupe" or (parts[0] == "actors" and "troupe" in parts):
         return "the public headers"
-    return "tools/troupe/cli" if path.startswith("tools/troupe/command.") else "/".join(parts[:-1])
+    return SHARED_BY_COMMANDS if path.startswith("tools/troupe/command.") else "/".join(parts[:-1])
 
 
 def includes(top: pathlib.Path) -> Iterator[tuple[str, str]]:
@@ -66,7 +66,9 @@ def violation(name: str, used: str) -> str:
     library = next((one for one in ON_PUBLIC_HEADERS if name.startswith(one)), None)
     if library and not used.startswith(("troupe/", "actors/support/", library)) and used not in UTILITIES:
         return f"{library} may include only <troupe/...>, actors/support, its own files and {', '.join(sorted(UTILITIES))}"
-    is_of_command = used.startswith(COMMANDS) and directory_of(used) not in SHARED_BY_COMMANDS
+    if used.startswith(COMMANDS) and not name.startswith(COMMANDS):
+        return "a library may not include the troupe command"
+    is_of_command = used.startswith(COMMANDS) and directory_of(used) != SHARED_BY_COMMANDS
     if is_of_command and directory_of(used) != directory_of(name) and name != COMMANDS + "main.cpp":
         return "only a command itself and main.cpp may include its directory; move the shared code to a library"
     return ""

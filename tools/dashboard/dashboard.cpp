@@ -4,11 +4,11 @@
 
 #include "actors/sweep/storage/directory.h"
 #include "core/telemetry/scrape.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/users.h"
 #include "tools/dashboard/job_page.h"
 #include "tools/dashboard/lists.h"
 #include "tools/dashboard/rows.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/users.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {

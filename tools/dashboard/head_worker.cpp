@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "tools/troupe/client/observer_queries.h"
+#include "tools/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

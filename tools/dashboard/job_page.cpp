@@ -6,7 +6,7 @@
 
 #include "actors/jobs/log_reader.h"
 #include "core/text/strings.h"
-#include "tools/troupe/client/job_views.h"
+#include "tools/client/job_views.h"
 
 namespace troupe::tools {
 namespace {

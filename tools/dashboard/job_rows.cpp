@@ -9,9 +9,9 @@
 
 #include "actors/jobs/queries.h"
 #include "core/text/strings.h"
+#include "tools/client/job_views.h"
+#include "tools/client/observer_queries.h"
 #include "tools/dashboard/rows.h"
-#include "tools/troupe/client/job_views.h"
-#include "tools/troupe/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -3,12 +3,12 @@
 #include <fmt/core.h>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/fleet_view.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/views.h"
 #include "tools/dashboard/job_rows.h"
 #include "tools/dashboard/rows.h"
 #include "tools/dashboard/workflow_rows.h"
-#include "tools/troupe/client/fleet_view.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -6,7 +6,7 @@
 #include "actors/jobs/queries.h"
 #include "actors/workflow/controller.h"
 #include "actors/workflow/definition.h"
-#include "tools/troupe/client/job_views.h"
+#include "tools/client/job_views.h"
 
 namespace troupe::tools {
 namespace {

@@ -7,9 +7,9 @@
 
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 namespace {

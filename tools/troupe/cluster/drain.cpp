@@ -6,10 +6,10 @@
 #include <thread>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/table.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 namespace {

@@ -1,9 +1,9 @@
 // troupe kill TARGET
 #include <cstdio>
 
+#include "tools/client/table.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 namespace {

@@ -18,10 +18,10 @@
 #include "core/config/find_cluster.h"
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
+#include "tools/client/timeline.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/timeline.h"
 #include "tools/troupe/cluster/local_cluster.h"
 #include "tools/troupe/cluster/resource_options.h"
 

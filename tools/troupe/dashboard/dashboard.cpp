@@ -10,8 +10,8 @@
 #include "core/config/find_cluster.h"
 #include "core/protocol/fleet.capnp.h"
 #include "tools/dashboard/dashboard.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/client/head_client.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {

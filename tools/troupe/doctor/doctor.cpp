@@ -6,10 +6,10 @@
 
 #include "gcs/head/user_wire.h"
 #include "runtime/agent/job_owner.h"
+#include "tools/client/table.h"
+#include "tools/client/users.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/users.h"
 #include "tools/troupe/doctor/cluster_checks.h"
 
 namespace troupe::tools {

@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <cstdlib>
 
-#include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/job_views.h"
+#include "tools/client/job_output.h"
+#include "tools/client/job_views.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {

@@ -1,7 +1,7 @@
 // The subcommands of `troupe job`. Each adds its options to `app` and returns the function that runs it.
 #pragma once
 
-#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cli/head_client.h"
 
 namespace troupe::tools {
 

@@ -5,10 +5,10 @@
 
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/queries.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/wait.h"
 

@@ -2,10 +2,10 @@
 #include <memory>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/job_output.h"
+#include "tools/client/job_views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {

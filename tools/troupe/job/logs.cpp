@@ -2,9 +2,9 @@
 
 #include <memory>
 
+#include "tools/client/job_output.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/job_output.h"
 #include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {

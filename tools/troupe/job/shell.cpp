@@ -8,9 +8,9 @@
 #include <thread>
 
 #include "actors/jobs/submission.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/request_options.h"

@@ -8,10 +8,10 @@
 #include "actors/jobs/queries.h"
 #include "core/text/strings.h"
 #include "core/text/units.h"
+#include "tools/client/job_output.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/wait.h"
 

@@ -5,10 +5,10 @@
 
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/submission.h"
+#include "tools/client/job_output.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/request_options.h"
 #include "tools/troupe/job/wait.h"

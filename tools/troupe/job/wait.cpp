@@ -7,9 +7,9 @@
 #include <unordered_map>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {

@@ -1,7 +1,7 @@
 // troupe events, top, timeline, stack
 #pragma once
 
-#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cli/head_client.h"
 
 namespace troupe::tools {
 

@@ -4,13 +4,13 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "tools/client/fleet_view.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/store_clients.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/fleet_view.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/store_clients.h"
-#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -4,11 +4,11 @@
 #include <sstream>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/job_output.h"
+#include "tools/client/log_follower.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/job_output.h"
-#include "tools/troupe/client/log_follower.h"
 
 namespace troupe::tools {
 namespace {

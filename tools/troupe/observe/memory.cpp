@@ -2,10 +2,10 @@
 #include <cstdio>
 
 #include "core/text/units.h"
+#include "tools/client/store_clients.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/store_clients.h"
-#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -1,8 +1,8 @@
 // troupe stack TARGET
 #include <fmt/core.h>
 
+#include "tools/client/observer_queries.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/client/observer_queries.h"
 #include "tools/troupe/observe/commands.h"
 
 namespace troupe::tools {

@@ -2,13 +2,13 @@
 #include <cstdio>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/fleet_view.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/queue_table.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/fleet_view.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/queue_table.h"
-#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

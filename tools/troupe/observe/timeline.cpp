@@ -7,10 +7,10 @@
 #include <thread>
 
 #include "core/text/units.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/timeline.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/timeline.h"
 #include "tools/troupe/observe/commands.h"
 
 namespace troupe::tools {

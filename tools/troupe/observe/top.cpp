@@ -4,11 +4,11 @@
 
 #include <sstream>
 
+#include "tools/client/observer_queries.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/views.h"
 #include "tools/troupe/observe/commands.h"
 
 namespace troupe::tools {

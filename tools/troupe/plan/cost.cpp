@@ -4,9 +4,9 @@
 #include <memory>
 
 #include "actors/finetune/files.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
 #include "tools/troupe/plan/commands.h"
 
 namespace troupe::tools {

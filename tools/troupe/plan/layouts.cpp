@@ -9,9 +9,9 @@
 #include "actors/finetune/planner/calibration.h"
 #include "actors/finetune/planner/search.h"
 #include "actors/finetune/run/base_model.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
 #include "tools/troupe/plan/commands.h"
 
 namespace troupe::tools {

@@ -12,7 +12,7 @@
 
 #include "actors/finetune/files.h"
 #include "actors/support/settings/section.h"
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 #include "tools/troupe/command.h"
 #include "troupe/text.h"
 

@@ -8,12 +8,12 @@
 #include "actors/jobs/queries.h"
 #include "gcs/head/wire.h"
 #include "gcs/jobs/records.h"
+#include "tools/client/queue_table.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 #include "tools/config/queue_file.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/queue_table.h"
-#include "tools/troupe/client/views.h"
 
 namespace troupe::tools {
 namespace {

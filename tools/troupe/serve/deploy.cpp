@@ -24,10 +24,10 @@
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/inherited_attributes.h"
+#include "tools/client/users.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/users.h"
 #include "tools/troupe/serve/live.h"
 #include "troupe/runtime.h"
 

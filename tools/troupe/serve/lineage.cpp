@@ -3,7 +3,7 @@
 #include <fmt/core.h>
 
 #include "actors/serve/registry/companions.h"
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 
 namespace troupe::tools {
 

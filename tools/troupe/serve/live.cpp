@@ -7,7 +7,7 @@
 #include <functional>
 #include <thread>
 
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 

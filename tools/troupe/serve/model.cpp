@@ -9,11 +9,11 @@
 #include "actors/serve/registry/registry.h"
 #include "core/text/strings.h"
 #include "core/text/units.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/metadata.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_views.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/serve/lineage.h"
 

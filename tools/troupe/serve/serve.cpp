@@ -8,12 +8,12 @@
 #include <nlohmann/json.hpp>
 
 #include "runtime/worker/inherited_attributes.h"
+#include "tools/client/observer_queries.h"
+#include "tools/client/table.h"
+#include "tools/client/users.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/observer_queries.h"
-#include "tools/troupe/client/users.h"
 #include "tools/troupe/serve/live.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"

@@ -8,10 +8,10 @@
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "core/text/encoding.h"
+#include "tools/client/table.h"
 #include "tools/config/queue_file.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/simulate/chart.h"
 

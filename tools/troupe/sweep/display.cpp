@@ -8,7 +8,7 @@
 #include <cstdio>
 
 #include "core/text/units.h"
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 
 namespace troupe::tools {
 namespace {

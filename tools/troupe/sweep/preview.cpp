@@ -7,8 +7,8 @@
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/stopping/rules.h"
 #include "actors/sweep/trial/command_line.h"
+#include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/table.h"
 #include "tools/troupe/sweep/sweep.h"
 
 namespace troupe::tools {

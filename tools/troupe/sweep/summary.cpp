@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "actors/sweep/storage/directory.h"
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {

@@ -6,10 +6,10 @@
 #include <nlohmann/json.hpp>
 
 #include "gcs/access/audit_log.h"
+#include "tools/client/table.h"
+#include "tools/client/users.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
 namespace {

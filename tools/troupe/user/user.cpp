@@ -8,10 +8,10 @@
 
 #include "actors/jobs/queries.h"
 #include "gcs/head/user_wire.h"
+#include "tools/client/table.h"
+#include "tools/client/users.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/users.h"
 
 namespace troupe::tools {
 namespace {

@@ -7,11 +7,11 @@
 
 #include "actors/workflow/control.h"
 #include "actors/workflow/report.h"
+#include "tools/client/job_output.h"
+#include "tools/client/table.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/head_client.h"
-#include "tools/troupe/client/job_output.h"
 
 namespace troupe::tools {
 namespace {

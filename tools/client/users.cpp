@@ -1,4 +1,4 @@
-#include "tools/troupe/client/users.h"
+#include "tools/client/users.h"
 
 namespace troupe::tools {
 

@@ -1,4 +1,4 @@
-#include "tools/troupe/client/queue_table.h"
+#include "tools/client/queue_table.h"
 
 #include <fmt/core.h>
 
@@ -8,7 +8,7 @@
 
 #include "core/base/ids.h"
 #include "core/text/units.h"
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 
 namespace troupe::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/troupe/client/store_clients.h"
+#include "tools/client/store_clients.h"
 
 namespace troupe::tools {
 

@@ -1,4 +1,4 @@
-#include "tools/troupe/client/job_views.h"
+#include "tools/client/job_views.h"
 
 #include <fmt/core.h>
 #include <fmt/ranges.h>
@@ -8,8 +8,8 @@
 
 #include "core/base/labels.h"
 #include "core/text/units.h"
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/views.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -1,11 +1,11 @@
-#include "tools/troupe/client/timeline.h"
+#include "tools/client/timeline.h"
 
 #include <fstream>
 #include <thread>
 
 #include "actors/support/checked.h"
-#include "tools/troupe/client/chrome_trace.h"
-#include "tools/troupe/client/observer_queries.h"
+#include "tools/client/chrome_trace.h"
+#include "tools/client/observer_queries.h"
 
 namespace troupe::tools {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/troupe/client/job_output.h"
+#include "tools/client/job_output.h"
 
 #include <fmt/core.h>
 #include <poll.h>
@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <csignal>
 
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/job_views.h"
+#include "tools/client/job_views.h"
+#include "tools/client/table.h"
 
 namespace troupe::tools {
 

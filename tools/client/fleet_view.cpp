@@ -1,10 +1,10 @@
-#include "tools/troupe/client/fleet_view.h"
+#include "tools/client/fleet_view.h"
 
 #include <ctime>
 #include <string_view>
 
-#include "tools/troupe/cli/table.h"
-#include "tools/troupe/client/views.h"
+#include "tools/client/table.h"
+#include "tools/client/views.h"
 
 namespace troupe::tools {
 namespace {

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "core/config/head_client.h"
 #include "core/protocol/objects.capnp.h"
-#include "tools/troupe/client/head_client.h"
 
 namespace troupe::tools {
 

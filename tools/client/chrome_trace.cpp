@@ -1,4 +1,4 @@
-#include "tools/troupe/client/chrome_trace.h"
+#include "tools/client/chrome_trace.h"
 
 #include <algorithm>
 #include <set>

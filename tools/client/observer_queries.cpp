@@ -1,10 +1,10 @@
-#include "tools/troupe/client/observer_queries.h"
+#include "tools/client/observer_queries.h"
 
 #include <algorithm>
 #include <cmath>
 
 #include "core/text/units.h"
-#include "tools/troupe/client/views.h"
+#include "tools/client/views.h"
 
 namespace troupe::tools {
 namespace {

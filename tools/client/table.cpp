@@ -1,4 +1,4 @@
-#include "tools/troupe/cli/table.h"
+#include "tools/client/table.h"
 
 #include <algorithm>
 #include <cstdio>

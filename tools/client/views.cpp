@@ -1,4 +1,4 @@
-#include "tools/troupe/client/views.h"
+#include "tools/client/views.h"
 
 #include <cstdio>
 

@@ -1,4 +1,4 @@
-#include "tools/troupe/client/head_client.h"
+#include "tools/troupe/cli/head_client.h"
 
 #include "tools/troupe/cli/options.h"
 

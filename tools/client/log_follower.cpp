@@ -1,4 +1,4 @@
-#include "tools/troupe/client/log_follower.h"
+#include "tools/client/log_follower.h"
 
 #include <algorithm>
 #include <thread>
