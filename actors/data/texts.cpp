@@ -12,18 +12,18 @@ namespace troupe::data {
 namespace detail {
 namespace {
 
-std::vector<Implementation>& functions() {
-  static std::vector<Implementation> all;
+std::vector<Bind>& functions() {
+  static std::vector<Bind> all;
   return all;
 }
 
 }  // namespace
 
-Function::Function(Implementation implementation) : number_(static_cast<std::uint16_t>(functions().size())) {
-  functions().push_back(implementation);
+Function::Function(Bind bind) : number_(static_cast<std::uint16_t>(functions().size())) {
+  functions().push_back(bind);
 }
 
-Implementation Function::find(std::uint16_t number) {
+Bind Function::find(std::uint16_t number) {
   if (number >= functions().size())
     throw_invalid("pipeline function {} is not registered in this program", number);
   return functions()[number];

@@ -2,6 +2,7 @@
 
 #include "actors/support/checked.h"
 #include "core/os/files.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::finetune {
@@ -27,7 +28,7 @@ void write_text_file(const std::filesystem::path& path, const std::string& text)
 }
 
 void write_json_file(const std::filesystem::path& path, const Json& value) {
-  write_text_file(path, value.dump(2, ' ', false, Json::error_handler_t::replace) + "\n");
+  write_text_file(path, text::dump_json(value, 2) + "\n");
 }
 
 }  // namespace troupe::finetune

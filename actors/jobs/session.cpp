@@ -5,11 +5,13 @@
 
 #include <thread>
 
+#include "core/base/backoff.h"
+
 namespace troupe::jobs {
 namespace {
 
 constexpr std::chrono::minutes kMaxOutage{10};
-constexpr std::chrono::milliseconds kReconnectInterval{200};
+constexpr Backoff kReconnectBackoff(std::chrono::milliseconds(50), std::chrono::milliseconds(400));
 constexpr std::chrono::seconds kRejoinTime{15};
 // A wait that times out still has this long to fetch the states of its jobs.
 constexpr std::chrono::seconds kTimeToRespond{2};
@@ -45,10 +47,10 @@ JobSession::Clock::time_point JobSession::begin_outage() {
 }
 
 void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
-  while (Clock::now() < deadline) {
+  for (Backoff backoff = kReconnectBackoff; Clock::now() < deadline;) {
     if (deadline_ && Clock::now() >= *deadline_)
       throw_failure(ErrorKind::deadline_exceeded, "the head was still unreachable at the timeout: " + reason);
-    std::this_thread::sleep_for(kReconnectInterval);
+    std::this_thread::sleep_for(backoff.next());
     try {
       connect();
       reconnected_at_ = Clock::now();

@@ -257,12 +257,12 @@ class Texts {
   // exception marks the record as malformed. F must depend only on its argument.
   template <auto F>
   Texts map() const {
-    return with(detail::known<&detail::map_text<F>>.step());
+    return with(detail::known<&detail::bind_nothing<&detail::map_text<F>>>.step());
   }
   // Keeps the records for which F returns true.
   template <auto F>
   Texts filter() const {
-    return with(detail::known<&detail::filter_text<F>>.step());
+    return with(detail::known<&detail::bind_nothing<&detail::filter_text<F>>>.step());
   }
   // These overloads call F(text, arguments...). The arguments are copied to the workers with each block, and
   // are part of the cache key. Throws InvalidArgument if an argument refers to an object or a GPU tensor.

@@ -58,7 +58,8 @@ std::optional<JobView> ClusterJobs::find(const std::string& name) {
   if (job.state == JobState::succeeded) return JobView{job.id, StepState::succeeded};
   if (job.has_finished()) {
     std::filesystem::path log = workflow_.log_of({name.substr(0, name.rfind('-'))});
-    return JobView{job.id, StepState::failed, describe_failed_job(job, log)};
+    return JobView{job.id, StepState::failed, describe_failed_job(job, log), false,
+                   job.state == JobState::stopped};
   }
   return JobView{job.id, StepState::running,
                  job.state == JobState::waiting ? text::one_line(job.reason, 2000) : "",

@@ -8,6 +8,7 @@
 #include "actors/workflow/cluster_jobs.h"
 #include "actors/workflow/step_files.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 
 namespace troupe::workflow {
@@ -27,8 +28,7 @@ std::vector<std::string> running_jobs_in(const History& history) {
 }
 
 bool has_cluster(const HeadAddress& head) {
-  const char* named = std::getenv("TROUPE_HEAD");
-  if (head || (named != nullptr && *named != 0)) return true;
+  if (head || !environment_value("TROUPE_HEAD").empty()) return true;
   auto found = find_cluster();
   if (!found && has_user_token()) throw_failure(found.error());
   return bool(found);

@@ -67,9 +67,11 @@ std::optional<StepStatus> find_obstacle(const Workflow& workflow, const Step& st
   return obstacle;
 }
 
-// Returns the record of a running step, updated from the state of its job.
-StepRecord after_job(const Workflow& workflow, StepRecord record, const std::optional<JobView>& job) {
-  record.state = job ? job->state : StepState::pending;
+// Returns the record of a running step, updated from the state of its job. A stopped job fails the run that
+// submitted it. For a later `run`, or for none, the step was only interrupted.
+StepRecord after_job(const Workflow& workflow, StepRecord record, const std::optional<JobView>& job,
+                     const std::string& run) {
+  record.state = job && (!job->was_stopped || record.run == run) ? job->state : StepState::pending;
   record.message = job ? job->message : "the cluster does not know its job";
   if (record.state != StepState::succeeded) return record;
   if (std::string missing = find_missing_output(workflow, record.outputs); !missing.empty()) {
@@ -116,10 +118,10 @@ std::vector<StepStatus> inspect(const Workflow& workflow, const History& history
     const StepRecord* record = current.find(step.name);
     std::optional<JobView> job = record == nullptr ? std::nullopt : jobs.find(record->job_name);
     if (record != nullptr && record->state == StepState::running)
-      current.steps[step.name] = after_job(workflow, *record, job);
+      current.steps[step.name] = after_job(workflow, *record, job, "");
     std::optional<StepStatus> status = find_obstacle(workflow, step, statuses);
     if (record != nullptr && record->state == StepState::running)
-      status = {StepState::running, record->message};
+      status = {StepState::running, record->message.empty() ? "" : "waiting: " + record->message};
     if (!status) {
       Assessment found = assess(workflow, step, current, statuses);
       status = {state_after(found.decision.action), found.decision.reason, 0, found.result_id};
@@ -171,7 +173,7 @@ bool Executor::has_running_removed_step() {
     if (record.state != StepState::running || std::ranges::count(workflow_.steps, name, &Step::name) > 0)
       continue;
     std::optional<JobView> job = jobs_.find(record.job_name);
-    StepRecord next = after_job(workflow_, record, job);
+    StepRecord next = after_job(workflow_, record, job, run_);
     bool is_running = job && next.state == StepState::running;
     if (is_running)
       next.message =
@@ -191,7 +193,7 @@ void Executor::poll(std::size_t index) {
 
 void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
   const Step& step = workflow_.steps[index];
-  StepRecord record = after_job(workflow_, journal_.history().steps.at(step.name), job);
+  StepRecord record = after_job(workflow_, journal_.history().steps.at(step.name), job, run_);
   if (record.state == StepState::running) {
     if (steps_[index].message.empty() && !record.message.empty())
       print_(fmt::format("{}: waiting: {}", step.name, record.message));

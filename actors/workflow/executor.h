@@ -15,6 +15,7 @@ struct JobView {
   StepState state = StepState::running;  // Or succeeded or failed.
   std::string message = {};              // Why the job is waiting, or why it has failed.
   bool is_infeasible = false;            // No node that the cluster has or can start would fit the job.
+  bool was_stopped = false;              // It counts as failed.
 };
 
 class Jobs {

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/workflow/report.h"
+#include "core/text/strings.h"
 #include "troupe/errors.h"
 
 namespace troupe::workflow {
@@ -87,7 +88,7 @@ void Journal::record_step(const std::string& name, const StepRecord& record) {
                           {"outputs", record.outputs},
                           {"message", record.message},
                           {"stale_reason", record.stale_reason}};
-  append(entry.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
+  append(text::dump_json(entry));
 }
 
 void Journal::record_end(const std::string& run, const std::vector<StepReport>& steps) {

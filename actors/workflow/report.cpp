@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/workflow/plan.h"
+#include "core/text/strings.h"
 
 namespace troupe::workflow {
 
@@ -14,7 +15,7 @@ std::string format_report(const StepReport& report) {
                                   {"log", nullptr}};
   if (report.job) entry["job"] = *report.job;
   if (!report.log.empty()) entry["log"] = report.log;
-  return entry.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  return text::dump_json(entry);
 }
 
 StepReport parse_report(const std::string& line) {

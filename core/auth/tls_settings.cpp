@@ -12,16 +12,12 @@
 #include "core/base/log.h"
 #include "core/os/fd.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 
 namespace troupe {
 namespace {
 
 constexpr std::int64_t kRenewAfterSeconds = kCertificateLifetimeSeconds / 3;
-
-std::string environment_value(const char* name) {
-  const char* value = std::getenv(name);
-  return value != nullptr ? value : "";
-}
 
 // Returns a value that changes when one of the files does.
 std::string version_of_files(const CertificateFiles& files) {

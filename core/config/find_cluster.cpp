@@ -8,6 +8,7 @@
 
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
+#include "core/os/process.h"
 
 namespace troupe {
 namespace {
@@ -15,18 +16,14 @@ namespace {
 constexpr const char* kStart = "start one with `troupe head`, or run the program with `troupe run`";
 constexpr const char* kNameHead = "with a user's token, set TROUPE_HEAD to the address of the head";
 
-std::string variable(const char* name) {
-  const char* value = std::getenv(name);
-  return value != nullptr ? value : "";
-}
-
 struct Named {
   std::string address, source;
 };
 
 Result<Named> named_cluster(const std::optional<std::string>& head) {
   if (head) return Named{*head, "--head"};
-  if (std::string given = variable("TROUPE_HEAD"); !given.empty()) return Named{given, "TROUPE_HEAD"};
+  if (std::string given = environment_value("TROUPE_HEAD"); !given.empty())
+    return Named{given, "TROUPE_HEAD"};
   auto folder = home();
   if (!folder) return folder.error();
   auto file = read_cluster_file(*folder);
@@ -59,7 +56,7 @@ void add_successor(std::vector<Address>& addresses) {
 }  // namespace
 
 Result<Token> cluster_token(bool create) {
-  if (std::string hex = variable("TROUPE_TOKEN"); !hex.empty()) {
+  if (std::string hex = environment_value("TROUPE_TOKEN"); !hex.empty()) {
     auto token = Token::parse(hex);
     if (!token) {
       return Error(ErrorKind::invalid_argument,

@@ -13,6 +13,7 @@
 
 #include "core/control/kj_error.h"
 #include "core/os/forked.h"
+#include "core/os/socket_message.h"
 
 namespace troupe {
 namespace {
@@ -236,21 +237,9 @@ void SocketStream::write_with_fds(std::span<const std::byte> bytes, std::span<co
   State& s = *state_;
   s.flush();
   KJ_REQUIRE(s.unsent() == 0 && fds.size() <= kMaxFds && !bytes.empty());
-  iovec piece{const_cast<std::byte*>(bytes.data()), bytes.size()};
-  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * kMaxFds)] = {};
-  msghdr message{};
-  message.msg_iov = &piece;
-  message.msg_iovlen = 1;
-  message.msg_control = control;
-  message.msg_controllen = CMSG_SPACE(sizeof(int) * fds.size());
-  cmsghdr* c = CMSG_FIRSTHDR(&message);
-  c->cmsg_level = SOL_SOCKET;
-  c->cmsg_type = SCM_RIGHTS;
-  c->cmsg_len = CMSG_LEN(sizeof(int) * fds.size());
-  std::memcpy(CMSG_DATA(c), fds.data(), sizeof(int) * fds.size());
   ssize_t n;
   do {
-    n = ::sendmsg(s.socket.native_handle(), &message, MSG_NOSIGNAL);
+    n = send_with_descriptors(s.socket.native_handle(), bytes, fds, 0);
   } while (n < 0 && errno == EINTR);
   if (n < 0) {
     s.fail();

@@ -68,10 +68,9 @@ struct Child {
 
   void confine() {
     if (!join_cgroups(options->cgroups)) fail(3);
-    if (!options->account) return;
     constexpr unsigned kCloseOnExec = 1U << 2;  // CLOSE_RANGE_CLOEXEC covers descriptors that root inherited.
-    ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec);
-    if (!become_account(*options->account)) fail(4);
+    if (options->account || options->closes_other_fds) ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec);
+    if (options->account && !become_account(*options->account)) fail(4);
   }
 
   [[noreturn]] void run() {
@@ -277,6 +276,11 @@ std::string describe_threads(pid_t pid) {
            (waits_in.empty() || waits_in == "0" ? "" : " " + waits_in);
   }
   return out;
+}
+
+std::string environment_value(const char* name, const char* fallback) {
+  const char* value = std::getenv(name);
+  return value != nullptr && *value != 0 ? value : fallback;
 }
 
 std::vector<std::string> overlay_environment(const std::vector<std::string>& over,

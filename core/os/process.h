@@ -26,6 +26,7 @@ struct SpawnOptions {
   // It enters its directory and executes its program as this account. That requires root.
   std::optional<Account> account = {};
   std::vector<std::string> cgroups = {};  // The cgroup.procs files of the groups that it joins.
+  bool closes_other_fds = false;          // It inherits only `fds`, as it always does with an account.
 };
 
 // Starts it without copying this process's memory. Errors tell whether the process or its program could not
@@ -62,6 +63,9 @@ MainThread main_thread(pid_t pid);
 std::string describe_threads(pid_t pid);
 
 int threads_of_this_process();
+
+// Returns the fallback if the variable is unset or empty.
+std::string environment_value(const char* name, const char* fallback = "");
 
 // This process's environment, overlaid with `over`, without the variables named in `without`.
 std::vector<std::string> overlay_environment(const std::vector<std::string>& over,

@@ -10,6 +10,7 @@
 
 #include "core/base/log.h"
 #include "core/os/files.h"
+#include "core/os/process.h"
 
 namespace troupe::s3 {
 namespace {
@@ -51,10 +52,7 @@ Error unreadable_file(int number, const std::string& path, const std::string& wh
 
 }  // namespace
 
-std::string process_variable(const char* name) {
-  const char* value = std::getenv(name);
-  return value == nullptr ? "" : value;
-}
+std::string process_variable(const char* name) { return environment_value(name); }
 
 Result<std::string> read_small_file(const std::string& path, const std::string& what) {
   std::error_code ignored;  // Opening a FIFO would wait for a writer.

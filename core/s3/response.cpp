@@ -5,15 +5,12 @@
 
 #include "core/s3/endpoint.h"
 #include "core/s3/values.h"
+#include "core/text/strings.h"
 
 namespace troupe::s3 {
 namespace {
 
 constexpr std::size_t kMaxDescriptionBytes = 400;
-
-bool is_one_of(std::string_view code, std::initializer_list<std::string_view> codes) {
-  return std::find(codes.begin(), codes.end(), code) != codes.end();
-}
 
 }  // namespace
 
@@ -22,17 +19,17 @@ Outcome classify(const Answer& answer) {
   if ((status >= 200 && status < 300) || status == 404 || status == 412) return Outcome::accepted;
   std::string code = xml_text(answer.body, "Code");
   if (status == 429 || status == 503 ||
-      is_one_of(code, {"SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded"}))
+      text::is_one_of(code, {"SlowDown", "Throttling", "ThrottlingException", "RequestLimitExceeded"}))
     return Outcome::throttled;
   // 409 means that two conditional writes collided. 501 means that the server lacks a feature.
   if (status == 408 || status == 409 || (status >= 500 && status != 501) ||
-      is_one_of(code, {"RequestTimeout", "RequestTimeoutException", "PriorRequestNotComplete",
-                       "IDPCommunicationError"}))
+      text::is_one_of(code, {"RequestTimeout", "RequestTimeoutException", "PriorRequestNotComplete",
+                             "IDPCommunicationError"}))
     return Outcome::transient;
   // The response to HEAD has no body, so an expired token appears as a bare 400 or 403.
   bool is_bare = answer.body.empty() && (status == 400 || status == 401 || status == 403);
-  if (is_bare || is_one_of(code, {"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired",
-                                  "InvalidToken", "InvalidAccessKeyId"}))
+  if (is_bare || text::is_one_of(code, {"ExpiredToken", "ExpiredTokenException", "TokenRefreshRequired",
+                                        "InvalidToken", "InvalidAccessKeyId"}))
     return Outcome::stale_credentials;
   return Outcome::rejected;
 }

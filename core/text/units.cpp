@@ -136,6 +136,11 @@ std::string format_duration(double seconds) {
   return fmt::format("{}d{:02}h", whole / 86400, whole / 3600 % 24);
 }
 
+std::string format_limit(std::chrono::duration<double> limit) {
+  double seconds = limit.count();
+  return seconds > 0 && seconds < 60 ? fmt::format("{:g}s", seconds) : format_duration(seconds);
+}
+
 std::string format_size(double bytes) {
   constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB"};
   std::size_t unit = 0;

@@ -4,6 +4,7 @@
 // All functions are pure and thread-safe. Errors have the kind invalid_argument and quote the input.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -19,6 +20,8 @@ Result<std::int64_t> try_parse_size(std::string_view input);
 
 // Returns the two largest units, rounded down: "48s", "3m12s", "2h05m" or "3d04h".
 std::string format_duration(double seconds);
+// The same for a timeout or time limit, which keeps its fraction below a minute: "0.25s".
+std::string format_limit(std::chrono::duration<double> limit);
 // Returns a size in binary units with at most one decimal: "512B", "1.5GiB" or "100MiB".
 std::string format_size(double bytes);
 

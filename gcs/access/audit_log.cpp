@@ -9,6 +9,7 @@
 
 #include "core/base/log.h"
 #include "core/os/fd.h"
+#include "core/text/strings.h"
 
 namespace troupe::gcs {
 namespace {
@@ -44,7 +45,7 @@ void AuditLog::add(const Caller& caller, const AuditEntry& entry, std::int64_t n
       {"target", entry.target.substr(0, kMaxAuditField)},
       {"detail", entry.detail.substr(0, kMaxAuditField)},
       {"denied", entry.is_denied}};
-  std::string line = fields.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  std::string line = text::dump_json(fields);
   keep(caller.name(), line);
   if (path_.empty()) return;
   line = (lacks_newline_ ? "\n" : "") + line + "\n";

@@ -14,6 +14,20 @@ constexpr Time kStrayTaskGrace = 10'000;
 
 std::string time_text(Time time) { return text::format_duration(static_cast<double>(time) / 1000); }
 
+// Names each requested resource that exceeds what any node has.
+std::string describe_largest(const Resources& request, const auto& nodes) {
+  std::string out;
+  for (const auto& [name, units] : request.all()) {
+    double largest = 0;
+    for (const auto& [id, node] : nodes) {
+      if (node.phase != NodePhase::dead) largest = std::max(largest, node.info.resources.amount(name));
+    }
+    if (largest > 0 && largest < request.amount(name))
+      out += fmt::format("; the largest node has {} {:g}", name, largest);
+  }
+  return out;
+}
+
 }  // namespace
 
 void ControlStore::on(TasksReported& e, Actions& out) {
@@ -180,6 +194,8 @@ JobReason ControlStore::explain_wait(const BatchJob& job, const GangRecord& gang
   const JobSpec& spec = batch_.spec(job);
   if (state.reason == WaitReason::infeasible && spec.launch != JobLaunch::once && spec.nodes > 1)
     state.waiting += fmt::format("; --launch needs {} separate nodes", spec.nodes);
+  if (state.reason == WaitReason::infeasible)
+    state.waiting += describe_largest(gang.spec->demand.bundles.front(), nodes_);
   auto has_fault = [](const auto& entry) {
     return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
   };

@@ -74,8 +74,8 @@ Result<void> apply_time_limit(JobSpec& spec, const QueueTree& tree) {
   if (spec.time_limit == 0) spec.time_limit = usual == 0 ? max : std::min(usual, max);
   if (spec.time_limit <= max) return {};
   return invalid_job(fmt::format("the time limit must be at most {}, the maximum of queue {}, got {}",
-                                 text::format_duration(static_cast<double>(max) / 1000), strictest->name,
-                                 text::format_duration(static_cast<double>(spec.time_limit) / 1000)));
+                                 text::format_limit(std::chrono::milliseconds(max)), strictest->name,
+                                 text::format_limit(std::chrono::milliseconds(spec.time_limit))));
 }
 
 }  // namespace troupe::gcs

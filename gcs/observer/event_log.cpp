@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "core/telemetry/text.h"
+#include "core/text/strings.h"
 
 namespace troupe::gcs {
 
@@ -36,8 +37,8 @@ std::string EventLog::keep(const ClusterEvent& event) {
   if (!event.owner.empty()) all["owner"] = event.owner;
   auto& kept = kept_[event.failed];
   if (kept.size() == kKept) kept.pop_front();
-  kept.push_back({++number_, event.job, event.time, event.failed, event.node,
-                  all.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace), event.owner});
+  kept.push_back(
+      {++number_, event.job, event.time, event.failed, event.node, text::dump_json(all), event.owner});
   return kept.back().line;
 }
 

@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "core/text/strings.h"
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
@@ -111,7 +112,7 @@ std::string Observer::overview(Time now) const {
   for (const Utilization& one : history_) add(one);
   add(utilization(now));
   json all = {{"nodes", std::move(nodes)}, {"owners", std::move(owners)}, {"history", std::move(history)}};
-  return all.dump(-1, ' ', false, json::error_handler_t::replace);
+  return text::dump_json(all);
 }
 
 }  // namespace troupe::gcs

@@ -34,20 +34,16 @@ bool is_locked(const std::string& directory) {
 // No agent will return to this directory. Its jobs' supervisors stop their commands when the file is missing.
 void abandon_tasks(const std::string& directory) { ::unlink((directory + "/tasks/lock").c_str()); }
 
-// Returns the node's exit message from its log, in which a hint may follow the message.
+// Returns the last two lines of a node's log, because a hint may follow its exit message.
 std::string exit_message(const std::string& path) {
   constexpr std::streamoff kTail = 4096;
   std::ifstream in(path, std::ios::ate);
   in.seekg(std::max<std::streamoff>(0, static_cast<std::streamoff>(in.tellg()) - kTail));
-  std::string last;
-  bool is_message = false;
+  std::string previous, last;
   for (std::string line; std::getline(in, line);) {
-    bool speaks = line.rfind("troupe node: ", 0) == 0;
-    if (line.empty() || (is_message && !speaks)) continue;
-    is_message = speaks;
-    last = line;
+    if (!line.empty()) previous = std::exchange(last, line);
   }
-  return last;
+  return previous.empty() ? last : previous + " | " + last;
 }
 
 // A node that has just started has not locked its directory yet.

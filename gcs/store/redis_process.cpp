@@ -4,13 +4,10 @@
 #include <fmt/core.h>
 #include <hiredis/hiredis.h>
 #include <signal.h>
-#include <spawn.h>
 #include <sys/file.h>
-#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -22,7 +19,6 @@
 #include <vector>
 
 #include "core/base/log.h"
-#include "core/os/process.h"
 #include "gcs/store/redis_condition.h"
 
 namespace troupe::gcs {
@@ -109,6 +105,7 @@ std::string why_it_ended(const std::string& directory) {
 }  // namespace
 
 Result<std::unique_ptr<RedisProcess>> RedisProcess::start(Options options) {
+  ::signal(SIGPIPE, SIG_IGN);  // The server can exit while hiredis writes to it.
   std::unique_ptr<RedisProcess> process(new RedisProcess);
   process->options_ = std::move(options);
   if (auto ok = process->launch(); !ok) return ok.error();
@@ -150,34 +147,19 @@ Result<void> RedisProcess::launch() {
                   "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nlogfile " +
                   quoted(log) + "\nstop-writes-on-bgsave-error no\n");
   if (!ok) return ok;
+  UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
+  SpawnOptions spawn;  // It has its own group: Ctrl-C is for the head, which stops the server last.
+  spawn.executable = *binary;
+  spawn.arguments = {*binary, config};
   // Newer servers end when the locale of the head's user is not installed.
-  std::vector<std::string> variables = overlay_environment({"LC_ALL=C"}, {});
-  std::vector<char*> environment;
-  for (std::string& variable : variables) environment.push_back(variable.data());
-  environment.push_back(nullptr);
-  char* arguments[] = {binary->data(), config.data(), nullptr};
-  pid_t parent = getpid();
-  int lock = lock_.get();
-  pid_t pid = fork();
-  if (pid < 0) return system_error(errno, "fork");
-  if (pid == 0) {
-    // At once: what was acknowledged is on disk, and a server that ends in order removes the next one's
-    // socket.
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent) _exit(127);
-    setpgid(0, 0);  // Ctrl-C is for the head, which stops the server last
-    sigset_t none;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, nullptr);
-    int null = open("/dev/null", O_RDWR);
-    for (int fd = 0; fd < 3 && null >= 0; ++fd) dup2(null, fd);
-    dup2(lock, 3);
-    fcntl(3, F_SETFD, 0);  // in case it was the same already
-    close_range(4, ~0U, 0);
-    execve(binary->c_str(), arguments, environment.data());
-    _exit(127);
-  }
-  pid_ = pid;
+  spawn.environment = overlay_environment({"LC_ALL=C"}, {});
+  spawn.fds = {{null.get(), 0}, {null.get(), 1}, {null.get(), 2}, {lock_.get(), 3}};
+  spawn.closes_other_fds = true;
+  // At once: what was acknowledged is on disk, and a server that ends in order removes the next one's socket.
+  spawn.death_signal = SIGKILL;
+  auto server = ChildProcess::spawn(spawn);
+  if (!server) return server.error();
+  server_.emplace(std::move(*server));
   return {};
 }
 
@@ -205,7 +187,6 @@ Result<void> RedisProcess::relaunch() {
 }
 
 Result<void> RedisProcess::wait_until_it_answers() {
-  ::signal(SIGPIPE, SIG_IGN);  // The server can exit while hiredis writes to it.
   Clock::time_point deadline = Clock::now() + options_.patience, told = Clock::now();
   std::string trouble = "its socket was not created";
   std::uint64_t loaded = 0;
@@ -258,23 +239,15 @@ std::string RedisProcess::likely_cause() const {
 }
 
 bool RedisProcess::running() {
-  if (pid_ == 0) return false;
-  int status = 0;
-  if (waitpid(pid_, &status, WNOHANG) == 0) return true;
-  pid_ = 0;
-  return false;
+  if (server_ && server_->poll()) server_.reset();
+  return server_.has_value();
 }
 
 void RedisProcess::end(int signal, std::chrono::milliseconds patience) {
   if (!running()) return;
-  ::kill(pid_, signal);
-  Clock::time_point deadline = Clock::now() + patience;
-  while (running() && Clock::now() < deadline) pause_shortly();
-  if (pid_ != 0) {
-    ::kill(pid_, SIGKILL);
-    waitpid(pid_, nullptr, 0);
-    pid_ = 0;
-  }
+  server_->signal(signal);
+  server_->wait_for(patience);
+  server_.reset();
   lock_.reset();
 }
 

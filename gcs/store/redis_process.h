@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-#include "core/os/fd.h"
+#include "core/os/child_process.h"
 #include "gcs/store/redis_url.h"
 
 namespace troupe::gcs {
@@ -32,7 +32,7 @@ class RedisProcess {
   RedisProcess(const RedisProcess&) = delete;
 
   const RedisAddress& address() const { return address_; }
-  pid_t pid() const { return pid_; }
+  pid_t pid() const { return server_ ? server_->pid() : 0; }
   bool running();  // reaps it if it has ended
   // Starts it again after it has ended, under the same address and password. Does not wait until it answers.
   Result<void> relaunch();
@@ -51,7 +51,7 @@ class RedisProcess {
   RedisAddress address_;
   UniqueFd lock_;    // shared with the server
   UniqueFd folder_;  // where its path is too long for a socket's, this is the way there
-  pid_t pid_ = 0;
+  std::optional<ChildProcess> server_;
 };
 
 }  // namespace troupe::gcs

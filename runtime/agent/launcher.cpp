@@ -13,6 +13,7 @@
 #include <cstring>
 #include <deque>
 
+#include "core/os/socket_message.h"
 #include "runtime/worker/zygote.h"
 
 namespace troupe {
@@ -32,23 +33,9 @@ struct Message {
 
 // 0, or the errno of sendmsg.
 int send_message(int socket, const Message& message) {
-  iovec piece{const_cast<char*>(message.bytes.data()), message.bytes.size()};
-  alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * zygote::kFds)] = {};
-  msghdr header{};
-  header.msg_iov = &piece;
-  header.msg_iovlen = 1;
-  if (!message.fds.empty()) {
-    header.msg_control = control;
-    header.msg_controllen = sizeof control;
-    auto* c = CMSG_FIRSTHDR(&header);
-    c->cmsg_level = SOL_SOCKET;
-    c->cmsg_type = SCM_RIGHTS;
-    c->cmsg_len = CMSG_LEN(sizeof(int) * zygote::kFds);
-    int fds[zygote::kFds];
-    for (int i = 0; i < zygote::kFds; ++i) fds[i] = message.fds[static_cast<std::size_t>(i)].get();
-    std::memcpy(CMSG_DATA(c), fds, sizeof fds);
-  }
-  while (::sendmsg(socket, &header, MSG_NOSIGNAL | MSG_DONTWAIT) < 0) {
+  std::vector<int> fds;
+  for (const UniqueFd& fd : message.fds) fds.push_back(fd.get());
+  while (send_with_descriptors(socket, std::as_bytes(std::span(message.bytes)), fds, MSG_DONTWAIT) < 0) {
     if (errno != EINTR) return errno;
   }
   return 0;

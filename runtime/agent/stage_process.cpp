@@ -7,13 +7,12 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 
-#include <array>
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 
 #include "core/codec/archive.h"
 #include "core/os/child_process.h"
+#include "core/os/socket_message.h"
 #include "runtime/agent/program_stager.h"
 #include "runtime/agent/tasks/task_files.h"
 
@@ -41,31 +40,12 @@ struct StageReply {
   std::string preload;
 };
 
-struct ReplyMessage {
-  explicit ReplyMessage(void* bytes, std::size_t size) : data{bytes, size} {
-    header.msg_iov = &data;
-    header.msg_iovlen = 1;
-    header.msg_control = control.data();
-    header.msg_controllen = control.size();
-  }
-  iovec data;
-  alignas(cmsghdr) std::array<char, CMSG_SPACE(sizeof(int))> control{};
-  msghdr header{};
-};
-
 // The user controls the child, so the reply is not trusted.
 Result<StagedProgram> receive_stage_reply(int socket) try {
   std::vector<std::byte> bytes(kMaxStageReply);
-  ReplyMessage message(bytes.data(), bytes.size());
-  message.header.msg_controllen = CMSG_LEN(sizeof(int));
-  ssize_t count = ::recvmsg(socket, &message.header, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-  auto pin = std::make_shared<UniqueFd>();
-  if (cmsghdr* rights = count >= 0 ? CMSG_FIRSTHDR(&message.header) : nullptr;
-      rights != nullptr && rights->cmsg_len == CMSG_LEN(sizeof(int))) {
-    int number = -1;
-    std::memcpy(&number, CMSG_DATA(rights), sizeof number);
-    pin->reset(number);
-  }
+  std::vector<UniqueFd> pins;
+  ssize_t count = receive_with_descriptors(socket, bytes, pins, 1, MSG_DONTWAIT);
+  auto pin = std::make_shared<UniqueFd>(pins.empty() ? UniqueFd() : std::move(pins.front()));
   if (count <= 0)
     return Error(ErrorKind::internal, "the process that prepares the program has exited without a result");
   StageReply reply;
@@ -136,18 +116,9 @@ int serve_stage_request() {
          staged ? StageReply{false, 0, staged->warning, staged->executable, staged->library_path,
                              staged->downloaded, staged->preload}
                 : StageReply{true, static_cast<std::uint16_t>(staged.error().kind), staged.error().message});
-  ReplyMessage message(const_cast<std::byte*>(reply.bytes().data()), reply.size());
-  if (staged && staged->pin) {
-    auto* rights = reinterpret_cast<cmsghdr*>(message.control.data());
-    rights->cmsg_level = SOL_SOCKET;
-    rights->cmsg_type = SCM_RIGHTS;
-    rights->cmsg_len = CMSG_LEN(sizeof(int));
-    int pin = staged->pin->get();
-    std::memcpy(CMSG_DATA(rights), &pin, sizeof pin);
-  } else {
-    message.header.msg_controllen = 0;
-  }
-  return ::sendmsg(kStageReplySocket, &message.header, MSG_NOSIGNAL) < 0 ? 1 : 0;
+  std::vector<int> pins;
+  if (staged && staged->pin) pins.push_back(staged->pin->get());
+  return send_with_descriptors(kStageReplySocket, reply.bytes(), pins, 0) < 0 ? 1 : 0;
 }
 
 }  // namespace troupe

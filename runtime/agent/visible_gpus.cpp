@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "core/text/strings.h"
 #include "runtime/agent/nvml.h"
 
 namespace troupe {
@@ -14,10 +15,6 @@ struct GpuCard {
   bool is_cut = false;
   std::vector<std::string> instances;
 };
-
-bool is_index(const std::string& text) {
-  return !text.empty() && text.find_first_not_of("0123456789") == text.npos;
-}
 
 std::string uuid_of(void* device) {
   char text[96] = "";
@@ -51,7 +48,7 @@ std::vector<GpuCard> find_cards() {
   std::error_code bad;
   for (std::filesystem::directory_iterator at("/dev", bad), end; !bad && at != end; at.increment(bad)) {
     std::string name = at->path().filename().string();
-    if (name.starts_with("nvidia") && is_index(name.substr(6))) all.emplace_back();
+    if (name.starts_with("nvidia") && text::is_digits(name.substr(6))) all.emplace_back();
   }
   return all;
 }
@@ -70,7 +67,7 @@ std::vector<std::string> gpus_of_card(std::size_t index) {
 
 // `entry` is an index or the prefix of a UUID.
 std::vector<std::string> gpus_named(const std::string& entry) {
-  if (is_index(entry)) {
+  if (text::is_digits(entry)) {
     std::size_t index = std::strtoul(entry.c_str(), nullptr, 10);
     return index < gpu_cards().size() ? gpus_of_card(index) : std::vector<std::string>();
   }

@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <sstream>
+
+#include "core/os/process.h"
+#include "core/text/strings.h"
 
 namespace troupe {
 namespace {
@@ -15,9 +17,7 @@ namespace fs = std::filesystem;
 
 std::vector<fs::path> paths_in_variable(const char* name) {
   std::vector<fs::path> paths;
-  const char* value = std::getenv(name);
-  std::istringstream input(value != nullptr ? value : "");
-  for (std::string entry; std::getline(input, entry, ':');) {
+  for (const std::string& entry : text::split(environment_value(name), ':')) {
     if (entry.starts_with('/')) paths.emplace_back(entry);
   }
   return paths;

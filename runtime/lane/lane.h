@@ -121,7 +121,7 @@ class Lane {
   bool try_enter();
   void leave();
 
-  // ---- user_code_scope.h: this thread leaves the lane for somebody's method, and comes back ----
+  // ---- user_code_scope.h: this thread leaves the lane to run user code, and returns ----
   void go_outside();
   void come_inside();
   bool lends() const { return lends_; }

@@ -13,6 +13,7 @@
 
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 
 namespace troupe {
@@ -22,14 +23,9 @@ using Clock = std::chrono::steady_clock;
 constexpr std::chrono::seconds kStart{95};  // `troupe local` times out earlier.
 constexpr std::chrono::minutes kShutdownTimeout{2};
 
-bool is_set(const char* variable) {
-  const char* value = std::getenv(variable);
-  return value != nullptr && *value != '\0';
-}
-
 bool is_refused() {
-  const char* wish = std::getenv("TROUPE_LOCAL");
-  return (wish != nullptr && std::string(wish) == "0") || is_set("TROUPE_HEAD") || has_user_token();
+  return environment_value("TROUPE_LOCAL") == "0" || !environment_value("TROUPE_HEAD").empty() ||
+         has_user_token();
 }
 
 // Returns whether the current cluster's head listened on a loopback address.

@@ -7,11 +7,11 @@
 
 #include <cerrno>
 #include <cstdio>
-#include <cstring>
 #include <optional>
 
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
+#include "core/os/socket_message.h"
 #include "runtime/agent/tasks/launch.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -24,26 +24,11 @@ namespace {
 
 // Returns nothing when the agent has exited.
 std::optional<std::vector<UniqueFd>> receive_request() {
-  char byte = 0;
-  iovec data{&byte, 1};
-  alignas(cmsghdr) char control[CMSG_SPACE(kMaxRequestDescriptors * sizeof(int))] = {};
-  msghdr message{};
-  message.msg_iov = &data;
-  message.msg_iovlen = 1;
-  message.msg_control = control;
-  message.msg_controllen = sizeof control;
-  ssize_t count = ::recvmsg(kRequestSocket, &message, MSG_CMSG_CLOEXEC);
+  std::byte byte{};
   std::vector<UniqueFd> descriptors;
-  if (count < 0 && errno == EINTR) return descriptors;
-  if (count <= 0) return std::nullopt;
-  cmsghdr* header = CMSG_FIRSTHDR(&message);
-  if (header == nullptr || header->cmsg_type != SCM_RIGHTS) return descriptors;
-  for (std::size_t at = 0; CMSG_LEN(at + sizeof(int)) <= header->cmsg_len; at += sizeof(int)) {
-    int number = -1;
-    std::memcpy(&number, CMSG_DATA(header) + at, sizeof number);
-    descriptors.emplace_back(number);
-  }
-  if ((message.msg_flags & MSG_CTRUNC) != 0) descriptors.clear();
+  ssize_t count =
+      receive_with_descriptors(kRequestSocket, {&byte, 1}, descriptors, kMaxRequestDescriptors, 0);
+  if (count == 0 || (count < 0 && errno != EINTR)) return std::nullopt;
   return descriptors;
 }
 

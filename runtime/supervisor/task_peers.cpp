@@ -51,8 +51,7 @@ std::optional<std::string> TaskPeers::check_agent() {
   if (lock && is_locked(lock.get())) agent_seen_ = now;
   auto absence = std::chrono::duration_cast<std::chrono::milliseconds>(now - agent_seen_);
   if (agent_timeout_.count() <= 0 || absence < agent_timeout_) return std::nullopt;
-  return fmt::format("the node agent was not running for {}",
-                     text::format_duration(std::chrono::duration<double>(agent_timeout_).count()));
+  return fmt::format("the node agent was not running for {}", text::format_limit(agent_timeout_));
 }
 
 const std::vector<pid_t>& TaskPeers::attached() {

@@ -160,8 +160,8 @@ void TaskSupervisor::check_limits() {
   if (const auto& failure = output_.failure()) {
     fail(*failure, 1);
   } else if (launch_.time_limit_ms > 0 && now - started_ >= bounded_ms(launch_.time_limit_ms)) {
-    double seconds = static_cast<double>(launch_.time_limit_ms) / 1000;
-    decide(Cause::TIME_LIMIT, fmt::format("reached its time limit of {}", text::format_duration(seconds)));
+    std::chrono::milliseconds limit(launch_.time_limit_ms);
+    decide(Cause::TIME_LIMIT, fmt::format("reached its time limit of {}", text::format_limit(limit)));
     stop_processes(launch_.grace_ms);
   } else if (auto reason = peers_.check_agent()) {
     decide(Cause::NODE_LOST, *reason);

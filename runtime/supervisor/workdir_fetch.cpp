@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "core/auth/tls_settings.h"
+#include "core/base/backoff.h"
 #include "core/base/throws_error.h"
 #include "core/blobs/cluster_blobs.h"
 #include "core/blobs/directory_listing.h"
@@ -30,12 +31,13 @@ constexpr auto kHeadOutageTimeout = std::chrono::seconds(60);
 // Returns the blob's path.
 std::string fetch_blob_here(const BlobDirectory& cache, const std::string& blob) {
   auto deadline = std::chrono::steady_clock::now() + kHeadOutageTimeout;
+  Backoff backoff(std::chrono::milliseconds(100), std::chrono::milliseconds(2000));
   while (!cache.has(blob)) {
     auto fetched = ClusterBlobs(cache).fetch(blob);
     if (fetched) break;
     if (fetched.error().kind != ErrorKind::unavailable || std::chrono::steady_clock::now() >= deadline)
       throw ThrowsError(fetched.error());
-    std::this_thread::sleep_for(std::chrono::seconds(1));
+    std::this_thread::sleep_for(backoff.next());
   }
   return cache.path_of(blob);
 }

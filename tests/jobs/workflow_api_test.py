@@ -69,6 +69,7 @@ class OnACluster(SharedClusterCase):
         self.assertEqual(states_in(probe(self.cluster, "status", file="-w.yaml")), [("a", "running")])
         probe(self.cluster, "stop", file="-w.yaml")
         self.assertEqual(self.cluster.jobs("--state", "running"), [])
+        self.assertEqual(states_in(probe(self.cluster, "status", file="-w.yaml")), [("a", "pending")])
         self.cluster.go()
         self.assertEqual(states_in(probe(self.cluster, "run", file="-w.yaml")), [("a", "succeeded")])
 

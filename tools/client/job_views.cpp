@@ -7,6 +7,7 @@
 #include <cmath>
 
 #include "core/base/labels.h"
+#include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/client/table.h"
 #include "tools/client/views.h"
@@ -149,8 +150,6 @@ ordered_json job_details_json(const jobs::BatchJob& job) {
   return out;
 }
 
-std::string json_line(const ordered_json& value) {
-  return value.dump(-1, ' ', false, ordered_json::error_handler_t::replace) + "\n";
-}
+std::string json_line(const ordered_json& value) { return text::dump_json(value) + "\n"; }
 
 }  // namespace troupe::tools

@@ -28,7 +28,7 @@ std::string limit_cell(wire::Queue::Reader queue) {
 }
 
 std::string time_limit_cell(std::int64_t milliseconds) {
-  return milliseconds == 0 ? "-" : text::format_duration(static_cast<double>(milliseconds) / 1000);
+  return milliseconds == 0 ? "-" : text::format_limit(std::chrono::milliseconds(milliseconds));
 }
 
 // Returns an empty string if no queue restricts or favors any user.

@@ -1,9 +1,12 @@
 #include "tools/dashboard/dashboard.h"
 
+#include <fmt/core.h>
+
 #include <ctime>
 
 #include "actors/sweep/storage/directory.h"
 #include "core/telemetry/scrape.h"
+#include "core/text/strings.h"
 #include "tools/client/observer_queries.h"
 #include "tools/client/users.h"
 #include "tools/dashboard/job_page.h"
@@ -26,8 +29,6 @@ constexpr HttpField kNoReferrer = {"Referrer-Policy", "no-referrer"};
 
 std::int64_t now() { return std::time(nullptr); }
 
-std::string to_text(const json& value) { return value.dump(-1, ' ', false, json::error_handler_t::replace); }
-
 const char* type_of(std::string_view file) {
   if (file.ends_with(".js")) return "text/javascript; charset=utf-8";
   return file.ends_with(".css") ? "text/css; charset=utf-8" : "text/html; charset=utf-8";
@@ -38,11 +39,11 @@ using Later = std::shared_ptr<HttpReply>;
 Later later(HttpReply reply) { return std::make_shared<HttpReply>(std::move(reply)); }
 
 std::function<void(const std::string&)> refusal(const Later& reply) {
-  return [reply](const std::string& why) { reply->send(503, to_text({{"error", why}})); };
+  return [reply](const std::string& why) { reply->send(503, text::dump_json<json>({{"error", why}})); };
 }
 
 void send_denial(HttpReply& reply, const std::string& why) {
-  reply.send(403, to_text({{"error", why}}), "application/json", {kNoStore});
+  reply.send(403, text::dump_json<json>({{"error", why}}), "application/json", {kNoStore});
 }
 
 void ask_for_login(HttpReply& reply) {
@@ -64,7 +65,8 @@ void send_job(HeadClient& client, const std::string& id, HttpReply& reply) {
     reply.send(200, answer_job(client, id), "application/json", {kNoStore});
   } catch (const Failure& failure) {
     if (failure.kind() != ErrorKind::not_found && failure.kind() != ErrorKind::invalid_argument) throw;
-    reply.send(404, to_text({{"error", failure.error().message}}), "application/json", {kNoStore});
+    reply.send(404, text::dump_json<json>({{"error", failure.error().message}}), "application/json",
+               {kNoStore});
   }
 }
 
@@ -111,7 +113,7 @@ struct Dashboard::Visit {
     };
     worker.act(as_visitor, refusal(reply));
   }
-  void finish(const std::string& what) const { reply->send(200, to_text({{"done", what}})); }
+  void finish(const std::string& what) const { reply->send(200, text::dump_json<json>({{"done", what}})); }
 };
 
 Dashboard::Dashboard(const Token& token, const std::string& head)
@@ -174,7 +176,8 @@ void Dashboard::admit(const HttpRequest& request, HttpReply reply) {
     return reply.send(401,
                       "This link has expired or was already used. Run `troupe dashboard` to get a new one.\n",
                       kText, {kNoStore, kNoReferrer});
-  std::string set = cookie_ + "=" + cookie + "; Path=/; Max-Age=604800; HttpOnly; SameSite=Strict";
+  std::string set =
+      fmt::format("{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", cookie_, cookie, kCookieSeconds);
   if (is_encrypted_) set += "; Secure";
   // After a redirect, the browser would treat the request as cross-site and omit the cookie.
   reply.send(200, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=/\"><title>Troupe</title>",

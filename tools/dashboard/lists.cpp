@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include "actors/jobs/queries.h"
+#include "core/text/strings.h"
 #include "tools/client/fleet_view.h"
 #include "tools/client/observer_queries.h"
 #include "tools/client/views.h"
@@ -99,7 +100,7 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
       out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
   }
   if (out.is_null()) return {};
-  return out.dump(-1, ' ', false, json::error_handler_t::replace);
+  return text::dump_json(out);
 }
 
 }  // namespace troupe::tools

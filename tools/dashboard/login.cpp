@@ -8,7 +8,7 @@ namespace {
 
 constexpr const char* kKey = "dashboard key";
 constexpr const char* kCookie = "dashboard cookie";
-constexpr std::int64_t kKeyLasts = 300, kCookieLasts = std::int64_t{7} * 24 * 3600;
+constexpr std::int64_t kKeySeconds = 300;
 
 Result<std::string> sign_pass(const Token& token, const char* purpose, std::int64_t until) {
   auto pass = make_pass(token, purpose, until);
@@ -28,7 +28,7 @@ std::optional<Token> Logins::signer_of(std::string_view signed_pass, const char*
 }
 
 Result<std::string> make_key(const Token& token, std::int64_t now) {
-  return sign_pass(token, kKey, now + kKeyLasts);
+  return sign_pass(token, kKey, now + kKeySeconds);
 }
 
 std::string Logins::admit(std::string_view key, std::int64_t now) {
@@ -36,8 +36,8 @@ std::string Logins::admit(std::string_view key, std::int64_t now) {
   if (!signer) return {};
   std::lock_guard hold(mutex_);
   std::erase_if(used_, [&](const auto& one) { return one.second <= now; });
-  if (!used_.try_emplace(std::string(key), now + kKeyLasts).second) return {};
-  auto cookie = sign_pass(*signer, kCookie, now + kCookieLasts);
+  if (!used_.try_emplace(std::string(key), now + kKeySeconds).second) return {};
+  auto cookie = sign_pass(*signer, kCookie, now + kCookieSeconds);
   return cookie ? *cookie : std::string();
 }
 

@@ -15,6 +15,8 @@
 
 namespace troupe::tools {
 
+inline constexpr std::int64_t kCookieSeconds = std::int64_t{7} * 24 * 3600;
+
 Result<std::string> make_key(const Token& token, std::int64_t now);
 
 class Logins {

@@ -12,8 +12,7 @@ namespace {
 using nlohmann::json;
 
 std::string as_text(const json& value) {
-  return value.is_string() ? value.get<std::string>()
-                           : value.dump(-1, ' ', false, json::error_handler_t::replace);
+  return value.is_string() ? value.get<std::string>() : text::dump_json(value);
 }
 
 std::string words_of(const json& row) {

@@ -4,21 +4,12 @@
 
 namespace troupe::detail {
 
-void Assignment::add(WorkItem& item, std::int64_t now) {
+void Assignment::insert(WorkItem& item, WorkItem* before, WorkItem* after, std::int64_t now) {
   item.since = now;
-  item.before = last_;
-  item.after = nullptr;
-  (last_ != nullptr ? last_->after : first_) = &item;
-  last_ = &item;
-  ++waiting_;
-}
-
-void Assignment::put_back(WorkItem& item, std::int64_t now) {
-  item.since = now;
-  item.before = nullptr;
-  item.after = first_;
-  (first_ != nullptr ? first_->before : last_) = &item;
-  first_ = &item;
+  item.before = before;
+  item.after = after;
+  (before != nullptr ? before->after : first_) = &item;
+  (after != nullptr ? after->before : last_) = &item;
   ++waiting_;
 }
 

@@ -49,8 +49,9 @@ class Assignment {
   explicit Assignment(AssignmentRules rules) : rules_(rules) {}
 
   // ---- events ----
-  void add(WorkItem& item, std::int64_t now);       // At the back of the queue.
-  void put_back(WorkItem& item, std::int64_t now);  // At the front of the queue.
+  // These queue the item at the back and at the front.
+  void add(WorkItem& item, std::int64_t now) { insert(item, last_, nullptr, now); }
+  void put_back(WorkItem& item, std::int64_t now) { insert(item, nullptr, first_, now); }
   void asked() { ++asked_; }
   void joined(PlanMember& member, std::int64_t now);  // A requested member is ready.
   void refused() { --asked_; }                        // A requested member will not join.
@@ -85,6 +86,7 @@ class Assignment {
   std::size_t waiting() const { return waiting_; }
 
  private:
+  void insert(WorkItem& item, WorkItem* before, WorkItem* after, std::int64_t now);
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
   PlanMember* with_capacity(std::int64_t ns, std::int64_t max);

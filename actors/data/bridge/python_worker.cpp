@@ -13,6 +13,7 @@
 #include "actors/data/base/interruption.h"
 #include "actors/data/bridge/python_files.h"
 #include "actors/support/bridge/channel.h"
+#include "core/os/process.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
 #include "troupe/text.h"
@@ -24,11 +25,6 @@ using Clock = std::chrono::steady_clock;
 using nlohmann::ordered_json;
 
 constexpr int kMaxPythonAttempts = 3;
-
-std::string variable_or(const char* name, const char* otherwise) {
-  const char* value = std::getenv(name);
-  return value != nullptr && *value != 0 ? value : otherwise;
-}
 
 void write_python_files(const std::filesystem::path& directory) {
   for (auto [name, content] : python_files()) {
@@ -45,7 +41,7 @@ class PythonWorker::Process {
  public:
   Process() {
     write_python_files(channel_.directory());
-    std::string python = variable_or("TROUPE_PYTHON", "python3");
+    std::string python = environment_value("TROUPE_PYTHON", "python3");
     try {
       program_.emplace(ProgramOptions{
           .command = {python, "-u", channel_.directory() + "/run_worker.py", channel_.directory()},
@@ -85,10 +81,9 @@ class PythonWorker::Process {
       throw_if_interrupted();
       if (!runs()) throw_failure(Error(ErrorKind::actor_died, "the Python process " + program_->ending()));
       if (Clock::now() < deadline) return;
-      throw_failure(
-          Error(ErrorKind::deadline_exceeded,
-                fmt::format("the Python operation {} timed out after {} (TROUPE_DATA_TIMEOUT)", operation,
-                            text::format_duration(std::chrono::duration<double>(timeout_).count()))));
+      throw_failure(Error(ErrorKind::deadline_exceeded,
+                          fmt::format("the Python operation {} timed out after {} (TROUPE_DATA_TIMEOUT)",
+                                      operation, text::format_limit(timeout_))));
     };
   }
 
@@ -99,7 +94,8 @@ class PythonWorker::Process {
     }
   }
 
-  const std::chrono::nanoseconds timeout_ = text::parse_duration(variable_or("TROUPE_DATA_TIMEOUT", "1h"));
+  const std::chrono::nanoseconds timeout_ =
+      text::parse_duration(environment_value("TROUPE_DATA_TIMEOUT", "1h"));
   const pid_t creator_ = ::getpid();
   bridge::Channel channel_;
   std::optional<ChildProgram> program_;

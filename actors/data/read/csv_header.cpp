@@ -18,10 +18,6 @@ bool is_named(std::string_view cell, const std::string& column) {
   return text::lowercase(text::trim(cell)) == text::lowercase(column);
 }
 
-bool is_integer(const std::string& cell) {
-  return !cell.empty() && cell.find_first_not_of("0123456789") == cell.npos;
-}
-
 // Prefers the exact name to a name in another case.
 std::vector<std::string>::const_iterator find_column(const std::vector<std::string>& cells,
                                                      const std::string& column) {
@@ -59,7 +55,7 @@ CsvHeader find_header(std::string_view text, Layout layout, char separator, std:
       filled_above = cells.empty() ? 0 : std::max(filled_above, filled);
       continue;
     }
-    std::size_t above = std::ranges::any_of(cells, is_integer) ? width_above : filled_above;
+    std::size_t above = std::ranges::any_of(cells, text::is_digits) ? width_above : filled_above;
     header.is_in_table = above > 1 && above >= cells.size();
     if (header.is_in_table) break;
     header.layout.cell = static_cast<std::uint32_t>(column - cells.begin());

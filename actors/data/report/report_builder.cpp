@@ -8,6 +8,7 @@
 #include "actors/data/base/interruption.h"
 #include "actors/data/report/progress.h"
 #include "actors/support/checked.h"
+#include "core/text/strings.h"
 
 namespace troupe::data {
 namespace {
@@ -44,7 +45,7 @@ void ReportBuilder::add_malformed(Origin origin, BrokenRecord& record) {
   if (bad_records_.is_open()) {
     nlohmann::ordered_json json = {
         {"file", record.file}, {"line", record.line}, {"problem", record.problem}, {"text", record.text}};
-    bad_records_ << json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) << '\n';
+    bad_records_ << text::dump_json(json) << '\n';
     if (!bad_records_) throw_failure(system_error(errno, "cannot write " + bad_records_path_));
   }
   if (report_.examples.size() < kMaxExamples) report_.examples.push_back(record);

@@ -12,6 +12,7 @@
 #include "actors/data/steps/fields.h"
 #include "actors/data/steps/tokenize_work.h"
 #include "actors/data/text/utf8.h"
+#include "core/text/strings.h"
 
 namespace troupe::data {
 namespace {
@@ -165,10 +166,7 @@ void write_with_digests(const Record& settings, NumberedRecords& items, Block& b
 }  // namespace
 
 void reject_record(const NumberedRecord& item, std::string problem, Block& block) {
-  block.broken.push_back({{},
-                          item.line,
-                          std::move(problem),
-                          item.record.dump(-1, ' ', false, Record::error_handler_t::replace)});
+  block.broken.push_back({{}, item.line, std::move(problem), text::dump_json(item.record)});
   ++block.steps.back().notes[kMalformedNote];
 }
 

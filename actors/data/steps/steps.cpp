@@ -14,19 +14,15 @@ namespace troupe::data {
 Steps::Steps(const std::vector<detail::Step>& steps, bool are_texts, const Tokeniser* tried)
     : are_texts_(are_texts), tried_(tried) {
   for (const detail::Step& step : steps) {
-    detail::Implementation function;
-    if (step.kind == detail::StepKind::function) function = detail::Function::find(step.function);
-    steps_.push_back(
-        {step, function.apply, function.bind != nullptr ? function.bind(step.arguments) : nullptr});
+    bool is_function = step.kind == detail::StepKind::function;
+    steps_.push_back({step, is_function ? detail::Function::find(step.function)(step.arguments) : nullptr});
     width_ += digests_of(step);
   }
 }
 
 inline bool Steps::is_wanted(std::string& text) {
   for (const Step& step : steps_) {
-    if (step.apply != nullptr) {
-      if (!step.apply(text)) return false;
-    } else if (step.bound) {
+    if (step.bound) {
       if (!step.bound(text)) return false;
     } else if (step.kind == detail::StepKind::deduplicate) {
       auto hash = XXH3_128bits(text.data(), text.size());

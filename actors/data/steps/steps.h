@@ -23,8 +23,7 @@ class Steps {
   void add(Block& out);
 
   struct Step : detail::Step {
-    detail::Apply apply;  // Set for a function without arguments.
-    detail::Bound bound;  // Set for a function with arguments.
+    detail::Bound bound;  // Set for a function.
   };
   std::vector<Step> steps_;
   bool are_texts_;

@@ -2,6 +2,7 @@
 // later releases with more fields can read it.
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -71,17 +72,6 @@ struct Deployment {
   // Returns whether a version that is loaded for this deployment can serve the other without a reload.
   bool is_served_like(const Deployment& other) const;
   bool operator==(const Deployment&) const = default;
-
-  template <class Archive>
-  void serialize(Archive& archive) {
-    std::string text = to_text();
-    archive(text);
-    from_text(text);
-  }
-
- private:
-  std::string to_text() const;
-  void from_text(const std::string& text);
 };
 
 struct ApiKeys {
@@ -107,17 +97,21 @@ struct GatewayOptions {
   std::vector<std::string> cors_origins;
 
   bool operator==(const GatewayOptions&) const = default;
-  template <class Archive>
-  void serialize(Archive& archive) {
-    std::string text = to_text();
-    archive(text);
-    from_text(text);
-  }
-
- private:
-  std::string to_text() const;
-  void from_text(const std::string& text);
 };
+
+// These two messages travel and are stored as JSON.
+std::string to_text(Deployment& message);
+std::string to_text(GatewayOptions& message);
+void from_text(const std::string& text, Deployment& message);
+void from_text(const std::string& text, GatewayOptions& message);
+
+template <class Archive, class Message>
+requires std::same_as<Message, Deployment> || std::same_as<Message, GatewayOptions>
+void serialize(Archive& archive, Message& message) {
+  std::string text = to_text(message);
+  archive(text);
+  from_text(text, message);
+}
 
 struct VersionCounts {
   std::string deployment;

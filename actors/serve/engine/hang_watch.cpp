@@ -11,8 +11,7 @@ namespace troupe::serve {
 namespace {
 
 std::string describe_hang(const char* what, std::chrono::milliseconds limit) {
-  return fmt::format("{} for {} (hang_timeout)", what,
-                     text::format_duration(std::chrono::duration<double>(limit).count()));
+  return fmt::format("{} for {} (hang_timeout)", what, text::format_limit(limit));
 }
 
 }  // namespace

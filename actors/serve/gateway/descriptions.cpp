@@ -2,17 +2,13 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/text/strings.h"
 #include "troupe/version.h"
 
 namespace troupe::serve {
 namespace {
 
 using nlohmann::ordered_json;
-
-// Strings from clients may be invalid UTF-8.
-std::string dump(const ordered_json& json) {
-  return json.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
-}
 
 ordered_json ports(const std::vector<Port>& all) {
   ordered_json out = ordered_json::array();
@@ -47,36 +43,37 @@ ordered_json batch_statistics(const Host::Counts& counts) {
 }  // namespace
 
 std::string server_json() {
-  return dump({{"name", "troupe"},
-               {"version", troupe::version()},
-               {"extensions",
-                {"classification", "model_repository", "model_configuration", "schedule_policy", "statistics",
-                 "binary_tensor_data", "parameters"}}});
+  return text::dump_json<ordered_json>(
+      {{"name", "troupe"},
+       {"version", troupe::version()},
+       {"extensions",
+        {"classification", "model_repository", "model_configuration", "schedule_policy", "statistics",
+         "binary_tensor_data", "parameters"}}});
 }
 
 std::string model_json(const std::string& name, const Served& served, const Host& host) {
   ordered_json versions = ordered_json::array();
   for (const auto& version : served.versions) versions.push_back(std::to_string(version.number));
-  return dump({{"name", name},
-               {"versions", versions},
-               {"platform", host.options().choice.format},
-               {"inputs", ports(host.signature().inputs)},
-               {"outputs", ports(host.signature().outputs)}});
+  return text::dump_json<ordered_json>({{"name", name},
+                                        {"versions", versions},
+                                        {"platform", host.options().choice.format},
+                                        {"inputs", ports(host.signature().inputs)},
+                                        {"outputs", ports(host.signature().outputs)}});
 }
 
 std::string model_ready_json(const std::string& name, bool is_ready) {
-  return dump({{"name", name}, {"ready", is_ready}});
+  return text::dump_json<ordered_json>({{"name", name}, {"ready", is_ready}});
 }
 
 std::string config_json(const std::string& name, const Host& host) {
   bool takes_rows = host.signature().takes_rows();
   std::int64_t rows = host.deployment().batch_rows;
-  return dump({{"name", name},
-               {"platform", host.options().choice.format},
-               {"backend", host.options().choice.format},
-               {"max_batch_size", takes_rows ? (rows > 0 ? rows : INT32_MAX) : 0},
-               {"input", config_ports(host.signature().inputs, takes_rows)},
-               {"output", config_ports(host.signature().outputs, takes_rows)}});
+  return text::dump_json<ordered_json>({{"name", name},
+                                        {"platform", host.options().choice.format},
+                                        {"backend", host.options().choice.format},
+                                        {"max_batch_size", takes_rows ? (rows > 0 ? rows : INT32_MAX) : 0},
+                                        {"input", config_ports(host.signature().inputs, takes_rows)},
+                                        {"output", config_ports(host.signature().outputs, takes_rows)}});
 }
 
 std::string statistics_json(const Table& table, std::string_view name, std::string_view version) {
@@ -102,7 +99,7 @@ std::string statistics_json(const Table& table, std::string_view name, std::stri
                      {"batch_stats", batch_statistics(counts)}});
     }
   }
-  return dump({{"model_stats", all}});
+  return text::dump_json<ordered_json>({{"model_stats", all}});
 }
 
 std::string index_json(const Table& table, bool only_ready) {
@@ -116,7 +113,7 @@ std::string index_json(const Table& table, bool only_ready) {
   for (const auto& [model, served] : table.served)
     for (const auto& one : served.versions) add(model, std::to_string(one.number), one.host->is_ready());
   for (const std::string& model : table.pending) add(model, "", false);
-  return dump(all);
+  return text::dump_json(all);
 }
 
 }  // namespace troupe::serve

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "actors/serve/openai/errors.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -17,10 +18,6 @@ using Json = nlohmann::json;
 
 constexpr std::size_t kMaxStops = 16;
 constexpr std::size_t kMaxStopBytes = 1024;
-
-std::string dump_compact(const Json& json) {
-  return json.dump(-1, ' ', false, Json::error_handler_t::replace);
-}
 
 Json field_or_null(const Json& object, const char* name) { return object.value(name, Json()); }
 
@@ -53,9 +50,9 @@ std::uint64_t max_tokens_of(const Json& body) {
     Json limit = field_or_null(body, name);
     if (limit.is_null()) continue;
     if (limit.is_number_unsigned() && limit != 0) return limit;
-    throw ApiError{400,
-                   fmt::format("{} must be an integer of at least 1, got {:.100}", name, dump_compact(limit)),
-                   name};
+    throw ApiError{
+        400, fmt::format("{} must be an integer of at least 1, got {:.100}", name, text::dump_json(limit)),
+        name};
   }
   return UINT64_MAX;
 }
@@ -175,7 +172,7 @@ struct Completion::State {
     return out;
   }
 
-  static std::string event(const Json& json) { return "data: " + dump_compact(json) + "\n\n"; }
+  static std::string event(const Json& json) { return "data: " + text::dump_json(json) + "\n\n"; }
 };
 
 Completion::Completion(const ApiRequest& request, const std::string& body, const std::string& id,
@@ -192,7 +189,7 @@ Completion::Completion(const ApiRequest& request, const std::string& body, const
                 {"model", request.model}};
   Json fields = Json::parse(body);
   if (Json n = field_or_null(fields, "n"); !n.is_null() && n != 1)
-    throw ApiError{400, fmt::format("n must be 1 for this model, got {:.100}", dump_compact(n)), "n"};
+    throw ApiError{400, fmt::format("n must be 1 for this model, got {:.100}", text::dump_json(n)), "n"};
   state.max_tokens = max_tokens_of(fields);
   state.stops = stops_of(fields);
   std::string prompt = state.is_chat ? transcript_of(fields["messages"]) : prompt_of(fields["prompt"]);
@@ -206,7 +203,7 @@ Completion::Completion(const ApiRequest& request, const std::string& body, const
 
 Completion::~Completion() = default;
 
-std::string Completion::model_request() const { return dump_compact(state_->request); }
+std::string Completion::model_request() const { return text::dump_json(state_->request); }
 
 std::string Completion::add(const std::string& chunk) {
   State& state = *state_;
@@ -246,14 +243,14 @@ std::string Completion::finish() {
   Json last = state.with_choice(state.text, state.is_stream ? Json() : state.tool_calls, state.finish_reason);
   std::string events = state.is_stream ? State::event(last) : "";
   last["usage"] = state.usage();
-  if (!state.is_stream) return dump_compact(last);
+  if (!state.is_stream) return text::dump_json(last);
   last["choices"] = Json::array();
   last.erase("model_outputs");
   return state.includes_usage ? events + State::event(last) : events;
 }
 
 TokenUsage Completion::usage() const {
-  return TokenUsage::parse(dump_compact(state_->usage())).value_or(TokenUsage());
+  return TokenUsage::parse(text::dump_json(state_->usage())).value_or(TokenUsage());
 }
 
 }  // namespace troupe::serve

@@ -33,10 +33,6 @@ std::string describe_response(const EnginePart& response) {
                      read_engine_error(response.status, response.data).message);
 }
 
-std::string format_limit(std::chrono::milliseconds limit) {
-  return text::format_duration(std::chrono::duration<double>(limit).count());
-}
-
 }  // namespace
 
 EngineProcess::EngineProcess(const EngineLaunch& launch, const ProcessOptions& process,
@@ -84,7 +80,7 @@ void EngineProcess::wait_until_healthy(const std::stop_token& unwanted) {
     if (unwanted.stop_requested()) fail_to_start("is no longer needed");
     if (Clock::now() > end) {
       fail_to_start(fmt::format("was not healthy at http://127.0.0.1:{}{} within {} (load_timeout); {}",
-                                port_->number(), health_path_, format_limit(limits_.load),
+                                port_->number(), health_path_, text::format_limit(limits_.load),
                                 describe_response(health)));
     }
   }

@@ -74,8 +74,7 @@ struct ModelProcess::State {
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
         program->terminate();
-        ended(fmt::format("the model's process timed out after {} ({})",
-                          text::format_duration(std::chrono::duration<double>(timeout).count()),
+        ended(fmt::format("the model's process timed out after {} ({})", text::format_limit(timeout),
                           timeout_key));
       }
     };

@@ -5,15 +5,12 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/protocol/bad_request.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
 
 using nlohmann::ordered_json;
-
-std::string dump(const ordered_json& json) {
-  return json.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
-}
 
 }  // namespace
 
@@ -39,7 +36,7 @@ std::string check_json(const std::string& request) {
   auto json = ordered_json::parse(check_depth(request), nullptr, false);
   if (!json.is_object() || !json.contains("text_input") || !json["text_input"].is_string())
     throw BadRequest("the body must be a JSON object with the string field text_input");
-  return dump(json);
+  return text::dump_json(json);
 }
 
 std::string join_chunks(const std::vector<std::string>& chunks) {
@@ -60,13 +57,13 @@ std::string join_chunks(const std::vector<std::string>& chunks) {
   }
   ordered_json out = {{"text_output", text}};
   for (const auto& [name, values] : fields.items()) out[name] = values.size() == 1 ? values[0] : values;
-  return dump(out);
+  return text::dump_json(out);
 }
 
 std::string with_model(const std::string& piece, const std::string& model, const std::string& version) {
   ordered_json out = {{"model_name", model}, {"model_version", version}};
   if (auto json = ordered_json::parse(piece, nullptr, false); json.is_object()) out.update(json);
-  return dump(out);
+  return text::dump_json(out);
 }
 
 }  // namespace troupe::serve

@@ -8,6 +8,7 @@
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
 #include "actors/support/checked.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -18,10 +19,6 @@ constexpr std::string_view kProgram = "model";
 constexpr std::size_t kHeadBytes = 256;
 constexpr std::uint64_t kZipDirectoryBytes = std::uint64_t{8} << 20;
 constexpr std::size_t kMaxListed = 20;
-
-bool is_one_of(std::string_view text, std::initializer_list<std::string_view> choices) {
-  return std::ranges::find(choices, text) != choices.end();
-}
 
 bool contains(std::string_view text, std::string_view part) { return text.find(part) != text.npos; }
 
@@ -72,12 +69,12 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
   if (extension == ".onnx") return {"onnx"};
   if (extension == ".pt2") return {"pt2"};
   if (extension == ".gguf") return {gguf_kind(file, blobs) == GgufKind::model ? "gguf" : ""};
-  if (is_one_of(extension, {".pt", ".pth", ".ts"})) {
+  if (text::is_one_of(extension, {".pt", ".pth", ".ts"})) {
     std::string format = pytorch_format(file, blobs);
     return format.empty() ? FileKind{"torchscript", false} : FileKind{format};
   }
   std::string head = read_part(file, blobs, 0, kHeadBytes);
-  if (is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", may_be_estimator(head)};
+  if (text::is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", may_be_estimator(head)};
   if (head.starts_with(kDenseMagic)) return {"dense"};
   return {is_xgboost(head) ? "xgboost" : ""};
 }
@@ -133,8 +130,9 @@ ModelChoice choose_named(const ModelVersion& version, const std::string& file, R
   if (wanted.empty()) wanted = ".";
   found.candidates.insert(found.candidates.end(), found.alternatives.begin(), found.alternatives.end());
   for (const ModelChoice& choice : found.candidates) {
-    bool is_part = choice.format == "huggingface" && directory_of(wanted) == choice.file &&
-                   is_one_of(fs::path(wanted).filename().string(), {"config.json", "model.safetensors"});
+    bool is_part =
+        choice.format == "huggingface" && directory_of(wanted) == choice.file &&
+        text::is_one_of(fs::path(wanted).filename().string(), {"config.json", "model.safetensors"});
     if (choice.file == wanted || is_part) return choice;
   }
   if (wanted.ends_with(".py") && find_file(version.files, ".", wanted) != nullptr) return {"python", wanted};
@@ -231,7 +229,7 @@ ModelChoice first_of_format(const ModelVersion& version) {
     std::string extension = fs::path(file.path).extension();
     if ((version.format == "python" && file.path == "model.py") ||
         (version.format == "onnx" && extension == ".onnx") ||
-        (version.format == "torchscript" && is_one_of(extension, {".pt", ".pth", ".ts"})))
+        (version.format == "torchscript" && text::is_one_of(extension, {".pt", ".pth", ".ts"})))
       return {version.format, file.path};
   }
   return {version.format, version.files.front().path};

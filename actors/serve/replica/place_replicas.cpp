@@ -155,10 +155,9 @@ class PlacedReplica final : public Worker {
 }  // namespace
 
 Error no_capacity(const ReplicaNeeds& needs, std::chrono::milliseconds load_timeout) {
-  return Error(
-      ErrorKind::resource_exhausted,
-      fmt::format("no node had free resources for a replica ({}) within {} (load_timeout)", needs.describe(),
-                  text::format_duration(std::chrono::duration<double>(load_timeout).count())));
+  return Error(ErrorKind::resource_exhausted,
+               fmt::format("no node had free resources for a replica ({}) within {} (load_timeout)",
+                           needs.describe(), text::format_limit(load_timeout)));
 }
 
 WorkerPool::Make place_replicas(const ModelVersion& version, const Deployment& deployment,

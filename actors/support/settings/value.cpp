@@ -5,12 +5,12 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "core/text/strings.h"
+
 namespace troupe::settings {
 namespace {
 
 using Json = nlohmann::ordered_json;
-
-std::string text_of(const Json& json) { return json.dump(-1, ' ', false, Json::error_handler_t::replace); }
 
 struct ToJson {
   Json operator()(std::monostate) const { return nullptr; }
@@ -46,7 +46,7 @@ std::string show(const Value& value) {
   return std::visit(visitor, value);
 }
 
-std::string to_json(const Value& value) { return text_of(json_of(value)); }
+std::string to_json(const Value& value) { return text::dump_json(json_of(value)); }
 
 std::string to_json(const Parameters& parameters) {
   Json all = Json::object();
@@ -63,7 +63,7 @@ std::string to_json(const Parameters& parameters) {
     }
     (*at)[name.substr(from)] = json_of(value);
   }
-  return text_of(all);
+  return text::dump_json(all);
 }
 
 }  // namespace troupe::settings

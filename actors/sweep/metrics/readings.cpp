@@ -26,10 +26,6 @@ bool is_word(char letter) {
 }
 bool is_quote(char letter) { return letter == '\'' || letter == '"'; }
 
-bool is_one_of(std::string_view word, std::initializer_list<std::string_view> words) {
-  return std::find(words.begin(), words.end(), word) != words.end();
-}
-
 std::string_view skip_spaces(std::string_view text) {
   return text.substr(std::min(text.find_first_not_of(" \t"), text.size()));
 }
@@ -53,7 +49,7 @@ int counter_priority(const Plan& plan, std::string_view name) {
   std::string word = text::lowercase(name);
   if (name == plan.metric.name) return 0;
   if (!plan.step_key.empty()) return word == text::lowercase(plan.step_key) ? 1 : 0;
-  int priority = word == "epoch" ? 2 : is_one_of(word, {"step", "_step", "iteration", "iter"}) ? 1 : 0;
+  int priority = word == "epoch" ? 2 : text::is_one_of(word, {"step", "_step", "iteration", "iter"}) ? 1 : 0;
   return priority > 0 && plan.space.has(name) ? 0 : priority;
 }
 
@@ -91,10 +87,10 @@ Source match(const Field& field, const std::string& metric) {
   Source plain = field.separator == ' ' ? Source::loose : Source::printed;
   if (field.qualifier + " " + name == wanted) return plain;
   if (name != wanted) return Source::none;
-  if (is_one_of(field.qualifier,
-                {"best", "target", "previous", "last", "min", "max", "lowest", "highest", "baseline"}))
+  if (text::is_one_of(field.qualifier,
+                      {"best", "target", "previous", "last", "min", "max", "lowest", "highest", "baseline"}))
     return Source::none;
-  if (is_one_of(field.qualifier, {"val", "valid", "validation", "test", "eval"}))
+  if (text::is_one_of(field.qualifier, {"val", "valid", "validation", "test", "eval"}))
     return field.separator == '=' ? Source::loose : Source::none;
   return field.is_about_training ? Source::training : plain;
 }
@@ -124,7 +120,7 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
   for (const Metric& objective : plan.other_metrics)
     if (match(field, objective.name) != Source::none) return add_other(plan, to, objective.name, *value);
   if (text::lowercase(field.name) == text::lowercase(plan.metric.name)) {
-    if (field.qualifier.starts_with("val") || is_one_of(field.qualifier, {"test", "eval"}))
+    if (field.qualifier.starts_with("val") || text::is_one_of(field.qualifier, {"test", "eval"}))
       to.similar_metric = field.qualifier + " " + plan.metric.name;
     return;
   }
@@ -135,8 +131,8 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
 }
 
 bool is_about_validation(std::string_view word) {
-  return is_one_of(word.substr(0, word.find_first_of("_/-")),
-                   {"val", "valid", "validation", "test", "testing", "eval", "dev"});
+  return text::is_one_of(word.substr(0, word.find_first_of("_/-")),
+                         {"val", "valid", "validation", "test", "testing", "eval", "dev"});
 }
 
 // Finds a metric whose name is more than two plain words, such as "valid_1's l2" or "mAP(B)".
@@ -276,7 +272,7 @@ Readings read_text(const Plan& plan, std::string_view line) {
     field.name.remove_prefix(std::min(field.name.find_first_not_of("-."), field.name.size()));
     field.qualifier = std::exchange(previous, text::lowercase(field.name));
     field.is_about_training = is_about_training;
-    if (is_one_of(previous, {"train", "training"})) is_about_training = true;
+    if (text::is_one_of(previous, {"train", "training"})) is_about_training = true;
     if (is_about_validation(previous)) is_about_training = false;
     if (words.size() < kMaxShape && std::none_of(previous.begin(), previous.end(), is_digit))
       words += previous;
@@ -290,8 +286,9 @@ Readings read_text(const Plan& plan, std::string_view line) {
     } else if (field.value.size() == rest.size()) {
       continue;
     }
-    if (field.separator != ' ' && is_one_of(previous, {"config", "configuration", "args", "arguments",
-                                                       "hyperparameters", "hparams", "settings", "options"}))
+    if (field.separator != ' ' &&
+        text::is_one_of(previous, {"config", "configuration", "args", "arguments", "hyperparameters",
+                                   "hparams", "settings", "options"}))
       lists_settings = true;
     if (call_depth == 0 && !field.name.empty() && !is_digit(field.name[0]))
       read_field(plan, field, lists_settings || is_flag, out);
@@ -336,7 +333,7 @@ std::optional<Readings> read_json(const Plan& plan, std::string_view line, Sourc
   if (out.source == Source::none && source == Source::printed && nested != values.end() &&
       std::count_if(values.begin(), values.end(), is_nested) == 1) {
     std::string group = nested->first.substr(0, nested->first.find('.'));
-    if (!is_one_of(group, {"config", "args", "params", "parameters", "hparams", "best"}))
+    if (!text::is_one_of(group, {"config", "args", "params", "parameters", "hparams", "best"}))
       add_metric(plan, out, group.starts_with("train") ? Source::training : Source::loose, nested->second);
   }
   return out;

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "actors/sweep/search/random.h"
+#include "core/text/strings.h"
 
 namespace troupe::sweep {
 namespace {
@@ -167,7 +168,7 @@ std::string Space::wandb_json(const Parameters& parameters) const {
     for (const std::string& key : parameters_.at(find(name).value_or(size())).path) slot = &(*slot)[key];
     *slot = Json::parse(to_json(given));
   }
-  return all.dump(-1, ' ', false, Json::error_handler_t::replace);
+  return text::dump_json(all);
 }
 
 Point Space::place(std::uint64_t index) const {

@@ -7,6 +7,7 @@
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/trial/python_hooks.h"
+#include "core/os/torchrun.h"
 
 namespace troupe::sweep {
 namespace {
@@ -70,10 +71,9 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
       "TROUPE_WANDB_CONFIG=" + wandb_json,
       "PYTHONPATH=" + python_path_,
       "PYTHONUNBUFFERED=1"};
-  // Otherwise torchrun kills its workers 30 seconds after SIGTERM.
-  if (auto grace = std::chrono::ceil<std::chrono::seconds>(out.grace).count();
-      grace > 30 && std::getenv("TORCH_ELASTIC_SHUTDOWN_TIMEOUT") == nullptr)
-    out.environment.push_back("TORCH_ELASTIC_SHUTDOWN_TIMEOUT=" + std::to_string(grace));
+  if (std::string timeout = torchrun_timeout(out.grace);
+      !timeout.empty() && std::getenv(kTorchrunTimeoutVariable) == nullptr)
+    out.environment.push_back(kTorchrunTimeoutVariable + ("=" + timeout));
   add_rendezvous(plan, rendezvous, out.environment);
   return out;
 }

@@ -9,6 +9,7 @@
 
 #include "actors/support/checked.h"
 #include "actors/train/checkpoint/chunk.h"
+#include "core/text/strings.h"
 
 namespace troupe::train {
 namespace {
@@ -98,7 +99,7 @@ std::string Manifest::to_text() const {
     if (one.column_bounds.empty()) continue;
     list.back()["column_bounds"] = one.column_bounds;
   }
-  return all.dump(1, ' ', false, ordered_json::error_handler_t::replace);
+  return text::dump_json(all, 1);
 }
 
 Manifest Manifest::parse(const std::string& text) {

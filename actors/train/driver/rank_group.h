@@ -19,6 +19,11 @@
 
 namespace troupe::train {
 
+inline std::int64_t steady_ms() {
+  auto time = std::chrono::steady_clock::now().time_since_epoch();
+  return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
+}
+
 class RankGroup {
  public:
   RankGroup(const detail::Recipe& recipe, const Settings& settings);

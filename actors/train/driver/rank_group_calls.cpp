@@ -15,12 +15,6 @@ namespace {
 constexpr std::chrono::milliseconds kPollTime{100};
 constexpr std::int64_t kReliefDelayMs = 1'000, kElasticTimeoutMs = 60'000, kReminderMs = 300'000;
 
-std::int64_t steady_ms() {
-  return std::chrono::duration_cast<std::chrono::milliseconds>(
-             std::chrono::steady_clock::now().time_since_epoch())
-      .count();
-}
-
 std::string in_units(std::int64_t milliseconds) {
   return text::format_duration(static_cast<double>(milliseconds) / 1000);
 }

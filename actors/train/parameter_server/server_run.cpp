@@ -13,7 +13,7 @@
 #include "actors/train/policy/schedule.h"
 #include "actors/train/rank/call_result.h"
 #include "actors/train/report/announce.h"
-#include "actors/train/report/metrics_log.h"
+#include "actors/train/report/progress_tracker.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
 #include "troupe/text.h"
@@ -28,7 +28,7 @@ class ServerRun {
       : settings_(settings),
         options_(settings.parameter_servers.value()),
         callbacks_(callbacks),
-        log_(settings),
+        tracker_{callbacks, MetricsLog(settings)},
         calls_(settings.ranks) {
     std::vector<Bundle> bundles(settings.ranks, Bundle().cpus(settings.cpus).gpus(settings.gpus));
     bundles.insert(bundles.end(), options_.servers, Bundle().cpus(options_.cpus));
@@ -50,7 +50,7 @@ class ServerRun {
   Result run() {
     dataset_size_ = call_first_worker<std::uint64_t, &ServerWorker::initialize_servers>();
     progress_.steps = total_steps(settings_, dataset_size_, 0, 0);
-    log_.start_new_run();
+    tracker_.log.start_new_run();
     if (settings_.evaluates_at_start) evaluate();
     step_start_ = Clock::now();
     while (progress_.step < progress_.steps) {
@@ -102,7 +102,7 @@ class ServerRun {
     if (calls_[index].valid() && !calls_[index].ready() && Clock::now() - worker.called_at > timeout()) {
       announce(fmt::format(
           "worker {} has not responded for {} and is restarted; if it is only slow, increase step_timeout()",
-          index, text::format_duration(std::chrono::duration<double>(timeout()).count())));
+          index, text::format_limit(timeout())));
       (void)worker.actor.restart().wait_for(std::chrono::minutes(1));
       worker.called_at = Clock::now();
     }
@@ -126,9 +126,7 @@ class ServerRun {
       worker.failures = 0;
       return;
     }
-    if (++worker.failures == kMaxFailures)
-      throw_failure(
-          Error(ErrorKind::unavailable, "training failed repeatedly without making progress: " + problem));
+    if (++worker.failures == kMaxFailures) throw_no_progress(problem);
     announce(fmt::format("worker {} repeats step {}: {}", index, worker.steps + 1, problem));
     ++restarts_;
   }
@@ -153,11 +151,8 @@ class ServerRun {
     auto now = Clock::now();
     double seconds = std::chrono::duration<double>(now - std::exchange(step_start_, now)).count();
     progress_.loss = totals.loss / samples;
-    progress_.samples += samples;
-    progress_.last_step = {
-        ++progress_.step, progress_.loss, lr, norm, samples, static_cast<double>(samples), seconds, {}};
-    log_.add_steps({progress_.last_step}, 0);
-    if (callbacks_.on_step) callbacks_.on_step(progress_.last_step);
+    tracker_.add_steps(
+        {{++progress_.step, progress_.loss, lr, norm, samples, static_cast<double>(samples), seconds, {}}});
     bool is_last = progress_.step == progress_.steps;
     if (settings_.evaluate_every > 0 && (is_last || progress_.step % settings_.evaluate_every == 0))
       evaluate();
@@ -167,22 +162,19 @@ class ServerRun {
   }
 
   void evaluate() {
-    progress_.evaluation = call_first_worker<Metrics, &ServerWorker::evaluate>();
-    progress_.evaluated = progress_.step;
-    log_.add_evaluation(progress_.step, progress_.evaluation);
-    if (callbacks_.on_evaluation) callbacks_.on_evaluation(progress_.step, progress_.evaluation);
+    tracker_.add_evaluation(progress_.step, call_first_worker<Metrics, &ServerWorker::evaluate>());
   }
 
   Settings settings_;
   ParameterServers options_;
   const detail::Callbacks& callbacks_;
-  MetricsLog log_;
+  ProgressTracker tracker_;
+  Progress& progress_ = tracker_.progress;
   Gang gang_;  // Its destructor also kills the actors.
   std::vector<Handle<ServerShard>> servers_;
   std::vector<Worker> workers_;
   std::vector<Future<WorkerStep>> calls_;           // By worker. That of an idle worker is not valid.
   std::map<std::uint64_t, WorkerStep> unfinished_;  // The sums of the steps that only some workers have done.
-  Progress progress_;
   std::uint64_t dataset_size_ = 0;
   std::uint32_t restarts_ = 0;
   Clock::time_point step_start_, shown_at_;

@@ -28,7 +28,7 @@ std::string describe_stall(std::int64_t limit, std::uint64_t step, std::int64_t 
   if (age < limit) return {};
   return fmt::format(
       "training has made no progress after step {} for more than {}; `troupe stack` shows where a rank is",
-      step, text::format_duration(static_cast<double>(limit) / 1000));
+      step, text::format_limit(std::chrono::milliseconds(limit)));
 }
 
 }  // namespace troupe::train

@@ -15,6 +15,11 @@ struct RankRestarted : std::runtime_error {
   RankRestarted() : std::runtime_error("the rank was restarted") {}
 };
 
+[[noreturn]] inline void throw_no_progress(const std::string& problem) {
+  throw_failure(
+      Error(ErrorKind::unavailable, "training failed repeatedly without making progress: " + problem));
+}
+
 // Returns nothing, and sets `problem`, if the rank was lost. Exceptions of the method propagate.
 template <class R>
 std::optional<R> result_of(Future<R>& future, std::string& problem) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <limits>
 
+#include "core/text/strings.h"
 #include "troupe/errors.h"
 
 namespace troupe::train {
@@ -61,7 +62,7 @@ std::vector<MetricsFile::Line> MetricsFile::truncate(std::uint64_t step) {
 
 void MetricsFile::append(const Line& line) {
   last_step_ = line.at("step").get<std::uint64_t>();
-  out_ << line.dump(-1, ' ', false, Line::error_handler_t::replace) << '\n';
+  out_ << text::dump_json(line) << '\n';
 }
 
 void MetricsFile::flush() {

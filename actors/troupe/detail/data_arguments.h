@@ -35,9 +35,6 @@ Bound bind_arguments(const std::string& encoded) {
   };
 }
 
-template <Bind B>
-inline const Function known_with_arguments{{nullptr, B}};
-
 // Throws InvalidArgument if a value refers to an object or a GPU tensor.
 std::string argument_bytes(const troupe::Writer& encoded);
 
@@ -47,7 +44,7 @@ Step step_with_arguments(const Args&... arguments) {
                 "pass one argument for each parameter of the function after the text");
   troupe::Writer encoded;
   troupe::detail::encode_tuple(encoded, ArgumentsOf<F>(arguments...));
-  Step step = known_with_arguments<&bind_arguments<F, Role>>.step();
+  Step step = known<&bind_arguments<F, Role>>.step();
   step.arguments = argument_bytes(encoded);
   return step;
 }

@@ -42,21 +42,15 @@ struct Step {
 };
 
 // Returns false to drop the record.
-using Apply = bool (*)(std::string& text);
-// A function that has arguments is bound to them once for each block.
 using Bound = std::function<bool(std::string& text)>;
+// A function is bound to its arguments, if it has any, once for each block.
 using Bind = Bound (*)(const std::string& arguments);
-
-struct Implementation {  // Exactly one member is set.
-  Apply apply = nullptr;
-  Bind bind = nullptr;
-};
 
 // Instances are constructed before main(), in the same order in all processes of the program.
 class Function {
  public:
-  explicit Function(Implementation implementation);
-  static Implementation find(std::uint16_t number);  // Throws InvalidArgument.
+  explicit Function(Bind bind);
+  static Bind find(std::uint16_t number);  // Throws InvalidArgument.
   Step step() const { return {StepKind::function, number_}; }
 
  private:
@@ -83,8 +77,13 @@ bool filter_text(std::string& text, const Args&... arguments) {
   return F(std::as_const(text), arguments...);
 }
 
-template <Apply A>
-inline const Function known{{A, nullptr}};
+template <bool (*Apply)(std::string& text)>
+Bound bind_nothing(const std::string& /*arguments*/) {
+  return [](std::string& text) { return Apply(text); };
+}
+
+template <Bind B>
+inline const Function known{B};
 
 struct Chain {
   std::vector<std::string> places;

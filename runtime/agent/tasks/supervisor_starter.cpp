@@ -6,11 +6,11 @@
 #include <sys/wait.h>
 
 #include <cerrno>
-#include <cstring>
 
 #include "core/base/log.h"
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
+#include "core/os/socket_message.h"
 #include "runtime/agent/tasks/task_files.h"
 
 namespace troupe::node_tasks {
@@ -21,21 +21,8 @@ int send_descriptors(int socket, const std::vector<UniqueFd>& descriptors) {
   std::vector<int> numbers;
   numbers.reserve(descriptors.size());
   for (const UniqueFd& descriptor : descriptors) numbers.push_back(descriptor.get());
-  std::size_t size = numbers.size() * sizeof(int);
-  char byte = 0;
-  iovec data{&byte, 1};
-  alignas(cmsghdr) char control[CMSG_SPACE(kMaxRequestDescriptors * sizeof(int))] = {};
-  msghdr message{};
-  message.msg_iov = &data;
-  message.msg_iovlen = 1;
-  message.msg_control = control;
-  message.msg_controllen = CMSG_SPACE(size);
-  auto* header = reinterpret_cast<cmsghdr*>(control);
-  header->cmsg_level = SOL_SOCKET;
-  header->cmsg_type = SCM_RIGHTS;
-  header->cmsg_len = CMSG_LEN(size);
-  std::memcpy(CMSG_DATA(header), numbers.data(), size);
-  return ::sendmsg(socket, &message, MSG_NOSIGNAL | MSG_DONTWAIT) < 0 ? errno : 0;
+  std::byte byte{};
+  return send_with_descriptors(socket, {&byte, 1}, numbers, MSG_DONTWAIT) < 0 ? errno : 0;
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <map>
 
 #include "core/base/ids.h"
+#include "core/os/torchrun.h"
 #include "runtime/agent/tasks/task_id.h"
 
 namespace troupe::node_tasks {
@@ -82,9 +83,8 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
   // With --launch node, the launcher starts one process for each GPU, and they share the CPUs too.
   if (std::int64_t cpus = bundle.units("cpu") / Resources::kOne; cpus >= 1)
     set_default("OMP_NUM_THREADS", std::to_string(std::max<std::int64_t>(1, cpus / per_node)));
-  // Otherwise torchrun kills its workers 30 seconds after SIGTERM.
-  if (spec.getGraceMs() > 30'000)
-    set_default("TORCH_ELASTIC_SHUTDOWN_TIMEOUT", std::to_string((spec.getGraceMs() + 999) / 1000));
+  if (std::string timeout = torchrun_timeout(std::chrono::milliseconds(spec.getGraceMs())); !timeout.empty())
+    set_default(kTorchrunTimeoutVariable, timeout);
   if (is_launched && !node.network_interface.empty()) {
     set_default("GLOO_SOCKET_IFNAME", node.network_interface);
     set_default("NCCL_SOCKET_IFNAME", "=" + node.network_interface);

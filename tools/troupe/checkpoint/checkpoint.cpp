@@ -7,6 +7,7 @@
 
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "core/text/strings.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -81,7 +82,7 @@ void print_json(const ListedCheckpoint& listed) {
   } else {
     line["error"] = listed.error;
   }
-  std::puts(line.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace).c_str());
+  std::puts(text::dump_json(line).c_str());
 }
 
 std::vector<std::string> checkpoint_row(const ListedCheckpoint& listed) {

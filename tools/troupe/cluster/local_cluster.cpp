@@ -4,7 +4,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -15,7 +14,6 @@
 #include "core/auth/tls_settings.h"
 #include "core/blobs/blob_directory.h"
 #include "core/config/find_cluster.h"
-#include "core/os/process.h"
 #include "core/os/process_tree.h"
 #include "tools/troupe/command.h"
 
@@ -127,9 +125,9 @@ LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<s
   options.environment = overlay_environment(own, {"TROUPE_HEAD"});
   options.fds = {{null.get(), 0}, {out_end.get(), 1}, {err.get(), 2}, {lifeline_end_.get(), kLifeline}};
   options.death_signal = SIGTERM;
-  auto pid = spawn_process(options);
-  if (!pid) throw Failed(pid.error());
-  members_.push_back({name, *pid, std::move(out), ""});
+  auto process = ChildProcess::spawn(options);
+  if (!process) throw Failed(process.error());
+  members_.push_back({name, std::move(*process), std::move(out), ""});
   return members_.back();
 }
 
@@ -164,15 +162,15 @@ std::string LocalCluster::last_words(const std::string& name) const {
 std::vector<pid_t> LocalCluster::pids() const {
   std::vector<pid_t> out;
   for (const auto& member : members_) {
-    if (member.pid > 0) out.push_back(member.pid);
+    if (member.process.pid() > 0) out.push_back(member.process.pid());
   }
   return out;
 }
 
 bool LocalCluster::ended(pid_t pid, int wait_status) {
   for (auto& member : members_) {
-    if (member.pid != pid) continue;
-    member.pid = 0;
+    if (member.process.pid() != pid) continue;
+    member.process.release();
     std::fprintf(stderr, "troupe run: the local %s %s%s\n", member.name.c_str(),
                  describe_exit(wait_status).c_str(), last_words(member.name).c_str());
     return true;
@@ -182,7 +180,7 @@ bool LocalCluster::ended(pid_t pid, int wait_status) {
 
 bool LocalCluster::can_go_on() const {
   bool head = false, node = false;
-  for (const auto& member : members_) (member.name == "head" ? head : node) |= member.pid > 0;
+  for (const auto& member : members_) (member.name == "head" ? head : node) |= member.process.pid() > 0;
   return head && node;
 }
 
@@ -191,20 +189,9 @@ void LocalCluster::end() {
   lifeline_.reset();
   auto deadline = Clock::now() + kEndPatience;
   for (auto& member : members_) {
-    // Its output ends when it does; nobody else holds that pipe.
-    char bytes[512];
-    while (member.pid > 0) {
-      auto left = std::chrono::duration_cast<std::chrono::milliseconds>(deadline - Clock::now()).count();
-      pollfd wait{member.out.get(), POLLIN, 0};
-      int ready = ::poll(&wait, 1, static_cast<int>(std::max<long long>(left, 0)));
-      if (ready < 0 && errno == EINTR) continue;
-      if (ready <= 0 || ::read(member.out.get(), bytes, sizeof bytes) <= 0) {
-        if (ready <= 0) ::kill(member.pid, SIGKILL);
-        ::waitpid(member.pid, nullptr, 0);
-        member.pid = 0;
-      }
-    }
+    if (member.process.pid() > 0) member.process.wait_for(deadline - Clock::now());
   }
+  members_.clear();
   kill_children_except({});
   std::error_code ignored;
   std::filesystem::remove_all(folder_, ignored);

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "core/auth/token.h"
-#include "core/os/fd.h"
+#include "core/os/child_process.h"
 
 namespace troupe::tools {
 
@@ -38,7 +38,7 @@ class LocalCluster {
  private:
   struct Member {
     std::string name;
-    pid_t pid;
+    ChildProcess process;
     UniqueFd out;
     std::string line;  // what it has printed so far
   };

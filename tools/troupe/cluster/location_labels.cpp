@@ -5,27 +5,17 @@
 #include <array>
 #include <cstdlib>
 #include <map>
-#include <sstream>
 
 #include "core/base/labels.h"
+#include "core/os/process.h"
+#include "core/text/strings.h"
 
 namespace troupe::tools {
-namespace {
-
-std::vector<std::string> dotted_parts_of(const char* variable) {
-  const char* value = std::getenv(variable);
-  std::istringstream text(value != nullptr ? value : "");
-  std::vector<std::string> parts;
-  for (std::string part; std::getline(text, part, '.');) parts.push_back(part);
-  return parts;
-}
-
-}  // namespace
 
 std::vector<std::string> location_labels_from_environment() {
   constexpr std::array kSwitchLevels = {"rack", "block", "zone"};  // From the leaf switch upward.
-  std::vector<std::string> names = dotted_parts_of("SLURM_TOPOLOGY_ADDR");
-  std::vector<std::string> kinds = dotted_parts_of("SLURM_TOPOLOGY_ADDR_PATTERN");
+  std::vector<std::string> names = text::split(environment_value("SLURM_TOPOLOGY_ADDR"), '.');
+  std::vector<std::string> kinds = text::split(environment_value("SLURM_TOPOLOGY_ADDR_PATTERN"), '.');
   std::map<std::string, std::string> values;
   std::size_t switches = 0;
   for (std::size_t i = std::min(names.size(), kinds.size()); i-- > 0;) {

@@ -134,10 +134,6 @@ int attend(int signals, int lifeline, pid_t main_child, const std::function<bool
   }
 }
 
-int exit_status(int wait_status) {
-  return WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 128 + WTERMSIG(wait_status);
-}
-
 // The signal that has come before there was a program to pass it on to; 0: none.
 int interrupted(sigset_t set) {
   timespec now{};
@@ -169,7 +165,7 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
     return !local || !local->ended(pid, how) || local->can_go_on();
   });
   kill_children_except(local ? local->pids() : std::vector<pid_t>());
-  if (options.timeline.empty()) return exit_status(status);
+  if (options.timeline.empty()) return shell_status(status);
   try {
     HeadClient client(cluster->address);
     write_timeline(client, options.timeline, 0, recorded);
@@ -177,7 +173,7 @@ int work(const Options& options, const std::string& path, std::optional<Cluster>
     std::fprintf(stderr, "troupe run: cannot write the timeline: %s\n", failure.what());
     if (status == 0) return kFailed;
   }
-  return exit_status(status);
+  return shell_status(status);
 }
 
 int run(Options options, const App& app) {
@@ -205,7 +201,7 @@ int run(Options options, const App& app) {
   watched.reset();
   sigset_t set;
   UniqueFd signals = take_signals(set);
-  return exit_status(attend(signals.get(), -1, child, [](pid_t, int) { return true; }));
+  return shell_status(attend(signals.get(), -1, child, [](pid_t, int) { return true; }));
 }
 
 }  // namespace

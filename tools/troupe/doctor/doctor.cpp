@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "core/text/strings.h"
 #include "gcs/head/user_wire.h"
 #include "runtime/agent/job_owner.h"
 #include "tools/client/table.h"
@@ -58,7 +59,7 @@ void print_results_as_json(const std::vector<CheckedPlace>& places) {
                       {"detail", result.detail},
                       {"fix", text_or_null(result.fix)}});
   }
-  fmt::print("{}\n", rows.dump(2, ' ', false, nlohmann::json::error_handler_t::replace));
+  fmt::print("{}\n", text::dump_json(rows, 2));
 }
 
 constexpr const char* kIsolationFix =

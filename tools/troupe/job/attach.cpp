@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "core/os/process.h"
 #include "tools/client/job_output.h"
 #include "tools/client/job_views.h"
 #include "tools/troupe/command.h"
@@ -20,25 +21,20 @@ constexpr auto kInputInterval = 10 * kj::MILLISECONDS;
 constexpr auto kTerminalInterval = 50 * kj::MILLISECONDS;
 constexpr std::size_t kInputChunk = 65'536;
 
-const char* variable_or(const char* name, const char* fallback) {
-  const char* value = std::getenv(name);
-  return value != nullptr && *value != 0 ? value : fallback;
-}
-
 wire::AttachedProcess::Client start_attached(HeadClient& client, const AttachRequest& wanted,
                                              bool has_terminal, TerminalSize size) {
   auto request = jobs::jobs_admin(client).execInJobRequest();
   request.setJob(wanted.job);
   request.setRank(wanted.rank);
   std::vector<std::string> command = wanted.command;
-  if (command.empty()) command.emplace_back(variable_or("SHELL", "sh"));
+  if (command.empty()) command.emplace_back(environment_value("SHELL", "sh"));
   auto exec = request.initRequest();
   auto words = exec.initCommand(static_cast<unsigned>(command.size()));
   for (unsigned i = 0; i < words.size(); ++i) words.set(i, data_of(command[i]));
   exec.setTerminal(has_terminal);
   exec.setRows(size.rows);
   exec.setColumns(size.columns);
-  exec.setTerm(variable_or("TERM", "dumb"));
+  exec.setTerm(environment_value("TERM", "dumb"));
   return jobs::call_jobs_admin(client, request).getProcess();
 }
 

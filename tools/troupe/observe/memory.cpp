@@ -5,6 +5,7 @@
 #include "tools/client/store_clients.h"
 #include "tools/client/table.h"
 #include "tools/client/views.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 
 namespace troupe::tools {

@@ -9,6 +9,7 @@
 #include "actors/finetune/planner/calibration.h"
 #include "actors/finetune/planner/search.h"
 #include "actors/finetune/run/base_model.h"
+#include "core/text/strings.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -225,8 +226,8 @@ int print_calibration(const LayoutOptions& options) {
     comments += fmt::format("# {}: measured {:.3g} s per step, estimated {:.3g} s\n",
                             one_line(options.runs[i]), runs[i].step_seconds, estimate.step_seconds);
   }
-  fmt::print("{}", options.json ? out.dump(-1, ' ', false, Json::error_handler_t::replace) + "\n"
-                                : comments + finetune::to_cluster_file(hardware));
+  fmt::print("{}",
+             options.json ? text::dump_json(out) + "\n" : comments + finetune::to_cluster_file(hardware));
   return kOk;
 }
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/queries.h"
+#include "core/text/strings.h"
 #include "gcs/head/wire.h"
 #include "gcs/jobs/records.h"
 #include "tools/client/queue_table.h"
@@ -38,7 +39,7 @@ int list(const QueueOptions& options) {
                            {"running", view.getRunning()},
                            {"share", view.getShare()}};
       line.update(ordered_json(queue_bounds(view.getQueue())));
-      std::printf("%s\n", line.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
+      std::printf("%s\n", text::dump_json(line).c_str());
     }
     return kOk;
   }

@@ -56,9 +56,7 @@ ordered_json to_json(const serve::ModelVersion& version) {
           {"files", files}};
 }
 
-void print(const ordered_json& json) {
-  std::printf("%s\n", json.dump(-1, ' ', false, ordered_json::error_handler_t::replace).c_str());
-}
+void print(const ordered_json& json) { std::printf("%s\n", text::dump_json(json).c_str()); }
 
 // Returns the reasons why the version cannot be deployed as it is.
 std::vector<std::string> problems_of(const serve::ModelVersion& version, const serve::Recognition& found,

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/queries.h"
+#include "core/text/strings.h"
 #include "gcs/head/user_wire.h"
 #include "tools/client/table.h"
 #include "tools/client/users.h"
@@ -44,7 +45,7 @@ std::string user_as_json(const gcs::User& user) {
                          {"account", user.account.empty() ? nullptr : ordered_json(user.account)},
                          {"revoked", user.is_revoked},
                          {"shares", shares}};
-  return fields.dump(-1, ' ', false, ordered_json::error_handler_t::replace);
+  return text::dump_json(fields);
 }
 
 std::string describe_shares(const gcs::User& user) {

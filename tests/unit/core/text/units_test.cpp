@@ -71,6 +71,8 @@ TEST(Units, FormatsValuesThatParseBack) {
   EXPECT_EQ(format_duration(-1), "0s");
   EXPECT_EQ(format_duration(192.9), "3m12s");
   EXPECT_EQ(format_duration(7500), "2h05m");
+  EXPECT_EQ(format_limit(std::chrono::milliseconds(250)), "0.25s");
+  EXPECT_EQ(format_limit(std::chrono::milliseconds(192'900)), "3m12s");
   EXPECT_EQ(*try_parse_seconds(format_duration(273600)), 273600);
   EXPECT_EQ(*try_parse_size(format_size(3 << 29)), 3 << 29);
 }
