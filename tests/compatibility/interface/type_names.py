@@ -49,6 +49,8 @@ def class_name(of: Type, declaration: Cursor) -> str:
     arguments = [call("Type_getTemplateArgumentAsType", of, index) for index in range(call("Type_getNumTemplateArguments", of))]
     names = [type_name(argument) for argument in arguments if kind(argument) != "Invalid"]
     names = [argument for argument in names if not argument.startswith(DEFAULT_ARGUMENTS)]
+    if name == "nlohmann::basic_json" and names[-1:] == ["void"]:
+        names.pop()  # Version 3.11.3 of the library has one more default argument.
     return f"{name}<{', '.join(names)}>" if names and name != "?" else name
 
 
