@@ -27,7 +27,7 @@ class Cluster:
     Commands run in the directory `work`. Their settings are options of `subprocess.Popen` or environment variables. At the
     end of a `with` block, the processes are stopped in reverse order and the directory is removed."""
 
-    head_defaults = {"--heartbeat-timeout": "30s"}
+    head_defaults = {"--heartbeat-timeout": "30000"}  # Releases before 0.3 accept only milliseconds.
     node_defaults = {"--cpus": "2", "--object-memory": "16MiB"}
     process_defaults = {"stdin": subprocess.PIPE}
     timeout = TIMEOUT_SECONDS
