@@ -37,7 +37,6 @@ SINCE_02 = [
     f"{LOCAL} snippet_data docs",
     f'{LOCAL} snippet_sweep "$TMPDIR/sweep"',
     f"! command -v snippet_torch_training || {LOCAL} snippet_torch_training",
-    f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60",
     f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/sweep.yaml --trials 10",
     f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/python.yaml --trials 2",
     f"{LOCAL} python3 examples/serve_digits/update.py",
@@ -47,7 +46,7 @@ SINCE_02 = [
 ]
 RELEASES = {
     "0.1": COMMON,
-    "0.2": SINCE_02,
+    "0.2": [*SINCE_02, f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60"],
     "0.3": [
         *SINCE_02,
         f"! command -v snippet_torch_parallel || {LOCAL} snippet_torch_parallel 2,2,1,0",
