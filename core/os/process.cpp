@@ -69,7 +69,11 @@ struct Child {
   void confine() {
     if (!join_cgroups(options->cgroups)) fail(3);
     constexpr unsigned kCloseOnExec = 1U << 2;  // CLOSE_RANGE_CLOEXEC covers descriptors that root inherited.
-    if (options->account || options->closes_other_fds) ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec);
+    if ((options->account || options->closes_other_fds) &&
+        ::syscall(SYS_close_range, 3U, ~0U, kCloseOnExec) != 0) {
+      for (int fd = 3; fd < 4096; ++fd)
+        ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // Linux before 5.11 lacks that flag.
+    }
     if (options->account && !become_account(*options->account)) fail(4);
   }
 

@@ -23,7 +23,8 @@ std::string describe_largest(const Resources& request, const auto& nodes) {
       if (node.phase != NodePhase::dead) largest = std::max(largest, node.info.resources.amount(name));
     }
     if (largest > 0 && largest < request.amount(name))
-      out += fmt::format("; the largest node has {} {:g}", name, largest);
+      out += fmt::format("; the largest node has {} {}", name,
+                         name == "memory" ? text::format_size(largest) : fmt::format("{:.10g}", largest));
   }
   return out;
 }
@@ -194,7 +195,8 @@ JobReason ControlStore::explain_wait(const BatchJob& job, const GangRecord& gang
   const JobSpec& spec = batch_.spec(job);
   if (state.reason == WaitReason::infeasible && spec.launch != JobLaunch::once && spec.nodes > 1)
     state.waiting += fmt::format("; --launch needs {} separate nodes", spec.nodes);
-  if (state.reason == WaitReason::infeasible)
+  if (state.reason == WaitReason::infeasible &&
+      options_.types.empty())  // An autoscaler may have larger nodes.
     state.waiting += describe_largest(gang.spec->demand.bundles.front(), nodes_);
   auto has_fault = [](const auto& entry) {
     return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
