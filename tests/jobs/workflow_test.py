@@ -209,6 +209,7 @@ class OwnClusters(JobsCase):
         output = cluster.text("workflow", "run", "w.yaml", status=1)
         for name in needs:
             self.assertIn(f"{name}: failed: ", output)
+        self.assertIn("the largest node has cpu ", output)
 
 
 if __name__ == "__main__":
