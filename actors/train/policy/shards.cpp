@@ -67,16 +67,6 @@ HeldRange choose_holder(const std::vector<HeldRange>& ranges, std::int64_t eleme
   return holders[receiver % holders.size()];
 }
 
-template <class IsOwn>
-std::vector<Slice> own_chunks(const std::vector<Slice>& slices, IsOwn is_own) {
-  std::vector<Slice> share;
-  for (const Slice& slice : slices)
-    for (std::int64_t done = 0; done < slice.count; done += kChunkElements)
-      if (is_own(slice.tensor, done / kChunkElements))
-        share.push_back({slice.tensor, slice.offset + done, std::min(kChunkElements, slice.count - done)});
-  return share;
-}
-
 }  // namespace
 
 std::int64_t detail::element_count(const std::vector<std::int64_t>& shape) {
@@ -137,20 +127,15 @@ std::vector<Transfer> plan_transfers(const std::vector<std::vector<Slice>>& held
   return transfers;
 }
 
-std::vector<Slice> share_of(const std::vector<StateTensor>& tensors, const std::vector<Slice>& slices,
-                            const detail::Topology& topology) {
-  std::uint32_t replicated_chunks = 0;
-  std::uint32_t sharded_chunks = 0;
-  return own_chunks(slices, [&](std::uint32_t tensor, std::int64_t) {
-    return tensors[tensor].is_sharded ? sharded_chunks++ % topology.replicas == topology.replica
-                                      : replicated_chunks++ % topology.ranks == topology.rank;
-  });
-}
-
 std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<detail::Copy>& copies) {
-  return own_chunks(slices, [&](std::uint32_t tensor, std::int64_t chunk) {
-    return (tensor + chunk) % copies.at(tensor).count == copies.at(tensor).index;
-  });
+  std::vector<Slice> share;
+  for (const Slice& slice : slices) {
+    auto [index, count] = copies.at(slice.tensor);
+    for (std::int64_t done = 0; done < slice.count; done += kChunkElements)
+      if ((slice.tensor + done / kChunkElements) % count == index)
+        share.push_back({slice.tensor, slice.offset + done, std::min(kChunkElements, slice.count - done)});
+  }
+  return share;
 }
 
 std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank) {

@@ -61,10 +61,6 @@ std::vector<Transfer> plan_transfers(const std::vector<std::vector<Slice>>& held
                                      const std::vector<std::vector<Slice>>& wanted);
 
 // Cuts a rank's slices into chunks, and returns those that it saves and loads on behalf of its replicas.
-std::vector<Slice> share_of(const std::vector<StateTensor>& tensors, const std::vector<Slice>& slices,
-                            const detail::Topology& topology);
-
-// The same for a divided model, in which each tensor has its own set of replicas.
 std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<detail::Copy>& copies);
 
 // Returns a number that is equal for the ranks of a divided model that hold the same slices.

@@ -23,6 +23,9 @@ class HostEngine : public detail::Engine {
   void initialize() override;
   void allocate() override {}
   std::vector<detail::Slice> slices() const override { return state_.slices(); }
+  std::vector<detail::Copy> copies() const override {
+    return {tensors_.size(), detail::Copy{topology_->rank, topology_->ranks}};
+  }
   void read(const detail::Slice& slice, void* memory) override;
   void write(const detail::Slice& slice, const void* memory) override { state_.write(slice, memory); }
   void finish_writing() override {}

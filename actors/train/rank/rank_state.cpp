@@ -43,10 +43,7 @@ std::size_t Rank::write(const std::vector<Slice>& slices, const Tensor& bytes) {
   return bytes.nbytes();
 }
 
-std::vector<Slice> Rank::share() const {
-  return settings_.parallel.divides_model() ? share_of(engine_->slices(), engine_->copies())
-                                            : share_of(engine_->tensors(), engine_->slices(), topology_);
-}
+std::vector<Slice> Rank::share() const { return share_of(engine_->slices(), engine_->copies()); }
 
 Report Rank::reconstruct() {
   return together([&](Report&) {

@@ -65,7 +65,9 @@ void Rank::begin_checkpoint(std::uint64_t checkpoint_id, Report& report) {
   part.cursor = cursor_;
   part.parts = has_one_writer ? 1 : topology_.ranks;
   saver_->begin(std::move(part), engine_->tensors(),
-                has_one_writer ? share_of(engine_->tensors(), engine_->slices(), {}) : share(),
+                has_one_writer
+                    ? share_of(engine_->slices(), std::vector<detail::Copy>(engine_->tensors().size()))
+                    : share(),
                 [&](const Slice& chunk, void* memory) { engine_->read(chunk, memory); });
   report.checkpoint_stall_ms = std::chrono::ceil<std::chrono::milliseconds>(Clock::now() - start).count();
 }

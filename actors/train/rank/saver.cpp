@@ -54,11 +54,9 @@ void Saver::begin(const State& state, std::uint32_t rank, std::uint32_t ranks) {
   part.digest = state.digest();
   part.cursor = {state.steps, state.position};
   part.parts = ranks;
-  detail::Topology topology;
-  topology.rank = rank;
-  topology.ranks = ranks;
   std::vector<StateTensor> tensors = state.tensors();
-  begin(std::move(part), tensors, share_of(tensors, state.slices(), topology),
+  begin(std::move(part), tensors,
+        share_of(state.slices(), std::vector(tensors.size(), detail::Copy{rank, ranks})),
         [&](const Slice& chunk, void* memory) { state.read(chunk, memory); });
 }
 

@@ -31,7 +31,6 @@ struct StateTensor {
   std::vector<std::int64_t> shape;
   DType dtype = DType::f32;
   TensorRole role = TensorRole::parameter;
-  bool is_sharded = false;                // Otherwise, every rank holds all elements.
   std::vector<std::string> aliases = {};  // The other names of a tied tensor.
   // Unless it is empty, this matrix is cut at these columns, and its elements are numbered block by block.
   std::vector<std::int64_t> column_bounds = {};
@@ -167,8 +166,7 @@ class Engine {
   // These require initialize() or allocate(). A slice may be part of one that slices() returns, and `memory`
   // is host memory with any alignment.
   virtual std::vector<Slice> slices() const = 0;
-  // Has an element for each tensor if the model is divided. Otherwise, the topology determines the copies.
-  virtual std::vector<Copy> copies() const { return {}; }
+  virtual std::vector<Copy> copies() const = 0;  // It has an element for each tensor.
   virtual void read(const Slice& slice, void* memory) = 0;
   virtual void write(const Slice& slice, const void* memory) = 0;
   virtual void finish_writing() = 0;

@@ -104,7 +104,7 @@ TEST(TrainBatches, MicroBatchesCoverEveryBatchWithinTheirSize) {
   }
 }
 
-const std::vector<StateTensor> kTensors = {{"weight", {3, 4}, DType::f32, TensorRole::parameter, true}};
+const std::vector<StateTensor> kTensors = {{"weight", {3, 4}, DType::f32, TensorRole::parameter}};
 
 RankShards shard_holding(std::uint64_t step, std::uint32_t shard, std::uint32_t shards,
                          std::uint64_t checksum = 0) {

@@ -71,7 +71,7 @@ struct Weight : NamedTensor {
   std::vector<std::int64_t> full_shape, shape;
   std::int64_t count = 0, largest_count = 0;        // The latter is that of tensor rank 0.
   std::int64_t first_index = 0, first_element = 0;  // In the split dimension, and in the StateTensor.
-  bool is_trainable = false, is_sharded = false;
+  bool is_trainable = false;
   at::ScalarType master_type = at::kFloat;
   bool is_local = true;  // Otherwise, only other ranks hold it, and the remaining members are unused.
   std::size_t bucket = 0;
@@ -156,7 +156,6 @@ inline std::vector<Bucket> plan_buckets(std::vector<Weight>& weights, const Sett
     bucket.is_sharded = bucket.block || (settings.zero_stage > 0 && weight.is_trainable);
     at::ScalarType type = tensor.scalar_type();
     bucket.master_type = weight.is_trainable && type != at::kDouble ? at::kFloat : type;
-    weight.is_sharded = bucket.is_sharded;
     weight.master_type = bucket.master_type;
     if (!weight.is_local) continue;
     if (has_autocast_type(weight, settings)) type = autocast_type(settings);

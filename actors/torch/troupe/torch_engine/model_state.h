@@ -186,7 +186,6 @@ class ModelState {
       for (std::size_t i = begin; i < end; ++i) {
         const Weight& weight = weights[i];
         tensors_.push_back({prefix + weight.name(), weight.full_shape, dtype_for(weight.master_type), role,
-                            weight.is_sharded,
                             prefix.empty() ? weight.aliases() : std::vector<std::string>()});
         if (weight.placement.dimension == 1) tensors_.back().column_bounds = weight.placement.bounds;
         locations_.push_back({i, member});
@@ -197,7 +196,7 @@ class ModelState {
       const NamedTensor& entry = buffers.entries()[i];
       at::Tensor buffer = real_view(entry.tensors.front());
       tensors_.push_back({entry.name(), buffer.sizes().vec(), dtype_for(buffer.scalar_type()),
-                          TensorRole::buffer, false, entry.aliases()});
+                          TensorRole::buffer, entry.aliases()});
       locations_.push_back({i});
     }
     add_weights(trainable_count, weights.size(), TensorRole::frozen, "", &Bucket::master);
