@@ -91,9 +91,6 @@ namespace {
 
 constinit thread_local CallState* suspended_on = nullptr;
 
-// The result of the running program coroutine, if an earlier wait has already delivered its cancellation.
-constinit thread_local const CallState* cancellation_delivered = nullptr;
-
 // Call this before a program coroutine resumes. A coroutine that is cancelled follows no further wait, so a
 // source exists only if the cancellation arrived during the last wait, possibly too late to interrupt it.
 bool has_delivered_cancellation(CallState& result) {
@@ -108,7 +105,7 @@ bool has_delivered_cancellation(CallState& result) {
 void program_coroutine_waits(CallState& result, CallState* state) {
   if (state == nullptr || !result.done())
     result.follow(state);
-  else if (&result != cancellation_delivered)
+  else
     state->cancel(Error(ErrorKind::cancelled, "the caller cancelled the call"));
 }
 
@@ -176,10 +173,11 @@ void Resume::run() {
   Current before = std::exchange(current(), as);
   if (as.cell != nullptr) as.cell->enter();
   bool is_delivered = as.cell == nullptr && as.result != nullptr && has_delivered_cancellation(*as.result);
-  const CallState* outer = std::exchange(cancellation_delivered, is_delivered ? as.result : nullptr);
   note_waiting(as, nullptr);
-  Running().code([&] { handle.resume(); });
-  cancellation_delivered = outer;
+  Running().code([&] {
+    handle.resume();
+    if (is_delivered) suspends_on(nullptr);  // A cancellation interrupts only one wait.
+  });
   current() = before;
   if (as.cell != nullptr) as.cell->leave();
 }
