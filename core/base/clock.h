@@ -19,6 +19,11 @@ inline std::int64_t steady_ns() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(since).count();
 }
 
+// Seconds since 1970, for the times in records. Never use it for a deadline.
+inline double unix_seconds() {
+  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
+}
+
 // More than anything waits: longer times are cut to it, so that no sum of times overflows.
 inline constexpr std::chrono::hours kEver{24 * 365 * 100};
 

@@ -10,6 +10,7 @@
 #include "actors/support/checked.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/storage/directory_transfer.h"
+#include "core/base/clock.h"
 #include "troupe/detail/time_slice.h"
 #include "troupe/runtime.h"
 
@@ -19,10 +20,6 @@ namespace {
 const LibraryClasses<SweepController> known;
 
 constexpr std::size_t kMaxUpdate = 100;
-
-double now() {
-  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
-}
 
 }  // namespace
 
@@ -85,7 +82,7 @@ void SweepController::end(std::uint32_t trial, std::uint32_t attempt, Ending end
   record.attempt = attempt;
   record.ending = ending;
   record.note = note;
-  record.time = now();
+  record.time = unix_seconds();
   const TrialState& state = state_->trials().at(trial - 1);
   bool was_running = state.status == TrialStatus::running && state.attempt == attempt;
   write(record);
@@ -109,7 +106,7 @@ void SweepController::end(std::uint32_t trial, std::uint32_t attempt, Ending end
 void SweepController::take_reports(const Message& message) {
   for (const std::string& notice : message.notices) announce(notice);
   for (const Report& report : message.reports) {
-    std::optional<Record> record = state_->judge(message.trial, message.attempt, report, now());
+    std::optional<Record> record = state_->judge(message.trial, message.attempt, report, unix_seconds());
     if (!record) continue;
     write(*record);
     curves_.add(*plan_, *record);
@@ -143,7 +140,7 @@ Assignment SweepController::assign(std::uint32_t worker) {
       return {};
     }
   }
-  record->time = now();
+  record->time = unix_seconds();
   write(*record);
   state_->apply(*record);
   if (state_->repeats_combinations())
@@ -228,7 +225,7 @@ void SweepController::close(const std::string& why) {
   Record record;
   record.kind = Record::Kind::close;
   record.note = why;
-  record.time = now();
+  record.time = unix_seconds();
   write(record);
   journal_->write();
   state_->apply(record);

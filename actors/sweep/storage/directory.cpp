@@ -15,6 +15,7 @@
 
 #include "actors/support/checked.h"
 #include "actors/sweep/state/record.h"
+#include "core/base/backoff.h"
 #include "core/os/files.h"
 
 namespace troupe::sweep {
@@ -77,7 +78,8 @@ std::string plan_record(const std::string& directory) {
 
 RecordFile lock_sweep(const std::string& directory) {
   auto deadline = std::chrono::steady_clock::now() + kObserverTimeout;
-  for (;; std::this_thread::sleep_for(std::chrono::milliseconds(1))) {
+  Backoff backoff(std::chrono::milliseconds(1), std::chrono::milliseconds(8));
+  for (;; std::this_thread::sleep_for(backoff.next())) {
     try {
       return {directory + "/driver", "troupe sweep driver 1", {}};
     } catch (const AlreadyExists&) {

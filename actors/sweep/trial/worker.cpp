@@ -11,6 +11,7 @@
 #include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/program_trial.h"
+#include "core/base/backoff.h"
 #include "troupe/context.h"
 #include "troupe/detail/keep_resources.h"
 #include "troupe/detail/time_slice.h"
@@ -21,7 +22,8 @@ namespace troupe::sweep {
 namespace {
 
 constexpr std::chrono::seconds kTurn{10}, kCopyTimeout{600};
-constexpr int kMaxTransferAttempts = 60;
+constexpr int kMaxTransferAttempts = 35;  // They span one minute.
+constexpr Backoff kTransferBackoff(std::chrono::milliseconds(125), std::chrono::milliseconds(2000));
 constexpr int kTurnsForACopy = 20;  // Copying takes at most a twentieth of the time.
 
 // Copies of the sweep's and the program's directories, on a node that cannot access the originals.
@@ -40,7 +42,7 @@ class Copies {
     keep.emplace();
     // This is the only copy, so the transfer is retried after a restart of the head or the controller, and
     // after an interruption.
-    for (int tries = 1;; ++tries, std::this_thread::sleep_for(std::chrono::seconds(1))) {
+    for (int tries = 1;; std::this_thread::sleep_for(kTransferBackoff.delay_after(tries++))) {
       try {
         controller_
             .call<&SweepController::take_back>(trial.trial, trial.attempt,

@@ -10,6 +10,7 @@
 #include "actors/support/checked.h"
 #include "actors/train/policy/setting_list.h"
 #include "actors/train/report/announce.h"
+#include "core/base/backoff.h"
 #include "troupe/text.h"
 
 namespace troupe::train {
@@ -86,6 +87,7 @@ std::vector<std::string> SiteExchange::wait_for_sites(std::uint64_t step,
   auto start = std::chrono::steady_clock::now();
   std::chrono::milliseconds next_reminder = 10s;
   std::vector<std::string> manifests(options_.sites);
+  Backoff backoff(20ms, 500ms);
   while (!is_interrupted()) {
     std::vector<std::uint32_t> missing;
     std::string outage;
@@ -110,7 +112,7 @@ std::vector<std::string> SiteExchange::wait_for_sites(std::uint64_t step,
       announce(text);
       next_reminder += 5min;
     }
-    std::this_thread::sleep_for(std::clamp<std::chrono::milliseconds>(waited / 10, 20ms, 2s));
+    std::this_thread::sleep_for(backoff.next());
   }
   return {};
 }

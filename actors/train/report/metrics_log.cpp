@@ -10,15 +10,12 @@
 #include "actors/support/named_values.h"
 #include "actors/support/tensorboard/events.h"
 #include "actors/train/report/announce.h"
+#include "core/base/clock.h"
 #include "troupe/errors.h"
 #include "troupe/metrics.h"
 
 namespace troupe::train {
 namespace {
-
-double unix_time() {
-  return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
-}
 
 Metrics values_of(const StepMetrics& step) {
   Metrics values = {{"loss", step.loss},
@@ -43,7 +40,7 @@ MetricsLog::MetricsLog(const Settings& settings)
   if (directory_.empty()) return;
   std::error_code ignored;
   std::filesystem::create_directories(directory_, ignored);
-  events_.open(fmt::format("{}/events.out.tfevents.{:.6f}.troupe.{}", directory_, unix_time(), ::getpid()),
+  events_.open(fmt::format("{}/events.out.tfevents.{:.6f}.troupe.{}", directory_, unix_seconds(), ::getpid()),
                std::ios::binary);
   if (!events_) throw_failure(system_error(errno, "log_dir(): cannot write to " + directory_));
   events_ << tensorboard::version_event();
@@ -95,7 +92,7 @@ void MetricsLog::update_files(const std::function<void()>& change) try {
 
 void MetricsLog::add_steps(const std::vector<StepMetrics>& steps, std::uint64_t skipped_batches) {
   if (steps.empty()) return;
-  double time = unix_time();
+  double time = unix_seconds();
   for (const StepMetrics& step : steps) time -= step.seconds;
   update_files([&] {
     for (const StepMetrics& step : steps) write(step.step, time += step.seconds, "train/", values_of(step));
@@ -113,7 +110,7 @@ void MetricsLog::add_evaluation(std::uint64_t step, const Metrics& evaluation) {
     // An evaluation that is repeated after a rollback or a resume replaces the earlier one.
     for (const MetricsFile::Line& line : file_->truncate(step))
       if (line.contains("train/loss")) file_->append(line);
-    write(step, unix_time(), "eval/", evaluation);
+    write(step, unix_seconds(), "eval/", evaluation);
   });
   print(step, evaluation);
   set_gauges("eval/", evaluation);

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <thread>
 
+#include "core/base/backoff.h"
 #include "core/config/home.h"
 #include "runtime/agent/tasks/task_log.h"
 
@@ -21,8 +22,7 @@ constexpr std::uint64_t kMinFreeBytes = std::uint64_t{1} << 30;
 constexpr std::size_t kLogsKeptOnFullDisk = 20;  // Clients may still be reading the newest logs.
 constexpr auto kUnusedDirectoryAge = std::chrono::days(7);
 constexpr int kMaxDirectorySuffix = 10'000;
-constexpr int kLockAttempts = 25;
-constexpr auto kLockRetryDelay = std::chrono::milliseconds(20);
+constexpr int kLockAttempts = 11;  // They span half a second.
 
 std::vector<std::filesystem::path> directory_entries(const std::string& directory) {
   std::vector<std::filesystem::path> entries;
@@ -41,11 +41,11 @@ bool has_running_task(const std::string& root) {
 
 Result<UniqueFd> lock_root(const std::string& root, int attempts) {
   if (auto made = make_private_directory(root); !made) return made.error();
-  for (;;) {
+  Backoff backoff(std::chrono::milliseconds(10), std::chrono::milliseconds(64));
+  for (;; std::this_thread::sleep_for(backoff.next())) {
     auto lock = lock_file(root + kLockFile, LockMode::exclusive);
     if (lock) ::utimensat(AT_FDCWD, root.c_str(), nullptr, 0);
     if (lock || lock.error().kind != ErrorKind::already_exists || --attempts <= 0) return lock;
-    std::this_thread::sleep_for(kLockRetryDelay);
   }
 }
 
