@@ -52,7 +52,7 @@ class OwnedChildren {
         bool is_anothers = std::find(own_.begin(), own_.end(), group) != own_.end();
         if (group == ::getpgrp() || is_anothers) keep.push_back(child);
         bool known = std::find(keep.begin(), keep.end(), child) != keep.end();
-        found |= !known && ::waitpid(child, nullptr, WNOHANG) == 0;  // Exited children do not count.
+        found |= !known && !reap_child(child);  // Exited children do not count.
       }
       if (found) kill_children_except(keep);
     }

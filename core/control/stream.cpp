@@ -124,29 +124,15 @@ struct SocketStream::State : std::enable_shared_from_this<State> {
   // broke.
   ssize_t receive(void* buffer, std::size_t size) {
     for (;;) {
-      iovec piece{buffer, size};
-      alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * kMaxFds)];
-      msghdr message{};
-      message.msg_iov = &piece;
-      message.msg_iovlen = 1;
-      message.msg_control = control;
-      message.msg_controllen = sizeof control;
-      ssize_t n = tls ? tls->receive(buffer, size, MSG_DONTWAIT)
-                      : ::recvmsg(socket.native_handle(), &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-      if (n >= 0 && tls) return n;
-      if (n >= 0) {
-        for (auto* c = CMSG_FIRSTHDR(&message); c != nullptr; c = CMSG_NXTHDR(&message, c)) {
-          if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS) continue;
-          std::size_t count = (c->cmsg_len - CMSG_LEN(0)) / sizeof(int);
-          for (std::size_t i = 0; i < count; ++i) {
-            int fd;
-            std::memcpy(&fd, CMSG_DATA(c) + i * sizeof(int), sizeof fd);
-            UniqueFd owned(fd);
-            if (fds.size() < kMaxFds) fds.push_back(std::move(owned));
-          }
-        }
-        return n;
+      std::vector<UniqueFd> received;
+      ssize_t n =
+          tls ? tls->receive(buffer, size, MSG_DONTWAIT)
+              : receive_with_descriptors(socket.native_handle(), {static_cast<std::byte*>(buffer), size},
+                                         received, kMaxFds, MSG_DONTWAIT);
+      for (UniqueFd& fd : received) {
+        if (fds.size() < kMaxFds) fds.push_back(std::move(fd));
       }
+      if (n >= 0) return n;
       if (errno == EINTR) continue;
       if (errno == EAGAIN || errno == EWOULDBLOCK) return -1;
       if (errno == ECONNRESET || errno == EPIPE) return 0;

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 
 #include <algorithm>
 #include <array>
@@ -45,7 +44,7 @@ void ChildProcess::signal(int number) const {
 }
 
 std::optional<int> ChildProcess::poll() {
-  if (int status = 0; !status_ && pid_ != 0 && ::waitpid(pid_, &status, WNOHANG) != 0) status_ = status;
+  if (!status_ && pid_ != 0) status_ = reap_child(pid_);
   return status_;
 }
 

@@ -34,8 +34,7 @@ class ChildProcess {
   // Sends the signal to the child's process group, or only to the child if it has no group of its own.
   void signal(int number) const;
 
-  // These reap the child and return its wait status, or nothing while it is running. If another part of this
-  // process has reaped the child, or SIGCHLD is ignored, the status is 0.
+  // These reap the child, with the results of reap_child().
   std::optional<int> poll();
   std::optional<int> wait_for(std::chrono::steady_clock::duration timeout);
   // Returns a descriptor that is readable once the child has exited, or -1 if the kernel has none.

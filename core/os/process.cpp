@@ -25,11 +25,24 @@ extern char** environ;
 namespace troupe {
 namespace {
 
+bool is_entry_of(std::string_view entry, std::string_view name) {
+  return entry.size() > name.size() && entry[name.size()] == '=' && entry.starts_with(name);
+}
+
 std::vector<char*> pointers(const std::vector<std::string>& strings) {
   std::vector<char*> out;
   for (const auto& text : strings) out.push_back(const_cast<char*>(text.c_str()));
   out.push_back(nullptr);
   return out;
+}
+
+bool join_cgroups(const std::vector<std::string>& process_files) {
+  for (const std::string& file : process_files) {
+    int procs = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
+    if (procs < 0 || ::write(procs, "0", 1) != 1) return false;
+    ::close(procs);
+  }
+  return true;
 }
 
 // All that the child needs, built before it exists: it shares memory with its parent and may only make system
@@ -43,8 +56,6 @@ struct Child {
   int* copies;
   std::size_t fd_count;
   int first_free;
-  bool new_group;
-  int death_signal;
   pid_t parent;
   const SpawnOptions* options;
   int report = -1;           // It is a pipe for `failure`, where the memory may not be shared after all.
@@ -66,6 +77,7 @@ struct Child {
     }
   }
 
+  // A change of the account clears the death signal, so that comes last.
   void confine() {
     if (!join_cgroups(options->cgroups)) fail(3);
     constexpr unsigned kCloseOnExec = 1U << 2;  // CLOSE_RANGE_CLOEXEC covers descriptors that root inherited.
@@ -75,19 +87,19 @@ struct Child {
         ::fcntl(fd, F_SETFD, FD_CLOEXEC);  // Linux before 5.11 lacks that flag.
     }
     if (options->account && !become_account(*options->account)) fail(4);
+    if (options->new_session)
+      ::setsid();
+    else if (options->new_group)
+      ::setpgid(0, 0);
+    if (options->death_signal != 0) {
+      ::signal(options->death_signal, SIG_DFL);  // The parent may ignore it.
+      ::prctl(PR_SET_PDEATHSIG, options->death_signal);
+      if (::getppid() != parent) ::_exit(127);
+    }
   }
 
   [[noreturn]] void run() {
-    confine();  // It comes first, because a change of the account clears the death signal.
-    if (options->new_session)
-      ::setsid();
-    else if (new_group)
-      ::setpgid(0, 0);
-    if (death_signal != 0) {
-      ::signal(death_signal, SIG_DFL);  // The parent may ignore it.
-      ::prctl(PR_SET_PDEATHSIG, death_signal);
-      if (::getppid() != parent) ::_exit(127);
-    }
+    confine();
     ::signal(SIGPIPE, SIG_DFL);  // Other ignored signals stay ignored.
     sigset_t none;
     sigemptyset(&none);
@@ -148,15 +160,6 @@ std::string first_line_of_executable(const SpawnOptions& options) {
 
 }  // namespace
 
-bool join_cgroups(const std::vector<std::string>& process_files) {
-  for (const std::string& file : process_files) {
-    int procs = ::open(file.c_str(), O_WRONLY | O_CLOEXEC);
-    if (procs < 0 || ::write(procs, "0", 1) != 1) return false;
-    ::close(procs);
-  }
-  return true;
-}
-
 Result<pid_t> spawn_process(const SpawnOptions& options) {
   auto arguments = pointers(options.arguments);
   auto environment = pointers(options.environment);
@@ -169,8 +172,6 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
               copies.data(),
               options.fds.size(),
               3,
-              options.new_group,
-              options.death_signal,
               ::getpid(),
               &options};
   for (auto [from, to] : options.fds) child.first_free = std::max(child.first_free, to + 1);
@@ -197,6 +198,21 @@ Result<pid_t> spawn_process(const SpawnOptions& options) {
                 ? ", whose #! line ends with a carriage return (convert it to Unix line endings)"
                 : fmt::format(" with the interpreter in its first line ({})", line);
   return system_error(message[1], text);
+}
+
+Result<pid_t> fork_process(const SpawnOptions& options, const char* failure) {
+  Child child{};
+  child.parent = ::getpid();
+  child.options = &options;
+  pid_t pid = ::fork();
+  if (pid < 0) return fork_error(errno, failure);
+  if (pid == 0) child.confine();
+  return pid;
+}
+
+std::optional<int> reap_child(pid_t pid) {
+  int status = 0;
+  return ::waitpid(pid, &status, WNOHANG) != 0 ? std::optional(status) : std::nullopt;
 }
 
 Error fork_error(int number, const std::string& what) {
@@ -285,6 +301,22 @@ std::string describe_threads(pid_t pid) {
 std::string environment_value(const char* name, const char* fallback) {
   const char* value = std::getenv(name);
   return value != nullptr && *value != 0 ? value : fallback;
+}
+
+std::optional<std::string> find_variable(const std::vector<std::string>& environment, std::string_view name) {
+  for (const std::string& entry : environment) {
+    if (is_entry_of(entry, name)) return entry.substr(name.size() + 1);
+  }
+  return std::nullopt;
+}
+
+void erase_variable(std::vector<std::string>& environment, std::string_view name) {
+  std::erase_if(environment, [name](const std::string& entry) { return is_entry_of(entry, name); });
+}
+
+void replace_variable(std::vector<std::string>& environment, std::string_view name, std::string_view value) {
+  erase_variable(environment, name);
+  environment.push_back(fmt::format("{}={}", name, value));
 }
 
 std::vector<std::string> overlay_environment(const std::vector<std::string>& over,

@@ -33,9 +33,14 @@ struct SpawnOptions {
 // start.
 Result<pid_t> spawn_process(const SpawnOptions& options);
 
-// Moves this process into the groups with these cgroup.procs files. It makes only system calls, so a child of
-// vfork() may use it. Returns false with errno set, and the process must then exit.
-bool join_cgroups(const std::vector<std::string>& process_files);
+// Forks this process, which must have only one thread, and returns 0 in the child. Of the options, it applies
+// the cgroups, the account, the group, the session and the death signal. If one fails, the child exits with
+// status 127. `failure` begins the error's message.
+Result<pid_t> fork_process(const SpawnOptions& options, const char* failure);
+
+// Returns the wait status of a child that has exited, or nothing while it is running. If another part of this
+// process has reaped the child, or SIGCHLD is ignored, the status is 0.
+std::optional<int> reap_child(pid_t pid);
 
 // As system_error, for a fork that failed: it says which limit that may be.
 Error fork_error(int number, const std::string& what);
@@ -66,6 +71,11 @@ int threads_of_this_process();
 
 // Returns the fallback if the variable is unset or empty.
 std::string environment_value(const char* name, const char* fallback = "");
+
+// These work on a list of NAME=value entries.
+std::optional<std::string> find_variable(const std::vector<std::string>& environment, std::string_view name);
+void erase_variable(std::vector<std::string>& environment, std::string_view name);
+void replace_variable(std::vector<std::string>& environment, std::string_view name, std::string_view value);
 
 // This process's environment, overlaid with `over`, without the variables named in `without`.
 std::vector<std::string> overlay_environment(const std::vector<std::string>& over,

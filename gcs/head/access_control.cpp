@@ -4,6 +4,7 @@
 
 #include "core/auth/claim.h"
 #include "core/control/kj_error.h"
+#include "core/os/process.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/head/user_wire.h"
@@ -20,13 +21,9 @@ std::string issuer_suffix(const Token& cluster) { return cluster.derive("token i
 
 // A program in a batch job is a separate job. A forged variable could apply only the same owner's shares.
 JobId enclosing_batch_job(const ControlStore& core, JobId program) {
-  constexpr std::string_view kVariable = "TROUPE_JOB=";
   const JobRecord* job = core.job(program);
-  if (job == nullptr) return {};
-  for (const std::string& entry : job->info.environment) {
-    if (entry.starts_with(kVariable)) return {std::strtoull(entry.c_str() + kVariable.size(), nullptr, 10)};
-  }
-  return {};
+  auto id = job != nullptr ? find_variable(job->info.environment, "TROUPE_JOB") : std::nullopt;
+  return {id ? std::strtoull(id->c_str(), nullptr, 10) : 0};
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "core/base/log.h"
+#include "core/os/process.h"
 #include "gcs/jobs/command_text.h"
 #include "gcs/observer/observer.h"
 
@@ -16,9 +17,7 @@ constexpr Time kCrashLoopAlertDuration = 60'000;
 constexpr std::int64_t kNsOfMs = 1'000'000;
 
 std::string variable_of(const JobInfo& job, const std::string& name) {
-  for (const std::string& entry : job.environment)
-    if (entry.starts_with(name + "=")) return entry.substr(name.size() + 1, kMaxTextBytes);
-  return {};
+  return find_variable(job.environment, name).value_or("").substr(0, kMaxTextBytes);
 }
 
 std::string title_of(const ActorRecord& actor) {

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/file.h>
-#include <sys/wait.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -94,7 +93,7 @@ kj::Promise<void> LocalProvider::launch(const std::string& name, const NodeType&
     return kj::READY_NOW;
   auto pid = start(name, type);
   if (!pid) return kj_exception(Error(ErrorKind::internal, pid.error().message));
-  children_[name] = {*pid, false, ""};
+  children_[name] = {.pid = *pid};
   return kj::READY_NOW;
 }
 
@@ -130,21 +129,19 @@ void LocalProvider::find_children() {
     pid_t pid = 0;
     std::ifstream(at->path().string() + kPid) >> pid;
     if (pid > 0 && is_locked(at->path()))
-      children_[at->path().filename()] = {pid, false, ""};
+      children_[at->path().filename()] = {.pid = pid, .is_adopted = true};
     else if (pid > 0)
       abandon_tasks(at->path());
   }
 }
 
-// A node of an earlier head is not a child of this process, so its lock shows whether it is running.
 void LocalProvider::reap(const std::string& name, Child& child) {
   if (!child.ending.empty()) return;
-  int status = 0;
-  pid_t ended = ::waitpid(child.pid, &status, WNOHANG);
-  if (ended == child.pid)
-    child.ending = "it " + describe_exit(status);
-  else if (ended < 0 && !is_locked(path(name)))
-    child.ending = "it exited";
+  if (child.is_adopted) {
+    if (!is_locked(path(name))) child.ending = "it exited";
+  } else if (std::optional<int> status = reap_child(child.pid)) {
+    child.ending = "it " + describe_exit(*status);
+  }
   if (child.ending.empty()) return;
   abandon_tasks(path(name));
   if (std::string last = exit_message(path(name) + kLog); !last.empty()) child.ending += ": " + last;

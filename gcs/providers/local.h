@@ -31,7 +31,8 @@ class LocalProvider final : public Provider {
   struct Child {
     pid_t pid = 0;
     bool is_signaled = false;
-    std::string ending;  // How it exited, or empty while it runs.
+    bool is_adopted = false;  // An earlier head started it, so only its lock shows whether it is running.
+    std::string ending = {};  // How it exited, or empty while it runs.
   };
   Result<pid_t> start(const std::string& name, const NodeType& type);
   void find_children();  // Finds the nodes of an earlier head.

@@ -12,15 +12,11 @@
 #include "core/config/home.h"
 #include "core/os/files.h"
 #include "core/os/job_cgroup.h"
-#include "runtime/agent/tasks/task_environment.h"
+#include "core/os/process.h"
 #include "runtime/agent/visible_gpus.h"
 
 namespace troupe {
 namespace {
-
-using node_tasks::erase_variable;
-using node_tasks::find_variable;
-using node_tasks::replace_variable;
 
 Result<void> make_account_directory(const std::string& users, const std::string& path,
                                     const Account& account) {

@@ -8,8 +8,8 @@
 
 #include "core/cluster/release.h"
 #include "core/control/kj_error.h"
+#include "core/os/process.h"
 #include "runtime/agent/job.h"
-#include "runtime/agent/tasks/task_environment.h"
 #include "runtime/worker/fallback_directory.h"
 
 namespace troupe {
@@ -26,7 +26,7 @@ std::vector<std::string> Job::environment() const {
   if (description_.owner) {
     // The agent's environment may hold the operator's secrets.
     environment = description_.environment;
-    for (const std::string& name : own) node_tasks::erase_variable(environment, name);
+    for (const std::string& name : own) erase_variable(environment, name);
     inherit_machine_variables(environment);
     set_owner_variables(environment, *description_.owner);
   } else {

@@ -4,7 +4,6 @@
 #include <fmt/core.h>
 #include <signal.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 
 #include <asio/posix/stream_descriptor.hpp>
 #include <asio/steady_timer.hpp>
@@ -13,6 +12,7 @@
 #include <cstring>
 #include <deque>
 
+#include "core/os/process.h"
 #include "core/os/socket_message.h"
 #include "runtime/worker/zygote.h"
 
@@ -96,8 +96,8 @@ struct Launcher::State : std::enable_shared_from_this<State> {
 
   // Its socket is closed, so it exits; a program that closed it and runs on is ended here.
   void gone() {
-    int status = 0;
-    if (::waitpid(pid, &status, WNOHANG) == 0) {
+    std::optional<int> status = reap_child(pid);
+    if (!status) {
       ::kill(-pid, SIGKILL);
       ::kill(pid, SIGKILL);
       reaping.expires_after(kLookAgain);
@@ -110,7 +110,7 @@ struct Launcher::State : std::enable_shared_from_this<State> {
     if (dropped) return;
     std::error_code ignored;
     socket.close(ignored);
-    callbacks.gone(status);
+    callbacks.gone(*status);
   }
 
   void send(Message message) {

@@ -8,6 +8,7 @@
 #include <cerrno>
 
 #include "core/control/stream.h"
+#include "core/os/child_process.h"
 #include "runtime/agent/launcher.h"
 #include "runtime/agent/line_reader.h"
 
@@ -15,16 +16,6 @@ namespace troupe {
 namespace {
 
 constexpr auto kReap = 10 * kj::MILLISECONDS;
-
-struct Pipe {
-  UniqueFd reads, writes;
-};
-
-Result<Pipe> make_pipe() {
-  int fds[2];
-  if (::pipe2(fds, O_CLOEXEC) != 0) return system_error(errno, "cannot create a pipe for a worker's output");
-  return Pipe{UniqueFd(fds[0]), UniqueFd(fds[1])};
-}
 
 class PipeLines final : public Lines {
  public:
@@ -53,7 +44,7 @@ class ZygoteStarter final : public Starter {
     UniqueFd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     if (!out) return out.error();
     if (!err) return err.error();
-    program.fds = {{null.get(), 0}, {out->writes.get(), 1}, {err->writes.get(), 2}};
+    program.fds = {{null.get(), 0}, {out->writer.get(), 1}, {err->writer.get(), 2}};
     Launcher::Callbacks callbacks{std::move(to_call.ready),   std::move(to_call.cannot_fork),
                                   std::move(to_call.started), std::move(to_call.failed),
                                   std::move(to_call.ended),   std::move(to_call.gone)};
@@ -68,8 +59,8 @@ class ZygoteStarter final : public Starter {
           },
           nullptr);
     };
-    out_ = reader(std::move(out->reads), false);
-    err_ = reader(std::move(err->reads), true);
+    out_ = reader(std::move(out->reader), false);
+    err_ = reader(std::move(err->reader), true);
     return {};
   }
 
@@ -85,9 +76,9 @@ class ZygoteStarter final : public Starter {
     if (!paired) return system_error(number, "cannot create a socket for a worker");
     auto channel = kj::heap<SocketStream>(loop_, std::move(ours));
     channel->read_ahead();
-    launcher_->launch(token, start, std::move(theirs), std::move(out->writes), std::move(err->writes));
-    return Ends{kj::mv(channel), std::make_unique<PipeLines>(loop_.io(), std::move(out->reads)),
-                std::make_unique<PipeLines>(loop_.io(), std::move(err->reads))};
+    launcher_->launch(token, start, std::move(theirs), std::move(out->writer), std::move(err->writer));
+    return Ends{kj::mv(channel), std::make_unique<PipeLines>(loop_.io(), std::move(out->reader)),
+                std::make_unique<PipeLines>(loop_.io(), std::move(err->reader))};
   }
 
   void kill(pid_t worker) override { launcher_->kill(worker); }
@@ -106,8 +97,8 @@ class ZygoteStarter final : public Starter {
 
  private:
   Result<Pipe> make_output_pipe() const {
-    auto pipe = make_pipe();
-    if (pipe && account_) give_stream_to(*account_, pipe->writes.get());
+    auto pipe = open_pipe();
+    if (pipe && account_) give_stream_to(*account_, pipe->writer.get());
     return pipe;
   }
 

@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "core/os/process.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
 

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "core/os/process.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
 

@@ -34,7 +34,6 @@ std::optional<std::vector<UniqueFd>> receive_request() {
 
 [[noreturn]] void become_supervisor(std::vector<UniqueFd>& descriptors) {
   ::close(kRequestSocket);
-  ::setsid();
   ::signal(SIGCHLD, SIG_DFL);
   become_subreaper();
   auto launch = load_launch(descriptors[0].get());
@@ -87,11 +86,13 @@ int serve_supervisor_requests() {
   become_subreaper();
   ::prctl(PR_SET_NAME, kSupervisorProcessName);
   if (::chdir("/") != 0) return 1;
+  SpawnOptions options;
+  options.new_session = true;
   while (auto descriptors = receive_request()) {
     if (descriptors->size() < 2) continue;
-    pid_t pid = ::fork();
-    if (pid == 0) become_supervisor(*descriptors);
-    if (pid < 0) refuse_request(*descriptors, errno);
+    auto pid = fork_process(options, "cannot start a supervisor");
+    if (!pid) refuse_request(*descriptors, pid.error().error_number);
+    if (pid && *pid == 0) become_supervisor(*descriptors);
   }
   return 0;
 }

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "core/os/child_process.h"
 #include "runtime/agent/tasks/task_files.h"
 #include "runtime/supervisor/failure_excerpt.h"
 
@@ -61,12 +62,11 @@ Result<TaskOutput::WriteEnds> TaskOutput::add_process() {
   WriteEnds writers;
   for (bool is_error : {false, true}) {
     if (is_error && shares_file()) break;
-    int ends[2];
-    if (::pipe2(ends, O_CLOEXEC) != 0)
-      return system_error(errno, "cannot create a pipe for the job's output");
-    ::fcntl(ends[0], F_SETFL, O_NONBLOCK);
-    streams_.push_back({UniqueFd(ends[0]), tails_.size(), is_error});
-    (is_error ? writers.error : writers.output).reset(ends[1]);
+    auto pipe = open_pipe();
+    if (!pipe) return pipe.error();
+    ::fcntl(pipe->reader.get(), F_SETFL, O_NONBLOCK);
+    streams_.push_back({std::move(pipe->reader), tails_.size(), is_error});
+    (is_error ? writers.error : writers.output) = std::move(pipe->writer);
   }
   tails_.emplace_back();
   return writers;

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
-#include <sys/prctl.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -65,11 +64,7 @@ void fetch_and_unpack(const Launch& launch) {
   std::filesystem::rename(partial, launch.tree_parent + kWorkDirectory);
 }
 
-[[noreturn]] void run_fetch_process(const Launch& launch, pid_t supervisor, int messages) {
-  if (!launch.cgroup.empty() && !join_cgroups(JobCgroup(launch.cgroup).process_files())) ::_exit(1);
-  if (launch.account && !become_account(*launch.account)) ::_exit(1);
-  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-  if (::getppid() != supervisor) ::_exit(1);
+[[noreturn]] void run_fetch_process(const Launch& launch, int messages) {
   take_signals();
   try {
     fetch_and_unpack(launch);
@@ -88,11 +83,15 @@ Result<void> WorkdirFetch::start(const Launch& launch) {
   auto pipe = open_pipe(O_NONBLOCK);
   if (!pipe) return pipe.error();
   messages_ = std::move(pipe->reader);
-  pid_t supervisor = ::getpid();
-  pid_t pid = ::fork();
-  if (pid < 0) return fork_error(errno, "cannot start a process to copy the uploaded working directory");
-  if (pid == 0) run_fetch_process(launch, supervisor, pipe->writer.get());
-  pid_ = pid;
+  SpawnOptions options;
+  if (!launch.cgroup.empty()) options.cgroups = JobCgroup(launch.cgroup).process_files();
+  options.account = launch.account;
+  options.new_group = false;
+  options.death_signal = SIGKILL;
+  auto pid = fork_process(options, "cannot start a process to copy the uploaded working directory");
+  if (!pid) return pid.error();
+  if (*pid == 0) run_fetch_process(launch, pipe->writer.get());
+  pid_ = *pid;
   return {};
 }
 

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/socket.h>
@@ -24,6 +23,7 @@
 #include "core/os/fd.h"
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
+#include "core/os/socket_message.h"
 #include "runtime/worker/entropy.h"
 #include "runtime/worker/thread_libraries.h"
 
@@ -45,8 +45,7 @@ const std::string initial_directory = [] {
 
 class Zygote {
  public:
-  Zygote(int socket, std::string program)
-      : socket_(socket), program_(std::move(program)), self_(::getpid()) {}
+  Zygote(int socket, std::string program) : socket_(socket), program_(std::move(program)) {}
 
   std::optional<WorkerStart> run() {
     int flags = ::fcntl(socket_, F_GETFD);
@@ -87,22 +86,11 @@ class Zygote {
  private:
   // One message; false when none is there. Ends the process when the agent is gone.
   bool receive() {
-    iovec piece{buffer_, sizeof buffer_};
-    alignas(cmsghdr) char control[CMSG_SPACE(sizeof(int) * zygote::kFds)];
-    msghdr message{};
-    message.msg_iov = &piece;
-    message.msg_iovlen = 1;
-    message.msg_control = control;
-    message.msg_controllen = sizeof control;
-    ssize_t n = ::recvmsg(socket_, &message, MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+    std::vector<UniqueFd> fds;
+    ssize_t n = receive_with_descriptors(socket_, std::as_writable_bytes(std::span(buffer_)), fds,
+                                         zygote::kFds, MSG_DONTWAIT);
     if (n < 0 && (errno == EAGAIN || errno == EINTR)) return false;
     if (n <= 0) end();
-    int fds[zygote::kFds] = {-1, -1, -1};
-    for (auto* c = CMSG_FIRSTHDR(&message); c != nullptr; c = CMSG_NXTHDR(&message, c)) {
-      if (c->cmsg_level != SOL_SOCKET || c->cmsg_type != SCM_RIGHTS) continue;
-      std::memcpy(fds, CMSG_DATA(c),
-                  std::min(sizeof fds, static_cast<std::size_t>(c->cmsg_len - CMSG_LEN(0))));
-    }
     Request request;
     if (static_cast<std::size_t>(n) >= sizeof request) {
       std::memcpy(&request, buffer_, sizeof request);
@@ -112,29 +100,24 @@ class Zygote {
       else if (request.what == Request::start)
         start(request.token, text, fds);
     }
-    if (!start_) {
-      for (int fd : fds) {
-        if (fd >= 0) ::close(fd);
-      }
-    }
     return true;
   }
 
-  void start(std::uint64_t token, std::string_view text, const int (&fds)[zygote::kFds]) {
-    if (fds[2] < 0)
+  void start(std::uint64_t token, std::string_view text, std::vector<UniqueFd>& fds) {
+    if (fds.size() < zygote::kFds)
       return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
     if (auto known = WorkerStart::check_format(text); !known) return failed(token, known.error(), EINVAL);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
     if (!program_.empty() || needs_own_thread_count(text)) return execute(token, text, fds);
     bool starves = child_starves.fires();
     // Parsed only in the child: the parent has more to fork.
-    pid_t pid = ::fork();
-    if (pid == 0) {
-      if (starves) leave_no_descriptors();
-      return become_worker(text, fds);
-    }
-    if (pid < 0) return failed(token, fork_error(errno, "cannot fork a worker"), errno);
-    started(token, pid);
+    SpawnOptions options;
+    options.death_signal = SIGKILL;
+    auto pid = fork_process(options, "cannot fork a worker");
+    if (!pid) return failed(token, pid.error(), pid.error().error_number);
+    if (*pid != 0) return started(token, *pid);
+    if (starves) leave_no_descriptors();
+    become_worker(text, fds);
   }
 
   // Only a new process reads OMP_NUM_THREADS again.
@@ -151,24 +134,21 @@ class Zygote {
     ::setrlimit(RLIMIT_NOFILE, &limit);
   }
 
-  void become_worker(std::string_view text, const int (&fds)[zygote::kFds]) {
-    ::setpgid(0, 0);
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (::getppid() != self_) ::_exit(127);
-    ::dup2(fds[1], STDOUT_FILENO);
-    ::dup2(fds[2], STDERR_FILENO);
-    for (int fd : {fds[1], fds[2], socket_, ended_}) ::close(fd);
+  void become_worker(std::string_view text, std::vector<UniqueFd>& fds) {
+    ::dup2(fds[1].get(), STDOUT_FILENO);
+    ::dup2(fds[2].get(), STDERR_FILENO);
+    for (int fd : {socket_, ended_}) ::close(fd);
     ::sigprocmask(SIG_SETMASK, &mask_, nullptr);
     auto start = WorkerStart::decode(text);
     if (!start) ::_exit(2);
-    start->channel_fd = fds[0];
+    start->channel_fd = fds[0].release();
     ::setenv("TROUPE_PROCESS", std::to_string(start->process).c_str(), 1);
     if (start->set_devices) ::setenv("CUDA_VISIBLE_DEVICES", start->devices.c_str(), 1);
     if (start->threads > 0) ::setenv(kThreads, std::to_string(start->threads).c_str(), 0);
     start_ = std::move(*start);
   }
 
-  void execute(std::uint64_t token, std::string_view text, const int (&fds)[zygote::kFds]) {
+  void execute(std::uint64_t token, std::string_view text, const std::vector<UniqueFd>& fds) {
     auto start = WorkerStart::decode(text);
     if (!start) return failed(token, start.error(), EINVAL);
     start->channel_fd = STDERR_FILENO + 1;
@@ -188,7 +168,8 @@ class Zygote {
     if (start->threads > 0 && std::getenv(kThreads) == nullptr)
       more.push_back(std::string(kThreads) + "=" + std::to_string(start->threads));
     options.environment = overlay_environment(more, {});
-    options.fds = {{fds[1], STDOUT_FILENO}, {fds[2], STDERR_FILENO}, {fds[0], start->channel_fd}};
+    options.fds = {
+        {fds[1].get(), STDOUT_FILENO}, {fds[2].get(), STDERR_FILENO}, {fds[0].get(), start->channel_fd}};
     options.death_signal = SIGKILL;
     auto pid = spawn_process(options);
     if (!pid) return failed(token, pid.error(), 0);
@@ -271,7 +252,6 @@ class Zygote {
   int socket_;
   std::string program_, program_arg0_;
   std::vector<std::string> arguments_;
-  pid_t self_;
   bool threads_are_fixed_ = false;  // a library has already chosen its number of threads
   int ended_ = -1;
   sigset_t mask_;

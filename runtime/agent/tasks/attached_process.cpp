@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "core/control/kj_error.h"
+#include "core/os/child_process.h"
 #include "runtime/agent/tasks/cancellation.h"
 #include "runtime/agent/tasks/task_files.h"
 
@@ -31,10 +32,10 @@ void set_window_size(int terminal, std::uint16_t rows, std::uint16_t columns) {
 
 bool open_pipes(StandardStreams& ours, StandardStreams& theirs) {
   for (std::size_t i = 0; i < ours.size(); ++i) {
-    int ends[2];
-    if (::pipe2(ends, O_CLOEXEC) != 0) return false;
-    ours[i].reset(ends[i == 0 ? 1 : 0]);
-    theirs[i].reset(ends[i == 0 ? 0 : 1]);
+    auto pipe = open_pipe();
+    if (!pipe) return false;
+    ours[i] = std::move(i == 0 ? pipe->writer : pipe->reader);
+    theirs[i] = std::move(i == 0 ? pipe->reader : pipe->writer);
   }
   return true;
 }

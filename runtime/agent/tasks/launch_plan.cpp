@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "core/os/process.h"
 #include "runtime/agent/tasks/task_id.h"
 
 namespace troupe::node_tasks {

@@ -117,7 +117,7 @@ std::vector<pid_t> SupervisorStarter::processes() const {
 }
 
 void SupervisorStarter::reap_orphans() {
-  std::erase_if(orphans_, [](pid_t pid) { return ::waitpid(pid, nullptr, WNOHANG) != 0; });
+  std::erase_if(orphans_, [](pid_t pid) { return reap_child(pid).has_value(); });
 }
 
 }  // namespace troupe::node_tasks

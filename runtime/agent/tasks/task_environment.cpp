@@ -6,6 +6,7 @@
 #include <map>
 
 #include "core/base/ids.h"
+#include "core/os/process.h"
 #include "core/os/torchrun.h"
 #include "runtime/agent/tasks/task_id.h"
 
@@ -13,10 +14,6 @@ namespace troupe::node_tasks {
 namespace {
 
 using Variables = std::map<std::string, std::string>;
-
-bool is_entry_of(std::string_view entry, std::string_view name) {
-  return entry.size() > name.size() && entry[name.size()] == '=' && entry.starts_with(name);
-}
 
 void add_job_variables(wire::Task::Reader task, const NodeSettings& node, Variables& to) {
   auto spec = task.getSpec();
@@ -111,22 +108,6 @@ Resources bundle_resources(wire::JobSpec::Reader spec) {
   Resources bundle;
   for (auto amount : spec.getResources()) bundle.set_units(amount.getName().cStr(), amount.getUnits());
   return bundle;
-}
-
-std::optional<std::string> find_variable(const std::vector<std::string>& environment, std::string_view name) {
-  for (const std::string& entry : environment) {
-    if (is_entry_of(entry, name)) return entry.substr(name.size() + 1);
-  }
-  return std::nullopt;
-}
-
-void erase_variable(std::vector<std::string>& environment, std::string_view name) {
-  std::erase_if(environment, [name](const std::string& entry) { return is_entry_of(entry, name); });
-}
-
-void replace_variable(std::vector<std::string>& environment, std::string_view name, std::string_view value) {
-  erase_variable(environment, name);
-  environment.push_back(fmt::format("{}={}", name, value));
 }
 
 }  // namespace troupe::node_tasks

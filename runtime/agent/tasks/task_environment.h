@@ -38,10 +38,6 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
 
 Resources bundle_resources(wire::JobSpec::Reader spec);
 
-std::optional<std::string> find_variable(const std::vector<std::string>& environment, std::string_view name);
-void erase_variable(std::vector<std::string>& environment, std::string_view name);
-void replace_variable(std::vector<std::string>& environment, std::string_view name, std::string_view value);
-
 inline std::string bytes_of(capnp::Data::Reader data) { return {data.asChars().begin(), data.size()}; }
 
 }  // namespace troupe::node_tasks

@@ -79,10 +79,10 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     lock_.reset(::open((folder_ + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
     if (!lock_) throw Failed(system_error(errno, "cannot write to " + folder_));
     ::flock(lock_.get(), LOCK_EX);
-    int pipe[2];
-    if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
-    lifeline_end_.reset(pipe[0]);
-    lifeline_.reset(pipe[1]);
+    auto pipe = open_pipe();
+    if (!pipe) throw Failed(pipe.error());
+    lifeline_end_ = std::move(pipe->reader);
+    lifeline_ = std::move(pipe->writer);
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
     std::vector<std::string> head = {"head"};
     // No other could take the place of an only node, so it is given time where the machine is overloaded.
@@ -107,9 +107,8 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
 LocalCluster::~LocalCluster() { end(); }
 
 LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<std::string> arguments) {
-  int pipe[2];
-  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
-  UniqueFd out(pipe[0]), out_end(pipe[1]);
+  auto out = open_pipe();
+  if (!out) throw Failed(out.error());
   UniqueFd err(
       ::open((folder_ + "/" + name + ".err").c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   UniqueFd null(::open("/dev/null", O_RDONLY | O_CLOEXEC));
@@ -123,11 +122,11 @@ LocalCluster::Member& LocalCluster::start(const std::string& name, std::vector<s
   // The cluster is for a moment; models are the user's.
   if (auto blobs = blobs_path(); blobs) own.push_back("TROUPE_BLOBS=" + *blobs);
   options.environment = overlay_environment(own, {"TROUPE_HEAD"});
-  options.fds = {{null.get(), 0}, {out_end.get(), 1}, {err.get(), 2}, {lifeline_end_.get(), kLifeline}};
+  options.fds = {{null.get(), 0}, {out->writer.get(), 1}, {err.get(), 2}, {lifeline_end_.get(), kLifeline}};
   options.death_signal = SIGTERM;
   auto process = ChildProcess::spawn(options);
   if (!process) throw Failed(process.error());
-  members_.push_back({name, std::move(*process), std::move(out), ""});
+  members_.push_back({name, std::move(*process), std::move(out->reader), ""});
   return members_.back();
 }
 

@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/signalfd.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -16,6 +15,7 @@
 #include <utility>
 
 #include "core/config/find_cluster.h"
+#include "core/os/child_process.h"
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
 #include "tools/client/timeline.h"
@@ -101,12 +101,14 @@ int attend(int signals, int lifeline, pid_t main_child, const std::function<bool
   bool may_go_on = true;
   std::optional<std::chrono::steady_clock::time_point> end;
   for (;;) {
-    int status = 0;
-    for (pid_t pid; (pid = ::waitpid(-1, &status, WNOHANG)) > 0;) {
-      if (pid == main_child) return status;
-      if (!on_other(pid, status) && std::exchange(may_go_on, false))
+    std::optional<int> main_status;
+    for (auto [pid, status] : reap_children()) {
+      if (pid == main_child)
+        main_status = status;
+      else if (!on_other(pid, status) && std::exchange(may_go_on, false))
         end = std::chrono::steady_clock::now() + kLastPatience;
     }
+    if (main_status) return *main_status;
     int limit = -1;
     if (end) {
       auto left = std::chrono::ceil<std::chrono::milliseconds>(*end - std::chrono::steady_clock::now());
@@ -188,20 +190,18 @@ int run(Options options, const App& app) {
   (void)options.resources.resources();  // bad ones are reported before anything starts
   auto cluster = current_cluster(options);
   // The work is done by a child, so that somebody is left to end everything if this process is killed.
-  int pipe[2];
-  if (::pipe2(pipe, O_CLOEXEC) != 0) throw Failed(system_error(errno, "cannot create a pipe"));
-  UniqueFd watched(pipe[0]), held(pipe[1]);
+  auto lifeline = open_pipe();
+  if (!lifeline) throw Failed(lifeline.error());
   std::fflush(nullptr);
-  pid_t child = ::fork();
-  if (child < 0) throw Failed(system_error(errno, "cannot start a process"));
-  if (child == 0) {
-    held.reset();
-    return work(options, *path, std::move(cluster), std::move(watched));
-  }
-  watched.reset();
+  SpawnOptions in_this_group;
+  in_this_group.new_group = false;
+  auto child = fork_process(in_this_group, "cannot start a process");
+  if (!child) throw Failed(child.error());
+  (*child == 0 ? lifeline->writer : lifeline->reader).reset();
+  if (*child == 0) return work(options, *path, std::move(cluster), std::move(lifeline->reader));
   sigset_t set;
   UniqueFd signals = take_signals(set);
-  return shell_status(attend(signals.get(), -1, child, [](pid_t, int) { return true; }));
+  return shell_status(attend(signals.get(), -1, *child, [](pid_t, int) { return true; }));
 }
 
 }  // namespace

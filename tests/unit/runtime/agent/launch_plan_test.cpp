@@ -1,4 +1,5 @@
 #include "runtime/agent/tasks/launch_plan.h"
+#include "core/os/process.h"
 
 #include <capnp/message.h>
 #include <gtest/gtest.h>
