@@ -11,6 +11,7 @@
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/jobs/queries.h"
 #include "core/os/process.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/own_program.h"
 #include "troupe/errors.h"
