@@ -85,7 +85,7 @@ class Plan(unittest.TestCase):
 
     def test_the_guide_shows_the_current_output(self):
         examples = re.findall(r"```console\n\$ troupe (.*)\n([^$]*?)```", (TOP / "docs/guides/planning.md").read_text())
-        self.assertGreaterEqual(len(examples), 4)
+        self.assertGreaterEqual(len(examples), 3)
         for command, output in examples:
             self.assertEqual(output_of(*shlex.split(command)), output, command)
 

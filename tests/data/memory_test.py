@@ -1,4 +1,4 @@
-"""For any size of input, memory use stays below the bounds of docs/guides/data.md.
+"""For any size of input, memory use stays below the bounds of docs/design/data.md.
 
 memory_test.py [GIGABYTES]
 """
