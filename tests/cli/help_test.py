@@ -20,7 +20,7 @@ Command = tuple[str, ...]
 OLD_FLAGS = re.compile(r"--(folder|ship|time|notice|head-patience|fact)(?![\w-])")
 PARSER_TYPES = re.compile(r"\b(TEXT|U?INT|FLOAT|BOOLEAN|ENUM|REQUIRED|FOLDER)\b| in \[|Needs:|Excludes:")
 # These commands use only this machine's files, or start a cluster themselves. All others need --head.
-WITHOUT_HEAD = re.compile(r"head|local|bench|simulate|completion|version|model \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
+WITHOUT_HEAD = re.compile(r"head|bench|simulate|completion|version|model \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
 # Everything after the first argument of these commands belongs to the user's program.
 RUNS_A_PROGRAM = {("run",), ("job", "submit")}
 
@@ -50,6 +50,12 @@ def entries(command: Command, title: str) -> dict[str, str]:
     return {synopsis: " ".join(text.split()) for synopsis, text in found}
 
 
+def subcommands(command: Command) -> dict[str, str]:
+    """All sections between the usage line and the arguments list subcommands."""
+    titles = re.findall(r"(?m)^(\w.*):$", re.split(r"(?m)^(?:Positionals|Options):$", help_of(command))[0])
+    return {name: text for title in titles for name, text in entries(command, title).items()}
+
+
 def flags(command: Command) -> dict[str, bool]:
     """Maps each flag to whether it takes a value."""
     return {
@@ -62,13 +68,20 @@ def flags(command: Command) -> dict[str, bool]:
 
 def commands(command: Command = ()) -> Iterator[Command]:
     yield command
-    for name in entries(command, "Subcommands"):
+    for name in subcommands(command):
         yield from commands((*command, name))
 
 
 class Help(unittest.TestCase):
     def test_nested_commands_are_found(self) -> None:
         self.assertLessEqual({("head",), ("job", "submit"), ("sweep", "tell"), ("model", "pull")}, set(commands()))
+
+    def test_commands_have_headings_and_internal_ones_are_hidden(self) -> None:
+        self.assertIn("head", entries((), "Cluster"))
+        self.assertIn("sweep", entries((), "Machine learning"))
+        self.assertIn("submit", entries(("job",), "Subcommands"))
+        self.assertNotIn("local", subcommands(()))
+        self.assertIn("\nUsage: troupe local [OPTIONS]", help_of(("local",)))
 
     def test_the_usage_line_has_the_full_path(self) -> None:
         for command in commands():
@@ -99,7 +112,7 @@ class Help(unittest.TestCase):
 
     def test_every_command_that_uses_a_cluster_has_head(self) -> None:
         for command in commands():
-            if not entries(command, "Subcommands"):
+            if not subcommands(command):
                 self.assertEqual("--head" in flags(command), not WITHOUT_HEAD.fullmatch(" ".join(command)), command)
 
     def test_examples_use_existing_flags_and_valid_values(self) -> None:
@@ -113,8 +126,8 @@ class Help(unittest.TestCase):
     def check_example(self, command: Command, words: list[str]) -> None:
         self.assertEqual(words[: len(command) + 1], ["troupe", *command])
         arguments = words[len(command) + 1 :]
-        while subcommands := entries(command, "Subcommands"):
-            self.assertIn(arguments[0], subcommands)
+        while below := subcommands(command):
+            self.assertIn(arguments[0], below)
             command += (arguments.pop(0),)
         rest = iter(arguments)
         for word in rest:
@@ -129,7 +142,7 @@ class Help(unittest.TestCase):
 
     def test_a_group_without_a_subcommand_lists_its_subcommands(self) -> None:
         for command in commands():
-            if entries(command, "Subcommands"):
+            if subcommands(command):
                 done = without_cluster(*command)
                 self.assertEqual((done.returncode, done.stdout, done.stderr), (2, "", help_of(command)))
 
@@ -171,7 +184,7 @@ class Generated(unittest.TestCase):
             offered = subprocess.run(["bash", "-c", script + request], capture_output=True, text=True, check=True).stdout.split()
             with self.subTest(command):
                 self.assertEqual({word for word in offered if word.startswith("--")}, {flag for flag in flags(command) if flag.startswith("--")})
-                self.assertLessEqual(set(entries(command, "Subcommands")), set(offered))
+                self.assertLessEqual(set(subcommands(command)), set(offered))
 
     def test_the_man_page_has_every_option(self) -> None:
         with tempfile.TemporaryDirectory() as share:

@@ -33,40 +33,63 @@
 namespace troupe::tools {
 namespace {
 
-const Command kCommands[] = {
+const Command kClusterCommands[] = {
     {"head", "start the head of a cluster on this machine", add_head, true},
     {"node", "add this machine to a cluster as a node", add_node, true},
+    {"down", "shut down the cluster", add_down},
+    {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
+    {"kill", "terminate an actor, a job or a node", add_kill},
+};
+const Command kJobCommands[] = {
     {"run", "run a program on the current cluster or on a temporary one", add_run},
-    {"local", "run a temporary cluster for the calling process", add_local, true},
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
-    {"user", "manage users and their tokens, and share jobs", add_user},
-    {"audit", "show who submitted, stopped, deployed or changed what", add_audit},
-    {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
+    {"workflow", "run jobs that depend on each other's files", add_workflow},
+};
+const Command kLearningCommands[] = {
     {"data", "prepare, inspect and export datasets", add_data},
     {"train", "fine-tune or pretrain a language model", add_train},
     {"plan", "estimate the memory, speed and cost of a training", add_plan},
-    {"workflow", "run jobs that depend on each other's files", add_workflow},
     {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
+    {"sweep", "run and inspect hyperparameter sweeps", add_sweep},
     {"model", "manage the model registry on this machine", add_model},
     {"serve", "serve models over HTTP and gRPC", add_serve},
+};
+const Command kMonitoringCommands[] = {
     {"status", "show the state of the cluster", add_status},
-    {"dashboard", "print a login link for the web dashboard", add_dashboard},
-    {"top", "show the live resource usage of nodes and actors", add_top},
-    {"events", "show exits, failures and restarts with their causes", add_events},
-    {"timeline", "export a timeline trace for Perfetto", add_timeline},
     {"list", "list nodes, actors, jobs or objects", add_list},
-    {"memory", "show the object store usage of each node", add_memory},
+    {"top", "show the live resource usage of nodes and actors", add_top},
     {"logs", "show the output of an actor or a job", add_logs},
+    {"events", "show exits, failures and restarts with their causes", add_events},
+    {"memory", "show the object store usage of each node", add_memory},
     {"stack", "show the stack traces of an actor or a driver", add_stack},
-    {"kill", "terminate an actor, a job or a node", add_kill},
-    {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
-    {"down", "shut down the cluster", add_down},
+    {"timeline", "export a timeline trace for Perfetto", add_timeline},
+    {"dashboard", "print a login link for the web dashboard", add_dashboard},
+};
+const Command kAdministrationCommands[] = {
+    {"user", "manage users and their tokens, and share jobs", add_user},
+    {"audit", "show who submitted, stopped, deployed or changed what", add_audit},
     {"doctor", "check the GPU, system and network setup of a machine or cluster", add_doctor},
-    {"bench", "run Troupe's benchmarks on this machine", add_bench},
     {"simulate", "replay a job trace under different scheduling policies", add_simulate},
+};
+const Command kOtherCommands[] = {
+    {"bench", "run Troupe's benchmarks on this machine", add_bench},
     {"completion", "print a shell completion script", add_completion},
     {"version", "print the version", add_version},
+};
+const Command kInternalCommands[] = {
+    {"local", "run a temporary cluster for the calling process", add_local, true},
+};
+
+// The help omits the commands without a heading.
+const std::pair<const char*, std::span<const Command>> kSections[] = {
+    {"Cluster", kClusterCommands},
+    {"Programs and jobs", kJobCommands},
+    {"Machine learning", kLearningCommands},
+    {"Monitoring", kMonitoringCommands},
+    {"Administration", kAdministrationCommands},
+    {"Other", kOtherCommands},
+    {"", kInternalCommands},
 };
 
 // Returns the exit status of a successful command. It fails if a file did not receive the whole output, for
@@ -93,9 +116,12 @@ int run_command(int argc, char** argv) {
                               "troupe status"}});
   app.allow_one_subcommand();  // after it, "model" and "events" are words like others
   std::vector<std::tuple<App*, Run, bool>> runs;
-  for (const auto& command : kCommands) {
-    auto* sub = &app.add_subcommand(command.name, command.help);
-    runs.emplace_back(sub, command.add(*sub), command.is_server);
+  for (const auto& [heading, commands] : kSections) {
+    for (const auto& command : commands) {
+      auto* sub = &app.add_subcommand(command.name, command.help);
+      set_heading(*sub, heading);
+      runs.emplace_back(sub, command.add(*sub), command.is_server);
+    }
   }
   if (argc < 2) {
     std::fputs(app.help().c_str(), stderr);

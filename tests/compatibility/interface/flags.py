@@ -7,6 +7,7 @@ from interface.command import UNKNOWN, Command
 from interface.entries import Entries
 
 MAX_POSITIONALS = 3
+SUBCOMMAND_SECTION = r"(?m)^(?!Options|Positionals|Examples)[A-Z][\w ]*:\n((?:  .*\n)+)"
 
 
 def help_of(troupe: Command, words: list[str]) -> str | None:
@@ -26,7 +27,7 @@ def flags_in(text: str) -> set[str]:
 def record(troupe: Command, words: tuple[str, ...] = ()) -> Entries:
     text = troupe.output(*words, "--help")
     entries = {" ".join(words): flags_in(text) - {"-h"}}
-    for name in re.findall(r"(?m)^  (\w[\w-]*)", text.partition("\nSubcommands:\n")[2].partition("\n\n")[0]):
+    for name in re.findall(r"(?m)^  (\w[\w-]*)", "\n".join(re.findall(SUBCOMMAND_SECTION, text))):
         entries |= record(troupe, (*words, name))
     return entries
 

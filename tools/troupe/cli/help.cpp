@@ -98,11 +98,16 @@ std::string format_help(const App& app, const CommandHelp& help) {
     list += format_entry(synopsis(*option), description_of(*option));
   }
   std::string subcommands;
-  for (const App* sub : subcommands_of(app))
+  std::string heading;
+  for (const App* sub : subcommands_of(app)) {
+    std::string group =
+        sub->native().get_group() == CLI::App().get_group() ? "Subcommands" : sub->native().get_group();
+    if (std::exchange(heading, group) != group) subcommands += "\n" + group + ":\n";
     subcommands += format_entry(sub->get_name(), sub->native().get_description());
+  }
 
   std::string out = wrap_words(app.native().get_description(), 0) + "\n" + usage_line(app, help) + "\n";
-  if (!subcommands.empty()) out += "\nSubcommands:\n" + subcommands;
+  out += subcommands;
   if (!positionals.empty()) out += "\nPositionals:\n" + positionals;
   out += "\nOptions:\n" + options;
   if (!help.notes.empty()) out += "\n";
@@ -120,6 +125,8 @@ void set_help(App& app, CommandHelp help) {
         return format_help(app, help);
       });
 }
+
+void set_heading(App& subcommand, const std::string& heading) { subcommand.native().group(heading); }
 
 std::string command_path(const App& app) {
   const App* parent = app.get_parent();

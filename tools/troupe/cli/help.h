@@ -1,7 +1,7 @@
 // Formats --help. The output does not depend on the version of CLI11.
 //
-// tools/debian/describe builds the man page from this output. It relies on the section titles and on the
-// column in which descriptions start. Thread: main.
+// tools/lib/manual/help_text.py parses this output for the man page and the command reference. It relies on
+// the section titles and on the column in which descriptions start. Thread: main.
 #pragma once
 
 #include <string>
@@ -21,6 +21,9 @@ struct CommandHelp {
 };
 // Every command calls this once. For options, the help shows option_text() and default_str().
 void set_help(App& app, CommandHelp help);
+
+// Lists a subcommand under this heading in its parent's help. An empty heading hides it.
+void set_heading(App& subcommand, const std::string& heading);
 
 // Returns, for example, "troupe job submit".
 std::string command_path(const App& app);
