@@ -1,5 +1,5 @@
 // Defines and runs workflows, whose steps are jobs that depend on each other's files. Link troupe::workflow.
-// docs/guides/workflows.md describes each setting.
+// docs/reference/workflow-file.md describes each setting.
 //
 // A workflow is identified by its file, beside which its state is stored. The functions need no Runtime.
 // The controller of a workflow is a job that runs the `troupe` command, which must therefore be beside the

@@ -1,4 +1,4 @@
-// The first program of README.md and of the tutorial.
+// The first program of README.md.
 #include <troupe/troupe.h>
 
 #include <cstdio>

@@ -1,4 +1,4 @@
-// The custom HTTP handler in docs/guides/serving.md.
+// The custom HTTP handler in docs/guides/custom-models.md.
 #include <troupe/serve.h>
 
 troupe::serve::Response greet(const troupe::serve::Request& request) {

@@ -1,4 +1,4 @@
-// The C++ model in docs/guides/serving.md.
+// The C++ model in docs/guides/custom-models.md.
 #include <troupe/serve.h>
 
 #include <stdexcept>

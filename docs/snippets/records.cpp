@@ -1,4 +1,4 @@
-// The code in docs/guides/datasets.md. It is only compiled; tests/data/records_test.py runs the same calls.
+// The code in docs/guides/data.md. It is only compiled; tests/data/records_test.py runs the same calls.
 #include <troupe/records.h>
 #include <troupe/runtime.h>
 

@@ -7,6 +7,9 @@ install(FILES ${debian}/troupe-head.service ${debian}/troupe-node.service DESTIN
 install(FILES ${debian}/default DESTINATION /etc/default RENAME troupe ${system})
 install(DIRECTORY ${troupe_SOURCE_DIR}/docs/ DESTINATION share/doc/troupe ${system} FILES_MATCHING PATTERN "*.md"
         PATTERN "*.png" PATTERN "*.svg" PATTERN "*.json" PATTERN "*.yml" PATTERN snippets EXCLUDE)
+install(CODE "execute_process(COMMAND /usr/bin/python3 -B -m manual.site \"$<TARGET_FILE:troupe>\"
+                              \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share/doc/troupe/html\"
+                              WORKING_DIRECTORY \"${troupe_SOURCE_DIR}/tools/lib\" COMMAND_ERROR_IS_FATAL ANY)" ${system})
 install(CODE "execute_process(COMMAND \"${debian}/describe\" \"$<TARGET_FILE:troupe>\"
                               \"\$ENV{DESTDIR}\${CMAKE_INSTALL_PREFIX}/share\" COMMAND_ERROR_IS_FATAL ANY)" ${system})
 

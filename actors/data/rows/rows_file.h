@@ -1,4 +1,4 @@
-// The files of prepared datasets. docs/reference/data-files.md describes both versions of the format.
+// The files of prepared datasets. docs/design/data.md describes both versions of the format.
 //
 // Errors: Failure (the disk is full); InvalidArgument if a file is not a dataset or has a later version.
 #pragma once

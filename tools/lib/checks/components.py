@@ -50,6 +50,7 @@ RULES = {
     "tools/config/": "autoscaler compatibility jobs",
     "tools/dashboard/": "dashboard",
     "tools/debian/": "package",
+    "tools/docs": "manual",
     "tools/format": "",
     "tools/fuzz": "",
     "tools/gpu-check": "gpu",
@@ -58,6 +59,7 @@ RULES = {
     "tools/lib/checks/": "scripts",
     "tools/lib/gpu_table": "gpu",
     "tools/lib/lint_": "scripts",
+    "tools/lib/manual/": "cli manual package",
     "tools/lib/mypy.ini": "",
     "tools/lib/verified_commit": "",
     "tools/lint": "scripts",
@@ -91,6 +93,7 @@ RULES = {
     "examples/sweep_digits/": "sweep",
     "docs/guides/run": "guides",
     "docs/operations/": "dashboard package",
+    "docs/pictures/": "manual",
     "docs/snippets/": "",
     "tests/autoscaler/": "autoscaler",
     "tests/chaos/": "chaos",
@@ -107,6 +110,7 @@ RULES = {
     "tests/integration/": "integration",
     "tests/jobs/": "jobs",
     "tests/lint/": "scripts",
+    "tests/manual/": "manual",
     "tests/operations/": "operations",
     "tests/package/": "actors package",
     "tests/security/": "security",
@@ -128,7 +132,9 @@ RULES = {
 def components_of(path: str) -> frozenset[str] | None:
     """Returns None if the file may affect every component."""
     if path.endswith(".md"):
-        return frozenset({"cli", "guides"} if path.startswith("docs/guides/") else ())
+        if path.startswith(("docs/guides/", "docs/start/")):
+            return frozenset({"cli", "guides", "manual"})
+        return frozenset({"manual"} if path.startswith("docs/") else ())
     if path.endswith(".cmake"):
         return None
     prefix = max((prefix for prefix in RULES if path.startswith(prefix)), key=len, default=None)

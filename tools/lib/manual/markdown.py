@@ -1,0 +1,22 @@
+"""Small operations on Markdown text."""
+
+import html
+import re
+from collections.abc import Callable
+
+CODE_OR_LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]+`|\]\((?P<target>[^)\s]+)\)")
+
+
+def escape(text: str) -> str:
+    """Returns Markdown that displays the text unchanged, also in a table."""
+    return re.sub(r"([\\*_\[\]|`#])", r"\\\1", html.escape(text, quote=False))
+
+
+def replace_links(text: str, replace: Callable[[str], str]) -> str:
+    """Replaces the target of each link and image outside of code."""
+    return CODE_OR_LINK.sub(lambda match: f"]({replace(match['target'])})" if match["target"] else match[0], text)
+
+
+def code_block(text: str, language: str) -> str:
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    return f"{fence}{language}\n{text.rstrip()}\n{fence}"
