@@ -19,6 +19,7 @@ PUBLIC_HEADERS = ("actors/troupe/*.h", "actors/torch/troupe/*.h", "actors/torch/
 # Public types that an inner layer declares, with the public header that provides each file.
 INNER_HEADERS = {
     "core/base/error.h": "errors.h",
+    "core/base/version.h": "version.h",
     "core/base/throws_error.h": "errors.h",
     "core/tensor/dtype.h": "tensor.h",
     "core/tensor/tensor.h": "tensor.h",
@@ -154,12 +155,29 @@ def file_comment(path: str) -> str:
     return comment_as_markdown("\n".join(line.removeprefix("//") for line in lines))
 
 
+def with_current_names(sections: dict[str, list[str]]) -> Iterator[tuple[str, list[str]]]:
+    """A renamed class keeps its declaration and gets an alias. Both share a section under the alias's name."""
+    aliases = {}
+    for title, texts in sections.items():
+        if match := re.match(r"```cpp\nusing (\w+) = (\w+);", texts[0]):
+            target = title.removesuffix(match[1]) + match[2]
+            if re.match(r"```cpp\n(class|struct) ", sections.get(target, [""])[0]):
+                aliases[target] = title
+    for title, texts in sections.items():
+        if title in aliases:
+            yield aliases[title], sections[aliases[title]] + texts
+        elif title not in aliases.values():
+            yield title, texts
+
+
 def page(path: str, name: str, declared: list[Declaration]) -> str:
     sections: dict[str, list[str]] = defaultdict(list)  # Overloads share a section.
     for declaration in sorted(declared, key=lambda one: (one.file != path, one)):
         sections[declaration.name.removeprefix("troupe::")].append(declaration.text)
     blocks = [f"# troupe/{escape(name)}", code_block(f"#include <troupe/{name}>", "cpp"), file_comment(path)]
-    for title, texts in sections.items():
+    if not sections:  # The header only includes others.
+        blocks += [f"* [{escape(one)}](/actors/troupe/{one})" for one in re.findall(r'#include "troupe/(\w+\.h)"', (TOP / path).read_text())]
+    for title, texts in with_current_names(sections):
         blocks += [f"## {escape(title)}", *texts]
     return "\n\n".join(blocks) + "\n"
 
