@@ -100,8 +100,7 @@ std::string format_help(const App& app, const CommandHelp& help) {
   std::string subcommands;
   std::string heading;
   for (const App* sub : subcommands_of(app)) {
-    std::string group =
-        sub->native().get_group() == CLI::App().get_group() ? "Subcommands" : sub->native().get_group();
+    std::string group = app.get_parent() == nullptr ? sub->native().get_group() : "Subcommands";
     if (std::exchange(heading, group) != group) subcommands += "\n" + group + ":\n";
     subcommands += format_entry(sub->get_name(), sub->native().get_description());
   }

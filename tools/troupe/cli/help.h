@@ -22,7 +22,7 @@ struct CommandHelp {
 // Every command calls this once. For options, the help shows option_text() and default_str().
 void set_help(App& app, CommandHelp help);
 
-// Lists a subcommand under this heading in its parent's help. An empty heading hides it.
+// Lists a top-level command under this heading. An empty heading hides it.
 void set_heading(App& subcommand, const std::string& heading);
 
 // Returns, for example, "troupe job submit".
