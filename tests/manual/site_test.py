@@ -65,7 +65,7 @@ class Size(unittest.TestCase):
         pages = [page for page in (TOP / "docs").rglob("*.md") if page.parent.name != "design"]
         words = {page: len(page.read_text().split()) for page in pages}
         self.assertLessEqual(sum(words.values()), 55_000)
-        self.assertEqual([page.name for page in pages if page.parent.name == "guides" and words[page] > 1650], [])
+        self.assertEqual([page.name for page in pages if page.parent.name == "guides" and words[page] > 1500], [])
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ Links in the repository also lead to headers, examples and other files outside o
 those, so that it needs neither the repository nor a network."""
 
 import posixpath
+import re
 from pathlib import Path
 
 from manual import TOP, ManualError
@@ -55,6 +56,7 @@ class Pages:
             return source.read_bytes()
         if path.endswith(".md"):
             text = self._generated.get(path) or source.read_text() + self._appended.get(path, "")
+            text = re.sub(r"(?ms)^<!--.*?-->$", "", text)  # These are for the tests of the guides.
             return replace_links(text, lambda target: self._link(path, target)).encode()
         text = "\n".join(sorted(one.name for one in source.iterdir())) if source.is_dir() else source.read_text()
         return f"# {escape(path)}\n\n{code_block(text, LANGUAGES.get(source.suffix, 'text'))}\n".encode()
