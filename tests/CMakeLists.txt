@@ -132,6 +132,11 @@ troupe_test(Examples.Autoscale LABELS autoscaler NEEDS troupe
 
 # Failures of heads, machines and Redis servers.
 troupe_script_tests(Operations operations LABELS operations TESTS Heads Nodes Redis)
+foreach(build 1 2 3)
+  troupe_test_program(bank_${build} SOURCES operations/bank.cpp DEPENDS troupe_actors)
+  target_compile_definitions(bank_${build} PRIVATE BUILD=${build})
+endforeach()
+troupe_script_tests(Operations operations LABELS operations TESTS DurableHistories DurableState NEEDS bank_1 bank_2 bank_3)
 troupe_test_needs(Operations.Heads hello watched)
 troupe_test_needs(Operations.Nodes fake_nvml hello watched)
 

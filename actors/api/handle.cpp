@@ -1,4 +1,7 @@
 #include "troupe/handle.h"
+#include "actors/api/internal/journaled_calls.h"
+
+#include <fmt/core.h>
 
 #include <limits>
 
@@ -104,6 +107,9 @@ void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& sour
   if (has_lost_objects.load(std::memory_order_relaxed) &&
       recompute_first(lane, actor, source, request, state)) [[unlikely]]
     return;
+  if (is_journaling() && submit_journaled(actor->id(), request, state,
+                                          [&] { return encoded_call(source, request, state); })) [[unlikely]]
+    return;
   Inside inside;
   if (Lane::current() == &lane) {
     Route& route = actor->route(lane);
@@ -178,11 +184,16 @@ Future<Error> end_of(const std::shared_ptr<ActorRef>& actor) {
 void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& request,
                     std::span<const std::byte> args, const Attachments* attachments, CallState* state) {
   if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
-  auto call = std::make_unique<QueuedCall>();
-  call->request = request;
-  call->args.assign(args.begin(), args.end());
-  if (attachments != nullptr) call->attachments = std::make_unique<Attachments>(*attachments);
-  call->state = Ref<CallState>::share(state);
+  auto make_call = [&] {
+    auto call = std::make_unique<QueuedCall>();
+    call->request = request;
+    call->args.assign(args.begin(), args.end());
+    if (attachments != nullptr) call->attachments = std::make_unique<Attachments>(*attachments);
+    call->state = Ref<CallState>::share(state);
+    return call;
+  };
+  if (is_journaling() && submit_journaled(actor->id(), request, state, make_call)) return;
+  auto call = make_call();
   // A callback of its own is a message to itself too.
   if (state == nullptr && running_actor() == actor->id()) call->chain.push_back({actor->id()});
   Lane& lane = calling_lane();
@@ -199,9 +210,17 @@ Future<void> kill(ActorId actor, bool no_restart) {
       [&](Answer<bool> answer) { Process::get().kill(actor, no_restart, std::move(answer)); });
 }
 
-Future<void> take_over(const ClassTable& table, ActorId actor) {
+Future<void> take_over(const ClassTable& table, ActorId actor, const TakeOverOptions& options) {
   expect_registered(table);
-  return answered<void>([&](Answer<bool> answer) { Process::get().take_over(actor, std::move(answer)); });
+  if (options.timeout().count() <= 0) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the timeout of take_over() must be > 0, got {}ms", options.timeout().count())));
+  }
+  Consent consent{options.replays_journal(), options.discards_unread_state()};
+  return answered<void>([&](Answer<bool> answer) {
+    Process::get().take_over(actor, consent, options.timeout(), std::move(answer));
+  });
 }
 
 }  // namespace troupe::detail

@@ -162,28 +162,29 @@ class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_sha
     if (is_stopped_) return tick.finished();
     ActorCell& cell = *tick.cell;
     bool may_change_state = cell.durable() != nullptr && access_ == TimerAccess::read_write;
-    std::optional<Bytes> before = may_change_state ? saved_state(cell) : std::nullopt;
+    std::optional<DurableActor::State> before = may_change_state ? saved_state(cell) : std::nullopt;
+    if (before) cell.durable()->begin_tick(tick);
     {
       Outside outside;
       run_work();
     }
     if (!may_change_state || cell.ended()) return tick.finished();
-    std::optional<Bytes> after = saved_state(cell);
-    if (!after || after == before) return tick.finished();
+    std::optional<DurableActor::State> after = saved_state(cell);
+    bool has_sent = cell.durable()->outbox().has_staged();
+    if (!after && has_sent)
+      return cell.durable()->on_lost(
+          Error(ErrorKind::actor_error, "a timer has sent messages, and then save() threw"));
+    if (!after || (!has_sent && before && std::ranges::equal(after->bytes.bytes(), before->bytes.bytes())))
+      return tick.finished();
     cell.durable()->persist(std::move(*after), [&tick] { tick.finished(); });
   }
 
-  static std::optional<Bytes> saved_state(ActorCell& cell) {
-    try {
-      Writer state;
-      cell.table().save(cell.object(), state);
-      return Bytes(state.bytes().begin(), state.bytes().end());
-    } catch (...) {
-      log(Level::error,
-          fmt::format("changes that a timer makes to {} are not durable, because save() threw: {}",
-                      cell.table().name, current_error().message));
-      return std::nullopt;
-    }
+  static std::optional<DurableActor::State> saved_state(ActorCell& cell) {
+    auto state = cell.durable()->save();
+    if (state) return std::move(*state);
+    log(Level::error, fmt::format("changes that a timer makes to {} are not durable, because {}",
+                                  cell.table().name, state.error().message));
+    return std::nullopt;
   }
 
   Lane& lane_;

@@ -29,7 +29,7 @@ class Context {
   // The caller of the running method has cancelled, its deadline has passed, or the actor is being ended.
   bool cancelled() const;
   // Durable actors: the running call ran before, and runs again to bring the state back. What it does outside
-  // the object, such as calling others, has been done.
+  // the object has been done. Its calls to durable actors are not sent again.
   bool replaying() const;
   // Durable actors: a snapshot when the running call has ended. InvalidArgument in others.
   void snapshot() const;

@@ -11,7 +11,8 @@
 //   auto account = troupe::spawn<Account>(troupe::ActorOptions().durable(troupe::Durable()));
 //
 // Calls are journalled, and answered when the journal is on the disk. When the actor is made again, the last
-// snapshot is loaded and the calls since then run again in their order. See docs/concepts/durable.md.
+// snapshot is loaded and the calls since then run again in their order, with the same results. See
+// docs/concepts/durable.md.
 //
 // Limits: methods that are not const must depend on their arguments and the object's state alone; methods
 // that return futures, tasks or streams, and concurrent classes, do not compile.
@@ -81,6 +82,27 @@ class Durable {
 
  private:
   Durability plan_;
+};
+
+// The options of Handle::take_over(). By default, an upgrade that could change a durable actor's state fails.
+class TakeOverOptions {
+ public:
+  // Lets this build replay the journal's calls, even with other results, if the old build cannot take a
+  // snapshot or cannot start. This also recovers an actor whose own replay diverges.
+  TakeOverOptions& replay_journal(bool value = true) { return replays_ = value, *this; }
+  // Lets load() leave the end of the snapshot unread, as in a rollback to a build that saves less.
+  TakeOverOptions& discard_unread_state(bool value = true) { return discards_ = value, *this; }
+  // The time for the snapshot and the start of the new build, after which the old build is kept. Default: 5
+  // min.
+  TakeOverOptions& timeout(std::chrono::milliseconds value) { return timeout_ = value, *this; }
+
+  bool replays_journal() const { return replays_; }
+  bool discards_unread_state() const { return discards_; }
+  std::chrono::milliseconds timeout() const { return timeout_; }
+
+ private:
+  bool replays_ = false, discards_ = false;
+  std::chrono::milliseconds timeout_ = std::chrono::minutes(5);
 };
 
 }  // namespace troupe

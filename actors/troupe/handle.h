@@ -174,6 +174,7 @@ class Handle {
     return call_with<M>(detail::NoOptions(), std::move(a.value), std::move(b.value), std::move(c.value));
   }
   // One way: no result, no retries. One that may be lost is a failure of this actor or program (on_failure).
+  // A durable actor gets it exactly once.
   template <auto M, class... A>
   void tell(A&&... arguments) const {
     check<M, A...>();
@@ -212,13 +213,14 @@ class Handle {
   template <auto M>
   auto bind() const;
 
-  // Ends the actor; calls in flight fail with ActorDied. With restart it is made again if it has restarts
-  // left.
+  // Ends the actor; calls in flight fail with ActorDied. kill() deletes a durable actor's state. With restart
+  // it is made again if it has restarts left.
   Future<void> kill() const { return kill_as(true); }
   Future<void> restart() const { return kill_as(false); }
-  // A detached actor of a shared class is made again by this program's build, which all later incarnations
-  // run too. What a durable one has acknowledged comes along; calls to it wait meanwhile.
-  Future<void> take_over() const;
+  // Restarts a detached actor of a shared class with this program's build, unless it runs that already. A
+  // durable actor keeps its state, and calls to it wait meanwhile. If the new build cannot start, the old one
+  // keeps serving, and the future fails with the cause.
+  Future<void> take_over(const TakeOverOptions& options = {}) const;
 
   template <class Archive>
   void save(Archive& archive) const {
@@ -359,14 +361,14 @@ class Handle {
 
 namespace detail {
 Future<void> kill(ActorId actor, bool no_restart);
-Future<void> take_over(const ClassTable& table, ActorId actor);
+Future<void> take_over(const ClassTable& table, ActorId actor, const TakeOverOptions& options);
 }  // namespace detail
 
 template <class T>
-Future<void> Handle<T>::take_over() const {
+Future<void> Handle<T>::take_over(const TakeOverOptions& options) const {
   static_assert(detail::is_shared<T>,
                 "take_over() requires a shared class: add .shared() to its description");
-  return detail::take_over(detail::TableOf<T>::table, id());
+  return detail::take_over(detail::TableOf<T>::table, id(), options);
 }
 
 template <class T>

@@ -19,6 +19,8 @@ inline std::int64_t steady_ns() {
   return std::chrono::duration_cast<std::chrono::nanoseconds>(since).count();
 }
 
+inline std::int64_t steady_ms() { return steady_ns() / 1'000'000; }
+
 // Seconds since 1970, for the times in records. Never use it for a deadline.
 inline double unix_seconds() {
   return std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();

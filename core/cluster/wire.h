@@ -4,6 +4,7 @@
 #include "core/base/resources.h"
 #include "core/cluster/durability.h"
 #include "core/cluster/records.h"
+#include "core/cluster/recovery.h"
 #include "core/cluster/topology_request.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -27,5 +28,10 @@ void write_amounts(Init&& init, const Resources& from) {
     list[i++].setUnits(units);
   }
 }
+
+Consent read_consent(wire::Consent::Reader from);
+void write_consent(wire::Consent::Builder to, Consent from);
+Recovery read_recovery(wire::Recovery::Reader from);
+void write_recovery(wire::Recovery::Builder to, const Recovery& from);
 
 }  // namespace troupe

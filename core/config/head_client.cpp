@@ -44,10 +44,10 @@ HeadClient::HeadClient(const ClusterLocation& cluster, Deadline deadline)
   own_admin_ = admin_;
 }
 
-kj::Promise<void> HeadClient::fail_when_late() {
+kj::Promise<void> HeadClient::fail_when_late(kj::Duration timeout) {
   using namespace std::chrono_literals;
   auto left = std::chrono::ceil<std::chrono::seconds>(deadline_ - Deadline::clock::now());
-  std::int64_t seconds = std::clamp(left, 0s, 30s).count();
+  std::int64_t seconds = std::clamp(left, 0s, std::chrono::seconds(timeout / kj::SECONDS)).count();
   return loop_->timer().afterDelay(seconds * kj::SECONDS).then([seconds] {
     kj::throwFatalException(kj_exception(
         Error(ErrorKind::deadline_exceeded, fmt::format("the head did not respond within {}s", seconds))));

@@ -35,6 +35,7 @@ struct HeadFailed : ThrowsError {
 class HeadClient {
  public:
   using Deadline = std::chrono::steady_clock::time_point;
+  static constexpr kj::Duration kTimeout = 30 * kj::SECONDS;
 
   // `head` is as in find_cluster(). Neither connecting nor a call lasts beyond the deadline.
   explicit HeadClient(const std::optional<std::string>& head, Deadline deadline = Deadline::max());
@@ -45,12 +46,12 @@ class HeadClient {
   // claim restores the client's own rights.
   void act_as(const std::string& claim);
   ControlLoop& loop() { return *loop_; }
-  // Waits up to 30 s for the response to a call.
+  // Waits for the response to a call.
   template <class T>
-  auto wait(T&& promise) {
+  auto wait(T&& promise, kj::Duration timeout = kTimeout) {
     using Response = decltype(promise.wait(loop_->scope()));
     try {
-      auto late = fail_when_late().then([]() -> Response { KJ_UNREACHABLE; });
+      auto late = fail_when_late(timeout).then([]() -> Response { KJ_UNREACHABLE; });
       return kj::Promise<Response>(kj::mv(promise)).exclusiveJoin(kj::mv(late)).wait(loop_->scope());
     } catch (const kj::Exception& failure) {
       throw HeadFailed(failure);
@@ -61,7 +62,7 @@ class HeadClient {
   bool wait_for_end(kj::Duration timeout);
 
  private:
-  kj::Promise<void> fail_when_late();
+  kj::Promise<void> fail_when_late(kj::Duration timeout);
 
   Deadline deadline_;
   std::shared_ptr<ControlLoop> loop_;  // The clients of a thread share it.

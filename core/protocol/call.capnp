@@ -16,6 +16,8 @@ struct CallNumber {
   caller @0 :UInt64;        # process id << 8 | lane
   sequence @1 :UInt64;      # grows with each call of the caller
   floor @2 :UInt64;         # the caller has its answers to all its calls to this actor below
+  resends @3 :UInt8;        # How often an incarnation has ended without answering this call.
+  isTell @4 :Bool;          # The caller wants only a confirmation, and the call runs even if the caller exits.
 }
 
 struct Frame {

@@ -78,6 +78,7 @@ struct JobInfo {
   release @9 :Release;
   manifest @10 :ProgramManifest;  # null: the nodes run `executable` as it is installed there
   owner @11 :Text;          # The head sets it to the authenticated user. It is empty for the cluster token.
+  batchJob @12 :Int64 = -1; # The batch job in which the program runs, or 0. Releases before 0.4 do not set it.
 }
 
 enum JournalPlace { node @0; shared @1; store @2; }
@@ -155,6 +156,8 @@ struct Spawned {
   # Answer to one spawn, after the record is durable. `actor` differs from the wish when get-or-create found one.
   actor @0 :UInt64;
   failure @1 :Common.Failure;  # null: accepted
+  resumed @2 :Bool;         # The spawn has resumed a stopped durable actor, which now belongs to the spawner.
+  warning @3 :Text;
 }
 
 struct Placement {
@@ -165,6 +168,22 @@ struct Placement {
   process @3 :UInt64;
   gpus @4 :List(UInt16);    # slots, for CUDA_VISIBLE_DEVICES
   served @5 :Bool;          # durable: an earlier incarnation was alive, so there is a journal
+  recovery @6 :Recovery;    # Of a durable actor. Heads and nodes before 0.4 leave it null.
+}
+
+struct Consent {
+  # Mirrors troupe::Consent (core/cluster/recovery.h).
+  replays @0 :Bool; discards @1 :Bool;
+}
+
+struct Recovery {
+  # Mirrors troupe::Recovery (core/cluster/recovery.h).
+  isTrial @0 :Bool; restores @1 :Bool; consent @2 :Consent; previousEnd @3 :Common.Failure;
+}
+
+interface StateSource {
+  # An exported state (runtime/durable/state_file.h).
+  read @0 (at :UInt64) -> (bytes :Data, size :UInt64);  # Returns the next piece, and the size of all.
 }
 
 struct Incarnation { actor @0 :UInt64; incarnation @1 :UInt32; }
@@ -225,9 +244,9 @@ interface Agent {
 interface Session {
   # What a driver or worker may ask of the head.
   spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned));
-  resolve @1 (actor :UInt64, after :UInt32, over :Bool) -> (state :Common.ActorState);  # cancellable
+  resolve @1 (actor :UInt64, after :UInt32, over :Bool, now :Bool) -> (state :Common.ActorState);  # cancellable
   # Answers when the actor is alive with an incarnation > after, or dead, or known to be infeasible; `over`: or
-  # when incarnation `after` has ended, whatever comes next.
+  # when incarnation `after` has ended, whatever comes next; `now`: or as soon as the head knows the actor.
   find @2 (name :Text) -> (state :Common.ActorState);
   kill @3 (actor :UInt64, noRestart :Bool) -> (over :UInt32);  # incarnations up to this one
   nodes @4 () -> (nodes :List(NodeView));
@@ -254,9 +273,9 @@ interface Session {
   # time.
   why @15 (actor :UInt64) -> (reason :Text, className :Text);
   # Why an actor waits for its place, for people; empty: it does not.
-  takeOver @16 (actor :UInt64) -> (over :UInt32);
-  # The next incarnations of a detached actor are of the asking process's job; the one of now ends. May be repeated.
-  # over: as in kill.
+  takeOver @16 (actor :UInt64, consent :Consent, timeoutMs :Int64) -> (over :UInt32);  # cancellable
+  # Moves an actor to the build of the asking process. Answered when that build serves, or fails if the old one is kept.
+  # May be repeated. over: as in kill.
   lend @17 (actor :UInt64, on :Bool) -> ();
   # An actor of the asking process waits: others may have its CPUs meanwhile. It gets them back at once, and the node is
   # short of them until others end. May be repeated.
@@ -268,6 +287,8 @@ interface Session {
   gangRemove @21 (gang :UInt64) -> ();                 # with its actors
   retainProgram @22 () -> ();  # cancellable
   # Returns when the head has stored the program that the job's detached actors need. A driver waits for it before it exits.
+  stateToRestore @23 (actor :UInt64, incarnation :UInt32) -> (source :StateSource);
+  # For the process of an incarnation with Recovery.restores.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }
@@ -295,6 +316,9 @@ interface JobClient {
   # Returns the stack of each thread that runs the program's code.
   flightRecord @7 (group :UInt64, actor :UInt64) -> (record :Data);
   # Returns the encoded RankReport of a member of a stalled group (runtime/group/flight_recorder.h).
+  handOver @8 (of :Incarnation) -> ();
+  # The durable actor stops serving and takes a snapshot. It serves again if that fails, or if it is not ended soon.
+  exportState @9 (of :Incarnation) -> (source :StateSource);
 }
 
 interface WorkersAgent @0xc81be73999c7039f {
@@ -323,6 +347,7 @@ struct NodeView {
   faults @14 :List(NodeFault);
   closed @15 :Bool;         # It is draining or out of service.
   usersObjectsPath @16 :Text;  # As in NodeInfo.
+  setsClosed @17 :Bool;     # Heads before 0.4 leave it false, and those of 0.2 never set `closed`.
 }
 struct JobView {
   job @0 :UInt64; name @1 :Text; phase @2 :Text; pid @3 :Int32; hostId @4 :Text;
@@ -332,6 +357,7 @@ struct ActorView {
   state @0 :Common.ActorState; job @1 :UInt64; name @2 :Text; node @3 :Text; pid @4 :Int32;
   restarts @5 :UInt32; isolation @6 :Common.Isolation; resources @7 :List(Common.Amount);
   gpus @8 :List(UInt16); waiting @9 :Text;  # why a pending actor waits
+  durability @10 :Durability; journalNode @11 :Text;  # The latter has the files of a journal on a node.
 }
 struct ClusterView {
   headPid @0 :Int32; address @1 :Text; startedUnix @2 :Int64; version @3 :Text; storeState @4 :Text;
@@ -366,7 +392,7 @@ interface Admin {
   status @0 () -> (cluster :ClusterView);
   nodes @1 () -> (nodes :List(NodeView));
   jobs @2 () -> (jobs :List(JobView));
-  actors @3 (limit :UInt32, job :UInt64) -> (actors :List(ActorView), total :UInt32);
+  actors @3 (limit :UInt32, job :UInt64, onlyDurable :Bool) -> (actors :List(ActorView), total :UInt32);
   kill @4 (target :Text, noRestart :Bool) -> (what :Text);   # an actor's id or name, "job:ID", "node:NAME"
   logs @5 (target :Text, lines :UInt32) -> (text :Text);  # cancellable: an actor's id or name, or "job:ID"
   # Detached durable actors sleep until their cluster is started again on the same state, unless `forget`.
@@ -376,4 +402,9 @@ interface Admin {
   # Nothing new comes to the node, or does again. noticeMs: so long after, at most, what is there has left; -1: it stays.
   queues @9 () -> (queues :List(QueueView), gangs :List(GangView));
   setQueues @10 (queues :List(Queue), halfLifeMs :Int64) -> ();  # all of them; kept in the store
+  # The target of the following is the ID or name of a durable actor, which may be stopped.
+  exportState @11 (target :Text) -> (source :StateSource);  # cancellable
+  restoreState @12 (target :Text, source :StateSource, consent :Consent) -> ();  # cancellable
+  resume @13 (target :Text) -> ();       # A stopped actor runs again, detached.
+  deleteState @14 (target :Text) -> ();  # It also terminates the actor.
 }

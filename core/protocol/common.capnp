@@ -51,6 +51,7 @@ struct ActorState {
   endpoint @3 :Endpoint;
   failure @4 :Failure;
   className @5 :Text;
-  infeasible @6 :Bool;      # pending, and no node of the cluster could ever hold it
+  infeasible @6 :Bool;      # no node of the cluster could ever hold it, or it is durable and keeps failing to start
   durable @7 :Bool;         # calls are numbered, and sent again until they are answered
+  stopped @8 :Bool;         # It is dead, but its durable state is kept, so it may be resumed.
 }

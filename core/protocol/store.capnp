@@ -17,7 +17,9 @@ struct ActorRecord {
   history @11 :RestartHistory;      # of a living one that has failed
   heir @12 :UInt64;                 # the job of its next incarnation, when that is another one
   bundle @13 :UInt32;               # of its gang, which holds its place for it, from 1; 0: it holds its own
+  stopped @14 :Bool; resumedAs @15 :UInt64; upgrade @16 :Upgrade;  # As in gcs::ActorRecord.
 }
+struct Upgrade { from @0 :UInt64; to @1 :UInt64; consent @2 :Cluster.Consent; isTrial @3 :Bool; }
 struct GangRecord {
   spec @0 :Cluster.Gang; job @1 :UInt64; epoch @2 :UInt32; submittedUnixMs @3 :Int64;
   parts @4 :List(Part);             # what it holds, a part for each bundle; none: it waits

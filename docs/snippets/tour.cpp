@@ -268,9 +268,20 @@ void owners() {
   other.ready().get();
 }
 
+class Wallet {
+ public:
+  void pay(const troupe::Handle<Account>& to, int amount) {
+    cash_ -= amount;
+    to.tell<&Account::deposit>(amount);
+  }
+
+ private:
+  int cash_ = 100;
+};
+
 void durable_actors() {
   auto account = troupe::spawn<Account>(troupe::ActorOptions().durable(troupe::Durable()));
-  account.call<&Account::deposit>(40).get();
+  Wallet().pay(account, 40);
   account.restart().get();
   std::printf("durable: %d\n", account.call<&Account::deposit>(2).get());
 }

@@ -35,6 +35,7 @@ struct PlaceActor {
   ProcessId process;
   std::vector<std::uint16_t> gpus;
   bool served = false;
+  Recovery recovery = {};
 };
 struct Destroy {
   NodeId node;
@@ -62,6 +63,13 @@ struct Warn {
   std::string why;
 };
 
+// Asks a durable actor for its last snapshot before an upgrade. The answer is HandedOver.
+struct HandOver {
+  ProcessId process;
+  ActorId actor;
+  std::uint32_t incarnation = 0;
+};
+
 struct Notify {
   ProcessId session;
   ActorState state;
@@ -83,6 +91,8 @@ struct SessionOpened {
 struct SpawnResult {
   ActorId actor;
   Cause failure;
+  bool is_resumed = false;
+  std::string warning = {};
 };
 struct Done {
   std::string what;
@@ -101,7 +111,7 @@ struct Reply {
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
   std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
-               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram>
+               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram, HandOver>
       what;
 };
 using Actions = std::vector<Action>;

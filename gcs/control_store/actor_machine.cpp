@@ -20,6 +20,7 @@ constexpr Row kTable[] = {
     {ActorPhase::alive, Trigger::doomed, {ActorPhase::dead, kPersist | kAnnounce | kBury}},
     {ActorPhase::restarting, Trigger::placed, {ActorPhase::starting, kBegin | kPersist}},
     {ActorPhase::restarting, Trigger::doomed, {ActorPhase::dead, kPersist | kAnnounce | kBury}},
+    {ActorPhase::dead, Trigger::resumed, {ActorPhase::restarting, kPersist | kAnnounce}},
 };
 
 }  // namespace

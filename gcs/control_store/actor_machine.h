@@ -9,8 +9,9 @@
 //                      RESTARTING ◀──────────┘
 // clang-format on
 //
-// `doomed` leads from each of them to DEAD, for good. failed: the incarnation ended, the actor may restart;
-// doomed: it may not: its limit is reached, it was killed, its owner is gone.
+// `doomed` leads from each of them to DEAD. failed: the incarnation ended, the actor may restart; doomed: it
+// may not: its limit is reached, it was killed, its owner is gone. Only a durable actor whose state was kept
+// leaves DEAD, when `resumed` leads it to RESTARTING.
 //
 // A trigger without an entry is stale or repeated and changes nothing. A new incarnation begins with each
 // `placed`.
@@ -23,7 +24,7 @@
 
 namespace troupe::gcs {
 
-enum class Trigger : std::uint8_t { placed, alive, failed, doomed };
+enum class Trigger : std::uint8_t { placed, alive, failed, doomed, resumed };
 
 // What a transition entails, besides the new phase.
 enum Effect : std::uint8_t {

@@ -46,6 +46,7 @@ bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
   if (next->to != ActorPhase::alive) record.endpoint = nullptr;
   if (next->effects & kPersist) persist(record, out);
   if (next->effects & kBury) {
+    stop_if_durable(record);
     auto named = names_.find(record.spec->full_name());
     if (named != names_.end() && named->second == record.spec->actor) names_.erase(named);
     placement_.cancel(record.spec->actor);
@@ -57,7 +58,7 @@ bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
     if (record.in_owner.linked) {
       auto owner = actors_.find(record.spec->owner);
       if (owner != actors_.end()) owner->second.children.remove(record);
-      if (!record.spec->owner) processes_.at(spawner_of(record.spec->actor)).owned.remove(record);
+      if (!record.spec->owner) processes_.at(record.spawner()).owned.remove(record);
     }
   }
   if (next->effects & kAnnounce) announce(record, out);
@@ -83,8 +84,12 @@ bool ControlStore::restart_left(ActorRecord& record) const {
 void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease, bool may_restart,
                                     Actions& out, bool counts) {
   bool live = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
+  bool was_starting = record.phase == ActorPhase::starting && counts && may_restart && !ending_;
+  // The failures of a new build must not use up the restarts of the old one.
+  if (record.upgrade && record.upgrade->is_trial) counts = false;
   if (live) {
     record.children.each([&](ActorRecord& child) {
+      child.departure = std::max(child.departure, std::min(record.departure, Departure::orderly));
       doomed_.push_back({child.spec->actor,
                          failure(ErrorKind::cancelled,
                                  fmt::format("its owner {} exited", to_string(record.spec->actor)), child)});
@@ -113,7 +118,9 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
   over_.push_back({record.spec->actor, record.incarnation, record.failure, !again});
   if (again) {
     if (!ending_ && counts) ++record.restarts;
+    if (was_starting && is_own_fault(*record.failure) && !cannot_start(record)) ++record.failed_starts;
     advance(record, Trigger::failed, out);
+    if (was_starting) start_failed(record, out);
   } else {
     advance(record, Trigger::doomed, out);
   }
@@ -275,18 +282,25 @@ void ControlStore::send_place(const ActorRecord& record, Actions& out) {
   // In a gang, an actor that asks for no GPU of its own sees all of its bundle.
   const Part* part = placement_.bundles().part(record.spec->seat.gang, record.bundle);
   const GpuSlots& gpus = part != nullptr && record.gpus.empty() ? part->gpus : record.gpus;
+  Recovery recovery{.previous_end = record.failure};
+  if (const Upgrade* upgrade = record.upgrade.get(); upgrade != nullptr && upgrade->is_trial)
+    recovery = {true, upgrade->restores, upgrade->consent, nullptr};
   out.push_back({turn_, PlaceActor{record.node, record.spec, record.incarnation, record.job, record.process,
-                                   gpus, record.served}});
+                                   gpus, record.served, std::move(recovery)}});
 }
 
 void ControlStore::announce(ActorRecord& record, Actions& out) {
-  ProcessId session = spawner_of(record.spec->actor);
+  ProcessId session = record.spawner();
   if (processes_.count(session) != 0 || session == last_told_)
     out.push_back({record.written, Notify{session, state_of(record)}});
+  answer_waiters(record, out);
+}
+
+void ControlStore::answer_waiters(const ActorRecord& record, Actions& out) {
   auto at = waiters_.find(record.spec->actor);
   if (at == waiters_.end()) return;
   std::erase_if(at->second, [&](const Waiter& waiter) {
-    if (!answers(record, waiter.after, waiter.over)) return false;
+    if (!answers(record, waiter)) return false;
     reply(waiter.request, state_of(record), record.written, out);
     return true;
   });
@@ -296,10 +310,16 @@ void ControlStore::announce(ActorRecord& record, Actions& out) {
 // Dead and without lease: only the record is left, among the last of its kind.
 void ControlStore::bury_if_gone(ActorRecord& record, Actions& out) {
   if (record.phase != ActorPhase::dead || record.node || !record.in_job.linked) return;
-  name_heir(record, {});
   JobId job = record.job;
+  // The state belongs to the build that has served last.
+  record.job = record.upgrade ? record.upgrade->from : record.next_job();
+  if (record.is_stopped)
+    ++jobs_.at(record.job).heirs;
+  else
+    dead_actors_.push_back(record.spec->actor);
+  name_heir(record, {});
+  if (record.upgrade) fail_upgrade(record, "it has exited", record.failure, out);
   jobs_.at(job).actors.remove(record);
-  dead_actors_.push_back(record.spec->actor);
   if (record.in_gang.linked) {
     GangId id = record.spec->seat.gang;
     GangRecord& gang = gangs_.at(id);

@@ -46,6 +46,12 @@ std::string ControlStore::check() const {
     auto who = [&] { return "actor " + to_string(id) + ": "; };
     ++counts[static_cast<int>(record.phase)];
     if (record.heir) ++heirs[record.heir];
+    if (record.upgrade) ++heirs[record.upgrade->from];
+    if (record.upgrade) ++heirs[record.upgrade->to];
+    if (record.is_stopped && !record.in_job.linked) ++heirs[record.job];
+    if (record.is_stopped != stopped_.contains({record.spec->full_name(), id}))
+      return who() + "is misplaced in the index of stopped actors";
+    if (record.is_stopped && record.phase != ActorPhase::dead) return who() + "is stopped but not dead";
     if (record.heir && !record.node && record.phase != ActorPhase::dead) return who() + "waits for its heir";
     bool running = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
     if (running && !record.node) return who() + "runs nowhere";

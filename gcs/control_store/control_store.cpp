@@ -28,6 +28,7 @@ void ControlStore::apply(Event event, Time now, Actions& out) {
   ++events_;
   std::visit([&](auto& e) { on(e, out); }, event);
   doom_the_doomed(out);
+  retry_deferred_spawns(out);
   last_told_ = {};
   settle_all(out);
   trim(out);
@@ -57,6 +58,7 @@ void ControlStore::on(Tick&, Actions& out) {
       ActorRecord& record = at->second;
       bool due = record.phase == ActorPhase::restarting && record.wake_at != 0 && record.wake_at <= now_;
       if (due && !record.node) enqueue(record);
+      if (record.upgrade && record.upgrade->deadline <= now_) upgrade_timed_out(record, out);
       continue;
     }
     auto waiting = waiters_.find(id);
@@ -91,6 +93,11 @@ void ControlStore::on(Shutdown& e, Actions& out) {
   auto sleeps = [&](const ActorRecord& record) {
     return !e.forget && record.spec->detached && record.spec->durability;
   };
+  for (auto& [id, record] : actors_) {
+    if (!e.forget) break;
+    record.departure = Departure::deletion;
+    delete_stopped(record, out);
+  }
   std::vector<JobId> jobs;
   for (const auto& [id, job] : jobs_) jobs.push_back(id);
   for (JobId id : jobs) {

@@ -91,6 +91,8 @@ class ControlStore {
   bool should_give_way(JobId job) const;
   bool ending() const { return ending_; }     // the cluster was shut down
   bool wants(const PlaceActor& place) const;  // whether the command is still to be given
+  bool wants(const HandOver& hand_over) const;
+  const ActorRecord* stopped_named(const std::string& name) const;  // Returns the newest, or null.
   // Incarnations that have ended since the last call, for those who follow them (groups).
   std::vector<IncarnationOver> take_over() { return std::exchange(over_, {}); }
   std::uint64_t count(ActorPhase phase) const { return counts_[static_cast<int>(phase)]; }
@@ -103,6 +105,7 @@ class ControlStore {
     ProcessId session;
     std::uint32_t after;
     bool over;
+    bool now;
     Time deadline;  // 0: none
   };
   struct Doomed {
@@ -127,6 +130,9 @@ class ControlStore {
   void on(Find&, Actions&);
   void on(Kill&, Actions&);
   void on(TakeOver&, Actions&);
+  void on(RestoreState&, Actions&);
+  void on(HandedOver&, Actions&);
+  void on(ResumeActor&, Actions&);
   void on(Lend&, Actions&);
   void on(GangCreate&, Actions&);
   void on(GangAwait&, Actions&);
@@ -198,8 +204,6 @@ class ControlStore {
   void incarnation_over(ActorRecord& record, Cause why, Lease lease, bool may_restart, Actions& out,
                         bool counts = true);
   void lend(ActorRecord& record, bool on);
-  void name_heir(ActorRecord& record, JobId heir);
-  void inherit(ActorRecord& record, Actions& out);
   bool restart_left(ActorRecord& record) const;
   void doom(ActorRecord& record, Cause why, Actions& out);
   void doom_the_doomed(Actions& out);
@@ -212,11 +216,39 @@ class ControlStore {
   void send_place(const ActorRecord& record, Actions& out);
   void start_job(NodeId node, JobId job, Actions& out);
   void announce(ActorRecord& record, Actions& out);
+  void answer_waiters(const ActorRecord& record, Actions& out);
+  void link_to_owner(ActorRecord& record);
   void bury_if_gone(ActorRecord& record, Actions& out);
   void settle(Actions& out);
-  bool answers(const ActorRecord& record, std::uint32_t after, bool over) const;
+  static bool answers(const ActorRecord& record, const Waiter& waiter);
   bool may_be_spawned(ActorId id, Time& until) const;
   Cause failure(ErrorKind kind, std::string message, const ActorRecord& record) const;
+
+  // Upgrades (upgrades.cpp).
+  bool is_same_build(JobId one, JobId other) const;
+  void request_upgrade(ActorRecord& record, Upgrade upgrade, Actions& out);
+  void begin_upgrade(ActorRecord& record, Upgrade upgrade);
+  void continue_upgrade(ActorRecord& record, Actions& out);
+  void begin_trial(ActorRecord& record, Actions& out);
+  void restart_for_upgrade(ActorRecord& record, JobId job, const char* why, Actions& out);
+  void upgrade_timed_out(ActorRecord& record, Actions& out);
+  void fail_upgrade(ActorRecord& record, const std::string& problem, const Cause& cause, Actions& out);
+  void end_upgrade(ActorRecord& record, const Answer& answer, Actions& out);
+  void start_failed(ActorRecord& record, Actions& out);
+  static bool is_own_fault(const Error& failure);
+  static bool cannot_start(const ActorRecord& record);
+  void name_heir(ActorRecord& record, JobId heir);
+  void inherit(ActorRecord& record, Actions& out);
+  void release_claim(JobId job);
+
+  // Durable actors that are dead, but whose state is kept (stopped.cpp).
+  void stop_if_durable(ActorRecord& record);
+  void delete_stopped(ActorRecord& record, Actions& out);
+  const ActorRecord* resumed_by(const ActorSpec& spec) const;
+  bool must_defer(const Spawn& spawn) const;
+  void retry_deferred_spawns(Actions& out);
+  SpawnResult resume_for(ActorRecord& record, const ActorSpec& asked, JobId job, Actions& out);
+  void resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out);
 
   struct Standing {
     double share = 0, due = 1;  // of the cluster
@@ -311,9 +343,11 @@ class ControlStore {
   std::unordered_map<ProcessId, ProcessRecord> processes_;
   std::unordered_map<ActorId, ActorRecord> actors_;
   std::unordered_map<std::string, ActorId> names_;
+  std::set<std::pair<std::string, ActorId>> stopped_;  // With their full names, which may be empty.
+  std::vector<Spawn> deferred_spawns_;                 // They wait for a stopped actor's process to exit.
   std::unordered_map<ActorId, std::vector<Waiter>> waiters_;
   std::uint64_t counts_[5] = {};
-  std::set<std::pair<Time, ActorId>> wakes_;  // back-offs, and waiters for unknown actors
+  std::set<std::pair<Time, ActorId>> wakes_;  // back-offs, upgrades, and waiters for unknown actors
   std::set<Time> deadlines_;                  // of awaited nodes and jobs
   std::vector<Doomed> doomed_;
   std::vector<IncarnationOver> over_;

@@ -77,6 +77,7 @@ struct Resolve {
   ActorId actor;
   std::uint32_t after = 0;
   bool over = false;  // that incarnation `after` has ended is an answer too
+  bool now = false;   // So is any state of a known actor.
 };
 struct Find {
   RequestId request = 0;
@@ -88,10 +89,28 @@ struct Kill {
   bool no_restart = true;
 };
 
-// The session's job goes on with a detached actor of another one, in its own build.
+// Moves an actor to the session's job and its build. It is answered when that has succeeded or failed.
 struct TakeOver {
   RequestId request = 0;
   ProcessId session;
+  ActorId actor;
+  Consent consent = {};
+  Time timeout = 0;  // With 0, the default applies.
+};
+// Restarts a durable actor from an exported state. It is answered like TakeOver.
+struct RestoreState {
+  RequestId request = 0;
+  ActorId actor;
+  Consent consent = {};
+};
+struct HandedOver {
+  ActorId actor;
+  std::uint32_t incarnation = 0;
+  Cause failure;
+};
+// Runs a stopped durable actor again, detached.
+struct ResumeActor {
+  RequestId request = 0;
   ActorId actor;
 };
 
@@ -213,11 +232,11 @@ struct Shutdown {
   bool forget = false;
 };  // every job ends, every node leaves; detached durable actors wait for the next head, unless `forget`
 
-using Event =
-    std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain, JobOpen,
-                 JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
-                 GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
-                 ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown, SubmitJob, ChangeJobs,
-                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported, ProgramChecked>;
+using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain,
+                           JobOpen, JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver,
+                           Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
+                           ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
+                           SubmitJob, ChangeJobs, TasksReported, ImportJobs, LegacyCommandEnded,
+                           FaultsReported, ProgramChecked, RestoreState, HandedOver, ResumeActor>;
 
 }  // namespace troupe::gcs

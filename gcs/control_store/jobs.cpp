@@ -80,7 +80,7 @@ bool ControlStore::outlives_job(const ActorRecord& record, std::set<ProcessId> s
   }
   if (at->spec->detached) return true;
   // Light actors may share the process that spawned them.
-  auto spawner = processes_.find(spawner_of(at->spec->actor));
+  auto spawner = processes_.find(at->spawner());
   return spawner != processes_.end() && seen.insert(spawner->first).second &&
          spawner->second.hosted.any([&](const ActorRecord& one) { return outlives_job(one, seen); });
 }
@@ -99,6 +99,7 @@ void ControlStore::end_job(JobId id, const std::string& reason, Actions& out, En
   std::set<NodeId> kept;
   job.actors.each([&](ActorRecord& record) {
     if (!outlives_job(record)) {
+      if (cause == EndCause::finished) record.departure = std::max(record.departure, Departure::orderly);
       doomed_.push_back({record.spec->actor, why});
     } else if (record.node && record.phase != ActorPhase::dead) {
       kept.insert(record.node);

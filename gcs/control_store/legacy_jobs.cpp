@@ -38,8 +38,10 @@ std::int32_t status_in(const std::string& description) {
 
 void ControlStore::on(ImportJobs& e, Actions& out) {
   auto retire = [&](ActorId id) {
-    if (const ActorRecord* record = actor(id))
-      doomed_.push_back({id, failure(ErrorKind::cancelled, "the head has taken over its jobs", *record)});
+    auto at = actors_.find(id);
+    if (at == actors_.end()) return;
+    at->second.departure = Departure::deletion;
+    doomed_.push_back({id, failure(ErrorKind::cancelled, "the head has taken over its jobs", at->second)});
   };
   for (LegacyJob& legacy : e.jobs) {
     BatchJob& job = legacy.job;

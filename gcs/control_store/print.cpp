@@ -71,6 +71,7 @@ struct PrintAction {
   std::string operator()(const Warn& a) const {
     return "warn process=" + to_string(a.process) + " in=" + std::to_string(a.notice);
   }
+  std::string operator()(const HandOver& a) const { return "hand_over " + of(a.actor, a.incarnation); }
   std::string operator()(const Notify& a) const {
     return "notify " + to_string(a.session) + " " + print(a.state);
   }
@@ -94,6 +95,7 @@ struct PrintAction {
 std::string print(const ActorState& state) {
   std::string text = of(state.actor, state.incarnation) + " " + to_string(state.phase);
   if (state.infeasible) text += " infeasible";
+  if (state.is_stopped) text += " stopped";
   if (state.endpoint) text += " at " + to_string(state.endpoint->process);
   if (state.failure) text += " " + print_failure(*state.failure);
   return text;

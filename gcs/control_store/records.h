@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -62,7 +63,30 @@ class Chain {
   ActorRecord* first_ = nullptr;
 };
 
+// The move of an actor to another build, or to an exported state (upgrades.cpp).
+struct Upgrade {
+  static constexpr Time kDefaultTimeout = 300'000;
+
+  JobId from, to;
+  Consent consent;
+  bool is_trial = false;  // The new incarnation is being started. Until then, the old one saves its state.
+  // The following are not stored.
+  bool restores = false;
+  std::uint8_t failed_trials = 0;
+  Time timeout = kDefaultTimeout;
+  Time deadline = 0;
+  std::vector<RequestId> requests = {};
+};
+
+// Decides what becomes of a durable actor's state when the actor dies (stopped.cpp).
+enum class Departure : std::uint8_t { failure, orderly, deletion };
+
 struct ActorRecord {
+  // The process that owns it, unless an actor does, and that is notified of its changes.
+  ProcessId spawner() const { return spawner_of(resumed_as ? resumed_as : spec->actor); }
+  JobId next_job() const { return heir ? heir : job; }
+  bool is_deleted() const { return phase == ActorPhase::dead && !is_stopped; }
+
   SpecPtr spec;
   JobId job;
   // The lease: what the current incarnation holds. It outlives the incarnation until the node says that it is
@@ -84,14 +108,19 @@ struct ActorRecord {
   ProcessId last_process;
   ActorPhase phase = ActorPhase::pending;
   bool infeasible = false;
-  bool ending = false;                // Destroy or EndJob is under way
-  bool served = false;                // durable: some incarnation was alive
-  bool lends = false;                 // its CPUs, to others
-  bool queued = false;                // known to the scheduler, as a gang of its own
-  bool leaves = false;                // it was warned: others need its place
-  std::string home;                   // durable in files of a node: its name
-  JobId heir;                         // whose the next incarnation is, if not `job`'s
-  std::uint32_t bundle = kAnyBundle;  // of its gang, which the lease is of; kAnyBundle: of the node
+  bool ending = false;                       // Destroy or EndJob is under way
+  bool served = false;                       // durable: some incarnation was alive
+  bool lends = false;                        // its CPUs, to others
+  bool queued = false;                       // known to the scheduler, as a gang of its own
+  bool leaves = false;                       // it was warned: others need its place
+  std::string home;                          // durable in files of a node: its name
+  JobId heir;                                // whose the next incarnation is, if not `job`'s
+  std::uint32_t bundle = kAnyBundle;         // of its gang, which the lease is of; kAnyBundle: of the node
+  std::unique_ptr<Upgrade> upgrade;          // It is null unless one is in progress.
+  ActorId resumed_as;                        // The ID that the spawn had chosen which resumed it last.
+  bool is_stopped = false;                   // It is dead, and its durable state is kept.
+  Departure departure = Departure::failure;  // It is not stored.
+  std::uint8_t failed_starts = 0;            // In a row, and through its own fault. It is not stored.
 
   Hook in_job;      // until buried and without lease
   Hook in_process;  // while it has a lease
@@ -180,7 +209,7 @@ struct JobRecord {
   std::set<NodeId> capable_nodes;   // They have confirmed that they can run it.
   Chain<&ActorRecord::in_job> actors;
   std::uint32_t live = 0;   // actors that are not dead
-  std::uint32_t heirs = 0;  // actors that are about to be its own
+  std::uint32_t heirs = 0;  // Claims of actors that may need its program: heirs, upgrades and stopped ones.
 };
 
 // What the store gives back at the start.
@@ -215,6 +244,9 @@ struct StoredActor {
   RestartHistory history;
   JobId heir;
   std::uint32_t bundle = kAnyBundle;
+  bool is_stopped = false;
+  ActorId resumed_as = {};
+  std::optional<Upgrade> upgrade = {};
 };
 struct StoredGang {
   GangPtr spec;

@@ -33,6 +33,7 @@ Cause check_spec(const ActorSpec& spec) {
 }  // namespace
 
 void ControlStore::on(Spawn& e, Actions& out) {
+  if (must_defer(e)) return deferred_spawns_.push_back(std::move(e));
   std::vector<SpawnResult> results;
   results.reserve(e.actors.size());
   auto from = processes_.find(e.session);
@@ -84,7 +85,6 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
                           "an actor in a gang is placed with the gang: omit node(), and keep its journal in "
                           "the store or in a directory that all nodes share")};
   }
-  ActorRecord* owner = nullptr;
   if (spec->owner && !spec->detached) {
     auto at = actors_.find(spec->owner);
     bool there = at != actors_.end() && at->second.process == session && !at->second.ending &&
@@ -94,17 +94,31 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
       return {id,
               refusal(ErrorKind::cancelled, fmt::format("its owner {} has exited", to_string(spec->owner)))};
     }
-    owner = &at->second;
   }
+  std::string warning;
   if (!spec->name.empty()) {
     auto taken = names_.find(spec->full_name());
     if (taken != names_.end()) {
       const ActorRecord& holder = actors_.at(taken->second);
       after = std::max(after, holder.written);
-      if (spec->get_or_create && holder.spec->class_name == spec->class_name) return {taken->second, nullptr};
+      if (spec->get_or_create && holder.spec->class_name == spec->class_name)
+        return {taken->second, nullptr, holder.resumed_as == id};
       return {id, refusal(ErrorKind::already_exists, "the name " + spec->name + " is taken by actor " +
                                                          to_string(taken->second) + " of class " +
                                                          holder.spec->class_name)};
+    }
+    if (const ActorRecord* stopped = resumed_by(*spec)) {
+      after = turn_;
+      return resume_for(actors_.at(stopped->spec->actor), *spec, from.job, out);
+    }
+    if (const ActorRecord* stopped = stopped_named(spec->full_name())) {
+      warning = fmt::format(
+          "the new actor {0} starts without the state that the stopped durable actor {1} of that name has "
+          "kept; "
+          "get_or_create() with the same class and durable() resumes that actor, and `troupe durable delete "
+          "{1}` "
+          "deletes it",
+          spec->name, to_string(stopped->spec->actor));
     }
     names_.emplace(spec->full_name(), id);
   }
@@ -115,17 +129,24 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
   JobRecord& job = jobs_.at(from.job);
   ++job.live;
   job.actors.add(record);
-  if (owner != nullptr) {
-    owner->children.add(record);
-  } else if (!record.spec->detached) {
-    processes_.at(session).owned.add(record);
-  }
-  if (has_seat) gang->second.actors.add(record);
+  link_to_owner(record);
   persist(record, out);
   after = std::max(after, record.written);
   enqueue(record);
   // Those who got the handle before this arrived are waiting without a record; they go on waiting with it.
-  return {id, nullptr};
+  answer_waiters(record, out);
+  return {id, nullptr, false, std::move(warning)};
+}
+
+// Requires that its owner and its gang exist.
+void ControlStore::link_to_owner(ActorRecord& record) {
+  const ActorSpec& spec = *record.spec;
+  if (spec.seat.gang && !spec.seat.elsewhere) gangs_.at(spec.seat.gang).actors.add(record);
+  if (spec.detached) return;
+  if (spec.owner)
+    actors_.at(spec.owner).children.add(record);
+  else
+    processes_.at(record.spawner()).owned.add(record);
 }
 
 // Of an actor without a record. Of very many, the last come long after the first, and others may have their
@@ -137,20 +158,22 @@ bool ControlStore::may_be_spawned(ActorId id, Time& until) const {
   return until > now_;
 }
 
-bool ControlStore::answers(const ActorRecord& record, std::uint32_t after, bool over) const {
-  if (record.phase == ActorPhase::dead || record.infeasible) return true;
+bool ControlStore::answers(const ActorRecord& record, const Waiter& waiter) {
+  if (waiter.now || record.phase == ActorPhase::dead || record.infeasible || cannot_start(record))
+    return true;
+  std::uint32_t after = waiter.after;
   bool between = record.phase == ActorPhase::restarting || record.incarnation > after;
-  if (over && after > 0 && record.incarnation >= after && between) return true;
+  if (waiter.over && after > 0 && record.incarnation >= after && between) return true;
   return record.phase == ActorPhase::alive && record.incarnation > after;
 }
 
 void ControlStore::on(Resolve& e, Actions& out) {
   auto at = actors_.find(e.actor);
-  if (at != actors_.end() && answers(at->second, e.after, e.over)) {
+  Waiter waiter{e.request, e.session, e.after, e.over, e.now, 0};
+  if (at != actors_.end() && answers(at->second, waiter)) {
     reply(e.request, state_of(at->second), at->second.written, out);
     return;
   }
-  Waiter waiter{e.request, e.session, e.after, e.over, 0};
   if (at == actors_.end()) {
     // Its spawn may still be on the way if its spawner lives; otherwise it never comes.
     waiter.deadline = processes_.count(spawner_of(e.actor)) != 0 ? now_ + options_.unknown_actor : now_;
@@ -162,7 +185,8 @@ void ControlStore::on(Resolve& e, Actions& out) {
 void ControlStore::on(Find& e, Actions& out) {
   auto at = names_.find(e.name);
   if (at == names_.end()) {
-    reply(e.request, Error(ErrorKind::not_found, fmt::format("actor {} not found", e.name)), 0, out);
+    const char* hint = stopped_named(e.name) != nullptr ? ": it is stopped; see `troupe durable list`" : "";
+    reply(e.request, Error(ErrorKind::not_found, fmt::format("actor {} not found{}", e.name, hint)), 0, out);
     return;
   }
   const ActorRecord& record = actors_.at(at->second);
@@ -180,11 +204,13 @@ void ControlStore::on(Kill& e, Actions& out) {
   std::uint32_t over = record.incarnation;
   Cause why = failure(ErrorKind::cancelled, "it was killed", record);
   if (e.no_restart) {
+    record.departure = Departure::deletion;
+    delete_stopped(record, out);
     doom(record, why, out);
   } else if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
     incarnation_over(record, why, Lease::held, true, out);
   }
-  if (record.phase == ActorPhase::dead) over = kAllIncarnations;
+  if (record.is_deleted()) over = kAllIncarnations;
   reply(e.request, Done{"actor " + to_string(e.actor), over}, record.written, out);
 }
 
@@ -214,6 +240,10 @@ void ControlStore::on(ActorAlive& e, Actions& out) {
     record.served = true;
     persist(record, out);
   }
+  record.failed_starts = 0;
+  // Callers never learn of an incarnation that only saves the state for the next build.
+  if (record.upgrade && !record.upgrade->is_trial) return continue_upgrade(record, out);
+  if (record.upgrade) end_upgrade(record, Done{"actor " + to_string(e.actor), e.incarnation - 1}, out);
   advance(record, Trigger::alive, out);
 }
 
@@ -241,6 +271,14 @@ ActorState ControlStore::state_of(const ActorRecord& record) const {
   if (record.phase == ActorPhase::alive) state.endpoint = record.endpoint;
   if (record.phase != ActorPhase::alive) state.failure = record.failure;
   if (record.infeasible) state.failure = failure(ErrorKind::infeasible, waiting_reason(record), record);
+  if (!record.infeasible && record.phase != ActorPhase::dead && cannot_start(record)) {
+    auto why = std::make_shared<Error>(
+        *failure(ErrorKind::actor_died, "it cannot start: " + record.failure->message, record));
+    why->cause = record.failure;
+    state.failure = std::move(why);
+    state.infeasible = true;
+  }
+  state.is_stopped = record.is_stopped;
   return state;
 }
 
@@ -252,6 +290,9 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   if (waits_in_queue && placement_.waits(record.spec->actor))
     return scheduler_.reason({record.spec->actor.value});
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
+  if (record.is_stopped) return "stopped, and its state is kept: " + record.failure->message;
+  if (record.upgrade && !record.upgrade->is_trial && record.endpoint)
+    return "saving its state for an upgrade";
   if (record.phase != ActorPhase::restarting) return {};
   if (record.node) return "waiting for its previous process to exit";
   std::string ended = record.failure ? record.failure->message : "";

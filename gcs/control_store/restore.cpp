@@ -98,10 +98,11 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   // No number that a record names is given out again.
   next_[0] = limits_[0] = std::max(limits_[0], stored.node.value + 1);
   next_[1] = limits_[1] = std::max(limits_[1], stored.job.value + 1);
-  next_[2] = limits_[2] = std::max({limits_[2], stored.process.value + 1, spawner_of(id).value + 1});
+  next_[2] = limits_[2] = std::max({limits_[2], stored.process.value + 1, spawner_of(id).value + 1,
+                                    spawner_of(stored.resumed_as).value + 1});
   auto job = jobs_.find(stored.job);
   bool dead = stored.phase == ActorPhase::dead;
-  if (job == jobs_.end() && !dead) {
+  if (job == jobs_.end() && (!dead || stored.is_stopped)) {
     found.dangling.push_back({id, "its job " + to_string(stored.job) + " is not known",
                               "its record was moved to the quarantine", true});
     return;
@@ -114,6 +115,9 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   record.failure = stored.failure;
   record.served = stored.served;
   record.home = stored.home;
+  record.resumed_as = stored.resumed_as;
+  record.is_stopped = stored.is_stopped;
+  if (record.is_stopped) stopped_.emplace(record.spec->full_name(), id);
   next_[1] = limits_[1] = std::max(limits_[1], stored.heir.value + 1);
   record.phase = stored.phase == ActorPhase::alive ? ActorPhase::starting : stored.phase;
   restore_history(record, std::move(stored.history));
@@ -123,10 +127,15 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   ++counts_[static_cast<int>(record.phase)];
   if (stored.node && !leased) persist(record, out);  // it says so from now on
   if (dead && !leased) {
-    dead_actors_.push_back(id);
+    if (record.is_stopped)
+      ++job->second.heirs;
+    else
+      dead_actors_.push_back(id);
     return;
   }
   job->second.actors.add(record);
+  if (stored.upgrade && jobs_.contains(stored.upgrade->from) && jobs_.contains(stored.upgrade->to))
+    begin_upgrade(record, *stored.upgrade);
   bool has_seat = record.spec->seat.gang && !record.spec->seat.elsewhere;
   if (auto gang = gangs_.find(record.spec->seat.gang);
       gang != gangs_.end() && (has_seat || (leased && stored.bundle != kAnyBundle)))
@@ -139,9 +148,9 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
     submit(record, of);
     scheduler_.started({id.value}, {{record.node, record.gpus}}, now_);
   }
+  if (jobs_.count(stored.heir) != 0) name_heir(record, stored.heir);
   if (dead) return;
   ++job->second.live;
-  if (jobs_.count(stored.heir) != 0) name_heir(record, stored.heir);
   if (leased) return;
   inherit(record, out);
   if (record.phase == ActorPhase::starting) {
@@ -282,7 +291,7 @@ void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
     wrong = "its owner " + to_string(owner) + (known == actors_.end() ? " is not known" : " is not running");
     found.dangling.push_back({stored.spec->actor, wrong, "it was terminated", false});
   } else {
-    ProcessId spawner = spawner_of(stored.spec->actor);
+    ProcessId spawner = record.spawner();
     if (auto known = processes_.find(spawner); known != processes_.end()) {
       known->second.owned.add(record);
       return;

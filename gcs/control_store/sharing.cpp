@@ -32,7 +32,7 @@ bool ControlStore::can_sleep(const ActorRecord& record) const {
   bool keeps = spec.durability && spec.durability->place != Durability::Place::node;
   if (!spec.detached || !keeps || spec.max_restarts == 0) return false;
   if (!spec.resources.empty() || !record.children.empty()) return false;
-  if (processes_.count(spawner_of(spec.actor)) != 0) return false;  // A live spawner is notified implicitly.
+  if (processes_.count(record.spawner()) != 0) return false;  // A live spawner is notified implicitly.
   auto asked = waiters_.find(spec.actor);
   return asked == waiters_.end() ||
          std::all_of(asked->second.begin(), asked->second.end(), [](const Waiter& one) { return one.over; });

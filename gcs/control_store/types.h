@@ -13,6 +13,7 @@
 #include "core/cluster/durability.h"
 #include "core/cluster/job_states.h"
 #include "core/cluster/records.h"
+#include "core/cluster/recovery.h"
 #include "core/programs/manifest.h"
 #include "gcs/placement/bundles.h"
 #include "gcs/queue/demand.h"
@@ -89,6 +90,7 @@ struct JobInfo {
   std::int32_t pid = 0;
   ProgramManifest manifest = {};
   std::string owner = {};  // A user, or empty for the cluster token.
+  JobId batch_job = {};    // The batch job in which it runs, as the program has stated.
 };
 
 // Each user has their own names for actors and gangs. Others write such a name as "~USER/NAME".
@@ -131,6 +133,7 @@ struct ActorState {
   std::shared_ptr<const Endpoint> endpoint;  // when alive
   Cause failure;                             // how the incarnation before ended; or why no node can hold it
   SpecPtr spec;                              // none for an actor that is not known
+  bool is_stopped = false;
 };
 
 // Places that are had together or not at all. Its number is one of its spawner's actor ids.

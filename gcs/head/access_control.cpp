@@ -4,7 +4,6 @@
 
 #include "core/auth/claim.h"
 #include "core/control/kj_error.h"
-#include "core/os/process.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/head/user_wire.h"
@@ -19,11 +18,10 @@ constexpr std::size_t kSerialDigits = 16;
 // It follows the random digits of a serial number.
 std::string issuer_suffix(const Token& cluster) { return cluster.derive("token issuer").hex().substr(0, 8); }
 
-// A program in a batch job is a separate job. A forged variable could apply only the same owner's shares.
+// A program in a batch job is a separate job. A forged ID could apply only the same owner's shares.
 JobId enclosing_batch_job(const ControlStore& core, JobId program) {
   const JobRecord* job = core.job(program);
-  auto id = job != nullptr ? find_variable(job->info.environment, "TROUPE_JOB") : std::nullopt;
-  return {id ? std::strtoull(id->c_str(), nullptr, 10) : 0};
+  return job != nullptr ? job->info.batch_job : JobId();
 }
 
 }  // namespace

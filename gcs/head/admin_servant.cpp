@@ -43,6 +43,7 @@ ActorId actor_target(const ControlStore& core, const std::string& target, const 
                      bool may_have_ended) {
   if (ActorId named = core.named(key)) return named;
   if (ActorId id = parse_actor_id(target)) return id;
+  if (const ActorRecord* stopped = core.stopped_named(key)) return stopped->spec->actor;
   if (const ActorRecord* ended = last_named(core, key)) {
     if (may_have_ended) return ended->spec->actor;
     fail(ErrorKind::not_found,
@@ -94,6 +95,7 @@ kj::Promise<void> AdminServant::actors(ActorsContext context) {
   JobId job{params.getJob()};
   std::vector<const ActorRecord*> all;
   for (const auto& [id, record] : head().core().actors()) {
+    if (params.getOnlyDurable() && (!record.spec->durability || record.is_deleted())) continue;
     if ((!job || record.job == job) && may(Access::read, record)) all.push_back(&record);
   }
   std::size_t limit =

@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
+#include "gcs/head/hand_over.h"
 #include "gcs/head/job_migration.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/head/task_orders.h"
@@ -75,6 +76,7 @@ void HeadState::close() {
   closed_ = true;
   peers_.forget_all();
   asks_.forget_all();
+  restores_.clear();
 }
 
 void HeadState::taskFailed(kj::Exception&& failure) {
@@ -136,6 +138,8 @@ void HeadState::carry_out(Action action) {
       peer->warn(*warning);
     else
       apply_later(Ready{warning->process});
+  } else if (auto* hand_over = std::get_if<HandOver>(&action.what)) {
+    background(request_hand_over(*this, *hand_over));
   } else if (auto* notify = std::get_if<Notify>(&action.what)) {
     peers_.notify(notify->session, std::move(notify->state));
   } else if (auto* run = std::get_if<RunTask>(&action.what)) {

@@ -34,6 +34,12 @@ namespace troupe::gcs {
 
 class Observer;
 
+// A state that a command offers to a durable actor.
+struct PendingRestore {
+  wire::StateSource::Client source;
+  bool was_requested = false;
+};
+
 class HeadState : public std::enable_shared_from_this<HeadState>, public kj::TaskSet::ErrorHandler {
  public:
   HeadState(kj::Timer& timer, Store& store, HeadServer::Options options);
@@ -83,6 +89,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   kj::Timer& timer() { return timer_; }
   Groups& groups() { return groups_; }
   ProgramFiles& program_files(JobId job);  // Those of the job's owner.
+  std::map<ActorId, PendingRestore>& restores() { return restores_; }
   AccessControl& access() { return access_; }
   const AccessControl& access() const { return access_; }
   HeadShutdown& end() { return end_; }
@@ -131,6 +138,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   HeadShutdown end_;
   AccessControl access_{*this};
   std::map<std::string, ProgramFiles> program_files_;  // By owner.
+  std::map<ActorId, PendingRestore> restores_;
   std::unique_ptr<Fleet> fleet_;
   std::shared_ptr<Observer> observer_;
   kj::TaskSet tasks_;  // uses all of the above

@@ -39,7 +39,8 @@ PermissionRules list_permission_rules() {
         {"spawn",         "resolve",         "find",      "kill",        "nodes",         "journalLoad",
          "journalAppend", "journalSnapshot", "groupJoin", "groupResume", "groupLeave",    "groupPost",
          "limits",        "flushOutput",     "leave",     "why",         "takeOver",      "lend",
-         "giveWay",       "gangCreate",      "gangAwait", "gangRemove",  "retainProgram", "observe"});
+         "giveWay",       "gangCreate",      "gangAwait", "gangRemove",  "retainProgram", "observe",
+         "stateToRestore"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
   allow(Audience::anyone,
@@ -47,8 +48,9 @@ PermissionRules list_permission_rules() {
          "changes",  "findActors", "findJobs", "events",     "notes",  "alarms",    "timeline", "overview",
          "listJobs", "awaitJobs",  "jobUsage", "readJobLog", "whoAmI", "listUsers", "auditLog"});
   allow(Audience::people, {"rotateToken", "share"});
-  allow(Audience::members, {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs",
-                            "execInJob", "recordAction"});
+  allow(Audience::members,
+        {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs", "execInJob",
+         "recordAction", "exportState", "restoreState", "resume", "deleteState"});
   allow(Audience::monitors, {"metrics"});
   allow(Audience::administrators,
         {"shutdown", "leave", "drain", "setQueues", "addUser", "updateUser", "revokeUser"});

@@ -88,6 +88,15 @@ std::string encode_actor(const ActorRecord& from) {
     if (!from.home.empty()) to.setHome(text(from.home));
     to.setBundle(from.bundle + 1);
     to.setHeir(from.heir.value);
+    to.setStopped(from.is_stopped);
+    to.setResumedAs(from.resumed_as.value);
+    if (from.upgrade) {
+      auto upgrade = to.initUpgrade();
+      upgrade.setFrom(from.upgrade->from.value);
+      upgrade.setTo(from.upgrade->to.value);
+      upgrade.setIsTrial(from.upgrade->is_trial);
+      write_consent(upgrade.initConsent(), from.upgrade->consent);
+    }
     if (from.failure) write_failure(to.initFailure(), *from.failure);
     bool failed = from.history.failed_at != 0;
     if (failed && from.phase != ActorPhase::dead) write_history(to.initHistory(), from.history);
@@ -167,12 +176,18 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   actor.served = from.getServed();
   actor.home = text(from.getHome());
   actor.heir = {from.getHeir()};
+  actor.is_stopped = from.getStopped();
+  actor.resumed_as = {from.getResumedAs()};
+  if (auto upgrade = from.getUpgrade(); from.hasUpgrade())
+    actor.upgrade = {
+        {upgrade.getFrom()}, {upgrade.getTo()}, read_consent(upgrade.getConsent()), upgrade.getIsTrial()};
   if (from.hasFailure()) actor.failure = std::make_shared<Error>(read_failure(from.getFailure()));
   actor.history = read_history(from.getHistory());
   actor.bundle = from.getBundle() - 1;
   require(actor.spec->actor.value == id && actor.phase <= ActorPhase::dead &&
           bool(actor.node) == bool(actor.process));
   require(bool(check_request(actor.spec->resources)));
+  require(!actor.is_stopped || (actor.phase == ActorPhase::dead && actor.spec->durability && actor.failure));
   return actor;
 }
 
@@ -337,7 +352,7 @@ Batch encode_all(const ControlStore& core) {
     all.push_back(encode(core, Table::actors, id.value));
     if (!journal_in_store(actor)) continue;
     std::string journal = std::to_string(id.value) + "/";
-    if (actor.phase == ActorPhase::dead)
+    if (actor.is_deleted())
       all.push_back({StoreTable::journals, journal, std::nullopt});
     else
       all.push_back({StoreTable::journals, journal + kIncompleteJournal, "1"});

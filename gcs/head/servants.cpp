@@ -20,6 +20,7 @@ namespace {
 constexpr auto kOutputPatience = 2 * kj::SECONDS;
 // Nor do actors that take long to end; more than their node gives them.
 constexpr auto kLeavePatience = 6 * kj::SECONDS, kLook = 2 * kj::MILLISECONDS;
+constexpr Time kMaxUpgradeTimeout = Time{1} << 40;  // Longer ones would overflow the timer.
 
 // A light actor that was killed is dead at once, while its destructor may still run in one of them.
 bool has_ending_workers(const ControlStore& core, JobId job, const std::vector<NodeId>& nodes) {
@@ -251,7 +252,7 @@ kj::Promise<void> MembershipServant::deadActors(DeadActorsContext context) {
     const ActorRecord* record = head().core().actor({id});
     if (record == nullptr)
       unknown.push_back(id);
-    else if (record->phase == ActorPhase::dead)
+    else if (record->is_deleted())
       dead.push_back(id);
   }
   auto results = context.getResults();
@@ -288,8 +289,9 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
       spawn.actors.push_back(std::move(spec));
   }
   const ProcessRecord* process = head().core().process(process_);
-  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
-                                     [](const SpecPtr& spec) { return spec->detached; });
+  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(), [](const SpecPtr& spec) {
+    return spec->detached || (spec->durability && !spec->name.empty());
+  });
   if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);
@@ -304,6 +306,8 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
         auto list = context.getResults().initSpawned(static_cast<unsigned>(results.size()));
         for (unsigned i = 0; i < list.size(); ++i) {
           list[i].setActor(results[i].actor.value);
+          list[i].setResumed(results[i].is_resumed);
+          if (!results[i].warning.empty()) list[i].setWarning(text(results[i].warning));
           if (results[i].failure) write_failure(list[i].initFailure(), *results[i].failure);
         }
       });
@@ -316,9 +320,7 @@ kj::Promise<void> SessionServant::resolve(ResolveContext context) {
   bool over = params.getOver();
   allow_cancellation(context);
   return head()
-      .ask([&](RequestId request) {
-        return Resolve{request, process_, actor, after, over};
-      })
+      .ask([&](RequestId request) { return Resolve{request, process_, actor, after, over, params.getNow()}; })
       .then([this, context](kj::Own<Answer>&& answer) mutable {
         write_state(context.getResults().initState(), std::get<ActorState>(*answer));
       });
@@ -358,7 +360,8 @@ kj::Promise<void> SessionServant::kill(KillContext context) {
 
 kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
   head().refuse_if_overloaded();
-  ActorId actor{context.getParams().getActor()};
+  auto params = context.getParams();
+  ActorId actor{params.getActor()};
   if (const ActorRecord* record = head().core().actor(actor);
       record != nullptr && record->spec->user != caller().user)
     deny("actor " + to_string(actor), "only a program of the same user can take over an actor");
@@ -367,7 +370,8 @@ kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
-        return TakeOver{request, process_, actor};
+        return TakeOver{request, process_, actor, read_consent(params.getConsent()),
+                        std::min(params.getTimeoutMs(), kMaxUpgradeTimeout)};
       })
       .then([context](kj::Own<Answer>&& answer) mutable {
         context.getResults().setOver(std::get<Done>(*answer).over);

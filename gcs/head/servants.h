@@ -88,6 +88,8 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   kj::Promise<void> journalLoad(JournalLoadContext context) override;
   kj::Promise<void> journalAppend(JournalAppendContext context) override;
   kj::Promise<void> journalSnapshot(JournalSnapshotContext context) override;
+  // durable_servant.cpp
+  kj::Promise<void> stateToRestore(StateToRestoreContext context) override;
   // group_servant.cpp
   kj::Promise<void> groupJoin(GroupJoinContext context) override;
   kj::Promise<void> groupPost(GroupPostContext context) override;
@@ -141,6 +143,11 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
   kj::Promise<void> record(RecordContext context) override;
   kj::Promise<void> timeline(TimelineContext context) override;
   kj::Promise<void> overview(OverviewContext context) override;
+  // durable_servant.cpp
+  kj::Promise<void> exportState(ExportStateContext context) override;
+  kj::Promise<void> restoreState(RestoreStateContext context) override;
+  kj::Promise<void> resume(ResumeContext context) override;
+  kj::Promise<void> deleteState(DeleteStateContext context) override;
   // job_servant.cpp
   kj::Promise<void> submitJob(SubmitJobContext context) override;
   kj::Promise<void> listJobs(ListJobsContext context) override;
@@ -169,6 +176,8 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
 
  private:
   const ActorRecord& find_actor(const std::string& target, Access needed, bool may_have_ended = false) const;
+  const ActorRecord& find_durable_actor(capnp::Text::Reader target) const;
+  kj::Promise<void> export_running(ExportStateContext context);
   void view_job_for_caller(JobId id, wire::JobView::Builder to) const;
   template <class Context>
   kj::Promise<void> change_jobs(Context context, ChangeJobs::Change change, std::string user);

@@ -100,6 +100,7 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
     }
     write(to.initFaults(static_cast<unsigned>(node.faults.size())), node.faults);
   }
+  to.setSetsClosed(true);
   to.setClosed(!core.accepts_work(node));
   to.setReason(text(reason));
   const NodeSlots* slots = core.placement().node(id);
@@ -172,6 +173,10 @@ void view_actor(const ControlStore& core, const ActorRecord& record, const std::
   auto gpus = to.initGpus(static_cast<unsigned>(record.gpus.size()));
   for (unsigned i = 0; i < gpus.size(); ++i) gpus.set(i, record.gpus[i]);
   to.setWaiting(text(core.waiting_reason(record)));
+  if (!spec.durability) return;
+  write_durability(to.initDurability(), *spec.durability);
+  to.getDurability().setKey(0);
+  to.setJournalNode(text(record.home));
 }
 
 std::string describe_wait(const ControlStore& core, const ActorRecord& record) {

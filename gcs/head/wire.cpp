@@ -1,6 +1,7 @@
 #include "gcs/head/wire.h"
 
 #include "core/control/kj_error.h"
+#include "core/os/process.h"
 #include "core/programs/manifest_wire.h"
 
 namespace troupe::gcs {
@@ -73,6 +74,11 @@ JobInfo read(wire::JobInfo::Reader from) {
   info.pid = from.getPid();
   info.manifest = read_manifest(from.getManifest());
   info.owner = text(from.getOwner());
+  info.batch_job = {static_cast<std::uint64_t>(from.getBatchJob())};
+  if (from.getBatchJob() < 0) {  // The program or the record is of a release before 0.4.
+    std::string variable = find_variable(info.environment, "TROUPE_JOB").value_or("");
+    info.batch_job = {std::strtoull(variable.c_str(), nullptr, 10)};
+  }
   return info;
 }
 
@@ -131,6 +137,7 @@ void write(wire::JobInfo::Builder to, const JobInfo& from) {
   if (!from.owner.empty()) to.setOwner(text(from.owner));
   to.setHostId(text(from.host_id));
   to.setPid(from.pid);
+  to.setBatchJob(static_cast<std::int64_t>(from.batch_job.value));
 }
 
 void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
@@ -169,6 +176,7 @@ void write(wire::ActorState::Builder to, const ActorState& from) {
   if (from.spec) to.setClassName(text(from.spec->class_name));
   to.setInfeasible(from.infeasible);
   to.setDurable(from.spec && from.spec->durability);
+  to.setStopped(from.is_stopped);
 }
 
 }  // namespace troupe::gcs

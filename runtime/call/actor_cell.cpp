@@ -141,6 +141,7 @@ void ActorCell::run() {
       break;
     }
     Invocation* call = head_;
+    if (durable_ != nullptr && !durable_->may_start(*call)) break;
     head_ = call->next;
     if (head_ == nullptr) tail_ = nullptr;
     --waiting_;
@@ -236,6 +237,7 @@ bool ActorCell::take_waiting(Invocation& call) {
 }
 
 void ActorCell::cancel(Invocation& call) {
+  if (is_tell(call)) return;
   call.cancelled = true;
   if (take_waiting(call)) {
     delete &call;
@@ -300,6 +302,7 @@ std::vector<CallState*> ActorCell::needed(bool with_limits) const {
   if (!lane_.hands_off()) {
     for (CallState* state : beside_) state->add_needed(calls);
   }
+  if (durable_ != nullptr) durable_->outbox().add_carriers(*awaited_, calls);
   std::erase_if(calls, [&](const CallState* call) {
     return call->done() || (call->in_flight.timer != 0 && !with_limits);
   });
@@ -307,7 +310,7 @@ std::vector<CallState*> ActorCell::needed(bool with_limits) const {
 }
 
 std::uint64_t ActorCell::came_back_by(const Invocation& call) const {
-  if (table_.concurrency > 1 || call.one_way) return 0;  // nobody waits for one way
+  if (table_.concurrency > 1 || is_tell(call)) return 0;  // nobody waits for one way
   for (const Hop& hop : call.chain) {
     if (hop.actor != identity_->id) continue;
     for (const CallState* state : needed(true)) {
@@ -336,7 +339,7 @@ void ActorCell::waits_for(CallState* state, bool for_ever) {
   if (state == nullptr) return;
   if (!for_ever) lane_.blocked(*this, false);
   // What is done is told now: the next turn of this actor may be far.
-  if (durable_ != nullptr) durable_->after_runs();
+  if (durable_ != nullptr) durable_->before_wait();
   // What waits in the mailbox of a concurrent actor need not wait for the end of this.
   if (head_ != nullptr && active_ < table_.concurrency && lane_.hands_off()) return wake();
   for (Invocation* at = head_; at != nullptr; at = at->next) {

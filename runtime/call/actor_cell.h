@@ -41,6 +41,8 @@ struct ActorIdentity {
 // Then its reply is DeadlineExceeded: the caller may read it before it looks at the clock, and the method may
 // have given up half way.
 bool is_late(const Invocation& call);
+// Nobody waits for its result, although the sender may wait for a durable actor's confirmation.
+bool is_tell(const Invocation& call);
 
 class ActorCell final : public Runnable {
  public:
@@ -79,6 +81,7 @@ class ActorCell final : public Runnable {
   void accept_timer(Invocation* call);
   bool full() const;
   Error overloaded() const;  // what a call is told when it is
+  void wake();               // Gives it a turn, in which it starts the calls that wait.
   void run() override;
   void discard() override {}
   // The caller lost interest: one that waits is dropped, one that runs sees context().cancelled().
@@ -135,7 +138,6 @@ class ActorCell final : public Runnable {
 
  private:
   Invocation* find_local(std::uint64_t call_number) const;
-  void wake();
   void start(Invocation* call);
   void refuse(Invocation* call, Error error);
   std::vector<CallState*> needed(

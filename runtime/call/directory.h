@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -21,6 +22,7 @@ struct ActorNews {
   ActorPhase phase = ActorPhase::pending;
   bool infeasible = false;
   bool durable = false;
+  bool is_stopped = false;                // It is dead, but may be resumed.
   std::shared_ptr<const Endpoint> place;  // when alive
   std::shared_ptr<const Error> failure;   // of the incarnation that ended, or why it cannot be placed
   std::string class_name;
@@ -40,6 +42,9 @@ class Directory {
   virtual void resolve(ActorId actor, std::uint32_t after, Lane& lane) = 0;
   // Answers with lane.routes().linked(place, link or error, …).
   virtual void connect(std::shared_ptr<const Endpoint> place, Lane& lane) = 0;
+
+  // Calls `answer` on any thread as soon as the head knows the actor, or has failed to respond.
+  virtual void ask_if_durable(ActorId, const std::function<void(Result<bool>)>& answer) { answer(false); }
 
   // A caller here has got the error that says that this incarnation has ended; 0: that the actor is dead for
   // good.

@@ -120,6 +120,8 @@ void write_call(std::byte* to, std::size_t size, const CallHeader& header, std::
     number.setCaller(header.number.caller);
     number.setSequence(header.number.sequence);
     number.setFloor(header.number.floor);
+    number.setResends(header.number.resends);
+    number.setIsTell(header.number.is_tell);
   }
   if (!chain.empty()) write_hops(call.initChain(static_cast<unsigned>(chain.size())), chain);
 }
@@ -215,7 +217,8 @@ bool parse_frame(std::span<const std::byte> frame, FrameView& view, HopList& cha
       view.call.number = {};
       if (root.hasNumber()) {
         auto number = root.getNumber();
-        view.call.number = {number.getCaller(), number.getSequence(), number.getFloor()};
+        view.call.number = {number.getCaller(), number.getSequence(), number.getFloor(), number.getResends(),
+                            number.getIsTell()};
       }
       chain.clear();
       return !call.hasChain() || read_hops(call.getChain(), chain);

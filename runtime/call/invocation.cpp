@@ -95,6 +95,8 @@ bool is_late(const Invocation& call) {
   return call.deadline != 0 && !call.one_way && steady_ns() >= call.deadline;
 }
 
+bool is_tell(const Invocation& call) { return call.one_way || (call.once && call.once->number.is_tell); }
+
 void Invocation::reply() {
   if (is_late(*this) && (!error_ || error_->kind == ErrorKind::actor_error))
     error_ = std::make_unique<Error>(ErrorKind::deadline_exceeded,

@@ -38,7 +38,7 @@ void make_chain(HopList& out, std::uint64_t call_number) {
   out.clear();
   const Current& now = current();
   if (now.cell == nullptr) return;
-  if (now.call != nullptr && !now.call->one_way) out = now.call->chain;  // for one way nobody waits
+  if (now.call != nullptr && !is_tell(*now.call)) out = now.call->chain;  // for one way nobody waits
   out.push_back({now.cell->identity().id, call_number});
 }
 
@@ -234,12 +234,20 @@ void RouteTable::retain(Route& route, std::unique_ptr<QueuedCall> call) {
 
 // A call to a durable actor keeps its number when it is sent again.
 CallNumber RouteTable::number(Route& route, QueuedCall& call) {
-  if (call.state && !call.listed()) {
+  if (!call.state) await_confirmation(route, call);
+  if (!call.listed()) {
     call.request.retries = kEndless;
     route.outstanding.add(call);
   }
-  return {caller_id(lane_.directory().self(), lane_.index()), call.number,
-          std::min(call.number, route.outstanding.floor(call.number))};  // a tell is not among them
+  CallNumber number = call.given_number;
+  if (number.caller == 0) {
+    number.caller = caller_id(lane_.directory().self(), lane_.index());
+    number.sequence = call.number;
+    number.floor = std::min(call.number, route.outstanding.floor(call.number));
+  }
+  number.resends =
+      static_cast<std::uint8_t>(std::min(number.resends + (kEndless - call.request.retries), 255));
+  return number;
 }
 
 void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) {

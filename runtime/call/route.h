@@ -45,6 +45,10 @@ struct QueuedCall : OutstandingCall, Pooled {
   HopList chain;
   Ref<CallState> state;       // null: one way
   CallState* sent = nullptr;  // while it is on its way: the state that keeps this
+  CallNumber
+      given_number;  // A durable actor numbers its journaled calls itself. Other calls use only `is_tell`.
+
+  bool is_tell() const { return given_number.is_tell || (!state && sent == nullptr); }
 };
 
 // One-way messages of a route, once there was one.
@@ -130,6 +134,8 @@ class RouteTable {
   void send_to_itself(ActorId actor);
   // The actors for which one-way messages have not left this process yet.
   std::vector<ActorId> untold() const;
+  // The durable actors that have not confirmed all one-way messages yet.
+  std::vector<ActorId> unconfirmed() const;
   // Returns whether any call or message is still waiting or in flight.
   bool has_pending_calls() const;
 
@@ -213,6 +219,7 @@ class RouteTable {
   // `died`: the head told so; else only the link is known to have broken.
   void fail_orphans(Route& route, bool died, const Error* cause);
   void fail_call(Route& route, QueuedCall& call, Error why);
+  void await_confirmation(Route& route, QueuedCall& tell);
   void ping(Route& route);
   CallState& new_ping(Route& route);
   void drop_ping(Tells& tells);

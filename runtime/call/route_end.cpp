@@ -237,8 +237,9 @@ bool RouteTable::somebody_waits(const Route& route) const {
   auto waits = [&](const CallState* state) { return state != nullptr && state != ping && !state->done(); };
   return std::any_of(route.orphans.begin(), route.orphans.end(),
                      [&](const auto& state) { return waits(state.get()); }) ||
-         std::any_of(route.waiting.begin(), route.waiting.end(),
-                     [&](const auto& entry) { return waits(entry.second->state.get()); });
+         std::any_of(route.waiting.begin(), route.waiting.end(), [&](const auto& entry) {
+           return !entry.second->is_tell() && waits(entry.second->state.get());
+         });
 }
 
 void RouteTable::answer_failed(Ref<CallState> state, Error error) {

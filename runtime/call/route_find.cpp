@@ -54,6 +54,10 @@ void RouteTable::learn(const ActorNews& news) {
     if (somebody_waits(route)) observe_death(route);
     fail_orphans(route, true, news.failure.get());
     fail_waiting(route, died_error(route.actor, route.incarnation, news.failure.get()));
+    if (news.is_stopped) {  // The next call asks whether it has been resumed.
+      route.state = Route::unknown;
+      route.observed = false;
+    }
     forget_if_unused(route);
   } else if (news.infeasible) {
     route.state = Route::unknown;

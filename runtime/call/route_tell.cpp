@@ -5,6 +5,7 @@
 
 #include "core/base/clock.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/call/encoded_call.h"
 #include "runtime/call/held_calls.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
@@ -50,12 +51,29 @@ std::uint32_t incarnation_here(Lane& lane, ActorId actor) {
 
 void RouteTable::tell_sent(Route& route, const CallRequest& request, std::span<const Hop> chain) {
   if (request.ping == CallRequest::kNoPing) return;
-  if (route.durable) return;  // its pings would be sent again, and answered, whatever became of the messages
   if (!route.tells) route.tells = std::make_unique<Tells>();
   route.tells->method = request.ping;
   ActorId sender = sender_of(chain);
   route.tells->count.sent({sender, incarnation_here(lane_, sender)});
   ping(route);
+}
+
+// A one-way message to a durable actor travels as a call, so that it is sent again until it has run.
+void RouteTable::await_confirmation(Route& route, QueuedCall& tell) {
+  ActorId sender = sender_of(tell.chain);
+  ++route.handles;
+  auto ended = [this, &route, sender,
+                incarnation = incarnation_here(lane_, sender)](const EncodedCall& call) {
+    // An actor of an earlier release replies with the method's exception, which is no loss.
+    bool is_lost = call.status() == CallState::kFailed && call.error().kind != ErrorKind::actor_error;
+    Hop from{sender};
+    if (is_lost && incarnation_here(lane_, sender) == incarnation) tell_lost(route, {&from, 1}, call.error());
+    drop_handle(route.actor);
+  };
+  tell.state = Ref<CallState>::adopt(EncodedCall::make(lane_, ended).leave());
+  tell.state->in_flight.call = tell.number;
+  tell.state->in_flight.target = route.actor;
+  tell.given_number.is_tell = true;
 }
 
 void RouteTable::tell_lost(Route& route, std::span<const Hop> chain, const Error& why) {
@@ -166,11 +184,22 @@ std::vector<ActorId> RouteTable::untold() const {
   std::vector<ActorId> out;
   for (const auto& [actor, route] : routes_) {
     bool waits = std::any_of(route->waiting.begin(), route->waiting.end(),
-                             [](const auto& entry) { return !entry.second->state; });
+                             [](const auto& entry) { return entry.second->is_tell(); });
     waits = waits || (route->held && route->held->holds_one_way_message());
     bool may_have_told = route->durable || (route->tells && route->tells->ping);
     if (waits || (may_have_told && route->state == Route::open && route->peer->backlog() > 0))
       out.push_back(actor);
+  }
+  return out;
+}
+
+std::vector<ActorId> RouteTable::unconfirmed() const {
+  std::vector<ActorId> out;
+  for (const auto& [actor, route] : routes_) {
+    bool has_tell = false;
+    route->outstanding.each(
+        [&](OutstandingCall& call) { has_tell |= static_cast<QueuedCall&>(call).is_tell(); });
+    if (has_tell) out.push_back(actor);
   }
   return out;
 }

@@ -3,8 +3,7 @@
 // damaged block with a sound one after it is damage, while a damaged one at the end is a write that was cut
 // off.
 //
-// A record of the method kNames tells what the numbers of those after it mean, so that another build of the
-// program can run them. Calls before the first such record are checked (unnamed_calls.h).
+// Records with the highest method numbers are not calls (records.h).
 //
 // Pure: no I/O. Any thread. Values lie in memory order.
 #pragma once
@@ -30,8 +29,6 @@ struct CallRecord {
   bool one_way = false;
   std::span<const std::byte> args;
 };
-
-inline constexpr std::uint16_t kNames = 0xffff;
 
 inline constexpr std::size_t kBlockHeader = 40;
 inline constexpr std::size_t kRecordHeader = 32;

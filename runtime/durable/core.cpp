@@ -5,7 +5,9 @@
 #include <algorithm>
 #include <cstring>
 
+#include "runtime/call/once_call.h"
 #include "runtime/durable/image.h"
+#include "runtime/durable/records.h"
 
 namespace troupe {
 
@@ -72,7 +74,7 @@ void DurableCore::remember(std::uint64_t id, std::uint64_t sequence, RememberedP
   while (remembered_bytes_ > kMostRemembered && callers_.size() > 1) forget_oldest();
 }
 
-std::optional<Error> DurableCore::refusal(std::size_t args) const {
+std::optional<Error> DurableCore::refusal(std::size_t args, std::uint16_t method) const {
   if (stall_) return stall_;
   bool stored = plan_.place == Durability::Place::store;
   if (stored && args > kMostStoredBlock / 2) {
@@ -84,12 +86,11 @@ std::optional<Error> DurableCore::refusal(std::size_t args) const {
                  fmt::format("{} bytes of replies are waiting to be acknowledged by their callers",
                              remembered_bytes_));
   }
-  if (open_.size() + args > (stored ? kMostStoredBlock : kMostUnwritten)) {
-    return Error(
-        ErrorKind::overloaded,
-        fmt::format("{} bytes of calls are waiting to be written to the actor's journal", open_.size()));
-  }
-  if (journal_bytes_ + open_.size() + args > plan_.journal_limit) {
+  // Each method has a small reserve, so that one which deletes data can run after another has filled it.
+  auto used = reserve_used_.find(method);
+  std::size_t reserve = args + kRecordHeader + (used == reserve_used_.end() ? 0 : used->second);
+  bool has_reserve = reserve <= plan_.journal_limit / 64 && journal_bytes_ / 9 <= plan_.journal_limit / 8;
+  if (is_full(args) && !has_reserve) {
     return Error(ErrorKind::overloaded, "the actor's journal has reached its limit of " +
                                             std::to_string(plan_.journal_limit) +
                                             " bytes, and no snapshot could shorten it");
@@ -97,9 +98,23 @@ std::optional<Error> DurableCore::refusal(std::size_t args) const {
   return {};
 }
 
+bool DurableCore::is_congested(std::size_t args) const {
+  bool stored = plan_.place == Durability::Place::store;
+  return !open_.empty() && open_.size() + args > (stored ? kMostStoredBlock : kMostUnwritten);
+}
+
+bool DurableCore::may_shrink(std::int64_t now_ms) const {
+  constexpr std::int64_t kRetryMs = 1000;
+  return unsaved_calls_ > 0 || (retry_above_ > 0 && now_ms - snapshot_time_ >= kRetryMs);
+}
+
 // ---- writing ----
 
 std::uint64_t DurableCore::journal(const CallRecord& record) {
+  if (record.method < kFirstMarker) {
+    ++unsaved_calls_;
+    if (is_full(record.args.size())) reserve_used_[record.method] += kRecordHeader + record.args.size();
+  }
   open_.add(record);
   return ++last_;
 }
@@ -137,41 +152,53 @@ void DurableCore::stalled(Error why) { stall_ = std::move(why); }
 void DurableCore::snapshotted(bool good) {
   busy_ = Busy::no;
   snapshotting_ = false;
-  if (good) {
-    journal_bytes_ = 0;
-    retry_above_ = 0;
-  } else {
-    // Not with each call: when the journal has grown by as much again.
-    retry_above_ = journal_bytes_ + std::max<std::uint64_t>(plan_.snapshot_bytes, 1 << 20);
-  }
+  if (!good) return postpone_snapshot();
+  journal_bytes_ = 0;
+  retry_above_ = 0;
+  reserve_used_.clear();
+}
+
+void DurableCore::save_failed(std::int64_t now_ms) {
+  begin_snapshot(now_ms);
+  postpone_snapshot();
+}
+
+// Not with each call: when the journal has grown by as much again.
+void DurableCore::postpone_snapshot() {
+  retry_above_ = journal_bytes_ + std::max<std::uint64_t>(plan_.snapshot_bytes, 1 << 20);
+}
+
+void DurableCore::begin_snapshot(std::int64_t now_ms) {
+  requested_ = false;
+  unsaved_calls_ = 0;
+  snapshot_time_ = now_ms;
 }
 
 bool DurableCore::snapshot_due(std::int64_t now_ms) const {
-  if (snapshotting_ || stall_ || (last_ == snapshot_at_ && !requested_)) return false;
+  if (snapshotting_ || stall_ || (unsaved_calls_ == 0 && !requested_)) return false;
   if (requested_) return true;
   if (journal_bytes_ < retry_above_) return false;
-  if (plan_.snapshot_calls != 0 && last_ - snapshot_at_ >= plan_.snapshot_calls) return true;
+  if (plan_.snapshot_calls != 0 && unsaved_calls_ >= plan_.snapshot_calls) return true;
   if (plan_.snapshot_ms != 0 && now_ms - snapshot_time_ >= static_cast<std::int64_t>(plan_.snapshot_ms)) {
     return true;
   }
   return plan_.snapshot_bytes != 0 && journal_bytes_ + open_.size() >= plan_.snapshot_bytes;
 }
 
-void DurableCore::snapshot(std::span<const std::byte> state, std::int64_t now_ms) {
-  requested_ = false;
+void DurableCore::snapshot(std::span<const std::byte> state, std::int64_t now_ms,
+                           std::span<const std::byte> trailer) {
+  begin_snapshot(now_ms);
   snapshotting_ = true;
-  snapshot_at_ = last_;
-  snapshot_time_ = now_ms;
   if (!open_.empty()) {
     std::uint64_t first = last_ - open_.count() + 1;
     sealed_ = Append{open_.finish(first), last_};
   }
-  waiting_ = Snapshot{image(state), last_};
+  waiting_ = Snapshot{image(state, trailer), last_};
 }
 
 // ---- recovery ----
 
-Bytes DurableCore::image(std::span<const std::byte> state) const {
+Bytes DurableCore::image(std::span<const std::byte> state, std::span<const std::byte> trailer) const {
   ImageWriter out;
   out.number(callers_.size());
   for (const Caller& from : callers_) {
@@ -183,7 +210,9 @@ Bytes DurableCore::image(std::span<const std::byte> state) const {
       out.answer(*from.answers[i].what);
     }
   }
+  out.reserve(sizeof(std::uint64_t) + state.size() + trailer.size());
   out.bytes(state);
+  out.append(trailer);
   return out.take();
 }
 
@@ -205,13 +234,19 @@ Result<std::span<const std::byte>> DurableCore::restore(std::span<const std::byt
   }
   auto state = in.bytes();
   if (!in.good()) return Error(ErrorKind::internal, "the actor's snapshot is inconsistent");
-  last_ = durable_ = snapshot_at_ = at;
+  last_ = durable_ = at;
   return state;
 }
 
 void DurableCore::replayed(const CallRecord& record, std::uint64_t position) {
   last_ = durable_ = position;
+  ++unsaved_calls_;
   if (record.caller != 0) raise_floor(caller(record.caller), record.floor);
+}
+
+void DurableCore::forget_processes() {
+  callers_.sort([](const Caller& a, const Caller& b) { return a.id > b.id; });
+  while (!callers_.empty() && (callers_.back().id & kDurableCaller) == 0) forget_oldest();
 }
 
 void DurableCore::recovered(std::uint64_t last, std::size_t journal_bytes) {

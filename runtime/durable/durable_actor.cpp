@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <cstdlib>
-
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
@@ -11,26 +9,85 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/peer.h"
-#include "runtime/durable/unnamed_calls.h"
 #include "runtime/lane/lane.h"
 
 namespace troupe {
 namespace {
 
-std::int64_t now_ms() { return steady_ns() / 1'000'000; }
+std::uint64_t caller_of(const Durability& plan, const ActorIdentity& who) {
+  std::uint64_t parts[] = {plan.key, who.id.value, who.incarnation};
+  return kDurableCaller | checksum(std::as_bytes(std::span(parts)));
+}
+
+// The same unordered container may list its elements in another order after it was loaded.
+std::uint64_t checksum_in_any_order(std::span<const std::byte> bytes) {
+  std::uint64_t counts[256] = {};
+  for (std::byte one : bytes) ++counts[std::to_integer<int>(one)];
+  return checksum(std::as_bytes(std::span(counts)));
+}
 
 }  // namespace
 
 DurableActor::DurableActor(ActorCell& cell, Lane& lane, Durability plan, std::shared_ptr<Journal> journal,
-                           Lost lost)
+                           Lost lost, std::uint64_t build)
     : cell_(&cell),
       lane_(lane),
       core_(std::move(plan)),
       journal_(std::move(journal)),
       lost_(std::move(lost)),
-      name_("actor " + to_string(cell.identity().id) + " (" + cell.table().name + ")") {}
+      build_(build),
+      name_("actor " + to_string(cell.identity().id) + " (" + cell.table().name + ")"),
+      outbox_(lane, cell.identity().id, caller_of(core_.plan(), cell.identity()), name_,
+              {[this](const CallRecord& record) { return this->journal(record); }, [this] { pump(); }}) {}
 
 // ---- calls ----
+
+// What is built in changes nothing and may be asked twice, and so may methods that only read.
+bool DurableActor::writes(const Invocation& call) const {
+  return call.method < cell_->table().method_count && cell_->table().methods[call.method].writes;
+}
+
+bool DurableActor::may_start(Invocation& call) {
+  if (&call == unfinished_)
+    is_gated_ = is_trial_ || !is_announced(call);
+  else if (is_trial_ || is_handing_over_)
+    is_gated_ = true;
+  else
+    is_gated_ = !core_.is_stalled() && !(has_room_for(call) && is_announced(call));
+  return !is_gated_;
+}
+
+// A call that finds no room even after a snapshot is refused in begin().
+bool DurableActor::has_room_for(const Invocation& call) {
+  if (!call.once) return true;
+  std::size_t size = call.once->args.size();
+  if (core_.is_congested(size)) return false;
+  if (!core_.is_full(size) || !writes(call)) return true;
+  if (!core_.is_snapshotting() && core_.may_shrink(steady_ms())) (void)save_snapshot();
+  return !core_.is_snapshotting();
+}
+
+bool DurableActor::is_suspect(const Invocation& call) {
+  if (!call.once || call.once->number.resends < kResendsBeforeSuspicion || call.method >= kFirstBuiltIn)
+    return false;
+  const CallNumber& number = call.once->number;
+  return &call == unfinished_ ||
+         core_.admit(number.caller, number.sequence, number.floor).verdict == DurableCore::Admission::run;
+}
+
+// The next incarnation blames a crash on the call that the journal has announced. So a suspect runs only when
+// its announcement is durable, and any other call only when the end of that announcement is.
+bool DurableActor::is_announced(Invocation& call) {
+  std::optional<CallId> wanted;
+  if (is_suspect(call)) wanted = {call.once->number.caller, call.once->number.sequence};
+  if (wanted != announced_) {
+    announced_ = wanted;
+    auto [caller, sequence] = wanted.value_or(CallId());
+    announced_at_ =
+        journal({caller, sequence, cell_->identity().incarnation, wanted ? kAttempt : kResult, false, {}});
+  }
+  return core_.durable() >= announced_at_;
+}
 
 void DurableActor::before_run() {
   constexpr std::uint64_t kTicks = 200'000;  // some 80 µs
@@ -42,15 +99,19 @@ bool DurableActor::begin(Invocation* call) {
     cell_->done(call);
     return false;
   }
-  // What is built in changes nothing and may be asked twice, and so may methods that only read.
-  bool writes = call->method < cell_->table().method_count && cell_->table().methods[call->method].writes;
+  if (call == unfinished_) {
+    running_ = call;
+    return true;
+  }
   OnceCall* once = call->once.get();
   // A stalled journal refuses those that read as well: they would tell of what may be lost.
   if (core_.is_stalled()) {
     call->failed(*core_.refusal(0));
     return false;
   }
-  if (!writes) return true;
+  bool is_write = writes(*call);
+  // One that reads has a remembered answer only if it was set aside.
+  if (!is_write && (once == nullptr || once->number.resends < kResendsBeforeSuspicion)) return true;
   if (once == nullptr) {
     call->failed(Error(ErrorKind::mismatch, "a call to a durable actor has no sequence number"));
     return false;
@@ -66,75 +127,120 @@ bool DurableActor::begin(Invocation* call) {
     cell_->done(call);
     return false;
   }
+  if (!is_write) return true;
   // Not before: one that comes again has run, and a caller that has its answers makes room for more.
-  if (auto why = core_.refusal(once->args.size())) {
+  auto why = core_.refusal(once->args.size(), call->method);
+  // Two actors whose outboxes are full of calls to each other must still serve those.
+  if (!why && (number.caller & kDurableCaller) == 0) why = outbox_.refusal();
+  if (why) {
     call->failed(std::move(*why));
     return false;
   }
-  if (core_.open_is_empty()) opened_ = cpu_ticks();
-  if (names_due_) journal_names();
-  once->position =
-      core_.journal({number.caller, number.sequence, number.floor, call->method, call->one_way, once->args});
-  once->args = Bytes();
+  running_ = call;
   return true;
 }
 
-// Before the first call of an incarnation, which may be of another build than the one before, and of a
-// journal that a snapshot has begun.
-void DurableActor::journal_names() {
-  names_due_ = false;
-  const ClassFace* face = cell_->table().face;
-  const InterfaceEntry* interface = face != nullptr ? face->interface : nullptr;
-  if (interface == nullptr) return;
-  std::string names = encode_interfaces({interface->get()});
-  core_.journal({0, 0, 0, kNames, true, std::as_bytes(std::span(names))});
-}
-
-Result<std::uint16_t> DurableActor::method_of(const CallRecord& record) const {
-  if (written_by_) return (*written_by_)(record.method);
-  if (record.method < cell_->table().method_count) return record.method;
-  return Error(ErrorKind::internal, "its method number is invalid");
-}
-
-RememberedPtr DurableActor::outcome_of(Invocation& call) {
-  auto out = std::make_shared<Remembered>();
-  if (call.error_) {
-    out->error = std::make_unique<const Error>(*call.error_);
-    return out;
+// The names come before the first record of an incarnation, which may be of another build than the one
+// before, and of a journal that a snapshot has begun.
+std::uint64_t DurableActor::journal(const CallRecord& record) {
+  if (core_.open_is_empty()) opened_ = cpu_ticks();
+  if (std::exchange(names_due_, false)) {
+    std::string names = encode_interfaces({cell_->table().face->interface->get()});
+    core_.journal({0, kJournalFormat, build_, kNames, true, std::as_bytes(std::span(names))});
   }
+  return core_.journal(record);
+}
+
+void DurableActor::journal_running_call() {
+  OnceCall& once = *running_->once;
+  if (once.position == 0) {
+    const CallNumber& number = once.number;
+    once.position = journal(
+        {number.caller, number.sequence, number.floor, running_->method, is_tell(*running_), once.args});
+    once.args = Bytes();
+  }
+  outbox_.commit();
+}
+
+// A call is normally journaled when it has finished, so that one which crashes leaves no trace. But the calls
+// that it waits for cannot be sent before it is in the journal.
+void DurableActor::before_wait() {
+  if (ended_ || replaying_) return;
+  if (running_ != nullptr && running_->once && outbox_.awaits_staged()) journal_running_call();
+  pump();
+}
+
+// The checksum of an exception covers only its type, because messages often contain addresses and times.
+DurableActor::Outcome DurableActor::outcome_of(Invocation& call) {
   static thread_local Writer scratch;
   scratch.clear();
+  std::optional<Error> failure;
   try {
-    call.encode_result(scratch);
+    if (!call.error_) call.encode_result(scratch);
     if (scratch.has_attachments())
       throw DecodeError(
           "results of durable actors cannot contain object references or GPU tensors (use to_cpu)");
-    out->value.assign(scratch.bytes().begin(), scratch.bytes().end());
   } catch (...) {
-    out->error = std::make_unique<const Error>(
-        ErrorKind::internal, std::string("the result could not be encoded: ") + exception_text());
+    failure.emplace(ErrorKind::internal, std::string("the result could not be encoded: ") + exception_text());
+  }
+  const Error* error = call.error_ ? call.error_.get() : failure ? &*failure : nullptr;
+  Outcome out{empty_answer_};
+  if (error != nullptr)
+    out.checksum = checksum(std::as_bytes(std::span(error->type)), 1);
+  else
+    out.checksum = false /*UNORDERED*/ ? checksum_in_any_order(scratch.bytes()) : checksum(scratch.bytes());
+  if (is_tell(call)) {
+    if (call.error_ && !replaying_)
+      log(Level::warning, fmt::format("a one-way call to {} failed: {}", name_, call.error_->describe()));
+    call.error_.reset();
+  } else if (error != nullptr || scratch.size() > 0) {
+    auto answer = std::make_shared<Remembered>();
+    if (error != nullptr)
+      answer->error = std::make_unique<const Error>(*error);
+    else
+      answer->value.assign(scratch.bytes().begin(), scratch.bytes().end());
+    out.answer = std::move(answer);
   }
   scratch.trim();
   return out;
 }
 
 void DurableActor::finished(Invocation* call) {
+  bool has_run = call == running_;
+  if (ended_) {
+    if (has_run) running_ = nullptr;
+    return call->not_here();
+  }
   OnceCall* once = call->once.get();
-  Held held{core_.last(), call, nullptr};
-  if (once != nullptr && once->answer) {
-    held.answer = once->answer;
-  } else if (once != nullptr && once->position != 0 && !call->one_way) {
-    held.answer = outcome_of(*call);
-    core_.remember(once->number.caller, once->number.sequence, held.answer);
+  RememberedPtr answer = once != nullptr ? once->answer : nullptr;
+  if (once != nullptr && has_run) {
+    Outcome outcome = outcome_of(*call);
+    const CallNumber& number = once->number;
+    answer = std::move(outcome.answer);
+    core_.remember(number.caller, number.sequence, answer);
+    replayed_checksum_ = outcome.checksum;
+    if (!replaying_) {
+      journal_running_call();
+      journal({number.caller, number.sequence, outcome.checksum, kResult, false, {}});
+    }
+  } else if (once != nullptr) {
+    if (announced_) journal({.method = kResult, .args = {}});
+    if (!answer && !call->error_ && once->takes_bytes()) answer = outcome_of(*call).answer;
+  }
+  if (has_run) {
+    running_ = nullptr;
+    outbox_.end_method();
+  }
+  if (call == unfinished_) unfinished_ = nullptr;
+  if (announced_ && once != nullptr) {
+    announced_.reset();
+    announced_at_ = core_.last();
   }
   if (replaying_) {
     delete call;
     return;
   }
-  if (ended_) {
-    call->not_here();
-    return;
-  }
+  Held held{core_.last(), call, std::move(answer)};
   bool at_once = held_.empty() && held.position <= core_.durable();
   // Later calls may change what it shares with the actor.
   if (!at_once && !held.answer && !call->error_) call->part();
@@ -142,6 +248,7 @@ void DurableActor::finished(Invocation* call) {
     send(std::move(held));
   else
     held_.push_back(std::move(held));
+  if (!idle_work_.empty()) run_idle_work();
   snapshot_if_due();
 }
 
@@ -154,8 +261,8 @@ void DurableActor::send(Held held) {
     else
       call->peer->reply(*call, held.answer->value);
     delete call;
-  } else if (call->state && held.answer && call->once->answer) {
-    // Of this process, and it ran before: what it carries is not the outcome.
+  } else if (call->state && held.answer && (call->once->answer || call->once->takes_bytes())) {
+    // Of this process, and it ran before or has no typed result.
     Lane& there = call->state->lane();
     auto deliver = [state = std::move(call->state), answer = held.answer] {
       if (answer->error) {
@@ -181,6 +288,11 @@ void DurableActor::release() {
     held_.pop_front();
     send(std::move(held));
   }
+  while (!durable_waiters_.empty() && durable_waiters_.front().first <= core_.durable()) {
+    Done done = std::move(durable_waiters_.front().second);
+    durable_waiters_.pop_front();
+    done({});
+  }
 }
 
 void DurableActor::fail_held(const Error& why) {
@@ -190,38 +302,10 @@ void DurableActor::fail_held(const Error& why) {
     one.call->error_ = std::make_unique<Error>(why);
     one.call->reply();
   }
+  for (auto& [position, done] : std::exchange(durable_waiters_, {})) done(why);
 }
 
 // ---- the journal ----
-
-void DurableActor::snapshot_if_due() {
-  if (cell_ == nullptr || cell_->busy() || !core_.snapshot_due(now_ms())) return;
-  Writer state;
-  try {
-    cell_->table().save(cell_->object(), state);
-  } catch (...) {
-    core_.snapshotted(false);
-    log(Level::warning,
-        fmt::format("{} could not be saved, so its journal keeps growing: {}", name_, exception_text()));
-    return;
-  }
-  core_.snapshot(state.bytes(), now_ms());
-  names_due_ = true;
-}
-
-void DurableActor::persist(Bytes state, std::function<void()> done) {
-  unpersisted_ = std::move(state);
-  on_persisted_ = std::move(done);
-  start_persisting();
-}
-
-void DurableActor::start_persisting() {
-  if (!unpersisted_ || core_.is_snapshotting()) return;
-  core_.snapshot(*unpersisted_, now_ms());
-  unpersisted_.reset();
-  names_due_ = true;
-  pump();
-}
 
 void DurableActor::pump() {
   if (ended_) return;
@@ -234,7 +318,16 @@ void DurableActor::pump() {
     journal_->snapshot(std::move(snapshot->image), snapshot->at, std::move(self));
 }
 
-void DurableActor::after_runs() { pump(); }
+void DurableActor::when_durable(Done done) {
+  if (core_.is_stalled()) return done(*core_.refusal(0));
+  durable_waiters_.emplace_back(core_.last(), std::move(done));
+  pump();
+  release();
+}
+
+void DurableActor::wake_if_gated() {
+  if (std::exchange(is_gated_, false) && !ended_) cell_->wake();
+}
 
 template <class F>
 void DurableActor::on_lane(F f) {
@@ -247,7 +340,9 @@ void DurableActor::on_appended(std::uint64_t last) {
     self.core_.appended(last);
     // First the next write, then the answers: the disk is not kept waiting.
     self.pump();
+    self.outbox_.on_durable(last);
     self.release();
+    self.wake_if_gated();
   });
 }
 
@@ -262,21 +357,14 @@ void DurableActor::on_stalled(Error why) {
     later.message = "the journal of " + self.name_ + " cannot be written: " + why.message;
     self.core_.stalled(std::move(later));
     self.fail_held(told);
+    self.wake_if_gated();
   });
 }
 
 void DurableActor::on_snapshot(Result<void> outcome) {
-  bool good = static_cast<bool>(outcome);
-  if (!good) log(Level::warning, fmt::format("{}: snapshot failed: {}", name_, outcome.error().message));
-  on_lane([good, why = good ? Error() : outcome.error()](DurableActor& self) {
-    if (self.ended_) return;
-    self.core_.snapshotted(good);
-    if (self.on_persisted_ && !self.unpersisted_) {
-      if (!good) return self.on_lost(why);
-      std::exchange(self.on_persisted_, nullptr)();
-    }
-    self.start_persisting();
-    self.pump();
+  if (!outcome) log(Level::warning, fmt::format("{}: snapshot failed: {}", name_, outcome.error().message));
+  on_lane([outcome = std::move(outcome)](DurableActor& self) {
+    if (!self.ended_) self.snapshot_ended(outcome);
   });
 }
 
@@ -297,6 +385,13 @@ void DurableActor::end() {
   auto held = std::move(held_);
   held_.clear();
   for (Held& one : held) one.call->not_here();
+  outbox_.close();
+  unfinished_ = nullptr;
+  Error why(ErrorKind::actor_died, name_ + " has exited");
+  if (hold_timer_) std::exchange(hold_timer_, nullptr)->fail(why);
+  for (auto& [position, done] : std::exchange(durable_waiters_, {})) done(why);
+  for (Done& work : std::exchange(idle_work_, {})) work(why);
+  if (on_snapshot_) std::exchange(on_snapshot_, nullptr)(why);
   if (journal_) journal_->close();
   journal_ = nullptr;
 }
@@ -304,92 +399,6 @@ void DurableActor::end() {
 void DurableActor::detach() {
   if (!ended_) end();
   cell_ = nullptr;
-}
-
-Result<void> DurableActor::check_unnamed_calls(const Recovered& from) {
-  const ClassTable& table = cell_->table();
-  std::vector<CallRecord> calls = unnamed_calls::find(from);
-  if (calls.empty() || table.face == nullptr || table.face->interface == nullptr) return {};
-  const ClassInterface& current = table.face->interface->get();
-  const char* setting = std::getenv(unnamed_calls::kOrderVariable);
-  if (auto old = unnamed_calls::stated_order(setting != nullptr ? setting : "", current)) {
-    written_by_.emplace(*old, current, MethodMap::Names{unnamed_calls::kOrderVariable, "this build"});
-  } else if (auto checked = unnamed_calls::check(calls, table); !checked) {
-    return Error(checked.error().kind,
-                 fmt::format("the journal of {} cannot be replayed: {}", name_, checked.error().message));
-  }
-  core_.request_snapshot();  // so that no later build has to interpret these calls
-  return {};
-}
-
-Result<void> DurableActor::recover(const Recovered& from) {
-  if (auto checked = check_unnamed_calls(from); !checked) return checked;
-  if (from.snapshot_at != 0 || !from.snapshot.empty()) {
-    auto state = core_.restore(from.snapshot, from.snapshot_at);
-    if (!state) return state.error();
-    try {
-      Reader reader(*state);
-      cell_->table().load(cell_->object(), reader);
-      if (reader.remaining() > 0) {
-        log(Level::warning, fmt::format("{}: load left {} bytes of the snapshot unread; data that a newer "
-                                        "build saved there will be lost at the next snapshot",
-                                        name_, reader.remaining()));
-      }
-    } catch (...) {
-      return Error(ErrorKind::actor_error, name_ + " could not load its snapshot: " + exception_text());
-    }
-  }
-  replaying_ = true;
-  Result<void> good;
-  std::size_t bytes = 0;
-  for (const BlockView& block : from.blocks) {
-    bytes += block.size;
-    if (good) good = replay(block, from.snapshot_at);
-  }
-  replaying_ = false;
-  if (!good) return good;
-  core_.recovered(from.last, bytes);
-  return {};
-}
-
-Result<void> DurableActor::replay(const BlockView& block, std::uint64_t after) {
-  auto rest = block.records;
-  CallRecord record;
-  for (std::uint64_t position = block.first; position < block.first + block.count; ++position) {
-    auto what = [&] { return "call " + std::to_string(position) + " in the journal of " + name_; };
-    if (!next_record(rest, record)) return Error(ErrorKind::internal, fmt::format("{} is corrupt", what()));
-    if (record.method == kNames) {
-      auto theirs = decode_interfaces(record.args);
-      const ClassFace* face = cell_->table().face;
-      if (!theirs || theirs->size() != 1 || face == nullptr || face->interface == nullptr)
-        return Error(ErrorKind::internal, fmt::format("{} is corrupt", what()));
-      written_by_.emplace(theirs->front(), face->interface->get(),
-                          MethodMap::Names{"the build that wrote it", "this one"});
-      if (position > after) core_.replayed(record, position);
-      continue;
-    }
-    if (position <= after) continue;
-    auto method = method_of(record);
-    if (!method)
-      return Error(method.error().kind, what() + " cannot run in this build: " + method.error().message);
-    core_.replayed(record, position);
-    Invocation* call;
-    try {
-      Reader reader(record.args);
-      call = cell_->table().methods[*method].decode(reader);
-    } catch (...) {
-      return Error(ErrorKind::internal, what() + " could not be decoded: " + exception_text());
-    }
-    CallNumber number{record.caller, record.sequence, record.floor};
-    call->once = std::make_unique<OnceCall>(number, std::span<const std::byte>());
-    call->once->position = position;
-    call->method = *method;
-    call->one_way = record.one_way;
-    call->target = cell_->identity().id;
-    call->incarnation = cell_->identity().incarnation;
-    cell_->replay(call);
-  }
-  return {};
 }
 
 }  // namespace troupe

@@ -51,6 +51,11 @@ std::span<const std::byte> ImageReader::bytes() {
   return out;
 }
 
+std::string_view ImageReader::text() {
+  auto raw = bytes();
+  return {reinterpret_cast<const char*>(raw.data()), raw.size()};
+}
+
 RememberedPtr ImageReader::answer() {
   auto out = std::make_shared<Remembered>();
   bool failed = number() != 0;

@@ -10,6 +10,9 @@ class ImageWriter {
   void number(std::uint64_t value);
   void bytes(std::span<const std::byte> value);
   void answer(const Remembered& value);
+  void text(std::string_view value) { bytes(std::as_bytes(std::span(value))); }
+  void append(std::span<const std::byte> raw) { out_.insert(out_.end(), raw.begin(), raw.end()); }
+  void reserve(std::size_t more) { out_.reserve(out_.size() + more); }
   Bytes take() { return std::move(out_); }
 
  private:
@@ -23,6 +26,8 @@ class ImageReader {
   bool good() const { return good_; }
   std::uint64_t number();
   std::span<const std::byte> bytes();
+  std::string_view text();
+  std::span<const std::byte> rest() const { return from_; }
   RememberedPtr answer();  // never null
 
  private:

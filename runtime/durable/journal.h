@@ -14,7 +14,8 @@ namespace troupe {
 struct JournalOwner {
   std::uint64_t actor = 0, key = 0;
   std::uint32_t incarnation = 0;
-  bool served = false;  // an earlier incarnation was alive: the journal must be there
+  bool served = false;    // an earlier incarnation was alive: the journal must be there
+  bool replaces = false;  // The journal is not read, and the first operation is a snapshot that replaces it.
 };
 
 // What was found when the actor is made again.

@@ -52,9 +52,10 @@ Result<Head> read_head(const std::string& path, const Bytes& bytes, std::uint64_
                        const JournalOwner& owner) {
   Head head;
   auto damaged = [&](const char* how) {
-    return Error(ErrorKind::internal, fmt::format("{} {}; the actor cannot be recovered from it. Restore the "
-                                                  "file, or kill the actor to discard its state",
-                                                  path, how));
+    return Error(ErrorKind::internal,
+                 fmt::format("{} {}; the actor cannot be recovered from it. Restore the "
+                             "file, or use `troupe durable restore` or `troupe durable delete`",
+                             path, how));
   };
   if (bytes.size() < sizeof head) return damaged("is truncated");
   std::memcpy(&head, bytes.data(), sizeof head);
@@ -91,6 +92,7 @@ Result<JournalFile> JournalFile::open(const std::string& folder, const JournalOw
   file.directory_.reset(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (!file.directory_) return system_error(errno, fmt::format("cannot open directory {}", folder));
   if (auto locked = file.lock(); !locked) return locked.error();
+  if (owner.replaces) return file;
   if (auto read = file.recover(recovered); !read) return read.error();
   return file;
 }
@@ -135,7 +137,8 @@ Result<void> JournalFile::recover(Recovered& out) {
     }
     out.found = true;
     out.snapshot_at = out.last = head->at;
-    out.snapshot.assign(body.begin(), body.end());
+    out.snapshot = std::move(*snapshot);
+    out.snapshot.erase(out.snapshot.begin(), out.snapshot.begin() + sizeof(Head));
   }
   auto journal = read_file(path("journal"), there);
   if (!journal) return journal.error();
@@ -147,7 +150,7 @@ Result<void> JournalFile::recover(Recovered& out) {
         ErrorKind::not_found,
         fmt::format("{} is missing. If the node ran with another --state or TROUPE_HOME before, move "
                     "the files of the directory journals/{} from there to {}; otherwise the "
-                    "actor's state is lost: kill the actor to discard it",
+                    "actor's state is lost: use `troupe durable restore` or `troupe durable delete`",
                     path("journal"), journal_name(owner_), folder_));
   }
   if (!there) return create_journal(0);
@@ -162,9 +165,10 @@ Result<void> JournalFile::recover(Recovered& out) {
   out.image = std::move(*journal);
   auto scan = scan_blocks(std::span(out.image).subspan(sizeof(Head)), head->at);
   if (!scan) {
-    return Error(ErrorKind::internal, fmt::format("{} is corrupt: {}. Nothing was changed; restore the file, "
-                                                  "or kill the actor to discard its state",
-                                                  path("journal"), scan.error().message));
+    return Error(ErrorKind::internal,
+                 fmt::format("{} is corrupt: {}. Nothing was changed; restore the file, "
+                             "or use `troupe durable restore` or `troupe durable delete`",
+                             path("journal"), scan.error().message));
   }
   out.last = std::max(out.last, scan->last);
   out.blocks = std::move(scan->blocks);

@@ -60,19 +60,6 @@ Error refusal(const ClassInterface& current, std::size_t number, const std::vect
 
 }  // namespace
 
-std::vector<CallRecord> find(const Recovered& from) {
-  std::vector<CallRecord> calls;
-  for (const BlockView& block : from.blocks) {
-    auto rest = block.records;
-    CallRecord record;
-    for (std::uint32_t index = 0; index < block.count && next_record(rest, record); ++index) {
-      if (record.method == kNames) return calls;
-      if (block.first + index > from.snapshot_at) calls.push_back(record);
-    }
-  }
-  return calls;
-}
-
 std::optional<ClassInterface> stated_order(std::string_view setting, const ClassInterface& current) {
   while (!setting.empty()) {
     std::string_view methods = take_until(setting, ';');

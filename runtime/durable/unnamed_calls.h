@@ -16,9 +16,6 @@ namespace troupe::unnamed_calls {
 // "CLASS=METHOD,METHOD;CLASS=…": the methods in the order of the build that wrote the journal.
 inline constexpr const char* kOrderVariable = "TROUPE_JOURNAL_METHODS";
 
-// The calls after the snapshot that precede the first list of names. They point into `from`.
-std::vector<CallRecord> find(const Recovered& from);
-
 // The old build's methods according to `setting`, a value of kOrderVariable; nullopt if it omits the class.
 std::optional<ClassInterface> stated_order(std::string_view setting, const ClassInterface& current);
 

@@ -12,7 +12,9 @@
 #include "runtime/process/inspection.h"
 #include "runtime/process/own_program.h"
 #include "runtime/process/preemption_warning.h"
+#include "runtime/process/state_transfer.h"
 #include "runtime/process/wire_types.h"
+#include "runtime/process/worker_servant.h"
 
 namespace troupe {
 
@@ -71,8 +73,24 @@ class ControlPlane::Client final : public wire::JobClient::Server {
           context.getResults().setRecord({reinterpret_cast<const kj::byte*>(record.data()), record.size()});
         });
   }
+  kj::Promise<void> handOver(HandOverContext context) override {
+    auto of = context.getParams().getOf();
+    return host().hand_over({of.getActor()}, of.getIncarnation());
+  }
+  kj::Promise<void> exportState(ExportStateContext context) override {
+    auto of = context.getParams().getOf();
+    return host().export_state({of.getActor()}, of.getIncarnation()).then([context](Bytes&& state) mutable {
+      context.getResults().setSource(serve_state(std::move(state)));
+    });
+  }
 
  private:
+  WorkerServant& host() const {
+    WorkerServant* found = plane_.hooks_.host();
+    KJ_REQUIRE(found != nullptr, "this process hosts no actors");
+    return *found;
+  }
+
   ControlPlane& plane_;
   Inspection inspection_;
 };
@@ -224,7 +242,8 @@ void ControlPlane::spawn_failed(ActorId actor, const std::string& class_name, co
   changed(std::move(news));
 }
 
-void ControlPlane::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
+void ControlPlane::spawn_named(SpawnRequest request, std::function<void(ActorId)> resumed,
+                               Answer<ActorId> answer) {
   auto shared = std::make_shared<SpawnRequest>(std::move(request));
   // Before it is sent: when it has to be sent again, news of it may come before the answer.
   known_[shared->actor].ours = true;
@@ -234,11 +253,13 @@ void ControlPlane::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
     answer(std::move(which));
   };
   session_.request(
-      [shared, answered](wire::Session::Client& session) {
+      [shared, resumed, answered](wire::Session::Client& session) {
         auto call = session.spawnRequest();
         write_spec(call.initActors(1)[0], *shared);
-        return call.send().then([answered](capnp::Response<wire::Session::SpawnResults> response) {
+        return call.send().then([resumed, answered](capnp::Response<wire::Session::SpawnResults> response) {
           auto spawned = response.getSpawned()[0];
+          if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
+          if (spawned.getResumed()) resumed({spawned.getActor()});
           if (spawned.hasFailure())
             answered(read_failure(spawned.getFailure()));
           else
@@ -309,11 +330,14 @@ void ControlPlane::should_give_way(Answer<bool> answer) {
   session_.request(ask, answer);
 }
 
-void ControlPlane::take_over(ActorId actor, Answer<bool> answer) {
+void ControlPlane::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
+                             Answer<bool> answer) {
   session_.request(
-      [this, actor, answer](wire::Session::Client& session) {
+      [this, actor, consent, timeout, answer](wire::Session::Client& session) {
         auto call = session.takeOverRequest();
         call.setActor(actor.value);
+        write_consent(call.initConsent(), consent);
+        call.setTimeoutMs(timeout.count());
         return call.send().then(
             [this, actor, answer](capnp::Response<wire::Session::TakeOverResults> result) {
               // Calls made from now on go to the new one.
@@ -327,23 +351,22 @@ void ControlPlane::take_over(ActorId actor, Answer<bool> answer) {
 void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
   session_.request(
       [answer](wire::Session::Client& session) {
-        return session.nodesRequest().send().then(
-            [answer](capnp::Response<wire::Session::NodesResults> response) {
-              std::vector<NodeSummary> out;
-              for (auto node : response.getNodes()) {
-                out.push_back(
-                    {{node.getNode()},
-                     node.getName().cStr(),
-                     node.getHostId().cStr(),
-                     node.getAlive(),
-                     node.getLost(),
-                     node.getPid(),
-                     read_resources(node.getTotal()),
-                     read_resources(node.getFree()),
-                     node.getClosed() || node.getReason() == "draining"});  // Release 0.2 has only the text.
-              }
-              answer(std::move(out));
-            });
+        return session.nodesRequest().send().then([answer](
+                                                      capnp::Response<wire::Session::NodesResults> response) {
+          std::vector<NodeSummary> out;
+          for (auto node : response.getNodes()) {
+            out.push_back({{node.getNode()},
+                           node.getName().cStr(),
+                           node.getHostId().cStr(),
+                           node.getAlive(),
+                           node.getLost(),
+                           node.getPid(),
+                           read_resources(node.getTotal()),
+                           read_resources(node.getFree()),
+                           node.getClosed() || (!node.getSetsClosed() && node.getReason() == "draining")});
+          }
+          answer(std::move(out));
+        });
       },
       answer);
 }
@@ -370,6 +393,18 @@ void ControlPlane::leave(std::function<void()> done) {
 }
 
 // ---- finding actors ----
+
+void ControlPlane::describe(ActorId actor, std::optional<std::uint32_t> after, Answer<ActorNews> answer) {
+  session_.request(
+      [actor, after, answer](wire::Session::Client& session) {
+        auto call = session.resolveRequest();
+        call.setActor(actor.value);
+        call.setAfter(after.value_or(0));
+        call.setNow(!after);
+        return call.send().then([answer](auto&& response) { answer(read_news(response.getState())); });
+      },
+      answer);
+}
 
 bool ControlPlane::answers(const ActorNews& news, std::uint32_t after) {
   return news.phase == ActorPhase::dead || news.infeasible ||

@@ -24,6 +24,8 @@
 
 namespace troupe {
 
+class WorkerServant;
+
 class ControlPlane {
  public:
   // How long a lane waits, at least, for the head's word on calls whose link broke: longer than a silent node
@@ -39,6 +41,7 @@ class ControlPlane {
     std::function<void(const ActorNews&)> died;  // an actor spawned here is dead for good
     // Sets a link up from one of our lanes to a place; link_setup.h in the product.
     std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
+    std::function<WorkerServant*()> host;  // It returns null in a process that hosts no actors.
   };
 
   ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks);
@@ -57,16 +60,19 @@ class ControlPlane {
   void end_session(const Error& why) { session_.end(why); }
 
   void spawn(std::vector<SpawnRequest> requests);
-  void spawn_named(SpawnRequest request, Answer<ActorId> answer);
+  void spawn_named(SpawnRequest request, std::function<void(ActorId)> resumed, Answer<ActorId> answer);
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  void take_over(ActorId actor, Answer<bool> answer);
+  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(Answer<bool> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   // `done` runs when all that the job's workers have written until now was shown here, or cannot be.
   void flush_output(std::function<void()> done);
   void leave(std::function<void()> done);  // a driver's last request: ends its actors, in order
+  // Asks the head for the actor's state once an incarnation later than `after` is alive, or without it, at
+  // once.
+  void describe(ActorId actor, std::optional<std::uint32_t> after, Answer<ActorNews> answer);
   void resolve(ActorId actor, std::uint32_t after, Lane& lane);
   void connect(std::shared_ptr<const Endpoint> place, Lane& lane);
   GroupClient& groups() { return groups_; }

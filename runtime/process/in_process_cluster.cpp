@@ -83,7 +83,7 @@ class InProcessCluster::Session final : public wire::Session::Server {
       return kj::READY_NOW;
     }
     Actor& actor = *known->second;
-    if (answers(actor, after, over)) {
+    if (params.getNow() || answers(actor, after, over)) {
       write(context.getResults().initState(), id, actor);
       return kj::READY_NOW;
     }
@@ -337,6 +337,7 @@ void InProcessCluster::begin(Actor& actor) {
     placement.setJob(kJob);
     placement.setProcess(kProcess);
     placement.setServed(actor.incarnation > 1);
+    placement.initRecovery();
     loop_.spawn("placing an actor", request.send().ignoreResult());
   }
 }

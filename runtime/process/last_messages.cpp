@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <future>
@@ -41,16 +42,28 @@ void LastMessages::flush(Lane& lane) {
   auto ends_with_us = [&](ActorId actor) {
     return spawner_of(actor) == lane.directory().self() && !is_detached(actor);
   };
+  using Lists = std::pair<std::vector<ActorId>, std::vector<ActorId>>;
   std::vector<ActorId> left;
+  std::vector<ActorId> unconfirmed;
   while (std::chrono::steady_clock::now() < limit) {
-    auto found = std::make_shared<std::promise<std::vector<ActorId>>>();
+    auto found = std::make_shared<std::promise<Lists>>();
     auto answer = found->get_future();
-    lane.post_function([&lane, found] { found->set_value(lane.routes().untold()); });
+    lane.post_function([&lane, found] {
+      found->set_value({lane.routes().untold(), lane.routes().unconfirmed()});
+    });
     if (answer.wait_until(limit) != std::future_status::ready) break;
-    left = answer.get();
+    std::tie(left, unconfirmed) = answer.get();
     std::erase_if(left, ends_with_us);
-    if (left.empty()) break;
+    std::erase_if(unconfirmed, ends_with_us);
+    if (left.empty() && unconfirmed.empty()) break;
     std::this_thread::sleep_for(std::chrono::milliseconds(2));
+  }
+  for (ActorId actor : unconfirmed) {
+    if (std::ranges::count(left, actor) > 0) continue;
+    log(Level::warning,
+        fmt::format("durable actor {} has received this program's one-way messages, but has not run "
+                    "all of them after {} s; the rest is lost if it crashes first",
+                    to_string(actor), kTimeout.count()));
   }
   bool is_well = true;
   for (ActorId actor : left) {

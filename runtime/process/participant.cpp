@@ -103,6 +103,7 @@ ControlPlane::Hooks Participant::hooks() {
     supervisor_->died({news.actor, news.class_name, std::move(why)}, news.incarnation);
   };
   hooks.connect = outside_.connect;
+  hooks.host = [this] { return host_; };
   return hooks;
 }
 
@@ -191,12 +192,17 @@ ActorId Participant::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
   ActorId asked = request.actor = next_number(spawned_);
   post([this, request = std::move(request), answer = std::move(answer)]() mutable {
     flush_spawns();
+    // A stopped actor that the spawn resumes keeps its own ID, and is supervised like a new one.
+    auto resumed = [this, request](ActorId actor) mutable {
+      request.actor = actor;
+      supervise(request);
+    };
     supervise(request);
     auto answered = [this, asked = request.actor, answer = std::move(answer)](Result<ActorId> which) {
       if (!which || *which != asked) supervisor_->forget(asked);
       answer(std::move(which));
     };
-    plane_->spawn_named(std::move(request), std::move(answered));
+    plane_->spawn_named(std::move(request), std::move(resumed), std::move(answered));
   });
   return asked;
 }
@@ -220,8 +226,11 @@ void Participant::should_give_way(Answer<bool> answer) {
   post([this, answer = std::move(answer)] { plane_->should_give_way(answer); });
 }
 
-void Participant::take_over(ActorId actor, Answer<bool> answer) {
-  post([this, actor, answer = std::move(answer)] { plane_->take_over(actor, answer); });
+void Participant::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
+                            Answer<bool> answer) {
+  post([this, actor, consent, timeout, answer = std::move(answer)] {
+    plane_->take_over(actor, consent, timeout, answer);
+  });
 }
 
 void Participant::nodes(Answer<std::vector<NodeSummary>> answer) {
@@ -316,6 +325,15 @@ void Participant::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
   post([this, actor, after, &lane] {
     flush_spawns();
     plane_->resolve(actor, after, lane);
+  });
+}
+
+void Participant::ask_if_durable(ActorId actor, const std::function<void(Result<bool>)>& answer) {
+  post([this, actor, answer] {
+    flush_spawns();
+    plane_->describe(actor, std::nullopt, [answer](const Result<ActorNews>& news) {
+      answer(news ? Result<bool>(news->durable) : news.error());
+    });
   });
 }
 

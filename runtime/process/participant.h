@@ -46,7 +46,7 @@ class Participant final : public Directory {
   ActorId spawn_named(SpawnRequest request, Answer<ActorId> answer);  // the number it asks for
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  void take_over(ActorId actor, Answer<bool> answer);
+  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(Answer<bool> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
@@ -63,6 +63,7 @@ class Participant final : public Directory {
   void leave_group(std::uint64_t group, ActorId actor, std::uint32_t incarnation);
   void resolve(ActorId actor, std::uint32_t after, Lane& lane) override;
   void connect(std::shared_ptr<const Endpoint> place, Lane& lane) override;
+  void ask_if_durable(ActorId actor, const std::function<void(Result<bool>)>& answer) override;
   void observed(ActorId actor, std::uint32_t incarnation) override;
   void lost(ActorId sender, ActorId target, std::uint64_t count, const Error& why) override;
   ProcessId self() const override { return self_.process; }

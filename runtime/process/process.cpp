@@ -490,8 +490,9 @@ void Process::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
 }
 void Process::lend_cpus(ActorId actor, bool on) { impl_->participant.lend_cpus(actor, on); }
 void Process::should_give_way(Answer<bool> answer) { impl_->participant.should_give_way(std::move(answer)); }
-void Process::take_over(ActorId actor, Answer<bool> answer) {
-  impl_->participant.take_over(actor, std::move(answer));
+void Process::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
+                        Answer<bool> answer) {
+  impl_->participant.take_over(actor, consent, timeout, std::move(answer));
 }
 
 void Process::nodes(Answer<std::vector<NodeSummary>> answer) { impl_->participant.nodes(std::move(answer)); }

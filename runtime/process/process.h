@@ -15,6 +15,7 @@
 #include "core/base/error.h"
 #include "core/base/resources.h"
 #include "core/cluster/durability.h"
+#include "core/cluster/recovery.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/directory.h"
 #include "runtime/group/rank.h"
@@ -100,8 +101,8 @@ class Process {
   // invalid_argument when the actor of that name is of another class.
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  // Its next incarnations come from this process's job.
-  void take_over(ActorId actor, Answer<bool> answer);
+  // Its next incarnations come from this process's job. A timeout of 0 is the head's default.
+  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   // An actor of this process waits, and its CPUs may be others' meanwhile; or no longer.
   void lend_cpus(ActorId actor, bool on);
   // Whether another program waits that has fewer actors than this one.

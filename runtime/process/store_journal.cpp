@@ -10,7 +10,7 @@ namespace troupe {
 namespace {
 
 constexpr auto kRetry = 200 * kj::MILLISECONDS;
-constexpr int kLoadTries = 100;
+constexpr int kLoadTries = 150;
 
 capnp::Data::Reader as_data(const Bytes& bytes) {
   return kj::arrayPtr(reinterpret_cast<const kj::byte*>(bytes.data()), bytes.size());
@@ -50,8 +50,11 @@ bool StoreJournal::is_lost(const Error& why) {
   return why.kind == ErrorKind::cancelled || why.kind == ErrorKind::not_found;
 }
 
-void StoreJournal::open(Executor& loop, ControlPlane& plane, const JournalOwner& owner, Done done) {
-  load(std::shared_ptr<StoreJournal>(new StoreJournal(loop, plane, owner)), kLoadTries, std::move(done));
+void StoreJournal::open(Executor& loop, ControlPlane& plane, const JournalOwner& owner, Done done,
+                        kj::Duration patience) {
+  std::shared_ptr<StoreJournal> self(new StoreJournal(loop, plane, owner, patience));
+  if (owner.replaces) return done(OpenedJournal{std::move(self), std::make_shared<Recovered>()});
+  load(std::move(self), kLoadTries, std::move(done));
 }
 
 void StoreJournal::load(std::shared_ptr<StoreJournal> self, int tries, Done done) {
@@ -80,73 +83,67 @@ void StoreJournal::load(std::shared_ptr<StoreJournal> self, int tries, Done done
 }
 
 void StoreJournal::append(Bytes bytes, std::uint64_t last, std::shared_ptr<JournalListener> listener) {
-  auto block = std::make_shared<Block>(Block{std::move(bytes), last, std::move(listener)});
-  loop_.post(
-      [self = shared_from_this(), block] { self->loop_.spawn("writing a journal", self->send(block)); });
-}
-
-kj::Promise<void> StoreJournal::send(std::shared_ptr<Block> block) {
-  if (closed_) return kj::READY_NOW;
-  auto self = shared_from_this();
-  auto failed = [self, block](const Error& why, bool tell = true) -> kj::Promise<void> {
-    if (is_lost(why)) {
-      block->listener->on_lost(why);
-      return kj::READY_NOW;
-    }
-    if (tell) block->listener->on_stalled(why);
-    return self->loop_.timer().afterDelay(kRetry).then([self, block] { return self->send(block); });
+  auto request = [owner = owner_, block = std::move(bytes), last, listener](wire::Session::Client& session) {
+    auto call = session.journalAppendRequest();
+    call.setActor(owner.actor);
+    call.setIncarnation(owner.incarnation);
+    call.getBlock().setFirst(block_first(block));
+    call.getBlock().setBytes(as_data(block));
+    return call.send().ignoreResult().then([listener, last] { listener->on_appended(last); });
   };
-  KJ_IF_MAYBE (session, plane_.session()) {
-    auto request = session->journalAppendRequest();
-    request.setActor(owner_.actor);
-    request.setIncarnation(owner_.incarnation);
-    request.getBlock().setFirst(block_first(block->bytes));
-    request.getBlock().setBytes(as_data(block->bytes));
-    return request.send().ignoreResult().then(
-        [block]() -> kj::Promise<void> {
-          block->listener->on_appended(block->last);
-          return kj::READY_NOW;
-        },
-        [failed, block](kj::Exception&& failure) {
-          // The node itself may have gone, and this process with it in a moment: then the next incarnation
-          // knows whether the call took effect, and the caller need not hear that nobody does.
-          bool first = connection_lost(failure) && !std::exchange(block->cut_off, true);
-          return failed(error_of(failure), !first);
-        });
-  }
-  return failed(Error(ErrorKind::unavailable, "the head is unavailable"));
+  auto overdue = [listener](const Error& why) {
+    listener->on_stalled(why);
+    return true;
+  };
+  write(std::move(request), overdue, listener);
 }
 
 void StoreJournal::snapshot(Bytes image, std::uint64_t at, std::shared_ptr<JournalListener> listener) {
-  auto kept = std::make_shared<Bytes>(std::move(image));
-  loop_.post([self = shared_from_this(), kept, at, listener = std::move(listener)] {
-    if (self->closed_) return;
-    if (kept->size() > kMostStoredImage) {
-      listener->on_snapshot(Error(ErrorKind::resource_exhausted,
-                                  "a snapshot of " + std::to_string(kept->size()) +
-                                      " bytes exceeds the limit of " + std::to_string(kMostStoredImage) +
-                                      " bytes for the store"));
-      return;
-    }
-    auto failed = [listener](const Error& why) {
-      if (is_lost(why))
-        listener->on_lost(why);
-      else
-        listener->on_snapshot(why);
-    };
-    KJ_IF_MAYBE (session, self->plane_.session()) {
-      auto request = session->journalSnapshotRequest();
-      request.setActor(self->owner_.actor);
-      request.setIncarnation(self->owner_.incarnation);
-      request.setAt(at);
-      request.setImage(as_data(*kept));
-      self->loop_.spawn("writing a snapshot", request.send().ignoreResult().then(
-                                                  [listener] { listener->on_snapshot({}); },
-                                                  [failed](kj::Exception&& e) { failed(error_of(e)); }));
-    } else {
-      failed(Error(ErrorKind::unavailable, "the head is unavailable"));
-    }
+  if (image.size() > kMostStoredImage) {
+    return listener->on_snapshot(
+        Error(ErrorKind::resource_exhausted,
+              fmt::format("a snapshot of {} bytes exceeds the limit of {} bytes for the store", image.size(),
+                          kMostStoredImage)));
+  }
+  auto request = [owner = owner_, image = std::move(image), at, listener](wire::Session::Client& session) {
+    auto call = session.journalSnapshotRequest();
+    call.setActor(owner.actor);
+    call.setIncarnation(owner.incarnation);
+    call.setAt(at);
+    call.setImage(as_data(image));
+    return call.send().ignoreResult().then([listener] { listener->on_snapshot({}); });
+  };
+  auto overdue = [listener](const Error& why) {
+    listener->on_snapshot(why);
+    return false;
+  };
+  write(std::move(request), overdue, listener);
+}
+
+void StoreJournal::write(Request request, Overdue overdue, std::shared_ptr<JournalListener> listener) {
+  auto write = std::make_shared<Write>(
+      Write{std::move(request), std::move(overdue), std::move(listener), kj::origin<kj::TimePoint>()});
+  loop_.post([self = shared_from_this(), write] {
+    write->due = self->loop_.timer().now() + self->patience_;
+    self->loop_.spawn("writing a journal", self->send(write));
   });
+}
+
+kj::Promise<void> StoreJournal::send(std::shared_ptr<const Write> write) {
+  if (closed_) return kj::READY_NOW;
+  auto failed = [self = shared_from_this(), write](const Error& why) -> kj::Promise<void> {
+    if (is_lost(why)) {
+      write->listener->on_lost(why);
+      return kj::READY_NOW;
+    }
+    if (self->loop_.timer().now() >= write->due && !write->overdue(why)) return kj::READY_NOW;
+    return self->loop_.timer().afterDelay(kRetry).then([self, write] { return self->send(write); });
+  };
+  KJ_IF_MAYBE (session, plane_.session()) {
+    return write->request(*session).catch_(
+        [failed](kj::Exception&& failure) { return failed(error_of(failure)); });
+  }
+  return failed(Error(ErrorKind::unavailable, "the head is unavailable"));
 }
 
 void StoreJournal::close() {

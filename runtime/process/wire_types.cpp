@@ -11,6 +11,7 @@ ActorNews read_news(wire::ActorState::Reader from) {
   out.phase = static_cast<ActorPhase>(from.getPhase());
   out.infeasible = from.getInfeasible();
   out.durable = from.getDurable();
+  out.is_stopped = from.getStopped();
   if (from.hasEndpoint()) out.place = std::make_shared<const Endpoint>(read_endpoint(from.getEndpoint()));
   if (from.hasFailure()) out.failure = std::make_shared<const Error>(read_failure(from.getFailure()));
   out.class_name = from.getClassName().cStr();

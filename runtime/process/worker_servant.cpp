@@ -65,6 +65,9 @@ struct WorkerServant::Making {
   std::optional<Durability> plan;
   OpenedJournal journal;                       // of a durable one
   std::shared_ptr<std::atomic<bool>> dropped;  // nobody wants it any more
+  std::uint64_t fingerprint = 0;
+  std::optional<Recovery> recovery = {};
+  Bytes restored = {};  // The exported state, if the recovery restores one.
 
   Result<void> build(ActorCell& cell, Lane& here, DurableActor::Lost lost) {
     Reader reader(args);
@@ -74,11 +77,12 @@ struct WorkerServant::Making {
       journal.journal->close();
       return made;
     }
-    auto durable =
-        std::make_shared<DurableActor>(cell, here, *plan, std::move(journal.journal), std::move(lost));
+    auto durable = std::make_shared<DurableActor>(cell, here, *plan, std::move(journal.journal),
+                                                  std::move(lost), fingerprint);
     cell.make_durable(durable);
     auto recovered = std::move(journal.recovered);
-    return durable->recover(*recovered);
+    if (recovery && recovery->restores) return durable->restore(std::exchange(restored, {}), *recovery);
+    return durable->recover(*recovered, recovery);
   }
 };
 
@@ -175,16 +179,19 @@ void WorkerServant::place(wire::Placement::Reader placement) {
   if (lanes_.front()->drivable() && hosted_.size() < lanes_.size() - 1) lane = unused_lane();
   auto dropped = std::make_shared<std::atomic<bool>>(false);
   hosted_[identity.id] = {lane, identity.incarnation, dropped};
-  auto making = std::make_shared<Making>(Making{lane, *table, std::move(identity), {}, {}, {}, dropped});
+  auto making = std::make_shared<Making>(
+      Making{lane, *table, std::move(identity), {}, {}, {}, dropped, plane_.self().fingerprint});
   auto args = spec.getArgs();
   making->args.resize(args.size());
   if (args.size() != 0) std::memcpy(making->args.data(), args.begin(), args.size());
   if (!spec.getOptions().hasDurability()) return make(std::move(making));
   making->plan = read_durability(spec.getOptions().getDurability());
+  if (placement.hasRecovery()) making->recovery = read_recovery(placement.getRecovery());
   const ActorIdentity& who = making->identity;
-  JournalOwner owner{who.id.value, making->plan->key, who.incarnation, placement.getServed()};
+  JournalOwner owner{who.id.value, making->plan->key, who.incarnation, placement.getServed(),
+                     placement.getRecovery().getRestores()};
   opening_.insert({who.id, who.incarnation});
-  journals_.open(*making->plan, owner, [this, making](Result<OpenedJournal> opened) {
+  auto open = [this, making](Result<OpenedJournal> opened) {
     const ActorIdentity& who = making->identity;
     bool wanted = opening_.erase({who.id, who.incarnation}) > 0;
     if (!wanted) {
@@ -195,7 +202,17 @@ void WorkerServant::place(wire::Placement::Reader placement) {
       making->journal = std::move(*opened);
       make(making);
     }
-  });
+  };
+  if (!owner.replaces) return journals_.open(*making->plan, owner, open);
+  auto fetched = [this, making, owner, open](Bytes&& state) {
+    making->restored = std::move(state);
+    journals_.open(*making->plan, owner, open);
+  };
+  loop_.spawn(
+      "fetching a state to restore",
+      fetch_state_to_restore(who.id, who.incarnation).then(kj::mv(fetched), [open](kj::Exception&& failure) {
+        open(error_of(failure));
+      }));
 }
 
 // Constructors are user code and may block: they run in their turn on the lane, not among the tasks.
@@ -218,23 +235,26 @@ void WorkerServant::make(std::shared_ptr<Making> making) {
         here.actors()[id] = cell;
       else
         cell->release();
-      if (wanted) report(made, id, incarnation);
+      auto report = [&host = host_, lane = making_->lane, id, incarnation,
+                     is_trial =
+                         making_->recovery && making_->recovery->is_trial](const Result<void>& outcome) {
+        host.loop_.post([&host, lane, id, incarnation, is_trial,
+                         failure = outcome ? nullptr : std::make_shared<const Error>(outcome.error())] {
+          if (failure) return host.lose(id, incarnation, *failure);
+          host.report_alive(id, incarnation, lane);
+          if (is_trial) host.end_trial_when_recorded(id, incarnation);
+        });
+      };
+      if (made && wanted && cell->durable() != nullptr)
+        cell->durable()->when_recovered(report);
+      else if (wanted)
+        report(made);
       if (made && wanted) here.routes().send_to_itself(id);
       delete this;
     }
     void discard() override { delete this; }
 
    private:
-    void report(const Result<void>& made, ActorId id, std::uint32_t incarnation) {
-      host_.loop_.post([&host = host_, lane = making_->lane, id, incarnation,
-                        failure = made ? nullptr : std::make_shared<const Error>(made.error())] {
-        if (failure)
-          host.report_failed(id, incarnation, *failure);
-        else
-          host.report_alive(id, incarnation, lane);
-      });
-    }
-
     WorkerServant& host_;
     std::shared_ptr<Making> making_;
   };

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <set>
 #include <vector>
@@ -17,6 +18,7 @@
 namespace troupe {
 
 class ActorCell;
+class DurableActor;
 
 class WorkerServant {
  public:
@@ -35,6 +37,9 @@ class WorkerServant {
   void node_lost(NodeId lost);
   // Ends the actor, as after a failure of its own.
   void fail(ActorId actor, const Error& why);
+  // As in DurableActor. They fail with actor_died unless that incarnation runs here (worker_durable.cpp).
+  kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation);
+  kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
   std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
 
  private:
@@ -43,6 +48,13 @@ class WorkerServant {
   void place(wire::Placement::Reader placement);
   std::uint16_t unused_lane() const;
   void make(std::shared_ptr<Making> making);
+  // worker_durable.cpp
+  using Reply = std::function<void(Result<Bytes>)>;
+  kj::Promise<Bytes> ask_durable(ActorId actor, std::uint32_t incarnation,
+                                 std::function<void(DurableActor&, Reply)> request);
+  kj::Promise<Bytes> fetch_state_to_restore(ActorId actor, std::uint32_t incarnation);
+  void end_trial_when_recorded(ActorId actor, std::uint32_t incarnation);
+
   void lose(ActorId actor, std::uint32_t incarnation, const Error& why);
   void destroy(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> end_all();
@@ -80,6 +92,8 @@ class WorkerServant {
   std::unordered_map<ActorId, Hosted> hosted_;
   std::shared_ptr<GracefulShutdown> farewell_ = std::make_shared<GracefulShutdown>(loop_);
   Journals journals_;
+  std::map<std::uint64_t, kj::Own<kj::PromiseFulfiller<Bytes>>> requests_;  // Those that lanes work on.
+  std::uint64_t last_request_ = 0;
   std::set<std::pair<ActorId, std::uint32_t>> opening_;  // their journals are being read
 };
 

@@ -74,6 +74,7 @@ HEAD = {
         "Session.journalLoad": STRANGE_JOURNAL,
         "Session.journalAppend": STRANGE_JOURNAL,
         "Session.journalSnapshot": STRANGE_JOURNAL,
+        "Session.stateToRestore": STRANGE_JOURNAL,
         "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED),
         "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", response=SERVED),
         "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", response=SERVED),
@@ -101,6 +102,10 @@ HEAD = {
         "Admin.actors": Row(EVERYONE, "limit = 100"),
         "Admin.logs": Row(OWNER, 'target = "~alice/vault", lines = 10', reveals=True),
         "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', response=SERVED),
+        **{
+            f"Admin.{name}": Row(OWNER, 'target = "~alice/vault"', response=SERVED)
+            for name in ("exportState", "restoreState", "resume", "deleteState")
+        },
         "Admin.queues": Row(EVERYONE),
         "Admin.setQueues": Row(ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'),
         "FleetAdmin.fleet": Row(EVERYONE),
@@ -156,7 +161,8 @@ PRIVATE = {
     "TaskAgent": "runTask stopTask readTaskLog execInTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",
-    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord",
+    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState",
+    "StateSource": "read",
     "ObjectClient": "lost giveBack gone",
 }
 PRIVATE_REQUESTS = [f"{interface}.{method}" for interface, methods in PRIVATE.items() for method in methods.split()]

@@ -44,6 +44,26 @@ class Saved {
   int total_ = 0;
 };
 
+// A durable account with any amount of other state.
+class Account {
+ public:
+  void fill(std::uint64_t bytes) { ballast_.assign(bytes, 'x'); }
+  int deposit(int amount) { return balance_ += amount; }
+  int transfer(const Handle<Saved>& to, int amount);
+  void save(Writer& to) const {
+    encode(to, balance_);
+    encode(to, ballast_);
+  }
+  void load(Reader& from) {
+    decode(from, balance_);
+    decode(from, ballast_);
+  }
+
+ private:
+  int balance_ = 0;
+  std::string ballast_;
+};
+
 // A rank of a group that forms anew when one of it is killed.
 class Rank {
  public:
@@ -76,6 +96,12 @@ template <>
 inline constexpr auto troupe::actor<troupe::bench::Saved> =
     troupe::describe<troupe::bench::Saved>("bench.Saved")
         .methods<&troupe::bench::Saved::add, &troupe::bench::Saved::total>();
+
+template <>
+inline constexpr auto troupe::actor<troupe::bench::Account> =
+    troupe::describe<troupe::bench::Account>("bench.Account")
+        .methods<&troupe::bench::Account::fill, &troupe::bench::Account::deposit,
+                 &troupe::bench::Account::transfer>();
 
 template <>
 inline constexpr auto troupe::actor<troupe::bench::Blob> =

@@ -29,17 +29,39 @@ Handle<Saved>& in_store() {
   return handle;
 }
 
-double rate(Handle<Saved>& to, int calls, int outstanding) {
+template <class Call>
+void make_calls(int calls, int outstanding, Call call) {
   std::deque<Future<int>> waiting;
-  double begin = seconds_now();
   for (int i = 0; i < calls; ++i) {
     if (static_cast<int>(waiting.size()) == outstanding) {
       waiting.front().get();
       waiting.pop_front();
     }
-    waiting.push_back(to.call<&Saved::add>(1));
+    waiting.push_back(call());
   }
   for (auto& future : waiting) future.get();
+}
+
+double rate(Handle<Saved>& to, int calls, int outstanding) {
+  double begin = seconds_now();
+  make_calls(calls, outstanding, [&] { return to.call<&Saved::add>(1); });
+  return calls / (seconds_now() - begin);
+}
+
+double async_rate() {
+  rate(on_node(), 20'000, 1000);
+  return rate(on_node(), 300'000, 1000);
+}
+
+// The time runs until the receiver has every transfer.
+double transfer_rate(int calls) {
+  static Handle<Account> sender = spawn<Account>(ActorOptions().durable(Durable()));
+  Handle<Saved>& receiver = on_node();
+  int expected = receiver.call<&Saved::total>().get() + calls;
+  double begin = seconds_now();
+  make_calls(calls, 1000, [&] { return sender.call<&Account::transfer>(receiver, 1); });
+  while (receiver.call<&Saved::total>().get() < expected) {
+  }
   return calls / (seconds_now() - begin);
 }
 
@@ -66,19 +88,26 @@ double raw_sync_us() {
 
 }  // namespace
 
+int Account::transfer(const Handle<Saved>& to, int amount) {
+  to.tell<&Saved::add>(amount);
+  return balance_ -= amount;
+}
+
 std::vector<Case> durable_cases() {
   std::vector<Case> out;
   out.push_back({"raw_sync", "µs", "append and sync 100 bytes", raw_sync_us, {}, nullptr, false});
   out.push_back({"durable_sync", "µs", "sequential durable call latency, journal on the node",
                  [] { return sync_us(on_node(), 500); }, raw_sync_us});
-  out.push_back({"durable_async",
-                 "1/s",
-                 "1,000 durable calls in flight, journal on the node",
+  out.push_back(
+      {"durable_async", "1/s", "1,000 durable calls in flight, journal on the node", async_rate, {}});
+  out.push_back({"durable_transfer", "1/s", "1,000 transfers between two durable actors in flight",
                  [] {
-                   rate(on_node(), 20'000, 1000);
-                   return rate(on_node(), 300'000, 1000);
+                   transfer_rate(20'000);
+                   return transfer_rate(150'000);
                  },
-                 {}});
+                 async_rate});
+  out.push_back({"durable_upgrade", "ms", "longest call during an upgrade with 100 MB of state",
+                 durable_upgrade_ms, save_and_load_ms});
   out.push_back({"durable_async_store",
                  "1/s",
                  "1,000 durable calls in flight, journal in Redis",

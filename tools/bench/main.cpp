@@ -20,6 +20,7 @@ namespace troupe::bench {
 int serve_echo(int port);
 int second_driver();
 int cold_put();
+int take_over_account();
 int serve_sink(int port);
 
 namespace {
@@ -129,8 +130,8 @@ int main(int argc, char** argv) {
   if (argc == 3 && std::strcmp(argv[1], "--echo") == 0) return serve_echo(std::atoi(argv[2]));
   if (argc == 3 && std::strcmp(argv[1], "--sink") == 0) return serve_sink(std::atoi(argv[2]));
   if (std::getenv("TROUPE_ROLE") != nullptr)
-    Runtime worker(argc, argv, classes<Echo, Caller, Saved, Rank, Blob>);  // never returns
-  bool json = false, list = false, second = false, cold = false;
+    Runtime worker(argc, argv, classes<Echo, Caller, Saved, Account, Rank, Blob>);  // never returns
+  bool json = false, list = false, second = false, cold = false, upgrades = false;
   int runs = 0, held = 0;
   std::vector<std::string> names;
   for (int i = 1; i < argc; ++i) {
@@ -143,6 +144,8 @@ int main(int argc, char** argv) {
       second = true;
     else if (arg == "--cold-put")
       cold = true;
+    else if (arg == "--take-over")
+      upgrades = true;
     else if (arg == "--hold" && i + 1 < argc)
       held = std::atoi(argv[++i]);
     else if (arg == "--runs" && i + 1 < argc)
@@ -165,20 +168,22 @@ int main(int argc, char** argv) {
     }
     chosen.push_back(&*at);
   }
-  if (chosen.empty() && !second && !cold && held == 0) {
+  if (chosen.empty() && !second && !cold && !upgrades && held == 0) {
     std::fprintf(stderr, "troupe-bench: a case name is required; --list shows all cases\n");
     return 2;
   }
-  bool cluster = second || cold || held > 0;
+  bool cluster = second || cold || upgrades || held > 0;
   for (const Case* one : chosen) {
     cluster |= one->cluster;
     if (one->poll_us != nullptr) ::setenv("TROUPE_POLL_US", one->poll_us, 1);
   }
   try {
     std::unique_ptr<Runtime> runtime;
-    if (cluster) runtime = std::make_unique<Runtime>(argc, argv, classes<Echo, Caller, Saved, Rank, Blob>);
+    if (cluster)
+      runtime = std::make_unique<Runtime>(argc, argv, classes<Echo, Caller, Saved, Account, Rank, Blob>);
     if (second) return second_driver();
     if (cold) return cold_put();
+    if (upgrades) return take_over_account();
     if (held > 0) return hold(held);
     for (const Case* one : chosen) run(*one, runs > 0 ? runs : one->runs, json);
   } catch (const Failure& e) {

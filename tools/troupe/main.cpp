@@ -42,6 +42,7 @@ const Command kClusterCommands[] = {
 };
 const Command kJobCommands[] = {
     {"run", "run a program on the current cluster or on a temporary one", add_run},
+    {"durable", "list, export, restore and delete the state of durable actors", add_durable},
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
     {"workflow", "run jobs that depend on each other's files", add_workflow},

@@ -13,6 +13,8 @@ namespace {
 // What the ledgers of a test have run, whether they remember it or not.
 std::atomic<int> runs{0};
 
+constexpr int kUnsavable = 1'000'000;
+
 class Ledger {
  public:
   int add(int n) {
@@ -31,7 +33,14 @@ class Ledger {
     if (!context().replaying()) (void)here<Zoo>(blocker).call<&Zoo::block>(1).get();
     return add(n);
   }
-  void save(Writer& to) const { encode(to, entries_); }
+  void clear() { entries_.clear(); }
+  std::unordered_set<int> shuffled() {
+    return context().replaying() ? std::unordered_set{1, 2, 3} : std::unordered_set{3, 2, 1};
+  }
+  void save(Writer& to) const {
+    if (!entries_.empty() && entries_.back() == kUnsavable) throw TooBig("it cannot be saved");
+    encode(to, entries_);
+  }
   void load(Reader& from) { decode(from, entries_); }
 
  private:
@@ -80,7 +89,8 @@ template <>
 inline constexpr auto troupe::actor<troupe::test::Ledger> =
     troupe::describe<troupe::test::Ledger>("Ledger")
         .methods<&troupe::test::Ledger::add, &troupe::test::Ledger::all, &troupe::test::Ledger::snap,
-                 &troupe::test::Ledger::echo, &troupe::test::Ledger::add_when_let>();
+                 &troupe::test::Ledger::echo, &troupe::test::Ledger::add_when_let,
+                 &troupe::test::Ledger::clear, &troupe::test::Ledger::shuffled>();
 
 namespace troupe::test {
 namespace {
@@ -299,7 +309,48 @@ TEST_P(DurableTest, ACallThatComesAgainIsAnsweredThoughTheJournalIsFull) {
   world.end(id, false);
   ASSERT_TRUE(world.place_durable(id, 2, kLedger, 0, folder_ + "/a", plan, gate));
   EXPECT_EQ(echo.get(), std::string(1000, 'x'));
-  EXPECT_EQ(failure(ledger.call<&Ledger::echo>(std::string(1000, 'x'))).kind, ErrorKind::overloaded);
+  EXPECT_EQ(failure(ledger.call<&Ledger::echo>(std::string(2000, 'x'))).kind, ErrorKind::overloaded);
+}
+
+TEST_P(DurableTest, AFullJournalHasRoomForTheCallThatShrinksTheState) {
+  World world(options());
+  ActorId id = world.next_id();
+  Durability plan;
+  plan.journal_limit = 8000;
+  ASSERT_TRUE(world.place_durable(id, 1, kLedger, 0, folder_ + "/a", plan));
+  Caller<Ledger> ledger(world.driver(), id);
+  int added = 0;
+  while (added < 1000 && failure(ledger.call<&Ledger::add>(kUnsavable)).kind != ErrorKind::overloaded)
+    ++added;
+  EXPECT_LT(added, 1000);
+  ledger.call<&Ledger::clear>().get();
+  EXPECT_EQ((ledger.call<&Ledger::add>(1).get()), 1);
+}
+
+TEST_P(DurableTest, TellsThatHaveNotRunAreSentAgain) {
+  Gate gate;
+  World world(options());
+  ActorId id = world.next_id();
+  ASSERT_TRUE(world.place_durable(id, 1, kLedger, 0, folder_ + "/a", {}, gate));
+  Caller<Ledger> ledger(world.driver(), id);
+  gate.set([&] { gate.open = false; });
+  ledger.tell<&Ledger::add>(0);
+  gate.await([&] { return gate.waiting > 0; });
+  for (int i = 1; i < 20; ++i) ledger.tell<&Ledger::add>(i);
+  crash(world, id, 0);
+  gate.set([&] { gate.open = true; });
+  ASSERT_TRUE(world.place_durable(id, 2, kLedger, 0, folder_ + "/a", {}, gate));
+  EXPECT_EQ((ledger.call<&Ledger::all>().get()), numbers(20));
+}
+
+TEST_P(DurableTest, TheOrderOfAnUnorderedResultIsNoDivergence) {
+  World world(options());
+  ActorId id = world.next_id();
+  ASSERT_TRUE(world.place_durable(id, 1, kLedger, 0, folder_ + "/a"));
+  Caller<Ledger> ledger(world.driver(), id);
+  EXPECT_EQ((ledger.call<&Ledger::shuffled>().get().size()), 3u);
+  crash(world, id, 0);
+  EXPECT_TRUE(world.place_durable(id, 2, kLedger, 0, folder_ + "/a"));
 }
 
 TEST_P(DurableTest, ADamagedJournalIsNotBelieved) {

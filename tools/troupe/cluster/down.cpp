@@ -54,7 +54,7 @@ Run add_down(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
   auto* forget = app.add_flag("--forget", options->forget,
-                              "delete detached durable actors, which are otherwise restored when a cluster "
+                              "delete all durable actors, which are otherwise kept for a cluster that "
                               "starts with the same state");
   app.add_flag("--head-only", options->head_only,
                "shut down only the head, for a planned restart; nodes and drivers keep running")

@@ -29,7 +29,7 @@ int kill(const Options& options) {
 Run add_kill(App& app) {
   auto options = std::make_shared<Options>();
   app.add_option("TARGET", options->target, "actor ID, actor name, job:NUMBER or node:NAME")->required();
-  app.add_flag("--no-restart", options->no_restart, "do not restart the actor");
+  app.add_flag("--no-restart", options->no_restart, "do not restart the actor, and delete its durable state");
   set_help(app, {.examples = {"troupe kill counter --no-restart", "troupe kill job:7"}});
   add_head_option(app, options->head);
   return [options] { return kill(*options); };

@@ -69,7 +69,7 @@ void connect_to(const Handle<serve::Controller>& controller) {
     if (failure.error().kind != ErrorKind::mismatch) throw;
   }
   std::fprintf(stderr, "serving runs another release of Troupe; restarting its gateways with this one\n");
-  await_controller(controller.take_over());
+  await_controller(controller.take_over(TakeOverOptions().replay_journal()));
   serve::ControllerView view = await_controller(controller.call<&serve::Controller::view>());
   for (const serve::GatewayStatus& gateway : view.gateways) restart_gateway(controller, gateway);
 }

@@ -1,0 +1,120 @@
+// A durable actor that dies is stopped: its record, its journal and its program are kept, so that it can be
+// resumed under the same ID. Its state is deleted only on request, or if it has no name and its owner has
+// finished in order, after which no program could ask for it.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "gcs/control_store/control_store.h"
+
+namespace troupe::gcs {
+
+void ControlStore::stop_if_durable(ActorRecord& record) {
+  // Even one that never started may have calls waiting for it in the outboxes of others.
+  bool is_wanted = !record.spec->name.empty() || (record.served && record.departure == Departure::failure);
+  record.is_stopped = record.spec->durability && record.departure != Departure::deletion && is_wanted;
+  if (record.is_stopped) stopped_.emplace(record.spec->full_name(), record.spec->actor);
+}
+
+void ControlStore::delete_stopped(ActorRecord& record, Actions& out) {
+  if (!std::exchange(record.is_stopped, false)) return;
+  stopped_.erase({record.spec->full_name(), record.spec->actor});
+  record.failure = failure(ErrorKind::cancelled, "its state was deleted", record);
+  persist(record, out);
+  if (record.in_job.linked) return;  // Its process has yet to exit.
+  dead_actors_.push_back(record.spec->actor);
+  release_claim(record.job);
+}
+
+const ActorRecord* ControlStore::stopped_named(const std::string& name) const {
+  auto after = stopped_.upper_bound({name, ActorId{UINT64_MAX}});
+  if (name.empty() || after == stopped_.begin() || std::prev(after)->first != name) return nullptr;
+  return actor(std::prev(after)->second);
+}
+
+// Returns the stopped actor that this spawn asks for, or null.
+const ActorRecord* ControlStore::resumed_by(const ActorSpec& spec) const {
+  if (!spec.get_or_create || !spec.durability || named(spec.full_name())) return nullptr;
+  const ActorRecord* stopped = stopped_named(spec.full_name());
+  return stopped != nullptr && stopped->spec->class_name == spec.class_name ? stopped : nullptr;
+}
+
+// The options of an actor cannot change while it holds resources.
+bool ControlStore::must_defer(const Spawn& spawn) const {
+  return std::ranges::any_of(spawn.actors, [this](const SpecPtr& spec) {
+    const ActorRecord* stopped = resumed_by(*spec);
+    return stopped != nullptr && stopped->in_job.linked;
+  });
+}
+
+void ControlStore::retry_deferred_spawns(Actions& out) {
+  for (Spawn& spawn : std::exchange(deferred_spawns_, {})) on(spawn, out);
+}
+
+// The actor takes the options of the spawn, but keeps the arguments and the journal that its state came from.
+SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked, JobId job, Actions& out) {
+  const Durability& kept = *record.spec->durability;
+  if (record.served && (kept.place != asked.durability->place || kept.path != asked.durability->path)) {
+    return {
+        asked.actor,
+        std::make_shared<Error>(
+            ErrorKind::invalid_argument,
+            fmt::format("the stopped durable actor {} has its journal in another location; use the one that "
+                        "`troupe durable list` shows, or delete the actor",
+                        asked.name))};
+  }
+  ActorSpec spec = asked;
+  spec.actor = record.spec->actor;
+  if (record.served) {
+    spec.args = record.spec->args;
+    spec.durability->key = kept.key;
+  } else {
+    record.home.clear();
+  }
+  record.resumed_as = asked.actor;
+  JobId before = record.job;
+  bool moves = !record.served || is_same_build(before, job);
+  resume(record, std::move(spec), moves ? job : before, out);
+  // A detached actor changes its build only in take_over().
+  if (!moves && !asked.detached) begin_upgrade(record, {.from = before, .to = job, .consent = {}});
+  return {record.spec->actor, nullptr, true};
+}
+
+void ControlStore::on(ResumeActor& e, Actions& out) {
+  auto refuse = [&](ErrorKind kind, const char* why) {
+    reply(e.request, Error(kind, fmt::format("cannot resume actor {}: {}", to_string(e.actor), why)), turn_,
+          out);
+  };
+  auto at = actors_.find(e.actor);
+  if (at == actors_.end() || !at->second.is_stopped)
+    return refuse(ErrorKind::invalid_argument, "it is not stopped");
+  ActorRecord& record = at->second;
+  if (record.in_job.linked) return refuse(ErrorKind::unavailable, "its process has not exited yet");
+  if (named(record.spec->full_name())) return refuse(ErrorKind::already_exists, "another actor has its name");
+  ActorSpec spec = *record.spec;
+  spec.detached = true;
+  spec.owner = {};
+  spec.seat = {};
+  resume(record, std::move(spec), record.job, out);
+  reply(e.request, Done{"actor " + to_string(e.actor)}, record.written, out);
+}
+
+void ControlStore::resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out) {
+  stopped_.erase({spec.full_name(), spec.actor});
+  if (!spec.name.empty()) names_.emplace(spec.full_name(), spec.actor);
+  record.spec = std::make_shared<const ActorSpec>(std::move(spec));
+  record.is_stopped = false;
+  record.departure = Departure::failure;
+  record.restarts = record.failed_starts = 0;
+  record.history = {};
+  record.avoided.clear();
+  jobs_.at(job).actors.add(record);
+  ++jobs_.at(job).live;
+  release_claim(std::exchange(record.job, job));
+  link_to_owner(record);
+  advance(record, Trigger::resumed, out);
+  enqueue(record);
+}
+
+}  // namespace troupe::gcs

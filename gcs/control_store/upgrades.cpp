@@ -1,0 +1,247 @@
+// Moves an actor to another job, whose build it runs from then on, or to an exported state.
+//
+// A durable actor first saves its state with the old build. The new incarnation then starts as a trial. The
+// upgrade is complete when that is alive, and otherwise the actor returns to the old job.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "gcs/control_store/control_store.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr std::uint8_t kMaxFailedStarts = 5;
+
+std::string describe(const ActorRecord& record) {
+  const ActorSpec& spec = *record.spec;
+  return fmt::format("{} {}", spec.class_name, spec.name.empty() ? to_string(spec.actor) : spec.name);
+}
+
+}  // namespace
+
+// Trying again would fail in the same way.
+bool ControlStore::is_own_fault(const Error& failure) {
+  constexpr ErrorKind kKinds[] = {ErrorKind::actor_error, ErrorKind::internal, ErrorKind::invalid_argument,
+                                  ErrorKind::mismatch, ErrorKind::not_found};
+  return is_crash(failure) || std::ranges::count(kKinds, failure.kind) > 0;
+}
+
+// Such an actor is still restarted, because its cause may be repaired, but its callers stop waiting.
+bool ControlStore::cannot_start(const ActorRecord& record) {
+  return record.spec->durability && record.failed_starts >= kMaxFailedStarts;
+}
+
+bool ControlStore::is_same_build(JobId one, JobId other) const {
+  const JobInfo& first = jobs_.at(one).info;
+  const JobInfo& second = jobs_.at(other).info;
+  return first.fingerprint == second.fingerprint &&
+         std::ranges::equal(first.manifest.files, second.manifest.files, {}, &ProgramFile::build,
+                            &ProgramFile::build);
+}
+
+void ControlStore::on(TakeOver& e, Actions& out) {
+  auto refuse = [&](ErrorKind kind, std::string why) {
+    reply(e.request, Error(kind, std::move(why)), turn_, out);
+  };
+  auto at = actors_.find(e.actor);
+  auto from = processes_.find(e.session);
+  if (at == actors_.end() || at->second.is_deleted())
+    return refuse(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor)));
+  if (from == processes_.end() || from->second.ending)
+    return refuse(ErrorKind::cancelled, "the session's process has exited");
+  ActorRecord& record = at->second;
+  JobId job = from->second.job;
+  bool is_own_durable = record.spec->durability && record.spawner() == e.session;
+  if (!is_own_durable && !(record.spec->detached && (record.spec->shared || record.spec->durability))) {
+    return refuse(
+        ErrorKind::invalid_argument,
+        fmt::format(
+            "cannot take over {} {}: only a detached actor of a shared class can move to another program",
+            record.spec->class_name, to_string(e.actor)));
+  }
+  if (record.upgrade && !record.upgrade->restores && is_same_build(record.upgrade->to, job)) {
+    record.upgrade->consent.replays |= e.consent.replays;
+    record.upgrade->consent.discards |= e.consent.discards;
+    return record.upgrade->requests.push_back(e.request);
+  }
+  // With consent, the same build gets past a replay that diverges.
+  bool may_recover = record.failed_starts > 0 || (e.consent.replays && record.phase != ActorPhase::alive);
+  if (!record.upgrade && !record.is_stopped && is_same_build(record.next_job(), job) && !may_recover)
+    return reply(e.request, Done{"actor " + to_string(e.actor)}, record.written, out);
+  Upgrade upgrade{.from = record.next_job(), .to = job, .consent = e.consent, .requests = {e.request}};
+  if (e.timeout > 0) upgrade.timeout = e.timeout;
+  request_upgrade(record, std::move(upgrade), out);
+}
+
+void ControlStore::on(RestoreState& e, Actions& out) {
+  auto at = actors_.find(e.actor);
+  if (at == actors_.end() || at->second.is_deleted()) {
+    return reply(e.request,
+                 Error(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor))), turn_,
+                 out);
+  }
+  JobId job = at->second.next_job();
+  request_upgrade(at->second,
+                  {.from = job, .to = job, .consent = e.consent, .restores = true, .requests = {e.request}},
+                  out);
+}
+
+void ControlStore::request_upgrade(ActorRecord& record, Upgrade upgrade, Actions& out) {
+  auto refuse = [&](ErrorKind kind, const std::string& why) {
+    Error error(kind, fmt::format("{} was left unchanged: {}", describe(record), why));
+    reply(upgrade.requests.front(), std::move(error), turn_, out);
+  };
+  if (record.upgrade) return refuse(ErrorKind::unavailable, "another upgrade or restore is in progress");
+  if (record.infeasible) return refuse(ErrorKind::infeasible, waiting_reason(record));
+  if (record.is_stopped) {
+    return refuse(ErrorKind::actor_died,
+                  "it is stopped; resume it with get_or_create() or `troupe durable resume`");
+  }
+  begin_upgrade(record, std::move(upgrade));
+  persist(record, out);
+  continue_upgrade(record, out);
+}
+
+void ControlStore::begin_upgrade(ActorRecord& record, Upgrade upgrade) {
+  ++jobs_.at(upgrade.from).heirs;
+  ++jobs_.at(upgrade.to).heirs;
+  upgrade.deadline = now_ + upgrade.timeout;
+  wakes_.insert({upgrade.deadline, record.spec->actor});
+  record.upgrade = std::make_unique<Upgrade>(std::move(upgrade));
+}
+
+// If the old build cannot start, the new build is tried without a snapshot. It refuses the journal's calls
+// unless the user has consented.
+void ControlStore::continue_upgrade(ActorRecord& record, Actions& out) {
+  if (!record.served || record.upgrade->restores || cannot_start(record))
+    begin_trial(record, out);
+  else if (record.endpoint)
+    out.push_back({record.written, HandOver{record.process, record.spec->actor, record.incarnation}});
+}
+
+bool ControlStore::wants(const HandOver& hand_over) const {
+  const ActorRecord* record = actor(hand_over.actor);
+  return record != nullptr && record->upgrade && !record->upgrade->is_trial && record->endpoint &&
+         record->incarnation == hand_over.incarnation;
+}
+
+void ControlStore::on(HandedOver& e, Actions& out) {
+  if (!wants(HandOver{{}, e.actor, e.incarnation})) return;
+  ActorRecord& record = actors_.at(e.actor);
+  if (e.failure && !record.upgrade->consent.replays)
+    fail_upgrade(record, "it could not save its state", e.failure, out);
+  else
+    begin_trial(record, out);
+}
+
+void ControlStore::begin_trial(ActorRecord& record, Actions& out) {
+  record.upgrade->is_trial = true;
+  const char* why =
+      record.upgrade->restores ? "its state is being restored" : "another build of its program took it over";
+  restart_for_upgrade(record, record.upgrade->to, why, out);
+}
+
+// The next incarnation starts at once and belongs to `job`. Earlier failures are not held against it.
+void ControlStore::restart_for_upgrade(ActorRecord& record, JobId job, const char* why, Actions& out) {
+  name_heir(record, job == record.job ? JobId() : job);
+  record.history = {};
+  record.avoided.clear();
+  record.failed_starts = 0;
+  persist(record, out);
+  if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive)
+    return incarnation_over(record, failure(ErrorKind::cancelled, why, record), Lease::held, true, out,
+                            false);
+  if (record.phase == ActorPhase::restarting) announce(record, out);
+  if (record.node) return;
+  inherit(record, out);
+  if (record.phase == ActorPhase::restarting && !placement_.waits(record.spec->actor)) requeue(record, now_);
+}
+
+// A trial that was killed, or whose node was lost, is repeated a few times.
+void ControlStore::start_failed(ActorRecord& record, Actions& out) {
+  if (!record.upgrade) return;
+  if (!record.upgrade->is_trial) return continue_upgrade(record, out);
+  if (is_own_fault(*record.failure) || ++record.upgrade->failed_trials == kMaxFailedStarts)
+    fail_upgrade(record, "its new incarnation could not start", record.failure, out);
+}
+
+void ControlStore::upgrade_timed_out(ActorRecord& record, Actions& out) {
+  Upgrade& upgrade = *record.upgrade;
+  if (record.phase == ActorPhase::dead) return;  // Its burial ends the upgrade.
+  if (!upgrade.is_trial && upgrade.consent.replays) {
+    upgrade.deadline = now_ + upgrade.timeout;
+    wakes_.insert({upgrade.deadline, record.spec->actor});
+    return begin_trial(record, out);
+  }
+  std::string reason = record.endpoint ? "a method or save() is still running" : waiting_reason(record);
+  Cause cause = failure(ErrorKind::deadline_exceeded,
+                        reason.empty() ? "its constructor or its recovery is still running" : reason, record);
+  fail_upgrade(
+      record,
+      fmt::format("{} within {} ms",
+                  upgrade.is_trial ? "its new incarnation did not start" : "it did not save its state",
+                  upgrade.timeout),
+      cause, out);
+}
+
+void ControlStore::fail_upgrade(ActorRecord& record, const std::string& problem, const Cause& cause,
+                                Actions& out) {
+  Upgrade upgrade = *record.upgrade;
+  // Callers repeat a request that fails as unavailable.
+  bool is_late = cause->kind == ErrorKind::deadline_exceeded;
+  auto error =
+      std::make_shared<Error>(is_late ? cause->kind : ErrorKind::mismatch,
+                              fmt::format("{} keeps its previous {}, because {}: {}", describe(record),
+                                          upgrade.restores ? "state" : "build", problem, cause->message));
+  error->actor = record.spec->actor;
+  error->backtrace = cause->backtrace;
+  if (record.phase != ActorPhase::dead) {
+    if (upgrade.is_trial) restart_for_upgrade(record, upgrade.from, "its upgrade has failed", out);
+    // An owner must not be served by another build than its own.
+    if (!record.spec->detached && upgrade.from != upgrade.to)
+      doomed_.push_back({record.spec->actor, error});
+    else if (record.endpoint)
+      advance(record, Trigger::alive, out);
+  }
+  end_upgrade(record, *error, out);
+}
+
+void ControlStore::end_upgrade(ActorRecord& record, const Answer& answer, Actions& out) {
+  std::unique_ptr<Upgrade> upgrade = std::move(record.upgrade);
+  persist(record, out);
+  if (record.wake_at != upgrade->deadline) wakes_.erase({upgrade->deadline, record.spec->actor});
+  for (RequestId request : upgrade->requests) reply(request, answer, record.written, out);
+  release_claim(upgrade->from);
+  release_claim(upgrade->to);
+}
+
+void ControlStore::release_claim(JobId job) {
+  --jobs_.at(job).heirs;
+  close_job_if_gone(job);
+}
+
+// A job's record is retained while the job is the heir of an actor.
+void ControlStore::name_heir(ActorRecord& record, JobId heir) {
+  if (heir) ++jobs_.at(heir).heirs;
+  if (JobId before = std::exchange(record.heir, heir)) release_claim(before);
+}
+
+// Completes the transfer once the actor no longer runs in a process of the old job.
+void ControlStore::inherit(ActorRecord& record, Actions& out) {
+  if (!record.heir || record.phase == ActorPhase::dead) return;
+  JobId from = record.job;
+  JobRecord& before = jobs_.at(from);
+  JobRecord& after = jobs_.at(record.heir);
+  before.actors.remove(record);
+  --before.live;
+  record.job = record.heir;
+  after.actors.add(record);
+  ++after.live;
+  name_heir(record, {});
+  persist(record, out);
+  close_job_if_gone(from);
+}
+
+}  // namespace troupe::gcs

@@ -1,0 +1,182 @@
+"""Upgrades of durable actors, the state of those that have died, and `troupe durable`."""
+
+import json
+import os
+import signal
+import unittest
+
+from bank import Client
+from support.cluster import ClusterCase
+from support.waiting import wait_until
+
+
+class BankCase(ClusterCase):
+    def setUp(self):
+        super().setUp()
+        self.start_cluster()
+        self.old, self.new = Client(self, 1), Client(self, 2)
+
+    def start_cluster(self):
+        self.start_head()
+        self.node = self.start_node("--name", "n1")
+
+    def reply(self, client, *words):
+        return client.send(*words).result(self.timeout)[0]
+
+    def value(self, client, *words):
+        reply = self.reply(client, *words)
+        self.assertIsNotNone(reply.values, reply.message)
+        return reply.values[0]
+
+    def open(self, name="account", journal="node", client=None, command="open", max_restarts=-1):
+        return self.value(client or self.old, command, 0, name, journal, 0, max_restarts)
+
+    def pay(self, account, client=None):
+        return self.value(client or self.new, "calls", account, "pay", 1, 10, 0)
+
+    def balance(self, account):
+        return self.value(self.new, "state", account)
+
+    def process(self, account):
+        """Returns the build and the process ID."""
+        return self.reply(self.new, "process", account).values
+
+    def kill_process(self, account):
+        os.kill(self.process(account)[1], signal.SIGKILL)
+
+    def states(self):
+        return {row["name"]: row["state"] for row in json.loads(self.call("troupe", "durable", "list", "--json"))}
+
+    def wait_for_state(self, state, name="account"):
+        wait_until(lambda: self.states().get(name) == state, lambda: str(self.states()))
+
+    def journals(self):
+        return list((self.directory / "home").glob("**/journals/*/*-*/journal"))
+
+
+class Upgrades(BankCase):
+    def test_the_same_build_is_left_running(self):
+        account = self.open()
+        before = self.process(account)
+        self.value(Client(self, 1), "take_over", account)
+        self.assertEqual(self.process(account), before)
+
+    def test_a_failed_upgrade_names_its_cause(self):
+        account = self.open(max_restarts=0)
+        self.pay(account)
+        reply = self.reply(Client(self, 3), "take_over", account)
+        self.assertRegex(reply.message, "Account account keeps its previous build.*build 3 cannot load this")
+        self.assertEqual(self.pay(account), 978)
+
+    def test_calls_are_replayed_by_another_build_only_with_consent(self):
+        account = self.open()
+        self.value(self.old, "calls", account, "pay", 1, 10, 0, "break_save", 0, 0, 0)
+        before = self.process(account)
+        self.assertRegex(self.reply(self.new, "take_over", account).message, "could not save.*build 1 cannot save this")
+        self.assertEqual((self.balance(account), self.process(account)), (989, before))
+        self.value(self.new, "take_over_replaying", account)
+        self.kill_process(account)
+        self.assertEqual(self.balance(account), 985)
+
+    def test_an_upgrade_behind_a_hanging_method_times_out(self):
+        account = self.open()
+        self.old.send("calls", account, "hang", 0, 0, 0)
+        wait_until(lambda: "hang" in self.call("troupe", "stack", "account"))
+        reply = self.reply(self.new, "take_over_briefly", account)
+        self.assertEqual(reply.kind, "deadline exceeded")
+        self.assertIn("a method or save() is still running", reply.message)
+
+    def test_a_replay_that_diverges_fails_calls_until_it_is_accepted(self):
+        account = self.open()
+        self.value(self.old, "calls", account, "stamp", 1, 0, 0)
+        self.kill_process(account)
+        self.assertRegex(self.reply(self.new, "state", account).message, "to stamp, gives another result")
+        self.assertIn("another build has run", self.reply(self.new, "take_over", account).message)
+        self.value(self.old, "take_over_replaying", account)
+        self.kill_process(account)
+        self.assertEqual(self.balance(account), 999)
+
+
+class CrashingCalls(BankCase):
+    def test_the_caller_gets_the_crash_and_three_restarts_suffice(self):
+        account, receiver = self.open(max_restarts=3), self.open("receiver")
+        words = ("pay", 1, 10, 0, "crash", 2, 10, receiver, "pay", 3, 10, 0)
+        first, crashed, last, _ = self.old.send("calls", account, *words).result(self.timeout)
+        self.assertEqual((first.values, last.values), ([989], [978]))
+        self.assertRegex(crashed.message, "set aside.*signal 6")
+        self.assertEqual(self.reply(self.old, "state", receiver).values, [1000, 0])
+
+
+class StoppedActors(BankCase):
+    def test_the_state_outlives_its_restarts_and_the_head(self):
+        account = self.open(journal="store", max_restarts=0)
+        self.pay(account)
+        self.kill_process(account)
+        self.wait_for_state("stopped")
+        self.assertEqual(self.reply(self.new, "state", account).kind, "actor died")
+        self.kill_head()
+        self.start_head("--port", self.head.address.rpartition(":")[2])
+        self.assertIn("troupe durable resume", self.call("troupe", "durable", "export", "account", "file", status=1))
+        self.call("troupe", "durable", "resume", "account")
+        self.assertEqual(self.balance(account), 989)
+
+    def test_a_rebuilt_owner_gets_the_state_without_replaying_it(self):
+        account = self.open(command="own")
+        self.pay(account, self.old)
+        self.old.process.stdin.close()
+        self.wait_for_state("stopped")
+        self.assertEqual(self.open(client=self.new, command="own"), account)
+        self.assertEqual(self.pay(account), 974)
+        self.new.process.kill()
+        self.wait_for_state("stopped")
+
+    def test_killing_a_job_keeps_the_state_and_deleting_removes_it(self):
+        self.pay(self.open())
+        self.call("troupe", "kill", f"job:{self.listed('actors')[0]['job']}")
+        self.wait_for_state("stopped")
+        self.assertEqual(len(self.journals()), 1)
+        self.call("troupe", "durable", "delete", "account")
+        self.assertEqual(self.states(), {})
+        wait_until(lambda: not self.journals())
+        self.assertEqual(self.balance(self.open(client=self.new)), 1000)
+
+
+class Exports(BankCase):
+    def test_a_state_is_restored_in_each_location(self):
+        source = self.open("source")
+        self.pay(source)
+        self.call("troupe", "durable", "export", "source", "saved")
+        self.pay(source)
+        for name, journal in {"source": "node", "stored": "store", "shared": self.directory}.items():
+            account = self.open(name, journal)
+            self.pay(account)
+            self.call("troupe", "durable", "restore", name, "saved")
+            self.assertEqual(self.pay(account), 978)
+            self.kill_process(account)
+            self.assertEqual(self.balance(account), 978)
+
+    def test_a_restore_repairs_a_corrupt_journal(self):
+        account = self.open()
+        self.pay(account)
+        self.call("troupe", "durable", "export", "account", "saved")
+        self.journals()[0].write_bytes(b"damage")
+        self.kill_process(account)
+        self.assertIn("troupe durable restore", self.reply(self.new, "state", account).message)
+        self.call("troupe", "durable", "restore", "account", "saved")
+        self.assertEqual(self.balance(account), 989)
+
+    def test_a_file_that_cannot_be_loaded_changes_nothing(self):
+        self.open()
+        self.call("troupe", "durable", "export", "account", "saved")
+        saved = (self.work / "saved").read_bytes()
+        for content, cause in {b"": "was not written by", saved[:-1]: "is truncated", saved[:-1] + b"x": "is corrupt"}.items():
+            (self.work / "bad").write_bytes(content)
+            self.assertIn(f"bad {cause}", self.call("troupe", "durable", "restore", "account", "bad", status=1))
+        other = self.open("other", client=Client(self, 3))
+        said = self.call("troupe", "durable", "restore", "other", "saved", status=1)
+        self.assertRegex(said, "keeps its previous state.*build 3 cannot load this")
+        self.assertEqual(self.balance(other), 1000)
+
+
+if __name__ == "__main__":
+    unittest.main()
