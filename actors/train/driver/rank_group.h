@@ -15,14 +15,10 @@
 #include "actors/train/policy/hang_detector.h"
 #include "actors/train/rank/call_result.h"
 #include "actors/train/rank/rank.h"
+#include "core/base/clock.h"
 #include "troupe/gang.h"
 
 namespace troupe::train {
-
-inline std::int64_t steady_ms() {
-  auto time = std::chrono::steady_clock::now().time_since_epoch();
-  return std::chrono::duration_cast<std::chrono::milliseconds>(time).count();
-}
 
 class RankGroup {
  public:

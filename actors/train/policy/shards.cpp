@@ -138,12 +138,6 @@ std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<
   return share;
 }
 
-std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank) {
-  if (settings.zero_stage > 0) return rank;
-  MeshPosition position = position_of(settings.parallel, settings.ranks, rank);
-  return rank - (position.batch - position.expert) * settings.parallel.tensor;
-}
-
 std::vector<std::vector<Slice>> into_messages(const std::vector<StateTensor>& tensors,
                                               const std::vector<Slice>& slices) {
   constexpr std::size_t kMessageBytes = 8 << 20;

@@ -63,9 +63,6 @@ std::vector<Transfer> plan_transfers(const std::vector<std::vector<Slice>>& held
 // Cuts a rank's slices into chunks, and returns those that it saves and loads on behalf of its replicas.
 std::vector<Slice> share_of(const std::vector<Slice>& slices, const std::vector<detail::Copy>& copies);
 
-// Returns a number that is equal for the ranks of a divided model that hold the same slices.
-std::uint32_t shard_in_mesh(const Settings& settings, std::uint32_t rank);
-
 std::size_t byte_count(const std::vector<StateTensor>& tensors, std::span<const Slice> slices);
 // Groups the slices into messages of about 8 MiB.
 std::vector<std::vector<Slice>> into_messages(const std::vector<StateTensor>& tensors,

@@ -121,26 +121,10 @@ void Rank::connect(const Formation& formation) {
   topology_.rank = static_cast<std::uint32_t>(topology_.control.rank());
   topology_.all = formation.gpu_group.value_or(topology_.control);
   if (formation.gpu_group) topology_.all.join().get();
-  if (settings_.parallel.divides_model()) {
-    topology_.shard = shard_in_mesh(settings_, topology_.rank);
-    topology_.shards = topology_.ranks;
-    return;
-  }
-
-  const std::vector<std::uint32_t>& groups = formation.shard_groups;
-  topology_.replica = groups.at(topology_.rank);
-  topology_.shard = static_cast<std::uint32_t>(
-      std::count(groups.begin(), groups.begin() + topology_.rank, topology_.replica));
-  topology_.shards = static_cast<std::uint32_t>(std::ranges::count(groups, topology_.replica));
-  topology_.replicas = topology_.ranks / topology_.shards;
-  if (topology_.shards == 1) {
-    topology_.replica_group = topology_.all;
-  } else if (topology_.replicas == 1) {
-    topology_.shard_group = topology_.all;
-  } else {
-    topology_.shard_group = topology_.all.split(static_cast<int>(topology_.replica)).get();
-    topology_.replica_group = topology_.all.split(static_cast<int>(topology_.shard)).get();
-  }
+  topology_.zero_groups = formation.shard_groups;
+  std::vector<std::uint32_t> shards = detail::shards_of_ranks(settings_.parallel, topology_.zero_groups);
+  topology_.shard = shards.at(topology_.rank);
+  topology_.shards = std::ranges::max(shards) + 1;
 }
 
 Report Rank::join(const Formation& formation) {

@@ -47,7 +47,7 @@ std::vector<Slice> Rank::share() const { return share_of(engine_->slices(), engi
 
 Report Rank::reconstruct() {
   return together([&](Report&) {
-    if (is_unused_ || (topology_.rank != 0 && !settings_.parallel.divides_model())) return;
+    if (is_unused_) return;
     construct();
     engine_->connect(topology_);
   });

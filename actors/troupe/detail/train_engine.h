@@ -11,8 +11,10 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <stdexcept>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -55,19 +57,42 @@ struct Slice {
   bool operator==(const Slice&) const = default;
 };
 
-// The ranks form a grid. Those of a shard group hold one copy of the state between them, and those of a
-// replica group hold the same shard. A group of one rank is Group(). If the model is divided, the engine
-// forms its own groups, and `shard` only identifies the ranks that hold the same slices.
+// Parameters of one kind have their gradients summed over the same groups. In a mesh with only the data
+// dimension, all parameters have the default kind.
+struct SharingKind {
+  bool is_split = false, is_expert = false;
+  std::set<std::uint32_t> pipeline_ranks = {};  // It is empty unless several of them hold the parameter.
+
+  bool operator<(const SharingKind& other) const {
+    return std::tie(is_split, is_expert, pipeline_ranks) <
+           std::tie(other.is_split, other.is_expert, other.pipeline_ranks);
+  }
+};
+
+// The ranks that hold a parameter form a grid. Those of a shard group hold one copy between them, and those
+// of a replica group hold the same shard. Each list has a color for each rank.
+struct SharingGroups {
+  std::vector<std::uint32_t> shards, replicas;
+};
+// ZeRO shards along the data and context dimensions, among the ranks with the same entry in `zero_groups`.
+SharingGroups sharing_groups(const ParallelLayout& layout, const std::vector<std::uint32_t>& zero_groups,
+                             const SharingKind& kind);
+// Numbers the distinct sets of slices from 0, and returns the number for each rank.
+std::vector<std::uint32_t> shards_of_ranks(const ParallelLayout& layout,
+                                           const std::vector<std::uint32_t>& zero_groups);
+
+// The ranks form a mesh, which without Trainer::parallel() has only the data dimension. A group of one rank
+// is Group().
 struct Topology {
   // Returns the part of `all` that has this rank's color, given the colors of all ranks. The first call with
   // each division is collective, unless the division is trivial.
   const Group& subgroup(const std::vector<std::uint32_t>& colors) const;
 
   std::uint32_t rank = 0, ranks = 1;
-  std::uint32_t shard = 0, shards = 1;
-  std::uint32_t replica = 0, replicas = 1;
-  Group control;                          // All ranks, for CPU tensors.
-  Group all, shard_group, replica_group;  // Over NCCL if the ranks have GPUs of their own.
+  std::uint32_t shard = 0, shards = 1;           // See shards_of_ranks().
+  std::vector<std::uint32_t> zero_groups = {0};  // See sharing_groups().
+  Group control;                                 // All ranks, for CPU tensors.
+  Group all;                                     // Over NCCL if the ranks have GPUs of their own.
   mutable std::map<std::vector<std::uint32_t>, Group> subgroups;
 };
 

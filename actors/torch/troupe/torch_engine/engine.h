@@ -43,7 +43,7 @@ class TorchEngine : public Engine {
   void connect(const Topology& topology) override {
     topology_ = &topology;
     reducer_.forget_passes();
-    channels_.connect(topology, settings_.zero_stage > 0);
+    channels_.connect(topology, settings_.parallel);
     if (settings_.parallel.pipeline > 1) hooks_.link->connect(topology, state_.device);
   }
   void disconnect() override {

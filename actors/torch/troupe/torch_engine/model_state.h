@@ -130,7 +130,7 @@ class ModelState {
     };
     for (const Bucket& bucket : buckets) {
       for (const at::Tensor& tensor : {bucket.master, bucket.first_moment, bucket.second_moment})
-        add(tensor, bucket.is_sharded || settings_.parallel.divides_model());
+        add(tensor, bucket.is_sharded || !bucket.sharing->is_on_all_ranks);
     }
     add(buffers.committed_bytes(), false);
     sums = sums.cpu();

@@ -1,34 +1,20 @@
-// Determines which ranks hold the same part of a parameter, and how ZeRO divides it among them.
+// Connects the ranks that hold the same part of a parameter.
 //
 // Owner: the engine. Thread: the rank's. Errors: CollectiveError.
 #pragma once
 
-#include <algorithm>
 #include <map>
 #include <memory>
-#include <set>
-#include <tuple>
 #include <utility>
 
 #include "troupe/torch_parallel/mesh.h"
 
 namespace troupe::train::detail {
 
-// Parameters of one kind have their gradients summed over the same groups. If the model is not divided, all
-// parameters have the default kind.
-struct SharingKind {
-  bool is_split = false, is_expert = false;
-  std::set<std::uint32_t> pipeline_ranks = {};  // It is empty unless several of them hold the parameter.
-
-  bool operator<(const SharingKind& other) const {
-    return std::tie(is_split, is_expert, pipeline_ranks) <
-           std::tie(other.is_split, other.is_expert, other.pipeline_ranks);
-  }
-};
-
-// The holders form a grid, as the ranks of a Topology do.
+// This rank's place in the grid of SharingGroups.
 struct Sharing {
   std::uint32_t shard = 0, shards = 1, replica = 0, replicas = 1;
+  bool is_on_all_ranks = true;
   Channel shard_channel, replica_channel;
 };
 
@@ -39,18 +25,13 @@ class Channels {
   // All ranks must ask for the same kinds before connect(). The reference stays valid.
   Sharing& sharing(const SharingKind& kind) { return sharings_[kind]; }
 
-  void connect(const Topology& topology, bool uses_zero) {
+  void connect(const Topology& topology, const ParallelLayout& layout) {
     all.open(topology.all, topology.ranks);
-    if (mesh_->layout().divides_model()) {
-      for (const auto& [name, group] : mesh_->groups()) group.open(topology);
-      for (auto& [kind, sharing] : sharings_) connect_in_mesh(kind, sharing, topology, uses_zero);
-      return;
+    for (const auto& [name, group] : mesh_->groups()) {
+      if (group.size() > 1) group.open(topology);
     }
-    Sharing& only = sharing({});
-    std::tie(only.shard, only.shards, only.replica, only.replicas) =
-        std::tie(topology.shard, topology.shards, topology.replica, topology.replicas);
-    only.shard_channel.open(topology.shard_group, topology.shards);
-    only.replica_channel.open(topology.replica_group, topology.replicas);
+    for (auto& [kind, sharing] : sharings_)
+      connect(sharing, sharing_groups(layout, topology.zero_groups, kind), topology);
   }
 
   void wait_for_shards() {
@@ -85,23 +66,10 @@ class Channels {
     for (const auto& [name, group] : mesh_->groups()) visit(name, group.channel());
   }
 
-  // ZeRO shards along the data and context dimensions. The other holders are replicas.
-  void connect_in_mesh(const SharingKind& kind, Sharing& sharing, const Topology& topology,
-                       bool uses_zero) const {
-    using Key = DeviceMesh::Key;
-    auto is_alone = [&](const MeshPosition& at) {
-      return !kind.pipeline_ranks.empty() && !kind.pipeline_ranks.contains(at.pipeline);
-    };
-    MeshGroup shards = mesh_->group_by([&](const MeshPosition& at) {
-      std::uint32_t part = kind.is_expert ? at.expert : 0;
-      return Key{at.pipeline, at.tensor, uses_zero ? part : at.batch};
-    });
-    MeshGroup replicas = mesh_->group_by([&](const MeshPosition& at) {
-      if (is_alone(at)) return Key{at.pipeline, at.tensor, at.batch, 0};
-      std::uint32_t part = kind.is_expert ? at.expert : 0;
-      return Key{kind.pipeline_ranks.empty() ? at.pipeline : 0, kind.is_split ? at.tensor : 0,
-                 uses_zero ? at.batch : part};
-    });
+  static void connect(Sharing& sharing, const SharingGroups& groups, const Topology& topology) {
+    MeshGroup shards(groups.shards, topology.rank);
+    MeshGroup replicas(groups.replicas, topology.rank);
+    sharing.is_on_all_ranks = shards.size() * replicas.size() == topology.ranks;
     sharing.shard = static_cast<std::uint32_t>(shards.rank());
     sharing.shards = static_cast<std::uint32_t>(shards.size());
     sharing.replica = static_cast<std::uint32_t>(replicas.rank());
