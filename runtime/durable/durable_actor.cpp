@@ -213,6 +213,9 @@ void DurableActor::finished(Invocation* call) {
   }
   OnceCall* once = call->once.get();
   RememberedPtr answer = once != nullptr ? once->answer : nullptr;
+  // A copy of the announced call may be refused while that runs.
+  bool has_turn = has_run || (running_ == nullptr && unfinished_ == nullptr);
+  bool was_announced = has_turn && once != nullptr && announced_ == CallId(once->number.caller, once->number.sequence);
   if (once != nullptr && has_run) {
     Outcome outcome = outcome_of(*call);
     const CallNumber& number = once->number;
@@ -224,15 +227,16 @@ void DurableActor::finished(Invocation* call) {
       journal({number.caller, number.sequence, outcome.checksum, kResult, false, {}});
     }
   } else if (once != nullptr) {
-    if (announced_) journal({.method = kResult, .args = {}});
-    if (!answer && !call->error_ && once->takes_bytes()) answer = outcome_of(*call).answer;
+    if (was_announced) journal({.method = kResult, .args = {}});
+    bool has_outcome = !call->error_ || call->error_->kind == ErrorKind::actor_error;
+    if (!answer && has_outcome && once->takes_bytes()) answer = outcome_of(*call).answer;
   }
   if (has_run) {
     running_ = nullptr;
     outbox_.end_method();
   }
   if (call == unfinished_) unfinished_ = nullptr;
-  if (announced_ && once != nullptr) {
+  if (was_announced) {
     announced_.reset();
     announced_at_ = core_.last();
   }

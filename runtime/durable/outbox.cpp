@@ -183,6 +183,7 @@ void Outbox::add_carriers(CallState& awaited, std::vector<CallState*>& calls) co
 
 void Outbox::on_durable(std::uint64_t position) {
   durable_ = position;
+  if (!is_started_) return;
   std::erase_if(active_, [this](ActorId id) {
     Target& target = targets_.at(id);
     advance(id, target);
@@ -361,6 +362,7 @@ bool Outbox::load_reply(std::uint64_t sequence, const JournalContents::Reply& re
 void Outbox::start(std::uint64_t durable) {
   // An earlier incarnation has reported their failures.
   for (auto& [sequence, call] : std::exchange(loaded_, {})) call->is_reported = call->reply != nullptr;
+  is_started_ = true;
   on_durable(durable);
 }
 

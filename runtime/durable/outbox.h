@@ -102,6 +102,7 @@ class Outbox {
   std::unordered_map<std::uint64_t, Call*> loaded_;  // By sequence number, during recovery.
   std::uint64_t expected_end_ = 0, last_sequence_ = 0, durable_ = 0;
   std::size_t bytes_ = 0, sweep_at_ = 1024;
+  bool is_started_ = false;
   std::shared_ptr<bool> is_open_ = std::make_shared<bool>(true);  // Continuations may outlive this.
 };
 

@@ -14,6 +14,7 @@ namespace {
 struct Reached {
   int alive = 0, restarting = 0, dead = 0, infeasible = 0, returned_nodes = 0, destroyed = 0, dangling = 0;
   int placed_gangs = 0, moved_gangs = 0, warned = 0, seated = 0;
+  int hand_overs = 0, trials = 0, resumed = 0;
 };
 
 // A cluster of agents that carry out orders late, twice, or never, beside requests drawn at random.
@@ -35,13 +36,15 @@ class History {
     return o;
   }
 
+  bool has_durable_actors = false;
+
   void run(int events) {
     for (int i = 0; i < events; ++i) {
       now_ += static_cast<Time>(pick(200));
       if (pick(300) == 0) {
         restart();
       } else {
-        apply(draw());
+        apply(has_durable_actors && pick(2) == 0 ? draw_for_durable_actors() : draw());
       }
       if (::testing::Test::HasFailure()) return;
     }
@@ -50,6 +53,7 @@ class History {
   void finish() {
     for (int job = 1; job <= 200; ++job) apply(JobEnd{1, {static_cast<std::uint64_t>(job)}, "end"});
     for (int node = 1; node <= 400; ++node) apply(NodeLost{{static_cast<std::uint64_t>(node)}, "end"});
+    for (ActorId actor : has_durable_actors ? spawned_ : std::vector<ActorId>()) apply(Kill{1, actor});
     now_ += 1'000'000;
     apply(Tick{});
     ASSERT_EQ(core_->count(ActorPhase::pending) + core_->count(ActorPhase::starting) +
@@ -93,7 +97,9 @@ class History {
             << "an incarnation came twice";
         newest_[place->spec->actor] = place->incarnation;
         places_.push_back(*place);
+        reached_.trials += place->recovery.is_trial;
       }
+      reached_.hand_overs += std::holds_alternative<HandOver>(action.what);
       if (const auto* notify = std::get_if<Notify>(&action.what)) {
         reached_.alive += notify->state.phase == ActorPhase::alive;
         reached_.restarting += notify->state.phase == ActorPhase::restarting;
@@ -110,6 +116,8 @@ class History {
         if (const auto* joined = std::get_if<NodeJoined>(&reply->answer)) {
           reached_.returned_nodes += !nodes_seen_.insert(joined->node).second;
         }
+        if (const auto* spawned = std::get_if<std::vector<SpawnResult>>(&reply->answer))
+          reached_.resumed += !spawned->empty() && spawned->front().is_resumed;
         if (const auto* opened = std::get_if<JobOpened>(&reply->answer)) {
           ASSERT_TRUE(processes_seen_.insert(opened->process).second) << "a process id came twice";
           sessions_.push_back(opened->process);
@@ -196,6 +204,42 @@ class History {
       return place.process;
     }
     return sessions_.empty() ? ProcessId{1} : sessions_[pick(sessions_.size())];
+  }
+
+  Event draw_for_durable_actors() {
+    if (places_.empty() || pick(4) == 0) {
+      ProcessId session = some_session();
+      ActorSpec spec = *some_spec(session);
+      spec.durability.emplace().place = Durability::Place::store;
+      spec.name = std::string(1, static_cast<char>('a' + pick(4)));
+      spec.get_or_create = true;
+      spec.detached = pick(2) == 0;
+      spec.resources = {};
+      return Spawn{request(), session, {std::make_shared<ActorSpec>(spec)}};
+    }
+    const PlaceActor& place = places_[places_.size() - 1 - pick(std::min<std::size_t>(places_.size(), 3))];
+    ActorId actor = place.spec->actor;
+    Cause fault = pick(3) == 0 ? std::make_shared<Error>(ErrorKind::mismatch, "wrong") : nullptr;
+    switch (pick(12)) {
+      case 0:
+        return JobOpen{request(), {.fingerprint = pick(3)}};
+      case 1:
+      case 2:
+        return TakeOver{request(), some_session(), actor, {pick(4) == 0}, static_cast<Time>(pick(3) * 2000)};
+      case 3:
+        return HandedOver{actor, place.incarnation, fault};
+      case 4:
+        return RestoreState{request(), actor};
+      case 5:
+        return ResumeActor{request(), some_actor()};
+      case 6:
+        return ActorFailed{place.node, actor, place.incarnation, fault};
+      case 7:
+      case 8:
+        return ActorDestroyed{place.node, actor, place.incarnation};
+      default:
+        return ActorAlive{place.node, actor, place.incarnation, Endpoint{place.process, place.node, "", "", "", 0}};
+    }
   }
 
   Event draw() {
@@ -309,6 +353,20 @@ class History {
 std::uint64_t seeds() {
   const char* told = std::getenv("TROUPE_SEEDS");
   return told == nullptr ? 1000 : std::strtoull(told, nullptr, 10);
+}
+
+TEST(ControlStoreRandomEvents, InvariantsHoldThroughUpgradesAndStops) {
+  Reached reached;
+  for (std::uint64_t seed = 1; seed <= seeds() && !HasFailure(); ++seed) {
+    SCOPED_TRACE("seed " + std::to_string(seed));
+    History history(seed, reached, false);
+    history.has_durable_actors = true;
+    history.run(400);
+    if (!HasFailure()) history.finish();
+  }
+  EXPECT_GT(reached.hand_overs, 200);
+  EXPECT_GT(reached.trials, 200);
+  EXPECT_GT(reached.resumed, 200);
 }
 
 TEST(ControlStoreRandomEvents, InvariantsHoldAfterEachAndNothingIsLeft) {

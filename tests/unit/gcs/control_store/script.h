@@ -88,6 +88,7 @@ inline Event parse(const std::string& line, RequestId request) {
   if (verb == "open_job") {
     JobOpen open{request, {}};
     open.info.name = w.at(1);
+    open.info.fingerprint = std::hash<std::string>()(open.info.name);
     return open;
   }
   if (verb == "driver_gone") return JobEnd{0, {w.number(1)}, "its driver exited"};

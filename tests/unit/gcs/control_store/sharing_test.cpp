@@ -38,15 +38,18 @@ TEST(TakeOver, TheNextIncarnationBelongsToTheNewJob) {
   persist actors 1.1
   destroy 1.1#1 node=1
   notify 1 1.1#1 restarting error(cancelled: another build of its program took it over)
-  reply 8 done actor 1.1
 > take_over 5 1.1
-  reply 9 done actor 1.1
 > destroyed 1 1.1#1
   persist actors 1.1
   start_job node=1 job=2
   place 1.1#2 node=1 process=6
+> alive 1 1.1#2 6
+  persist actors 1.1
+  reply 8 done actor 1.1
+  reply 9 done actor 1.1
+  notify 1 1.1#2 alive at 6
 > take_over 5 1.1
-  reply 11 done actor 1.1
+  reply 12 done actor 1.1
 )";
   EXPECT_EQ(script::run(text), text);
 }
