@@ -138,6 +138,13 @@ requires(!detail::begins_with_options<A...>) auto submit(A&&... arguments) {
   return submit<F>(usual, std::forward<A>(arguments)...);
 }
 
+// Explains the mistake of passing the function as an argument. Every other overload is a better match.
+template <class = void>
+__attribute__((
+    unavailable("the function is a template argument, as in submit<&f>(x), and a lambda cannot have "
+                "captures: pass them as arguments"))) void
+submit(...);
+
 // Submits F(element, fixed…) for each element of a range, which may be unbounded, and returns a range of the
 // results. A MapOptions or a ResultOrder may precede the fixed arguments.
 //

@@ -108,7 +108,7 @@ class TypedSource final : public CallSource {
   explicit TypedSource(Arguments&& arguments) : arguments_(std::move(arguments)) {}
   void encode(Writer& to) override { encode_tuple(to, arguments_); }
   Invocation* make_local() override {
-    own(arguments_);
+    own_each(arguments_);
     return new InvocationOf<T, M>(std::move(arguments_));
   }
 
@@ -176,9 +176,9 @@ class Handle {
   // One way: no result, no retries. One that may be lost is a failure of this actor or program (on_failure).
   template <auto M, class... A>
   void tell(A&&... arguments) const {
-    check<M, A...>();
+    check<M>();
     using Source = detail::TypedSource<T, M>;
-    Source source(typename Source::Arguments{std::forward<A>(arguments)...});
+    Source source(detail::to_parameters<typename Source::Arguments>(std::forward<A>(arguments)...));
     CallRequest request = request_of<M>();
     request.ping = kPing;
     detail::submit(detail::calling_lane(), actor_, source, request, nullptr);
@@ -266,28 +266,19 @@ class Handle {
     return request;
   }
 
-  template <auto M, class... A>
+  template <auto M>
   static void check() {
     static_assert(is_described<T>,
                   "describe the class: template <> inline constexpr auto troupe::actor<T> = …");
     if constexpr (is_described<T>) {
       static_assert(detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{}) >= 0,
                     "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
-      using Traits = detail::MethodTraits<decltype(M)>;
-      static_assert(sizeof...(A) == Traits::arity,
-                    "wrong number of arguments for this method; pass default arguments explicitly");
-      if constexpr (sizeof...(A) == Traits::arity) {
-        static_assert(
-            detail::takes<typename Traits::Parameters, detail::ValueOf<A&&>...>,
-            "an argument does not convert to the method's parameter, or only explicitly: construct the value "
-            "in the call");
-      }
     }
   }
 
   template <auto M, class Options, class... A>
   detail::CallResult<M> call_with(const Options& options, A&&... arguments) const {
-    check<M, A...>();
+    check<M>();
     using Traits = detail::MethodTraits<decltype(M)>;
     if constexpr ((detail::is_waited<A> || ...)) {
       static_assert(!detail::Outcome<typename Traits::Returned>::streams,
@@ -299,7 +290,8 @@ class Handle {
           },
           std::forward<A>(arguments)...);
     } else {
-      return call_now<M>(options, typename Traits::Arguments{std::forward<A>(arguments)...});
+      return call_now<M>(options,
+                         detail::to_parameters<typename Traits::Arguments>(std::forward<A>(arguments)...));
     }
   }
 

@@ -12,8 +12,8 @@
 // and come back when they are read; a put waits until there is room.
 //
 // What get() gives for the types that lie in memory as they are used: a Tensor, a std::span<const U> for a
-// std::vector<U> of numbers or other trivial types, a std::string_view for a std::string. Other types are
-// decoded, once for each get().
+// std::vector<U> of numbers or other trivial types without pointers and custom serialization, a
+// std::string_view for a std::string. Other types are decoded, once for each get().
 //
 // Any thread. Errors: ObjectLost (no copy is left), ObjectStoreFull (neither memory nor disk has room),
 // DeadlineExceeded, Unavailable (no object store on this machine).
@@ -28,9 +28,11 @@
 #include <utility>
 #include <vector>
 
+#include "core/codec/flat.h"
 #include "core/codec/structure.h"
 #include "core/tensor/tensor.h"
 #include "runtime/objects/object_handle.h"
+#include "troupe/detail/conversions.h"
 #include "troupe/detail/object_origin.h"
 #include "troupe/errors.h"
 #include "troupe/future.h"
@@ -49,8 +51,7 @@ class ObjectRef;
 namespace detail {
 
 template <class U>
-inline constexpr bool lies_flat =
-    std::is_trivially_copyable_v<U> && !std::is_same_v<U, bool> && !std::is_pointer_v<U>;
+inline constexpr bool lies_flat = !std::is_same_v<U, bool> && codec_internal::is_flat<U>();
 
 ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience);
 void check_storable(const Writer& encoded);  // throws InvalidArgument
@@ -62,7 +63,7 @@ struct ObjectFormat {
   using View = T;
   static ObjectSpace write(const T& value, std::uint64_t& size, std::chrono::milliseconds patience) {
     Writer encoded;
-    encode(encoded, value);
+    with_public_errors([&] { codec_internal::write(encoded, value); });
     check_storable(encoded);
     size = encoded.size();
     auto space = object_space(size, patience);
@@ -70,9 +71,10 @@ struct ObjectFormat {
     return space;
   }
   static std::shared_ptr<const View> open(const ObjectBytes& from) {
+    static_assert(codec_internal::can_create<T>());
     auto value = std::make_shared<T>();
     Reader reader(from.bytes);
-    decode(reader, *value);
+    codec_internal::read(reader, *value);
     return value;
   }
 };
@@ -267,9 +269,14 @@ ObjectRef<T> put(const T& value, std::chrono::milliseconds patience = kObjectPat
 template <class U>
 ObjectRef<std::vector<std::remove_const_t<U>>> put(std::span<U> values,
                                                    std::chrono::milliseconds patience = kObjectPatience) {
-  std::uint64_t size = 0;
-  auto space = detail::ObjectFormat<std::vector<std::remove_const_t<U>>>::write(values, size, patience);
-  return ObjectRef<std::vector<std::remove_const_t<U>>>(space.seal(size));
+  using Vector = std::vector<std::remove_const_t<U>>;
+  if constexpr (detail::lies_flat<std::remove_const_t<U>>) {
+    std::uint64_t size = 0;
+    auto space = detail::ObjectFormat<Vector>::write(values, size, patience);
+    return ObjectRef<Vector>(space.seal(size));
+  } else {
+    return troupe::put(Vector(values.begin(), values.end()), patience);
+  }
 }
 
 }  // namespace troupe

@@ -174,6 +174,7 @@ constexpr int constructor_for(std::tuple<C...>*) {
 
 template <class... P, class... A>
 void encode_as(Writer& to, Constructor<P...>, A&&... arguments) {
+  (expect_unsliced<std::decay_t<P>>(arguments), ...);
   std::tuple<std::decay_t<P>...> values{std::forward<A>(arguments)...};
   encode_tuple(to, values);
 }

@@ -11,6 +11,7 @@
 #include <optional>
 #include <utility>
 
+#include "troupe/detail/conversions.h"
 #include "troupe/task.h"
 
 namespace troupe {
@@ -37,6 +38,11 @@ class [[nodiscard]] Generator {
     }
     Yield yield_value(T&& value) {
       yielded = &value;
+      return {};
+    }
+    template <class Derived>
+    requires(detail::slices<T, std::remove_cvref_t<Derived>>()) Yield yield_value(Derived&&) {
+      cannot_send::sliced<std::remove_cvref_t<Derived>, T>();
       return {};
     }
   };
@@ -96,8 +102,9 @@ class StreamState final : public CallState, public Runnable {
   std::optional<std::uint64_t> items() const override { return received_; }
   void take_item(Reader& item) override {
     ++received_;
-    T value;
-    decode(item, value);
+    static_assert(codec_internal::can_create<T>());
+    T value = T();
+    codec_internal::read(item, value);
     Ref<Reading> reader;
     {
       std::lock_guard lock(mutex_);
@@ -143,7 +150,7 @@ class StreamState final : public CallState, public Runnable {
       busy = waits();
       if (!busy && items_.empty() && !ended_) return wait_for_item(reader);
       if (!busy && !items_.empty()) {
-        item = std::move(items_.front());
+        item.emplace(std::move(items_.front()));
         items_.pop_front();
         grant = ++taken_ == kStreamWindow / 2;
         if (grant) taken_ = 0;

@@ -10,9 +10,17 @@
 #include <utility>
 #include <vector>
 
+#include "core/codec/refusals.h"
 #include "troupe/future.h"
 
 namespace troupe {
+
+namespace cannot_copy {
+
+template <class Argument>
+TROUPE_REFUSAL(futures, "combining futures consumes them: pass them with std::move()")
+
+}  // namespace cannot_copy
 
 namespace detail {
 
@@ -67,7 +75,32 @@ struct AllOf<R> {
   std::size_t left;
 };
 
+template <class T>
+inline constexpr bool holds_futures = false;
+template <class R>
+inline constexpr bool holds_futures<Future<R>> = true;
+template <class R>
+inline constexpr bool holds_futures<std::vector<Future<R>>> = true;
+
+// Returns false, or causes a compile error.
+template <class A>
+constexpr bool copies_futures() {
+  if constexpr (std::is_lvalue_reference_v<A> && holds_futures<std::remove_cvref_t<A>>)
+    return cannot_copy::futures<std::remove_cvref_t<A>>();
+  else
+    return false;
+}
+
 }  // namespace detail
+
+// These overloads are never selected. Their constraints explain a missing std::move() before the standard
+// library fails to copy the futures.
+template <class... A>
+requires(detail::copies_futures<A>() || ...) void when_all(A&&...) = delete;
+template <class A>
+requires(detail::copies_futures<A>()) void when_any(A&&) = delete;
+template <class A>
+requires(detail::copies_futures<A>()) void first_success(A&&) = delete;
 
 // All values, in the order of the futures; Future<void> when R is void.
 template <class R>

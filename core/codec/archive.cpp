@@ -2,6 +2,9 @@
 
 #include <fmt/core.h>
 
+#include <cereal/details/util.hpp>
+#include <unordered_map>
+
 #include "core/base/throws_error.h"
 #include "core/os/stack.h"
 
@@ -10,8 +13,76 @@ template cereal::detail::PolymorphicCasters&
 
 namespace troupe {
 
+namespace codec_internal {
+
+// Numbers the objects that the shared pointers of one value refer to.
+class SharedObjects {
+ public:
+  // Sets the highest bit of the number for a new object, as cereal expects.
+  std::uint32_t add(std::shared_ptr<const void> pointer, std::size_t size, const std::type_info& type,
+                    bool is_weak) {
+    auto [first, end] = objects_.equal_range(pointer.get());
+    for (auto at = first; at != end; ++at) {
+      // A base class or a first member has the address of the whole object, but cannot stand for it.
+      Object& known = at->second;
+      if (*known.type != type && known.size <= size) continue;
+      known.is_owned = known.is_owned || !is_weak;
+      return known.number;
+    }
+    auto number = static_cast<std::uint32_t>(objects_.size() + 1);
+    const void* address = pointer.get();
+    objects_.emplace(address, Object{std::move(pointer), &type, size, number, !is_weak});
+    return number | cereal::detail::msb_32bit;
+  }
+
+  const std::type_info* find_unowned() const {
+    for (const auto& [address, object] : objects_)
+      if (!object.is_owned) return object.type;
+    return nullptr;
+  }
+
+ private:
+  struct Object {
+    std::shared_ptr<const void> pointer;  // Keeps the address from being reused.
+    const std::type_info* type;
+    std::size_t size;
+    std::uint32_t number;
+    bool is_owned;
+  };
+  std::unordered_multimap<const void*, Object> objects_;
+};
+
+void throw_sliced(const std::type_info& actual, const std::type_info& declared) {
+  throw ThrowsError(
+      Error(ErrorKind::invalid_argument,
+            fmt::format("an object of type {0} would arrive as its base class {1}; pass it as a {0}, or in a "
+                        "smart pointer after CEREAL_REGISTER_TYPE({0})",
+                        cereal::util::demangle(actual.name()), cereal::util::demangle(declared.name()))));
+}
+
+}  // namespace codec_internal
+
 OutArchive::OutArchive(Writer& to) : OutputArchive(this), to_(to) {}
-OutArchive::~OutArchive() noexcept = default;
+OutArchive::~OutArchive() noexcept { delete shared_; }
+
+std::uint32_t OutArchive::number_of(std::shared_ptr<const void> pointer, std::size_t size,
+                                    const std::type_info& type) {
+  bool is_weak = std::exchange(is_next_weak_, false);
+  if (!pointer) return 0;
+  to_.note_shared();
+  if (shared_ == nullptr) shared_ = new codec_internal::SharedObjects;
+  return shared_->add(std::move(pointer), size, type, is_weak);
+}
+
+void OutArchive::check_owners() const {
+  const std::type_info* type = shared_->find_unowned();
+  if (type == nullptr || to_.surveys()) return;
+  throw ThrowsError(Error(
+      ErrorKind::invalid_argument,
+      fmt::format("a std::weak_ptr to {} would arrive expired, because the value has no std::shared_ptr "
+                  "to that object; include one, or reset the weak pointer",
+                  cereal::util::demangle(type->name()))));
+}
 
 InArchive::InArchive(Reader& from) : InputArchive(this), from_(from) {}
 InArchive::~InArchive() noexcept = default;
@@ -33,13 +104,13 @@ void expect_stack() {
 }
 
 void encode_text(Writer& to, const std::string& text) {
-  encode(to, cereal::size_type{text.size()});
+  codec_internal::write(to, cereal::size_type{text.size()});
   to.append(text.data(), text.size());
 }
 
 void decode_text(Reader& from, std::string& text) {
   cereal::size_type size = 0;
-  decode(from, size);
+  codec_internal::read(from, size);
   if (size > from.remaining()) throw DecodeError("a container's element count exceeds the remaining bytes");
   text.resize(size);
   from.read(text.data(), size);

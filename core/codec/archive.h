@@ -21,32 +21,55 @@
 #include <cereal/types/variant.hpp>
 #include <cereal/types/vector.hpp>
 #include <type_traits>
+#include <typeinfo>
 
 #include "core/codec/buffer.h"
 #include "core/codec/fields.h"
+#include "core/codec/layout_hooks.h"
 #include "core/codec/rare_types.h"
+#include "core/codec/refusals.h"
+#include "core/codec/shape.h"
 
 namespace troupe {
+
+namespace codec_internal {
+
+// Like encode() and decode(), for values that are never recorded in the layout of a snapshot.
+template <class T>
+void write(Writer& to, const T& value);
+template <class T>
+void read(Reader& from, T& value);
+
+class SharedObjects;
+
+}  // namespace codec_internal
 
 class OutArchive : public cereal::OutputArchive<OutArchive, cereal::AllowEmptyClassElision> {
  public:
   explicit OutArchive(Writer& to);
+  OutArchive(const OutArchive&) = delete;
   ~OutArchive() noexcept override;
   void bytes(const void* data, std::size_t size) { to_.append(data, size); }
   Writer& writer() { return to_; }
   // cereal asks here for the number of what a shared_ptr holds.
   template <class P>
   std::uint32_t registerSharedPointer(const P& pointer) {
-    if (pointer) to_.note_shared();
-    return OutputArchive::registerSharedPointer(pointer);
+    return number_of(pointer, sizeof(typename P::element_type), typeid(typename P::element_type));
+  }
+  void expect_weak_pointer() { is_next_weak_ = true; }
+  // Throws InvalidArgument if only weak pointers led to an object, because they would arrive expired.
+  void finish() const {
+    if (shared_ != nullptr) check_owners();
   }
 
  private:
-  Writer& to_;
-};
+  std::uint32_t number_of(std::shared_ptr<const void> pointer, std::size_t size, const std::type_info& type);
+  void check_owners() const;
 
-template <class T>
-void decode(Reader& from, T& value);
+  Writer& to_;
+  codec_internal::SharedObjects* shared_ = nullptr;  // owned
+  bool is_next_weak_ = false;
+};
 
 class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClassElision> {
  public:
@@ -55,7 +78,7 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
   void bytes(void* data, std::size_t size) { from_.read(data, size); }
   template <class T>
   void number(T& value) {
-    decode(from_, value);
+    codec_internal::read(from_, value);
   }
   std::size_t remaining() const { return from_.remaining(); }
   Reader& reader() { return from_; }
@@ -75,29 +98,6 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
   std::uint32_t empty_elements_ = 0;  // so far
 };
 
-// An archive that nobody writes serialization for: tells what a type brings along by itself.
-class ProbeArchive : public cereal::OutputArchive<ProbeArchive, cereal::AllowEmptyClassElision> {
- public:
-  ProbeArchive() = delete;
-};
-
-template <class T>
-inline constexpr bool brings_serialization =
-    cereal::traits::has_member_serialize<T, ProbeArchive>::value ||
-    cereal::traits::has_non_member_serialize<T, ProbeArchive>::value ||
-    cereal::traits::has_member_save<T, ProbeArchive>::value ||
-    cereal::traits::has_non_member_save<T, ProbeArchive>::value ||
-    cereal::traits::has_member_save_minimal<T, ProbeArchive>::value ||
-    cereal::traits::has_non_member_save_minimal<T, ProbeArchive>::value;
-
-template <class Archive>
-inline constexpr bool is_our_archive =
-    std::is_same_v<Archive, OutArchive> || std::is_same_v<Archive, InArchive>;
-
-template <class Archive, class T>
-concept PlainAggregate = is_our_archive<Archive> && std::is_aggregate_v<T> && !std::is_array_v<T> &&
-                         !std::is_empty_v<T> && !std::is_union_v<T> && !brings_serialization<T>;
-
 template <class T>
 concept HoldsEmptyElements =
     std::is_class_v<typename T::allocator_type> && std::is_empty_v<typename T::value_type>;
@@ -107,29 +107,22 @@ void expect_stack();
 
 // cereal calls it before each value. An archive lies on the stack, so its distance tells how deep this is.
 template <class Archive, class T>
-requires is_our_archive<Archive> && std::is_class_v<T>
-void prologue(Archive& archive, const T&) {
-  constexpr std::uintptr_t kHarmless = 4096;
-  auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
-  if (reinterpret_cast<std::uintptr_t>(&archive) + kHarmless - here > 2 * kHarmless) expect_stack();
-  if constexpr (std::is_same_v<Archive, InArchive> && HoldsEmptyElements<T>) archive.expect_empty_elements();
+requires is_our_archive<Archive> &&
+    (!std::is_arithmetic_v<T>)void prologue(Archive& archive, [[maybe_unused]] const T& value) {
+  if constexpr (codec_internal::accepts<T, Archive>() && std::is_class_v<T>) {
+    constexpr std::uintptr_t kHarmless = 4096;
+    auto here = reinterpret_cast<std::uintptr_t>(__builtin_frame_address(0));
+    if (reinterpret_cast<std::uintptr_t>(&archive) + kHarmless - here > 2 * kHarmless) expect_stack();
+    if constexpr (std::is_same_v<Archive, InArchive> && HoldsEmptyElements<T>)
+      archive.expect_empty_elements();
+    if constexpr (std::is_same_v<Archive, OutArchive> && codec_internal::is_weak_pointer<T>)
+      if (!value.expired()) archive.expect_weak_pointer();
+  }
 }
 
 // As cereal writes it, without the cost of making an archive.
 void encode_text(Writer& to, const std::string& text);
 void decode_text(Reader& from, std::string& text);
-
-template <class T>
-void encode(Writer& to, const T& value) {
-  if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
-    to.append(&value, sizeof value);
-  } else if constexpr (std::is_same_v<T, std::string>) {
-    encode_text(to, value);
-  } else {
-    OutArchive archive(to);
-    archive(value);
-  }
-}
 
 // A byte that is no bool must not become one.
 inline void read_bool(Reader& from, bool& value) {
@@ -139,18 +132,139 @@ inline void read_bool(Reader& from, bool& value) {
   value = byte != 0;
 }
 
+namespace codec_internal {
+
+[[noreturn]] void throw_sliced(const std::type_info& actual, const std::type_info& declared);
+
+// Throws InvalidArgument if the value is only the base class of an object.
 template <class T>
-void decode(Reader& from, T& value) {
+void expect_complete_object(const T& value) {
+  if constexpr (std::is_polymorphic_v<T>)
+    if (typeid(value) != typeid(T)) throw_sliced(typeid(value), typeid(T));
+}
+
+template <class T>
+void write(Writer& to, const T& value) {
+  if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
+    to.append(&value, sizeof value);
+  } else if constexpr (std::is_same_v<T, std::string>) {
+    encode_text(to, value);
+  } else if constexpr (accepts<T, OutArchive>()) {
+    if constexpr (std::is_polymorphic_v<T>) expect_complete_object(value);
+    OutArchive archive(to);
+    archive(value);
+    archive.finish();
+  }
+}
+
+template <class T>
+void read(Reader& from, T& value) {
   if constexpr (std::is_same_v<T, bool>) {
     read_bool(from, value);
   } else if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
     from.read(&value, sizeof value);
   } else if constexpr (std::is_same_v<T, std::string>) {
     decode_text(from, value);
-  } else {
+  } else if constexpr (accepts<T, InArchive>()) {
     InArchive archive(from);
     archive(value);
   }
+}
+
+// As archive(field), without the cost of compiling cereal's dispatch for numbers and strings.
+template <class T>
+void pass_field(OutArchive& archive, T& field) {
+  if constexpr (std::is_arithmetic_v<T> || std::is_same_v<T, std::string>)
+    write(archive.writer(), field);
+  else if constexpr (accepts<std::remove_cv_t<T>, OutArchive>())
+    archive(field);
+}
+template <class T>
+void pass_field(InArchive& archive, T& field) {
+  if constexpr (std::is_arithmetic_v<T> || std::is_same_v<T, std::string>)
+    read(archive.reader(), field);
+  else if constexpr (accepts<std::remove_cv_t<T>, InArchive>())
+    archive(field);
+}
+
+template <class Archive>
+struct PassFields {
+  Archive& archive;
+  template <class... Field>
+  void operator()(Field&... field) const {
+    (pass_field(archive, field), ...);
+  }
+};
+
+template <class T>
+void assign_field(T& field, T& initial) {
+  if constexpr (std::is_array_v<T>) {
+    for (std::size_t i = 0; i < std::extent_v<T>; ++i) assign_field(field[i], initial[i]);
+  } else if constexpr (std::is_move_assignable_v<T>) {
+    field = static_cast<T&&>(initial);
+  }
+}
+
+// Reads a struct from a snapshot that lacks some of its fields. These get their values from `initial`.
+template <class T>
+struct ReadGrown {
+  InArchive& archive;
+  const char* is_new;  // For each field.
+  T& initial;
+  template <class... Field>
+  void operator()(Field&... field) {
+    fields_internal::apply_to_fields(initial, [&](Field&... from) {
+      ((*is_new++ != 0 ? assign_field(field, from) : pass_field(archive, field)), ...);
+    });
+  }
+};
+
+// Not inlined, so that only this rare case needs stack space for a second value.
+template <class T>
+[[gnu::noinline]] void read_grown(InArchive& archive, T& value, const char* is_new) {
+  T initial = T();
+  fields_internal::apply_to_fields(value, ReadGrown<T>{archive, is_new, initial});
+}
+
+// cereal inserts each element before the previous one, which reverses those with equivalent keys.
+template <class Container>
+void load_in_order(InArchive& archive, Container& container) {
+  cereal::size_type size = 0;
+  archive(cereal::make_size_tag(size));
+  container.clear();
+  auto last = container.end();
+  for (cereal::size_type i = 0; i < size; ++i) {
+    // An ordered container inserts before the hint, and an unordered one after it.
+    if constexpr (requires { typename Container::key_compare; }) last = container.end();
+    typename Container::key_type key{};
+    if constexpr (requires { typename Container::mapped_type; }) {
+      typename Container::mapped_type value{};
+      archive(key, value);
+      last = container.emplace_hint(last, std::move(key), std::move(value));
+    } else {
+      archive(key);
+      last = container.emplace_hint(last, std::move(key));
+    }
+  }
+}
+
+}  // namespace codec_internal
+
+template <class T>
+void encode(Writer& to, const T& value) {
+  codec_internal::LayoutRecorder* recorder = to.recorder();
+  bool is_recorded = recorder != nullptr && recorder->begin(to.size());
+  codec_internal::write(to, value);
+  if (is_recorded) recorder->end(&codec_internal::describe<std::remove_cv_t<T>, true>, to.size());
+}
+
+template <class T>
+void decode(Reader& from, T& value) {
+  codec_internal::LayoutChecker* checker = from.checker();
+  bool is_checked = checker != nullptr &&
+                    checker->begin(&codec_internal::describe<std::remove_cv_t<T>, true>, from.position());
+  codec_internal::read(from, value);
+  if (is_checked) checker->end(from.position());
 }
 
 }  // namespace troupe
@@ -207,10 +321,49 @@ void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, BinaryData<T>& data) 
   }
 }
 
+template <class K, class V, class C, class A>
+void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, std::multimap<K, V, C, A>& map) {
+  troupe::codec_internal::load_in_order(archive, map);
+}
+
+template <class K, class C, class A>
+void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, std::multiset<K, C, A>& set) {
+  troupe::codec_internal::load_in_order(archive, set);
+}
+
+template <class K, class H, class E, class A>
+void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive& archive, std::unordered_multiset<K, H, E, A>& set) {
+  troupe::codec_internal::load_in_order(archive, set);
+}
+
+// cereal would copy one byte from a null pointer.
+template <class T>
+void CEREAL_SAVE_FUNCTION_NAME(troupe::OutArchive&, const std::array<T, 0>&) {}
+template <class T>
+void CEREAL_LOAD_FUNCTION_NAME(troupe::InArchive&, std::array<T, 0>&) {}
+
 template <class Archive, class T>
-requires troupe::PlainAggregate<Archive, T>
-void CEREAL_SERIALIZE_FUNCTION_NAME(Archive& archive, T& value) {
-  troupe::for_each_field(value, [&](auto& field) { archive(field); });
+requires troupe::PlainAggregate<Archive, T> troupe::codec_internal::FieldByField
+CEREAL_SERIALIZE_FUNCTION_NAME(Archive& archive, T& value) {
+  namespace codec = troupe::codec_internal;
+  using Plain = std::remove_cv_t<T>;
+  if constexpr (codec::accepts<Plain, Archive>()) {
+    constexpr codec::Shape kShape = &codec::describe<Plain, false>;
+    if constexpr (std::is_same_v<Archive, troupe::OutArchive>) {
+      if (auto* recorder = archive.writer().recorder()) recorder->meet_struct(kShape);
+    } else if (auto* checker = archive.reader().checker()) {
+      if constexpr (std::is_default_constructible_v<T>) {
+        if (const char* is_new = checker->new_fields(kShape)) {
+          codec::read_grown(archive, value, is_new);
+          return {};
+        }
+      } else {
+        checker->new_fields(kShape);  // It refuses them.
+      }
+    }
+    troupe::fields_internal::apply_to_fields(value, codec::PassFields<Archive>{archive});
+  }
+  return {};
 }
 
 }  // namespace cereal

@@ -15,6 +15,11 @@
 
 namespace troupe {
 
+namespace codec_internal {
+class LayoutChecker;
+class LayoutRecorder;
+}  // namespace codec_internal
+
 class DecodeError : public std::runtime_error {
  public:
   using std::runtime_error::runtime_error;
@@ -68,6 +73,10 @@ class Writer {
   void set_sharing(bool sharing) { sharing_ = sharing; }
   bool sharing() const { return sharing_; }
 
+  // Set during save_with_layout(). It stays with this object when the bytes are moved.
+  codec_internal::LayoutRecorder* recorder() const { return recorder_; }
+  void set_recorder(codec_internal::LayoutRecorder* recorder) { recorder_ = recorder; }
+
  private:
   void drop_attachments();
   bool grow(std::size_t size);  // false: nothing is to be written
@@ -75,6 +84,7 @@ class Writer {
   std::byte* data_ = nullptr;  // owned
   std::size_t size_ = 0, capacity_ = 0;
   detail::Owned<Attachments> attachments_;
+  codec_internal::LayoutRecorder* recorder_ = nullptr;
   bool sharing_ = false;
   bool surveys_ = false, met_shared_ = false;
 };
@@ -98,13 +108,26 @@ class Reader {
   // What the message has attached at that place; throws DecodeError when there is nothing of that kind.
   Attachment& attachment(std::size_t index, Attachment::Kind kind = Attachment::Kind::object) const;
 
+  const std::byte* position() const { return at_; }
+  // Set during load_with_layout(). It stays with this object, so a copy reads unchecked.
+  codec_internal::LayoutChecker* checker() const { return checker_.pointer; }
+  void set_checker(codec_internal::LayoutChecker* checker) { checker_.pointer = checker; }
+
  private:
+  struct Uncopied {
+    Uncopied() = default;
+    Uncopied(const Uncopied&) noexcept {}
+    Uncopied& operator=(const Uncopied&) noexcept { return *this; }
+    codec_internal::LayoutChecker* pointer = nullptr;
+  };
+
   [[noreturn]] static void fail();
   [[noreturn]] static void no_attachment();
 
   const std::byte* at_;
   const std::byte* end_;
   const Attachments* attachments_;
+  Uncopied checker_;
 };
 
 }  // namespace troupe

@@ -69,50 +69,48 @@ constexpr std::size_t count_fields(std::index_sequence<I...>) {
     return count<T, sizeof...(I)>();
 }
 
-template <std::size_t Fields, class T, class F>
-constexpr void each(T& value, F&& f) {
-  auto all = [&f](auto&... field) { (f(field), ...); };
-  static_assert(Fields <= 12,
-                "a struct with a C array can have at most 12 fields: use std::array, or define `template "
-                "<class A> void serialize(A& archive)`");
-  if constexpr (Fields == 1) {
-    auto& [a] = value;
-    all(a);
-  } else if constexpr (Fields == 2) {
-    auto& [a, b] = value;
-    all(a, b);
-  } else if constexpr (Fields == 3) {
-    auto& [a, b, c] = value;
-    all(a, b, c);
-  } else if constexpr (Fields == 4) {
-    auto& [a, b, c, d] = value;
-    all(a, b, c, d);
-  } else if constexpr (Fields == 5) {
-    auto& [a, b, c, d, e] = value;
-    all(a, b, c, d, e);
-  } else if constexpr (Fields == 6) {
-    auto& [a, b, c, d, e, g] = value;
-    all(a, b, c, d, e, g);
-  } else if constexpr (Fields == 7) {
-    auto& [a, b, c, d, e, g, h] = value;
-    all(a, b, c, d, e, g, h);
-  } else if constexpr (Fields == 8) {
-    auto& [a, b, c, d, e, g, h, i] = value;
-    all(a, b, c, d, e, g, h, i);
-  } else if constexpr (Fields == 9) {
-    auto& [a, b, c, d, e, g, h, i, j] = value;
-    all(a, b, c, d, e, g, h, i, j);
-  } else if constexpr (Fields == 10) {
-    auto& [a, b, c, d, e, g, h, i, j, k] = value;
-    all(a, b, c, d, e, g, h, i, j, k);
-  } else if constexpr (Fields == 11) {
-    auto& [a, b, c, d, e, g, h, i, j, k, l] = value;
-    all(a, b, c, d, e, g, h, i, j, k, l);
-  } else if constexpr (Fields == 12) {
-    auto& [a, b, c, d, e, g, h, i, j, k, l, m] = value;
-    all(a, b, c, d, e, g, h, i, j, k, l, m);
+inline constexpr std::size_t kMaxBound = 12;  // The fields that apply_by_binding() can name.
+inline constexpr std::size_t kMaxInitializers = 512;
+
+// The result for a struct with a bit-field or a packed field, to which no mutable reference can bind.
+struct Unreferable {};
+
+template <class... Field>
+void refer_to(Field&...);
+
+#ifdef __clang__  // Clang 14 allows no structured binding in a requires-expression.
+#define TROUPE_REFERABLE(...) true
+#else
+#define TROUPE_REFERABLE(...) \
+  requires { refer_to(__VA_ARGS__); }
+#endif
+#define TROUPE_BIND(count, ...)                  \
+  if constexpr (Fields == (count)) {             \
+    auto& [__VA_ARGS__] = value;                 \
+    if constexpr (TROUPE_REFERABLE(__VA_ARGS__)) \
+      return f(__VA_ARGS__);                     \
+    else                                         \
+      return Unreferable();                      \
   }
+
+template <std::size_t Fields, class T, class F>
+constexpr auto apply_by_binding(T& value, F&& f) {
+  TROUPE_BIND(1, a)
+  TROUPE_BIND(2, a, b)
+  TROUPE_BIND(3, a, b, c)
+  TROUPE_BIND(4, a, b, c, d)
+  TROUPE_BIND(5, a, b, c, d, e)
+  TROUPE_BIND(6, a, b, c, d, e, g)
+  TROUPE_BIND(7, a, b, c, d, e, g, h)
+  TROUPE_BIND(8, a, b, c, d, e, g, h, i)
+  TROUPE_BIND(9, a, b, c, d, e, g, h, i, j)
+  TROUPE_BIND(10, a, b, c, d, e, g, h, i, j, k)
+  TROUPE_BIND(11, a, b, c, d, e, g, h, i, j, k, l)
+  TROUPE_BIND(12, a, b, c, d, e, g, h, i, j, k, l, m)
 }
+
+#undef TROUPE_BIND
+#undef TROUPE_REFERABLE
 
 // A specialization has `tie(value)`, which returns references to all members. An aggregate needs one if it
 // has the tuple protocol for only some of them.
@@ -123,29 +121,65 @@ concept HasFieldList = requires(T& value) {
   FieldList<T>::tie(value);
 };
 
+template <class T>
+inline constexpr std::size_t kFields = count_fields<T>(std::make_index_sequence<initializers<T>()>());
+
+template <class T, class Initializer, std::size_t... I>
+constexpr bool takes(std::index_sequence<I...>) {
+  return requires { T{Repeat<Initializer, I>{}...}; };
+}
+
+template <class T>
+constexpr bool is_within_limits() {
+  if constexpr (sizeof(T) > kMaxInitializers) {
+    if constexpr (takes<T, Any<T>>(std::make_index_sequence<kMaxInitializers + 1>()))
+      return false;
+    else
+      return kFields<T> <= kMaxBound || kFields<T> == initializers<T>();
+  } else {
+    return kFields<T> <= kMaxBound || kFields<T> == initializers<T>();
+  }
+}
+
+// Returns f(fields…), or Unreferable without calling f. T must be within the limits and have no base class.
+template <class T, class F>
+constexpr auto apply_to_fields(T& value, F&& f) {
+  using Plain = std::remove_const_t<T>;
+  if constexpr (HasFieldList<Plain>) {
+    auto fields = FieldList<Plain>::tie(value);
+    static_assert(std::tuple_size_v<decltype(fields)> == initializers<Plain>());
+    return std::apply(f, fields);
+  } else if constexpr (kFields<Plain> <= kMaxBound) {
+    return apply_by_binding<kFields<Plain>>(value, f);
+  } else {
+    return apply_by_pfr(value, f, std::make_index_sequence<kFields<Plain>>());
+  }
+}
+
+template <class... T>
+struct TypeList {
+  static constexpr std::size_t kSize = sizeof...(T);
+};
+
+struct CollectTypes {
+  template <class... Field>
+  constexpr TypeList<Field...> operator()(Field&...) const {
+    return {};
+  }
+};
+
+// A TypeList, or Unreferable. The fields of a const T are always referable.
+template <class T>
+using FieldTypes = decltype(apply_to_fields(std::declval<T&>(), CollectTypes()));
+
 }  // namespace fields_internal
 
 template <class T, class F>
-requires fields_internal::HasFieldList<std::remove_const_t<T>>
 constexpr void for_each_field(T& value, F&& f) {
-  using Plain = std::remove_const_t<T>;
-  auto fields = fields_internal::FieldList<Plain>::tie(value);
-  static_assert(std::tuple_size_v<decltype(fields)> == fields_internal::initializers<Plain>());
-  std::apply([&](auto&... field) { (f(field), ...); }, fields);
-}
-
-template <class T, class F>
-constexpr void for_each_field(T& value, F&& f) {
-  using Plain = std::remove_const_t<T>;
-  constexpr std::size_t kTotal = fields_internal::initializers<Plain>();
-  static_assert(kTotal <= 512,
-                "a struct with a C array can have at most 512 elements: use std::array, or define `template "
-                "<class A> void serialize(A& archive)`");
-  constexpr std::size_t kFields = fields_internal::count_fields<Plain>(std::make_index_sequence<kTotal>());
-  if constexpr (kFields == kTotal)
-    fields_internal::each_by_pfr(value, std::forward<F>(f), std::make_index_sequence<kFields>());
-  else
-    fields_internal::each<kFields>(value, std::forward<F>(f));
+  auto each = [&f](auto&... field) { (f(field), ...); };
+  static_assert(std::is_void_v<decltype(fields_internal::apply_to_fields(value, each))>,
+                "a bit-field or a packed field cannot be enumerated");
+  fields_internal::apply_to_fields(value, each);
 }
 
 }  // namespace troupe

@@ -16,6 +16,13 @@
 
 #include "core/codec/fields.h"
 
+namespace troupe {
+
+// Extracts a name such as "troupe::Tensor" from the __PRETTY_FUNCTION__ of a template with the argument T.
+std::string type_in(const char* function);
+
+}  // namespace troupe
+
 namespace troupe::member_names {
 
 struct Member {
@@ -58,6 +65,12 @@ struct Spelling {
   }
 };
 
+// The argument for type_in().
+template <class T>
+const char* spelling_of() {
+  return __PRETTY_FUNCTION__;
+}
+
 // Provides the addresses of T's fields. The value is never constructed.
 template <class T>
 union Specimen {
@@ -73,19 +86,18 @@ struct FieldAddress {
   const volatile void* address = nullptr;
 };
 
-template <class T>
-constexpr std::size_t count_fields() {
-  return fields_internal::count<T, fields_internal::initializers<T>()>();
-}
+struct NthAddress {
+  std::size_t index;
+  template <class... Field>
+  constexpr FieldAddress operator()(Field&... field) const {
+    const volatile void* addresses[] = {__builtin_addressof(field)...};
+    return {addresses[index]};
+  }
+};
 
 template <class T>
 constexpr FieldAddress field_address(std::size_t index) {
-  FieldAddress found;
-  std::size_t at = 0;
-  for_each_field(specimen<T>.value, [&](auto& field) {
-    if (at++ == index) found.address = __builtin_addressof(field);
-  });
-  return found;
+  return fields_internal::apply_to_fields(specimen<T>.value, NthAddress{index});
 }
 
 template <class T, std::size_t Index>
@@ -112,16 +124,21 @@ void add_enumerators_of(Type& to, std::integer_sequence<int, Offset...>) {
 }
 
 template <class T>
-Type of(const std::string& name) {
-  Type type{name, std::is_enum_v<T>, {}};
+void add_members(Type& to) {
   if constexpr (std::is_enum_v<T>) {
     using Limits = std::numeric_limits<std::underlying_type_t<T>>;
     constexpr int kFirst = Limits::is_signed ? kLowestEnumerator : 0;
     constexpr int kLast = Limits::digits < 8 ? static_cast<int>(Limits::max()) : kHighestEnumerator;
-    add_enumerators_of<T, kFirst>(type, std::make_integer_sequence<int, kLast - kFirst + 1>());
+    add_enumerators_of<T, kFirst>(to, std::make_integer_sequence<int, kLast - kFirst + 1>());
   } else {
-    add_fields_of<T>(type, std::make_index_sequence<count_fields<T>()>());
+    add_fields_of<T>(to, std::make_index_sequence<fields_internal::FieldTypes<T>::kSize>());
   }
+}
+
+template <class T>
+Type of(const std::string& name) {
+  Type type{name, std::is_enum_v<T>, {}};
+  add_members<T>(type);
   return type;
 }
 

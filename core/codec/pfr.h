@@ -32,10 +32,10 @@ constexpr std::size_t initializers() {
 }
 
 template <class T, class F, std::size_t... I>
-constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
+constexpr auto apply_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
   namespace steps = boost::pfr::detail;
   auto fields = steps::tie_as_tuple(value, steps::size_t_<sizeof...(I)>());
-  (f(steps::sequence_tuple::get<I>(fields)), ...);
+  return f(steps::sequence_tuple::get<I>(fields)...);
 }
 
 #else
@@ -46,8 +46,8 @@ constexpr std::size_t initializers() {
 }
 
 template <class T, class F, std::size_t... I>
-constexpr void each_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
-  (f(boost::pfr::get<I>(value)), ...);  // pfr::for_each_field is not constexpr in Boost 1.83.
+constexpr auto apply_by_pfr(T& value, F&& f, std::index_sequence<I...>) {
+  return f(boost::pfr::get<I>(value)...);
 }
 
 #endif

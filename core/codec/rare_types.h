@@ -12,11 +12,7 @@
 #include <utility>
 
 #include "core/codec/buffer.h"
-
-namespace troupe {
-class InArchive;
-class OutArchive;
-}  // namespace troupe
+#include "core/codec/serializers.h"
 
 namespace troupe::rare_types {
 
@@ -52,6 +48,13 @@ concept Queue = requires {
 &&(is_std<T>("::queue") || is_std<T>("::priority_queue"));
 template <class T>
 concept Any = Complex<T> || Bitset<T> || List<T> || Queue<T>;
+
+// cereal has no functions for a path, so programs may have their own.
+template <class T>
+concept Path = requires(const T& value) {
+  value.native();
+}
+&&is_std<T>("::path") && !brings_serialization<T>;
 
 // A program may define its own serialization.
 template <class T, class Archive>
@@ -117,6 +120,18 @@ void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& value) {
       value[i] = (eight & 0x80U >> i % 8) != 0;
     }
   }
+}
+
+template <std::same_as<troupe::OutArchive> Archive, troupe::rare_types::Path T>
+void CEREAL_SAVE_FUNCTION_NAME(Archive& archive, const T& path) {
+  archive(path.native());
+}
+
+template <std::same_as<troupe::InArchive> Archive, troupe::rare_types::Path T>
+void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& path) {
+  typename T::string_type text;
+  archive(text);
+  path = std::move(text);
 }
 
 }  // namespace cereal

@@ -18,9 +18,6 @@
 
 namespace troupe {
 
-// Extracts a name such as "troupe::Tensor" from the __PRETTY_FUNCTION__ of a template with the argument T.
-std::string type_in(const char* function);
-
 class Structure {
  public:
   // Returns the descriptions of several types, separated by commas.
@@ -39,10 +36,6 @@ class Structure {
   }
 
  private:
-  template <class T>
-  static const char* function() {
-    return __PRETTY_FUNCTION__;
-  }
   template <class T>
   static constexpr char tag = 0;
 
@@ -129,10 +122,10 @@ class Structure {
                              requires { typename T::iterator; } ||
                              requires { typename T::container_type; })) {
       enclosed<Named, typename T::value_type>("[", "]");
-    } else if constexpr (PlainAggregate<OutArchive, T>) {
+    } else if constexpr (codec_internal::is_enumerable_struct<T>()) {
       add_fields<Named, T>();
     } else {
-      text_ += type_in(function<T>());
+      text_ += type_in(member_names::spelling_of<T>());
     }
   }
 
@@ -141,18 +134,15 @@ class Structure {
     if (!enter(&tag<T>)) return;
     if constexpr (Named) note_names<T>();
     text_ += "(";
-    T value{};
-    bool first = true;
-    for_each_field(value, [&](auto& field) {
-      text_ += std::exchange(first, false) ? "" : ", ";
-      add<Named, std::remove_reference_t<decltype(field)>>();
-    });
+    [this]<class... Field>(fields_internal::TypeList<Field...>) {
+      list<Named, Field...>();
+    }(fields_internal::FieldTypes<T>());
     text_ += ")";
     leave();
   }
   template <class T>
   void note_names() {
-    note(member_names::of<T>(type_in(function<T>())));
+    note(member_names::of<T>(type_in(member_names::spelling_of<T>())));
   }
   void note(member_names::Type type);  // Records the type that is described next.
   bool enter(const void* aggregate);   // Returns false, and writes a marker, for a recursive type.

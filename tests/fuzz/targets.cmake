@@ -37,6 +37,7 @@ troupe_fuzz(tokenizer data RUNS 3000 DEPENDS troupe_data)
 troupe_fuzz(records data RUNS 5000 DEPENDS troupe_data ZLIB::ZLIB)
 troupe_fuzz(elf core RUNS 14000 DEPENDS troupe_core)
 troupe_fuzz(proof core RUNS 10000 DEPENDS troupe_core)
+troupe_fuzz(layout core RUNS 20000 DEPENDS troupe_core)
 troupe_fuzz(s3 core RUNS 5000 DEPENDS troupe_core)
 troupe_fuzz(transfer runtime RUNS 5000 DEPENDS troupe_runtime)
 

@@ -36,3 +36,8 @@ troupe_paths(test_integration_scenario "kProgramsFolder=${troupe_BINARY_DIR}/bin
              "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
 add_dependencies(test_integration_scenario troupe probe)
 troupe_gtests(test_integration_scenario integration TIMEOUT ${long_limit} PROPERTIES COST 50)
+
+# A table of values that must arrive equal.
+troupe_test_program(values SOURCES integration/values/main.cpp DEPENDS troupe_actors)
+troupe_test(Values.BetweenProcesses LABELS actors NEEDS troupe values COMMAND troupe run --local --cpus 2 $<TARGET_FILE:values>)
+troupe_test(Values.InOneProcess LABELS actors NEEDS values COMMAND values in_process)

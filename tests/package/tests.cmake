@@ -34,3 +34,8 @@ troupe_diagnostic_test(NoConversionBesideAFuture no_conversion.cpp "an argument 
 troupe_test(Diagnostics.ClassesOfEveryPublicName LABELS actors NEEDS troupe_protocol TIMEOUT ${short_limit}
             COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/every_name.py ${CMAKE_CXX_COMPILER} ${troupe_SOURCE_DIR}
                     ${troupe_BINARY_DIR} ${PFR_INCLUDE})
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  troupe_test(Diagnostics.RefusedValues LABELS actors NEEDS troupe_protocol
+              COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/refused_values_test.py ${CMAKE_CXX_COMPILER} -I${troupe_SOURCE_DIR}/actors
+                      -I${troupe_SOURCE_DIR} -I${troupe_BINARY_DIR} -idirafter ${PFR_INCLUDE})
+endif()

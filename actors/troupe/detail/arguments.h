@@ -103,16 +103,15 @@ template <auto M, class Turn, class Options, class F, class... A>
 auto when_there(Turn turn, Options options, F f, A&&... arguments) {
   using Parameters = typename MethodTraits<decltype(M)>::Arguments;
   using Result = typename Outcome<typename MethodTraits<decltype(M)>::Returned>::Value;
-  static_assert(sizeof...(A) == std::tuple_size_v<Parameters>, "wrong number of arguments");
-  static_assert(
-      takes<Parameters, ValueOf<A&&>...>,
-      "an argument does not convert to the parameter, or only explicitly: construct the value in the call");
+  static_assert(check_arguments<ValueOf<A&&>...>(static_cast<Parameters*>(nullptr)));
   auto keep = []<std::size_t I, class V>(std::integral_constant<std::size_t, I>, V&& value) {
     using P = std::tuple_element_t<I, Parameters>;
-    if constexpr (is_waited<V>)
+    if constexpr (is_waited<V>) {
       return Unit{};
-    else
-      return std::decay_t<P>(std::forward<V>(value));
+    } else {
+      expect_unsliced<P>(value);
+      return P(std::forward<V>(value));
+    }
   };
   // Later calls wait for this one, so it is sent even while the caller's method is still running.
   DuringMethods during_methods(!std::is_same_v<Turn, NoTurn> &&

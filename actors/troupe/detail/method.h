@@ -12,6 +12,7 @@
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
 #include "runtime/lane/user_code_scope.h"
+#include "troupe/detail/conversions.h"
 #include "troupe/detail/own.h"
 #include "troupe/stream.h"
 
@@ -20,16 +21,13 @@ namespace troupe::detail {
 template <class M>
 struct MethodTraits;
 
-// Whether a parameter takes an argument as a function's would: without an explicit conversion. Strings are
-// made of all that is read like one.
-template <class P, class A>
-concept takes_one = std::is_convertible_v<A, std::decay_t<P>> ||
-    (std::is_same_v<std::decay_t<P>, std::string>&& std::is_convertible_v<A, std::string_view>);
-template <class Parameters, class... A>
-inline constexpr bool takes = false;
-template <class... P, class... A>
-requires(sizeof...(P) ==
-         sizeof...(A)) inline constexpr bool takes<std::tuple<P...>, A...> = (takes_one<P, A> && ...);
+template <class Parameter>
+constexpr bool is_no_pointer() {
+  if constexpr (std::is_pointer_v<Parameter>)
+    return cannot_send::pointer<Parameter>();
+  else
+    return true;
+}
 
 template <class R, class C, class... A>
 struct MethodShape {
@@ -41,7 +39,7 @@ struct MethodShape {
   static_assert(((!std::is_lvalue_reference_v<A> || std::is_const_v<std::remove_reference_t<A>>)&&...),
                 "a method of an actor cannot take a parameter by non-const reference: the caller may be in "
                 "another process");
-  static_assert((!std::is_pointer_v<std::decay_t<A>> && ...), "a method of an actor cannot take a pointer");
+  static_assert((is_no_pointer<std::decay_t<A>>() && ...));
 };
 
 // Whether a method may change its object, and the same shape for each way to qualify it.
@@ -131,10 +129,9 @@ using CallResult =
 
 template <class V>
 Stored<V> decode_one(Reader& from) {
-  static_assert(std::is_default_constructible_v<V>,
-                "an argument type needs a default constructor to be received");
+  static_assert(codec_internal::can_create<V>());
   V value{};
-  decode(from, value);
+  codec_internal::read(from, value);
   return value;
 }
 
@@ -148,7 +145,7 @@ Tuple decode_tuple(Reader& from) {
 
 template <class Tuple>
 void encode_tuple(Writer& to, const Tuple& values) {
-  [&]<std::size_t... I>(std::index_sequence<I...>) { (encode(to, std::get<I>(values)), ...); }
+  [&]<std::size_t... I>(std::index_sequence<I...>) { (codec_internal::write(to, std::get<I>(values)), ...); }
   (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
@@ -167,7 +164,7 @@ class MethodInvocation : public Invocation {
  protected:
   Returned invoke(void* object) {
     Outside outside;  // a coroutine method only makes its frame here
-    return [&]<std::size_t... I>(std::index_sequence<I...>)->Returned {
+    auto call = [&]<std::size_t... I>(std::index_sequence<I...>)->decltype(auto) {
       if constexpr (std::is_member_function_pointer_v<decltype(M)>) {
         // The method may be a base class's.
         auto* self = static_cast<typename Traits::Class*>(static_cast<T*>(object));
@@ -177,8 +174,14 @@ class MethodInvocation : public Invocation {
         return M(
             static_cast<std::tuple_element_t<I, typename Traits::Parameters>&&>(std::get<I>(arguments_))...);
       }
+    };
+    if constexpr (std::is_polymorphic_v<Returned>) {
+      auto&& result = call(std::make_index_sequence<Traits::arity>{});
+      expect_unsliced<Returned>(result);
+      return std::forward<decltype(result)>(result);
+    } else {
+      return call(std::make_index_sequence<Traits::arity>{});
     }
-    (std::make_index_sequence<Traits::arity>{});
   }
 
   // They outlive a coroutine method, whose parameters may refer to them.
@@ -206,7 +209,7 @@ class TypedInvocation final : public MethodInvocation<T, M> {
   }
   void abandon() override {}
   void encode_result(Writer& to) override {
-    if constexpr (!std::is_void_v<R>) encode(to, *result_);
+    if constexpr (!std::is_void_v<R>) codec_internal::write(to, *result_);
   }
   void part_with_result() override { own(*result_); }
   void deliver(CallState& state) override {
@@ -241,7 +244,7 @@ class TypedInvocation<T, M, Future<R>> final : public MethodInvocation<T, M> {
     waiter_ = nullptr;
   }
   void encode_result(Writer& to) override {
-    if constexpr (!std::is_void_v<R>) encode(to, *state_->value);
+    if constexpr (!std::is_void_v<R>) codec_internal::write(to, *state_->value);
   }
   void part_with_result() override { own(*state_->value); }
   void deliver(CallState& state) override {
@@ -338,7 +341,7 @@ class TypedInvocation<T, M, Task<R>> final : public MethodInvocation<T, M> {
     leave_actor(*cell);
   }
   void encode_result(Writer& to) override {
-    if constexpr (!std::is_void_v<R>) encode(to, *result_);
+    if constexpr (!std::is_void_v<R>) codec_internal::write(to, *result_);
   }
   void part_with_result() override { own(*result_); }
   void deliver(CallState& state) override { static_cast<FutureState<R>&>(state).value = std::move(result_); }
@@ -389,7 +392,7 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
       scratch.clear();
       scratch.set_sharing(this->shares && this->peer != nullptr);
       try {
-        encode(scratch, *value);
+        codec_internal::write(scratch, *value);
       } catch (...) {
         Error error = current_error();
         error.message = "an item of the stream could not be encoded: " + error.message;

@@ -96,7 +96,7 @@ class PieceOf final : public Piece {
 
  private:
   static Invocation* made_of(Arguments arguments) {
-    own(arguments);
+    own_each(arguments);
     return new InvocationOf<Owner, M>(std::move(arguments));
   }
 
@@ -110,11 +110,7 @@ typename MethodTraits<decltype(M)>::Arguments arguments_for(A&&... arguments) {
   using Traits = MethodTraits<decltype(M)>;
   static_assert(!Outcome<typename Traits::Returned>::streams,
                 "a method that returns a stream must be called through a Handle");
-  static_assert(sizeof...(A) == Traits::arity, "wrong number of arguments");
-  static_assert(
-      takes<typename Traits::Parameters, A&&...>,
-      "an argument does not convert to the parameter, or only explicitly: construct the value in the call");
-  return {std::forward<A>(arguments)...};
+  return to_parameters<typename Traits::Arguments>(std::forward<A>(arguments)...);
 }
 
 }  // namespace troupe::detail

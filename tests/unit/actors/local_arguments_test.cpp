@@ -102,9 +102,9 @@ TEST_F(LocalArgumentsTest, UnsharedValuesAreMoved) {
   EXPECT_EQ(back.data(), before);
 }
 
-static_assert(detail::takes<std::tuple<std::string, double>, std::string_view, int>);
-static_assert(!detail::takes<std::tuple<std::vector<int>>, int>);
-static_assert(!detail::takes<std::tuple<std::unique_ptr<int>>, int*>);
+static_assert(detail::takes_one<std::string, std::string_view> && detail::takes_one<double, int>);
+static_assert(!detail::takes_one<std::vector<int>, int>);
+static_assert(!detail::takes_one<std::unique_ptr<int>, int*>);
 
 }  // namespace
 }  // namespace troupe::test
