@@ -32,7 +32,7 @@ template <class T>
 constexpr bool is_flat_struct() {
   if constexpr (!std::is_default_constructible_v<T>)  // It may have a reference, which looks like a field.
     if (!ProvablyWithoutAddresses<T>) return false;
-  if constexpr (find_obstacle<T>() == Obstacle::none || find_obstacle<T>() == Obstacle::bit_field)
+  if constexpr (find_obstacle<const T>() == Obstacle::none)
     return are_flat(fields_internal::FieldTypes<const T>());
   else
     return ProvablyWithoutAddresses<T>;

@@ -169,15 +169,17 @@ constexpr bool has_union() {
 // What prevents the enumeration of a plain struct's fields.
 enum class Obstacle { none, base_class, too_many_fields, union_member, bit_field };
 
-template <class T>
+// A bit-field is no obstacle if `Value` is const.
+template <class Value>
 constexpr Obstacle find_obstacle() {
+  using T = std::remove_const_t<Value>;
   if constexpr (Bases<T>::Direct::kSize > 0)
     return Obstacle::base_class;
   else if constexpr (!fields_internal::is_within_limits<T>())
     return Obstacle::too_many_fields;
   else if constexpr (has_union<T>())
     return Obstacle::union_member;
-  else if constexpr (std::is_same_v<fields_internal::FieldTypes<T>, fields_internal::Unreferable>)
+  else if constexpr (std::is_same_v<fields_internal::FieldTypes<Value>, fields_internal::Unreferable>)
     return Obstacle::bit_field;
   else
     return Obstacle::none;

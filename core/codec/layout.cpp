@@ -67,6 +67,10 @@ class SnapshotRecorder final : public LayoutRecorder {
   std::size_t used() const { return static_cast<std::size_t>(next_ - buffer_.get()); }
 
   void append(std::uint64_t number) {
+    if (number < kOneByteTokens && next_ != limit_) {
+      *next_++ = static_cast<char>(number);
+      return;
+    }
     std::string bytes;
     append_varint(bytes, number);
     if (static_cast<std::size_t>(limit_ - next_) < bytes.size()) {
@@ -119,6 +123,7 @@ class SnapshotChecker final : public LayoutChecker {
  private:
   bool compare(Shape shape, const std::byte* position) override {
     if (position_ == nullptr) return false;
+    if (matches_after_raw_bytes(shape, position)) return true;
     std::uint64_t offset = offset_of(position);
     bool is_at_end = false;
     remember_refusal([&] {
@@ -138,6 +143,19 @@ class SnapshotChecker final : public LayoutChecker {
       LayoutMatcher(layout_).match(*values_, shape, offset);
     }
     lend_tokens();
+    return true;
+  }
+
+  // The shortcut for a loop that alternates between decode() and reading as many raw bytes as were saved.
+  bool matches_after_raw_bytes(Shape shape, const std::byte* position) {
+    std::string_view tokens = values_->tokens();
+    if (next_ == kNoToken) return false;
+    tokens.remove_prefix(static_cast<std::size_t>(next_ - tokens.data()));
+    if (tokens.empty() || take_varint(tokens) != kRawToken ||
+        take_varint(tokens) != offset_of(position) - offset_of(position_) || tokens.empty() ||
+        matches_[static_cast<unsigned char>(tokens.front())] != shape)
+      return false;
+    next_ = tokens.data() + 1;
     return true;
   }
 

@@ -26,7 +26,7 @@ TROUPE_REFUSAL(
 template <class Type>
 TROUPE_REFUSAL(callable,
                "a std::function or a lambda with captures cannot be serialized: pass its data, or use a "
-               "troupe::Callback")
+               "troupe::ActorCallback")
 template <class Type>
 TROUPE_REFUSAL(without_serialization,
                "the type has no serialization: define `template <class A> void serialize(A& archive)` for "
@@ -95,7 +95,7 @@ constexpr bool is_stateless() {
     return cannot_send::with_state<T, Function>();
 }
 
-// cereal sends the elements of a container, and the receiver constructs these functions anew.
+// cereal sends the elements of a container, and the receiver recreates these functions.
 template <class T>
 constexpr bool has_no_hidden_state() {
   if constexpr (requires { typename T::key_compare; })
@@ -152,7 +152,7 @@ concept LooksLikeView = std::is_trivially_copyable_v<T> &&(
     requires(T& value) { value.begin(); } || requires(T & value) { *value; } ||
     requires(T & value) { static_cast<typename T::type&>(value); });
 
-template <class T, class Archive>
+template <class T>
 constexpr bool refuse_class() {
   if constexpr (traits::detail::count_output_serializers<T, OutArchive>::value > 1)
     return cannot_send::with_conflicting_serialization<T>();
@@ -199,7 +199,7 @@ constexpr bool accepts() {
     if constexpr (std::is_empty_v<T>)
       return true;
     else
-      return refuse_class<T, Archive>();
+      return refuse_class<T>();
   } else if constexpr (AddsData<T, SerializedClass<T>>) {
     return cannot_send::with_inherited_serialization<T, SerializedClass<T>>();
   } else if constexpr (!std::is_same_v<T, SerializedClass<T>>) {

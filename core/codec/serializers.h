@@ -17,7 +17,7 @@ namespace troupe {
 class InArchive;
 class OutArchive;
 
-// An archive that nobody writes serialization for: tells what a type brings along by itself.
+// No function is written for this archive, so it finds those that a type has for all archives.
 class ProbeArchive : public cereal::OutputArchive<ProbeArchive, cereal::AllowEmptyClassElision> {
  public:
   ProbeArchive() = delete;
