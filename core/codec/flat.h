@@ -38,6 +38,7 @@ constexpr bool is_flat_struct() {
     return ProvablyWithoutAddresses<T>;
 }
 
+// NOLINTBEGIN(bugprone-branch-clone): the order of the conditions matters.
 // False if any part has custom serialization or may hold an address.
 template <class T>
 constexpr bool is_flat() {
@@ -56,5 +57,6 @@ constexpr bool is_flat() {
   else
     return false;
 }
+// NOLINTEND(bugprone-branch-clone)
 
 }  // namespace troupe::codec_internal

@@ -146,10 +146,12 @@ template <class T>
 inline constexpr bool is_weak_pointer<std::weak_ptr<T>> = true;
 
 // Initializes any field. If it is strict, it refuses a union without serialization.
-template <bool Strict>
+template <bool Strict, bool Copies>
 struct UnionProbe {
   template <class T>
-  requires(!std::is_union_v<T>) operator T&() const noexcept;
+  requires(!std::is_union_v<T> && Copies) operator T&() const noexcept;
+  template <class T>
+  requires(!std::is_union_v<T> && !Copies) operator T() const noexcept;
   template <class T>
   requires(std::is_union_v<T> && (!Strict || Serializable<T>)) operator T() const noexcept;
   template <class T>
@@ -160,10 +162,10 @@ struct UnionProbe {
 template <class T>
 constexpr bool has_union() {
   using All = std::make_index_sequence<fields_internal::initializers<T>()>;
-  if constexpr (fields_internal::takes<T, UnionProbe<true>>(All()))
+  if constexpr (fields_internal::takes<T, UnionProbe<true, std::is_copy_constructible_v<T>>>(All()))
     return false;
   else
-    return fields_internal::takes<T, UnionProbe<false>>(All());
+    return fields_internal::takes<T, UnionProbe<false, std::is_copy_constructible_v<T>>>(All());
 }
 
 // What prevents the enumeration of a plain struct's fields.
@@ -196,6 +198,7 @@ constexpr bool is_enumerable_struct() {
 template <class... Field>
 Composed<Form::structure, Field...> structure_of(TypeList<Field...>);
 
+// NOLINTBEGIN(bugprone-branch-clone): the order of the conditions matters.
 template <class T>
 constexpr auto classify() {
   if constexpr (std::is_same_v<T, bool>) {
@@ -223,6 +226,7 @@ constexpr auto classify() {
     return Composed<Form::custom>();
   }
 }
+// NOLINTEND(bugprone-branch-clone)
 
 // Has kForm, Parts and, for an array, kLength.
 template <class T>

@@ -111,6 +111,7 @@ constexpr bool has_no_hidden_state() {
     return true;
 }
 
+// NOLINTBEGIN(bugprone-branch-clone): the order of the conditions matters.
 template <class T, Form F, class Part>
 constexpr bool can_receive_part() {
   if constexpr (F == Form::unique_pointer || F == Form::shared_pointer || F == Form::custom)
@@ -210,5 +211,6 @@ constexpr bool accepts() {
     return true;
   }
 }
+// NOLINTEND(bugprone-branch-clone)
 
 }  // namespace troupe::codec_internal

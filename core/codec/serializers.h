@@ -171,6 +171,7 @@ std::type_identity<Class> class_of(Member Class::*);
 }  // namespace codec_internal
 }  // namespace troupe
 
+// NOLINTBEGIN(bugprone-macro-parentheses): the argument is the name of a member.
 #define TROUPE_RETURN_CLASS_OF(name)                                           \
   if constexpr (requires { class_of(&T::template name<troupe::OutArchive>); }) \
     return decltype(class_of(&T::template name<troupe::OutArchive>))();        \
@@ -180,6 +181,7 @@ std::type_identity<Class> class_of(Member Class::*);
                      })                                                        \
     return decltype(class_of(&T::name))();                                     \
   else
+// NOLINTEND(bugprone-macro-parentheses)
 
 template <>
 inline void cereal::access::member_serialize(troupe::codec_internal::Insider&,

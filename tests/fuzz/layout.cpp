@@ -15,7 +15,7 @@ struct Node {
   std::map<std::string, std::optional<int>> labels;
   std::variant<int, std::array<short, 2>> value;
   std::vector<Node> children;
-  std::unique_ptr<std::chrono::seconds> age;
+  std::shared_ptr<std::chrono::seconds> age;
 };
 struct GrownNode {
   Kind kind = Kind::leaf;
@@ -23,7 +23,7 @@ struct GrownNode {
   std::map<std::string, std::optional<int>> labels;
   std::variant<int, std::array<short, 2>, bool> value;
   std::vector<GrownNode> children;
-  std::unique_ptr<std::chrono::seconds> age;
+  std::shared_ptr<std::chrono::seconds> age;
 };
 struct Custom {
   std::vector<Node> nodes;
@@ -36,7 +36,7 @@ struct Custom {
 void save(Writer& to) {
   Node root;
   root.labels = {{"a", 1}, {"b", std::nullopt}};
-  root.children.emplace_back().age = std::make_unique<std::chrono::seconds>(5);
+  root.children.emplace_back().age = std::make_shared<std::chrono::seconds>(5);
   encode(to, root);
   to.append("raw!", 4);
   encode(to, std::size_t{20});

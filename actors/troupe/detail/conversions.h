@@ -100,6 +100,7 @@ constexpr bool any_alternative_slices(fields_internal::TypeList<P...>) {
   return !(std::is_same_v<P, A> || ...) && (slices<std::remove_cv_t<P>, A>() || ...);
 }
 
+// NOLINTBEGIN(bugprone-branch-clone): the order of the conditions matters.
 template <class P, class A>
 constexpr bool slices() {
   using codec_internal::Form;
@@ -124,6 +125,7 @@ constexpr bool slices() {
     return false;
   }
 }
+// NOLINTEND(bugprone-branch-clone)
 
 // Calls f(), and gives an invalid value that the codec finds the exception type of the public API.
 template <class F>

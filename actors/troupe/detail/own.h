@@ -57,6 +57,7 @@ void own_by_copy(T& value) {
   value = std::move(copy);
 }
 
+// NOLINTBEGIN(bugprone-branch-clone): the order of the conditions matters.
 // Walks a value, and owns its tensors. It counts the other parts that share memory, or copies each of them.
 class SharingParts {
  public:
@@ -121,6 +122,7 @@ class SharingParts {
   bool copies_;
   std::size_t count_ = 0;
 };
+// NOLINTEND(bugprone-branch-clone)
 
 template <class T>
 void own(T& value) {
