@@ -145,27 +145,23 @@ inline constexpr bool is_weak_pointer = false;
 template <class T>
 inline constexpr bool is_weak_pointer<std::weak_ptr<T>> = true;
 
-// Initializes any field. If it is strict, it refuses a union without serialization.
-template <bool Strict, bool Copies>
-struct UnionProbe {
+// Initializes any field. An anonymous union cannot be initialized from a reference.
+struct AnyOrUnion {
   template <class T>
-  requires(!std::is_union_v<T> && Copies) operator T&() const noexcept;
+  requires(!std::is_union_v<T>) operator T&() const noexcept;
   template <class T>
-  requires(!std::is_union_v<T> && !Copies) operator T() const noexcept;
-  template <class T>
-  requires(std::is_union_v<T> && (!Strict || Serializable<T>)) operator T() const noexcept;
-  template <class T>
-  requires(std::is_union_v<T>&& Strict && !Serializable<T>) operator T() const noexcept = delete;
+  requires std::is_union_v<T>
+  operator T() const noexcept;
 };
 
-// An anonymous union is found only in this way, because it prevents the enumeration of the fields.
+// The count of initializers stops at an anonymous union, which prevents the enumeration of the fields.
 template <class T>
-constexpr bool has_union() {
-  using All = std::make_index_sequence<fields_internal::initializers<T>()>;
-  if constexpr (fields_internal::takes<T, UnionProbe<true, std::is_copy_constructible_v<T>>>(All()))
-    return false;
+constexpr bool has_anonymous_union() {
+  if constexpr (std::is_copy_constructible_v<T>)
+    return fields_internal::takes<T, AnyOrUnion>(
+        std::make_index_sequence<fields_internal::initializers<T>() + 1>());
   else
-    return fields_internal::takes<T, UnionProbe<false, std::is_copy_constructible_v<T>>>(All());
+    return false;
 }
 
 // What prevents the enumeration of a plain struct's fields.
@@ -179,7 +175,7 @@ constexpr Obstacle find_obstacle() {
     return Obstacle::base_class;
   else if constexpr (!fields_internal::is_within_limits<T>())
     return Obstacle::too_many_fields;
-  else if constexpr (has_union<T>())
+  else if constexpr (has_anonymous_union<T>())
     return Obstacle::union_member;
   else if constexpr (std::is_same_v<fields_internal::FieldTypes<Value>, fields_internal::Unreferable>)
     return Obstacle::bit_field;
