@@ -68,7 +68,7 @@ class CallFutureState final : public FutureState<R> {
     } else {
       static_assert(std::is_default_constructible_v<R>,
                     "a result type needs a default constructor to be received");
-      decode(reply, this->value.emplace());
+      codec_internal::read(reply, this->value.emplace());
     }
   }
 };

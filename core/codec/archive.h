@@ -117,6 +117,8 @@ requires is_our_archive<Archive> &&
       archive.expect_empty_elements();
     if constexpr (std::is_same_v<Archive, OutArchive> && codec_internal::is_weak_pointer<T>)
       if (!value.expired()) archive.expect_weak_pointer();
+    if constexpr (std::is_same_v<Archive, OutArchive> && requires { typename T::hasher; })
+      archive.writer().note_unordered();
   }
 }
 

@@ -17,6 +17,7 @@ Writer& Writer::operator=(Writer&& other) noexcept {
   sharing_ = other.sharing_;
   surveys_ = other.surveys_;
   met_shared_ = other.met_shared_;
+  met_unordered_ = other.met_unordered_;
   return *this;
 }
 

@@ -44,6 +44,7 @@ class Writer {
   std::size_t size() const { return size_; }
   void clear() {
     size_ = 0;
+    met_unordered_ = false;
     if (attachments_) drop_attachments();
   }
   // Gives big memory back, so that one large message does not stay paid for.
@@ -69,6 +70,10 @@ class Writer {
   void note_shared() { met_shared_ = true; }
   bool met_shared() const { return met_shared_; }
 
+  // Whether an unordered container was written since clear(). Equal values can then have different bytes.
+  void note_unordered() { met_unordered_ = true; }
+  bool met_unordered() const { return met_unordered_; }
+
   // The reader shares memory with the writer: bulk may be attached instead of written.
   void set_sharing(bool sharing) { sharing_ = sharing; }
   bool sharing() const { return sharing_; }
@@ -86,7 +91,7 @@ class Writer {
   detail::Owned<Attachments> attachments_;
   codec_internal::LayoutRecorder* recorder_ = nullptr;
   bool sharing_ = false;
-  bool surveys_ = false, met_shared_ = false;
+  bool surveys_ = false, met_shared_ = false, met_unordered_ = false;
 };
 
 class Reader {

@@ -111,13 +111,7 @@ class SnapshotChecker final : public LayoutChecker {
 
   void finish() {
     if (refusal_) std::rethrow_exception(refusal_);
-    if (position_ == nullptr || available_ - from_.remaining() >= layout_.size) return;
-    catch_up(from_.position());
-    if (std::optional<TypeIndex> unread = values_->skip_empty(true)) {
-      throw DecodeError(fmt::format(
-          "load() leaves {} unread after byte {} of the snapshot; decode it even if it is no longer needed",
-          type_text(layout_.types, *unread), offset_of(from_.position())));
-    }
+    if (position_ != nullptr && available_ - from_.remaining() < layout_.size) catch_up(from_.position());
   }
 
  private:

@@ -16,7 +16,7 @@ namespace troupe {
 std::string save_with_layout(Writer& to, const std::function<void(Writer&)>& save);
 
 // Runs `load`. An empty layout (snapshots of earlier releases) is not checked. Throws DecodeError that names
-// the type and the field. `from` must be at the first byte that `save` wrote.
+// the type and the field. `from` must be at the first byte that `save` wrote. What `load` leaves unread stays in it.
 void load_with_layout(Reader& from, std::string_view layout, const std::function<void(Reader&)>& load);
 
 }  // namespace troupe

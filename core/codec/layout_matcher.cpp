@@ -79,7 +79,7 @@ bool LayoutMatcher::take(SavedValues& values, TypeIndex wanted) {
     }
     if (saved && must_enter(*saved, wanted)) {
       if (saved_.fixed_sizes[*saved] == 0)
-        values.skip_empty(false);
+        values.skip_empty();
       else
         values.enter_product();
       continue;
@@ -147,7 +147,7 @@ bool LayoutMatcher::take_leaf(SavedValues& values, TypeIndex saved, TypeIndex wa
 void LayoutMatcher::match_whole(TypeIndex saved, TypeIndex wanted) {
   SavedValues value(saved_, saved);
   take(value, wanted);
-  if (value.skip_empty(false)) refuse(saved, wanted);
+  if (value.skip_empty()) refuse(saved, wanted);
 }
 
 void LayoutMatcher::match_counterparts(TypeIndex saved, TypeIndex wanted) {

@@ -95,9 +95,9 @@ bool SavedValues::skip_to(std::uint64_t target) {
   return offset_ == target;
 }
 
-std::optional<TypeIndex> SavedValues::skip_empty(bool with_raw) {
+std::optional<TypeIndex> SavedValues::skip_empty() {
   std::optional<TypeIndex> next = peek();
-  while (next && (*next == kRaw ? with_raw : layout_.fixed_sizes[*next] == 0)) {
+  while (next && *next != kRaw && layout_.fixed_sizes[*next] == 0) {
     pending_.pop_back();
     next = peek();
   }

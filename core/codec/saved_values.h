@@ -34,8 +34,8 @@ class SavedValues {
   std::optional<std::uint64_t> count_here();
   // Passes the values before the offset. Returns false if it is inside a number or a value of unknown size.
   bool skip_to(std::uint64_t target);
-  // Passes values without bytes, and also raw bytes if `with_raw`. Returns the next other value.
-  std::optional<TypeIndex> skip_empty(bool with_raw);
+  // Passes values without bytes. Returns the next other value.
+  std::optional<TypeIndex> skip_empty();
 
   // The caller may take whole tokens by itself while the cursor is between two of them.
   bool is_between_tokens() const { return pending_.empty(); }

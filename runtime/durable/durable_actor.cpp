@@ -188,7 +188,7 @@ DurableActor::Outcome DurableActor::outcome_of(Invocation& call) {
   if (error != nullptr)
     out.checksum = checksum(std::as_bytes(std::span(error->type)), 1);
   else
-    out.checksum = false /*UNORDERED*/ ? checksum_in_any_order(scratch.bytes()) : checksum(scratch.bytes());
+    out.checksum = scratch.met_unordered() ? checksum_in_any_order(scratch.bytes()) : checksum(scratch.bytes());
   if (is_tell(call)) {
     if (call.error_ && !replaying_)
       log(Level::warning, fmt::format("a one-way call to {} failed: {}", name_, call.error_->describe()));

@@ -180,8 +180,7 @@ TEST(Layout, OtherTypesAreRefused) {
   EXPECT_THAT((load_as<Inserted, Inserted>(Account(), std::tuple(1, 2, 3))), HasSubstr("different fields"));
 }
 
-TEST(Layout, EveryValueMustBeRead) {
-  EXPECT_THAT(load_as<int>(1, std::string("rest")), HasSubstr("leaves text unread"));
+TEST(Layout, AValueThatWasNotSavedCannotBeRead) {
   EXPECT_THAT((load_as<int, int>(1)), HasSubstr("no value for the int32"));
   int first = 0, second = 0;
   EXPECT_EQ(outcome(encoding(1),
