@@ -3,7 +3,7 @@ function(troupe_snippet name)
   troupe_test_program(snippet_${name} SOURCES snippets/${name}.cpp DEPENDS ${ARGN})
 endfunction()
 
-foreach(name builds devices first function gang metrics own_class work)
+foreach(name builds coordination devices first function gang metrics own_class work)
   troupe_snippet(${name} troupe_actors)
 endforeach()
 troupe_test_program(snippets SOURCES snippets/tour.cpp DEPENDS troupe_actors)

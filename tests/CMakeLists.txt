@@ -26,6 +26,26 @@ troupe_test(Lint.Plugin LABELS scripts COMMAND ${python_with_programs} ${CMAKE_C
 troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with what a compiler and GoogleTest report.
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/tiers_test.py ${troupe_BINARY_DIR})
 
+# Crashes, exits and tools of workers, and coordination between them.
+foreach(name coordination lifecycle)
+  troupe_test_program(worker_${name} SOURCES workers/${name}.cpp DEPENDS troupe_actors)
+endforeach()
+troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_coordination TESTS Coordination)
+troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_lifecycle TESTS Lifecycle TimeLimits)
+set_tests_properties(Workers.TimeLimits PROPERTIES ${mostly_waiting})
+troupe_script_tests(Workers workers LABELS actors TESTS DebugContainers)
+if(NOT TROUPE_SANITIZE)
+  set(tsan_flags -fsanitize=thread)
+  set(asan_flags -fsanitize=address --coverage)
+  foreach(name asan tsan)
+    add_executable(worker_${name} workers/sanitized.cpp)
+    target_link_libraries(worker_${name} PRIVATE troupe_actors)
+    target_compile_options(worker_${name} PRIVATE ${${name}_flags})
+    target_link_options(worker_${name} PRIVATE ${${name}_flags})
+  endforeach()
+  troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_asan worker_tsan TESTS Sanitizers)
+endif()
+
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
   TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Nodes OpenaiApi
@@ -187,6 +207,9 @@ endfunction()
 troupe_snippet_test(Run actors snippets OPTIONS --gpus 2)
 troupe_snippet_test(OwnClass actors snippet_own_class)
 set_tests_properties(Snippets.OwnClass PROPERTIES PASS_REGULAR_EXPRESSION "101 102")
+troupe_snippet_test(Coordination actors snippet_coordination)
+troupe_test_program(snippet_unit_test SOURCES ../docs/snippets/unit_test.cpp DEPENDS troupe_actors GTest::gtest_main)
+troupe_test(Snippets.UnitTest LABELS actors NEEDS snippet_unit_test TIMEOUT ${short_limit} COMMAND snippet_unit_test)
 troupe_snippet_test(Builds actors snippet_builds)
 troupe_snippet_test(Work actors snippet_work OPTIONS --gpus 2)
 troupe_snippet_test(Jobs jobs snippet_jobs)

@@ -46,20 +46,22 @@ std::vector<FunctionEntry*>& entries() {
   return all;
 }
 
-// Indexed by function number. The names are in the compiler's format.
-std::vector<const char*>& names() {
-  static std::vector<const char*> all;
+// Indexed by function number.
+std::vector<std::string_view>& names() {
+  static std::vector<std::string_view> all;
   return all;
+}
+
+// The compiler writes the name as "… [with auto F = hits]".
+std::string_view short_function_name(std::string_view text) {
+  auto from = text.find("F = ");
+  return from == text.npos ? text : text.substr(from + 4, text.rfind(']') - from - 4);
 }
 
 }  // namespace
 
-// The compiler writes the name as "… [with auto F = hits]".
 std::string name_of_function(std::uint16_t method) {
-  std::string text = names().at(method);
-  auto from = text.find("F = ");
-  if (from != text.npos) text = text.substr(from + 4, text.rfind(']') - from - 4);
-  return "the function " + text;
+  return fmt::format("the function {}", names().at(method));
 }
 
 std::uint16_t function_count() { return static_cast<std::uint16_t>(names().size()); }
@@ -90,8 +92,8 @@ const ClassTable& function_table() {
     static std::vector<MethodEntry> methods;
     for (FunctionEntry* entry : all) {
       entry->number_ = static_cast<std::uint16_t>(methods.size());
-      methods.push_back({entry->decode_, true});
-      names().push_back(entry->name_);
+      names().push_back(short_function_name(entry->name_));
+      methods.push_back({entry->decode_, true, 0, names().back()});
     }
     methods.push_back({&FunctionWorker::decode_retire, false});
     methods.push_back({&FunctionWorker::decode_stand_in_report, false});

@@ -15,6 +15,10 @@
 namespace troupe::detail {
 
 bool wait(CallState& state, std::int64_t limit_ns) {
+  struct Completion {
+    const CallState& state;
+    ~Completion() { state.acquire_completion(); }
+  } completion{state};
   if (state.lane().is_orphaned() && !state.done()) [[unlikely]]
     throw_failure(Process::error_of_forks());
   state.help(limit_ns);
@@ -62,7 +66,11 @@ bool look(CallState& state) {
   static thread_local std::int64_t lent = 0;
   Inside inside;
   Lane* here = Lane::current();
-  if (here == nullptr) return state.done();
+  if (here == nullptr) {
+    bool is_done = state.done();
+    state.acquire_completion();
+    return is_done;
+  }
   if (!here->hands_off()) return wait(state, steady_ns());
   here->look();
   // A function that polls is waiting too, and its nested functions may need its CPUs.

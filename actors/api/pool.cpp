@@ -36,6 +36,10 @@ PoolOwner::PoolOwner(const ClassTable& table, ActorOptions options, std::size_t 
   auto arguments = std::make_shared<const Writer>(std::move(constructor_arguments));
   WorkerPool::Trade trade;
   trade.what = std::string("the pool of ") + table.name;
+  trade.table = &table;
+  // An actor that restarts by itself would serve calls without the broadcasts.
+  trade.watches_members = asked.max_restarts() > 0 || asked.max_restarts() == -1;
+  if (trade.watches_members) options.max_restarts(0);
   trade.spawn = [&table, options, arguments, owner = running_actor()] {
     return spawn(table, options, *arguments, owner);
   };
@@ -65,7 +69,7 @@ void PoolReference::resize(std::size_t size) const {
   run_in_order(lane, [workers = workers, size] { workers->resize(size); });
 }
 
-void PoolReference::with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const {
+void PoolReference::with_members(BroadcastSender use) const {
   run_in_order(lane, [workers = workers, use = std::move(use)] { workers->with_members(use); });
 }
 

@@ -30,6 +30,7 @@ ProcessOptions process_options(const RuntimeOptions& options) {
   ProcessOptions out;
   out.own_cluster = options.own_cluster();
   out.in_process = options.in_process();
+  out.worker_exit_handlers = options.worker_exit_handlers();
   if (options.poll().count() >= 0) {
     out.poll = options.poll();
   } else if (const char* text = std::getenv("TROUPE_POLL_US")) {

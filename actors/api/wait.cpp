@@ -111,15 +111,33 @@ void Endings::add(CallState& state, std::size_t tag) { watch_->add(state, tag); 
 bool Endings::any() const { return watch_->any(); }
 std::optional<std::size_t> Endings::next(std::int64_t limit) { return watch_->next(limit); }
 
-std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit) {
-  // The start index rotates, so that fast calls at the front cannot starve the others.
-  static thread_local std::size_t turn = 0;
-  for (std::size_t n = 0; n < states.size(); ++n) {
-    std::size_t i = (turn + n) % states.size();
+namespace {
+
+// Chooses the finished call that was passed over most often. The calls themselves keep that count, so the
+// choice is fair however they are spread over lists and threads.
+std::optional<std::size_t> longest_finished(const std::vector<CallState*>& states) {
+  std::optional<std::size_t> chosen;
+  std::uint32_t most = 0;
+  for (std::size_t i = 0; i < states.size(); ++i) {
     if (states[i] == nullptr || !states[i]->done()) continue;
-    turn = i + 1;
-    return i;
+    std::atomic<std::uint32_t>& count = states[i]->times_passed_over();
+    std::uint32_t times = count.load(std::memory_order_relaxed) + 1;
+    count.store(times, std::memory_order_relaxed);
+    if (times <= most) continue;
+    most = times;
+    chosen = i;
   }
+  if (chosen) {
+    states[*chosen]->times_passed_over().store(0, std::memory_order_relaxed);
+    states[*chosen]->acquire_completion();
+  }
+  return chosen;
+}
+
+}  // namespace
+
+std::optional<std::size_t> wait_for_one(const std::vector<CallState*>& states, std::int64_t limit) {
+  if (auto finished = longest_finished(states)) return finished;
   Endings endings;
   bool any = false;
   for (std::size_t i = 0; i < states.size(); ++i) {

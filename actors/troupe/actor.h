@@ -18,6 +18,7 @@
 
 #include "core/base/ids.h"
 #include "troupe/detail/api_level.h"
+#include "troupe/detail/class_features.h"
 
 namespace troupe {
 
@@ -50,11 +51,30 @@ struct Description {
   template <auto... M>
   constexpr auto methods() const {
     static_assert((std::is_member_function_pointer_v<decltype(M)> && ...), "list methods as &Class::method");
-    return Description<T, Constructors, MethodList<M...>>{name, concurrency, is_shared};
+    using List = typename detail::FeaturesOf<Methods>::template WithMethods<MethodList<M...>>;
+    return Description<T, Constructors, List>{name, concurrency, is_shared};
   }
   // Up to n calls in progress at a time: coroutine methods interleave where they co_await. They never run at
   // once.
   constexpr auto concurrent(int n) const { return Description<T, Constructors, Methods>{name, n, is_shared}; }
+  // Gives these methods `Limit` slots and a queue of their own, so they and the other methods never wait for
+  // each other's slots. The other methods share the slots of concurrent(), or one slot. Calls of different
+  // groups interleave like concurrent calls, and may start in any order.
+  template <int Limit, auto... M>
+  constexpr auto concurrency_group() const {
+    static_assert(Limit >= 1 && sizeof...(M) > 0,
+                  "write concurrency_group<LIMIT, &Class::method, …>() with LIMIT >= 1");
+    using List = typename detail::FeaturesOf<Methods>::template With<detail::GroupFeature<Limit, M...>>;
+    return Description<T, Constructors, List>{name, concurrency, is_shared};
+  }
+  // Runs the method after each construction: the first, a restart, or that of a pool's new actor. It returns
+  // void, Future<void> or Task<void>, and no call is served until it has finished, so it must not wait for
+  // one. Its failure counts as a failure of the constructor. A durable actor loads its state afterward.
+  template <auto M>
+  constexpr auto on_start() const {
+    using List = typename detail::FeaturesOf<Methods>::template With<detail::StartFeature<M>>;
+    return Description<T, Constructors, List>{name, concurrency, is_shared};
+  }
   // Other programs, and other builds of this one, may call it: methods are then found by name, and what they
   // take and give is compared. Classes with save and load are shared without this.
   constexpr auto shared() const { return Description<T, Constructors, Methods>{name, concurrency, true}; }

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "core/blobs/blob_directory.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "core/base/throws_error.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 

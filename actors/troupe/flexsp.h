@@ -10,6 +10,8 @@
 #include <map>
 #include <vector>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe::train {
 
 // A sequence of s tokens takes (quadratic_ms * s * s + (linear_ms + communication_ms[d]) * s) / d in a group

@@ -12,6 +12,7 @@
 // result was taken, or that never had one, is empty: all but valid() throw InvalidArgument.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <coroutine>
 #include <exception>
@@ -324,19 +325,39 @@ template <class R>
 class Promise {
  public:
   Promise() : state_(std::make_shared<Holder>()) {}
-  Future<R> future() { return Future<R>(state_->state); }
+  Future<R> future() {
+    Future<R> future(state_->state);
+    state_->has_future.store(true, std::memory_order_release);
+    return future;
+  }
 
+  // Returns false if the promise has an answer, or if nobody waits for one: the future was canceled or
+  // destroyed, or a method has returned it and the caller has canceled, timed out or died.
+  bool is_awaited() const {
+    const Holder& holder = *state_;
+    return !holder.is_answered.load(std::memory_order_acquire) && !holder.state->done() &&
+           (!holder.has_future.load(std::memory_order_acquire) || holder.state->is_shared());
+  }
+
+  // Returns whether the value was accepted, which is the case if is_awaited() was true. A caller that gives
+  // up while the value is on its way still misses it.
   template <class... V>
-  void set_value(V&&... value) {
+  bool set_value(V&&... value) {
     auto holder = state_;
-    detail::run_on(holder->state->lane(), [holder, v = std::make_tuple(std::forward<V>(value)...)]() mutable {
+    auto values = std::make_tuple(std::forward<V>(value)...);
+    Inside inside;  // On the future's lane, no cancellation arrives between the check and the answer.
+    bool was_awaited = is_awaited();
+    if (holder->is_answered.exchange(true, std::memory_order_acq_rel)) return false;
+    detail::run_on(holder->state->lane(), [holder, v = std::move(values)]() mutable {
       if (holder->state->done()) return;
       std::apply([&](auto&&... x) { holder->state->value.emplace(std::move(x)...); }, std::move(v));
       holder->state->finish_value();
     });
+    return was_awaited;
   }
   void set_error(Error error) {
     auto holder = state_;
+    if (holder->is_answered.exchange(true, std::memory_order_acq_rel)) return;
     detail::run_on(holder->state->lane(), [holder, error = std::move(error)] { holder->state->fail(error); });
   }
 
@@ -344,6 +365,7 @@ class Promise {
   struct Holder {
     Ref<detail::FutureState<R>> state =
         Ref<detail::FutureState<R>>::adopt(new detail::FutureState<R>(detail::default_lane()));
+    std::atomic<bool> has_future{false}, is_answered{false};
     ~Holder() {
       if (state->done()) return;
       detail::run_on(state->lane(), [s = state] {

@@ -18,6 +18,7 @@
 #include "core/telemetry/series.h"
 #include "core/telemetry/spans.h"
 #include "core/telemetry/text.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 

@@ -7,6 +7,8 @@
 #include <cstdint>
 #include <string>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe {
 
 // Returns the address at which other nodes reach the calling actor or function. It is the loopback address in

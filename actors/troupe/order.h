@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <vector>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe::order {
 
 // Hashes two numbers, with the same result on every machine (splitmix64; Steele, Lea, Flood 2014).

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe::train {
 
 // The ranks form a mesh of the shape [pipeline, data, context, tensor], in row-major order. The data

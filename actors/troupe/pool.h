@@ -7,25 +7,38 @@
 // thread.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "troupe/detail/mapped.h"
 #include "troupe/detail/piece.h"
+#include "troupe/detail/recorded_broadcast.h"
 #include "troupe/runtime.h"
 
 namespace troupe {
 
+// Specifies which broadcasts of a method an actor repeats when it joins a pool.
+enum class BroadcastReplay : std::uint8_t {
+  all,     // Each one, in order. It suits a method that adds to the actor's state.
+  latest,  // This one, and none before it. It suits a method that replaces state, such as weights.
+  none,    // Not this one. It suits an action that later calls do not depend on, such as saving a file.
+};
+
 namespace detail {
+
+// Calls the actors of a pool, and returns what later actors must repeat.
+using BroadcastSender = std::function<std::optional<RecordedBroadcast>(const Result<std::vector<ActorId>>&)>;
 
 // A reference to a pool. It may outlive the pool, in which case its calls are canceled.
 struct PoolReference {
   void submit(const CallOptions& options, Piece* piece) const;
   void resize(std::size_t size) const;
   // Calls `use` on the pool's lane, in order with submit().
-  void with_members(std::function<void(const Result<std::vector<ActorId>>&)> use) const;
+  void with_members(BroadcastSender use) const;
   Lane& lane;
   std::shared_ptr<WorkerPool> workers;
 };
@@ -49,8 +62,8 @@ template <class T>
 class ActorPool {
  public:
   // Spawns `members` actors with the same constructor arguments. An actor that dies, or that keeps running
-  // for 5 s after its call has timed out, is replaced by a new one. Throws InvalidArgument for a size of 0,
-  // and for named, detached or durable actors.
+  // for 5 s after its call has timed out, is replaced by a new one, whatever max_restarts says. Throws
+  // InvalidArgument for a size of 0, and for named, detached or durable actors.
   template <class... A>
   ActorPool(const ActorOptions& options, std::size_t members, A&&... arguments)
       : owner_(detail::TableOf<T>::table, options, members,
@@ -74,29 +87,48 @@ class ActorPool {
   }
 
   // Calls every actor, for example to load new weights, and returns all results (Future<void> for a void
-  // method). On each actor, it runs after the calls that this thread made earlier, and before later ones. An
-  // actor that is added or replaced later does not get the call. Fails with Unavailable if actors have failed
-  // to start.
+  // method). On each actor, it runs after the calls that this thread made earlier, and before later ones.
+  // Fails with Unavailable if actors have failed to start.
+  //
+  // An actor that is added or replaced later first repeats these calls in order, except those of const
+  // methods and those that failed on every actor. The pool keeps the last call of each method, and up to
+  // 1,024 earlier calls with 16 MiB of arguments and no object references. It logs a warning if a new actor
+  // misses others.
   template <auto M, class... A>
   auto call_all(A&&... arguments) const {
+    auto replay = detail::writes<decltype(M)> ? BroadcastReplay::all : BroadcastReplay::none;
+    return broadcast<M>(replay, std::forward<A>(arguments)...);
+  }
+
+  // Like call_all(), but specifies what later actors repeat.
+  template <auto M, class... A>
+  auto broadcast(BroadcastReplay replay, A&&... arguments) const {
     using Calls = std::vector<detail::CallResult<M>>;
     Promise<Calls> calls;
     auto results = calls.future().then([](Calls made) { return when_all(std::move(made)); });
     auto values = std::make_shared<const typename detail::MethodTraits<decltype(M)>::Arguments>(
         detail::arguments_for<M>(std::forward<A>(arguments)...));
-    owner_.reference().with_members([calls, values](const Result<std::vector<ActorId>>& members) mutable {
-      if (!members) return calls.set_error(members.error());
-      try {
-        Calls made;
-        for (ActorId member : *members) {
-          auto call = [&](const auto&... value) { return Handle<T>(member).template call<M>(value...); };
-          made.push_back(std::apply(call, *values));
-        }
-        calls.set_value(std::move(made));
-      } catch (...) {
-        calls.set_error(detail::failure_of(std::current_exception()));
-      }
-    });
+    owner_.reference().with_members(
+        [calls, values, replay](const Result<std::vector<ActorId>>& members) mutable {
+          std::optional<detail::RecordedBroadcast> recorded;
+          if (!members) {
+            calls.set_error(members.error());
+            return recorded;
+          }
+          try {
+            if (replay != BroadcastReplay::none) recorded = record<M>(*values, replay);
+            Calls made;
+            for (ActorId member : *members) {
+              auto call = [&](const auto&... value) { return Handle<T>(member).template call<M>(value...); };
+              made.push_back(std::apply(call, *values));
+              if (recorded) recorded->results.push_back(Ref<CallState>::share(made.back().state().get()));
+            }
+            calls.set_value(std::move(made));
+          } catch (...) {
+            calls.set_error(detail::failure_of(std::current_exception()));
+          }
+          return recorded;
+        });
     return results;
   }
 
@@ -129,6 +161,20 @@ class ActorPool {
   Bound with(CallOptions options) const { return {*this, options}; }
 
  private:
+  template <auto M, class Arguments>
+  static detail::RecordedBroadcast record(const Arguments& values, BroadcastReplay replay) {
+    using Value = typename detail::Outcome<typename detail::MethodTraits<decltype(M)>::Returned>::Value;
+    detail::RecordedBroadcast recorded;
+    recorded.method =
+        static_cast<std::uint16_t>(detail::ordinal_in<M>(typename detail::DescriptionOf<T>::Listed{}));
+    recorded.replaces_earlier = replay == BroadcastReplay::latest;
+    detail::encode_tuple(recorded.arguments, values);
+    recorded.make_state = [](Lane& lane) {
+      return Ref<CallState>::adopt(new detail::CallFutureState<Value>(lane));
+    };
+    return recorded;
+  }
+
   template <auto M, class... A>
   auto call_with(const CallOptions& options, A&&... arguments) const {
     if constexpr ((detail::is_waited<A> || ...)) {

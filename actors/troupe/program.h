@@ -18,6 +18,8 @@
 #include <string_view>
 #include <vector>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe {
 
 struct ProgramOptions {

@@ -15,6 +15,8 @@
 #include <string>
 #include <string_view>
 
+#include "troupe/detail/library_abi.h"
+
 namespace troupe {
 
 class RecordFile {

@@ -8,7 +8,7 @@
 // Make it first: in a worker process of the job, which is this same executable, the constructor hosts actors
 // and never returns. The cluster is the one of TROUPE_HEAD, or the current one of this user; `troupe run`
 // provides one. Leaving ends the job: its actors, unless detached. Signal handlers are the program's own and
-// are left alone.
+// are left alone; a worker reports only the crashes for which the program has no handler.
 #pragma once
 
 #include <chrono>
@@ -48,6 +48,13 @@ class RuntimeOptions {
   // debugger. A crash of one is the program's; there are no groups, and nobody else can call. Default: no.
   RuntimeOptions& in_process(bool value = true) { return in_process_ = value, *this; }
 
+  // Whether a worker runs static destructors and exit handlers when it exits gracefully. This includes the
+  // destructors of globals, but not what main() has passed to atexit() before the Runtime. Default: yes.
+  RuntimeOptions& worker_exit_handlers(bool value) {
+    worker_exit_handlers_ = value;
+    return *this;
+  }
+
   // Exceptions of these types arrive at callers as themselves, not as ActorError. They travel by their own
   // serialisation, or by what() and a constructor from std::string.
   template <class... E>
@@ -60,12 +67,13 @@ class RuntimeOptions {
   const std::vector<OwnException>& exception_types() const { return exceptions_; }
   bool own_cluster() const { return own_cluster_; }
   bool in_process() const { return in_process_; }
+  bool worker_exit_handlers() const { return worker_exit_handlers_; }
   const std::string& head() const { return head_; }
 
  private:
   std::chrono::microseconds poll_{-1};
   std::string head_;
-  bool own_cluster_ = true, in_process_ = false;
+  bool own_cluster_ = true, in_process_ = false, worker_exit_handlers_ = true;
   std::vector<OwnException> exceptions_;
 };
 
@@ -96,6 +104,8 @@ class Runtime {
   // A program that only submits functions needs no classes.
   Runtime(int argc, char** argv, const std::span<const ClassTable* const>& classes = {},
           RuntimeOptions options = {});
+  // Waits up to 8 s for running code. With in_process(), it then logs the name of each method or task that
+  // has not returned, and leaves its thread behind.
   ~Runtime();
   Runtime(const Runtime&) = delete;
 

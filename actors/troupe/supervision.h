@@ -12,6 +12,7 @@
 #include <functional>
 
 #include "runtime/process/actor_failure.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe {
 

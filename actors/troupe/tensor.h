@@ -12,3 +12,4 @@
 #include "core/tensor/tensor.h"
 #include "core/tensor/tensor_codec.h"
 #include "core/tensor/tensor_error.h"
+#include "troupe/detail/library_abi.h"

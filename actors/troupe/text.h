@@ -15,6 +15,7 @@
 #include "core/text/status_line.h"
 #include "core/text/units.h"
 #include "core/text/utf8.h"
+#include "troupe/detail/library_abi.h"
 
 namespace troupe::text {
 

@@ -1,6 +1,10 @@
 #include "core/base/pool.h"
 
+#include <algorithm>
 #include <cstdlib>
+#include <iterator>
+
+#include "core/base/thread_sanitizer.h"
 
 namespace troupe {
 namespace {
@@ -16,6 +20,10 @@ struct Lists {
   Node* head[kLargest / kStep] = {};
   unsigned count[kLargest / kStep] = {};
 
+  // The sanitizer forgets the earlier uses of a block only when it is freed, so the lists count as full.
+  Lists() {
+    if (tsan::is_active) std::fill(std::begin(count), std::end(count), kKeep);
+  }
   ~Lists() {
     for (Node*& list : head) {
       while (list != nullptr) {

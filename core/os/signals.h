@@ -6,6 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "core/base/thread_sanitizer.h"
+
 namespace troupe {
 
 // Blocks signals during its lifetime, in this thread and the threads that it starts. Signals that a thread
@@ -24,7 +26,11 @@ class SignalsBlocked {
 template <class F>
 std::thread thread_without_signals(F work) {
   SignalsBlocked blocked;
-  return std::thread(std::move(work));
+  return std::thread([work = std::move(work)]() mutable {
+    tsan::LibraryScope hidden;
+    F own = std::move(work);  // What it has captured is destroyed in this scope.
+    own();
+  });
 }
 
 // Unblocks signals in a thread that runs user code, because child processes inherit its mask.

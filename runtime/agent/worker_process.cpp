@@ -13,7 +13,6 @@
 namespace troupe {
 namespace {
 
-constexpr std::size_t kLastErrors = 8;
 // A process outside the worker's group may hold its pipes open; the worker's end is not delayed longer than
 // this.
 constexpr auto kDrain = 300 * kj::MILLISECONDS;
@@ -22,7 +21,7 @@ constexpr auto kWithoutChannel = 2 * kj::SECONDS;
 // One that does not answer has written what it has written.
 constexpr auto kFlush = 1 * kj::SECONDS;
 
-// For the destructors of a worker's actors.
+// For the destructors of a worker's actors, its static destructors and its exit handlers.
 constexpr auto kFarewell = 5 * kj::SECONDS;
 
 std::uint64_t memory_of(wire::ActorSpec::Reader spec) {
@@ -223,8 +222,16 @@ void WorkerProcess::end(Error why) {
       if (auto self = weak.lock()) self->kill(*self->ending_);
     };
     auto ended = worker->endRequest().send().ignoreResult();
-    loop_.spawn("stopping a worker's actors", ended.exclusiveJoin(loop_.timer().afterDelay(kFarewell))
-                                                  .then(kj::cp(end), [end](kj::Exception&&) { end(); }));
+    auto timeout = loop_.timer().afterDelay(kFarewell).then([weak = weak_from_this()] {
+      auto self = weak.lock();
+      if (!self || self->over()) return;
+      self->line({fmt::format("troupe: killing this worker, because its destructors and exit handlers have "
+                              "not finished within {} s",
+                              kFarewell / kj::SECONDS),
+                  true, true});
+    });
+    loop_.spawn("stopping a worker's actors",
+                ended.exclusiveJoin(kj::mv(timeout)).then(kj::cp(end), [end](kj::Exception&&) { end(); }));
     return;
   }
   kill(std::move(why));
@@ -263,10 +270,7 @@ void WorkerProcess::stream_ended() {
 }
 
 void WorkerProcess::line(const Line& line) {
-  if (line.is_error && line.finished) {
-    last_errors_.emplace_back(without_return(line.text));
-    if (last_errors_.size() > kLastErrors) last_errors_.pop_front();
-  }
+  if (line.is_error && line.finished) last_errors_.add(without_return(line.text), pid_);
   on_line_(*this, line);
 }
 
@@ -298,21 +302,15 @@ Error WorkerProcess::how_it_ended() const {
   if (WIFSIGNALED(wait_status_) && WTERMSIG(wait_status_) == SIGKILL) {
     error.message += "; unless it was killed on purpose, the system may have run out of memory (OOM)";
   }
-  return with_last_words(std::move(error));
+  return last_errors_.attach_to(std::move(error));
 }
 
 Error WorkerProcess::no_room() {
   out_->drain();
   err_->drain();
-  return with_last_words(
+  return last_errors_.attach_to(
       Error(ErrorKind::resource_exhausted,
             fmt::format("worker process {} lacked the system resources to start", process)));
-}
-
-Error WorkerProcess::with_last_words(Error error) const {
-  if (!last_errors_.empty()) error.message += "; last stderr output:";
-  for (const auto& text : last_errors_) error.message += "\n  " + text;
-  return error;
 }
 
 }  // namespace troupe

@@ -10,7 +10,6 @@
 #include <capnp/message.h>
 #include <sys/types.h>
 
-#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,6 +18,7 @@
 
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
+#include "runtime/agent/error_excerpt.h"
 #include "runtime/agent/line_limit.h"
 #include "runtime/agent/start_retry.h"
 #include "runtime/agent/starter.h"
@@ -93,7 +93,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
 
   // Ends it; `why` is what callers hear instead of how it ended.
   void kill(Error why);
-  // The same in order: its actors' destructors run before, for kFarewell at most.
+  // The same in order: its destructors and exit handlers run before, for kFarewell at most.
   void end(Error why);
   void could_not_start(Error why);
   void exited(int wait_status);  // reaped
@@ -106,7 +106,6 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   void stream_ended();
   void finish();
   Error how_it_ended() const;
-  Error with_last_words(Error error) const;
 
   Executor& loop_;
   OnLine on_line_;
@@ -121,7 +120,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   std::vector<std::unique_ptr<capnp::MallocMessageBuilder>> unsent_;  // placements
   int unanswered_ = 0;
   std::uint64_t ran_ = 0;  // its main thread, in nanoseconds, when it was last looked at
-  std::deque<std::string> last_errors_;
+  ErrorExcerpt last_errors_;
   std::optional<Error> ending_;
   bool exited_ = false;
   int wait_status_ = 0;

@@ -6,9 +6,11 @@
 
 #include "core/base/clock.h"
 #include "runtime/call/call_state.h"
+#include "runtime/call/concurrency_groups.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/meter.h"
 #include "runtime/call/route.h"
+#include "runtime/call/stall_warning.h"
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/user_code_scope.h"
@@ -24,7 +26,9 @@ void enter_actor(ActorCell& cell) { cell.enter(); }
 void leave_actor(ActorCell& cell) { cell.leave(); }
 
 ActorCell::ActorCell(Lane& lane, const ClassTable& table, ActorIdentity identity)
-    : lane_(lane), table_(table), identity_(std::make_unique<ActorIdentity>(std::move(identity))) {}
+    : lane_(lane), table_(table), identity_(std::make_unique<ActorIdentity>(std::move(identity))) {
+  if (!table.group_limits.empty()) groups_ = std::make_unique<ConcurrencyGroups>(table);
+}
 
 ActorCell::~ActorCell() {
   if (life_) *life_ = nullptr;
@@ -48,9 +52,11 @@ Result<void> ActorCell::construct(Reader& args) {
       made = table_.construct(args);
     }
     object_ = made;
+    if (table_.start != nullptr) table_.start(*this);
   } catch (...) {
     Error error = current_error();
-    error.message = std::string("the constructor of ") + table_.name + " threw: " + error.message;
+    error.message = std::string(object_ == nullptr ? "the constructor of " : "the start hook of ") +
+                    table_.name + " threw: " + error.message;
     error.actor = identity_->id;
     error.incarnation = identity_->incarnation;
     error.node = identity_->node;
@@ -65,6 +71,28 @@ void ActorCell::wake() {
   if (scheduled_ || ended_) return;
   scheduled_ = true;
   lane_.schedule(this);
+}
+
+inline void ActorCell::append(Invocation* call) {
+  call->next = nullptr;
+  if (tail_ != nullptr)
+    tail_->next = call;
+  else
+    head_ = call;
+  tail_ = call;
+}
+
+void ActorCell::leave_group(Invocation& call) {
+  Invocation* next = groups_->release(call);
+  if (next == nullptr) return;
+  append(next);
+  wake();
+}
+
+std::optional<std::uint32_t> ActorCell::backlog_position() const {
+  if (groups_ != nullptr) return groups_->backlog_position();
+  if (head_ == nullptr || active_ < table_.concurrency) return std::nullopt;
+  return turns_;
 }
 
 void ActorCell::refuse(Invocation* call, Error error) {
@@ -95,14 +123,12 @@ void ActorCell::accept(Invocation* call) {
   if (gate_ != nullptr) {
     if (auto refusal = gate_->refusal_of(*call)) return refuse(call, std::move(*refusal));
   }
-  call->next = nullptr;
-  if (tail_ != nullptr)
-    tail_->next = call;
-  else
-    head_ = call;
-  tail_ = call;
   ++waiting_;
+  if (groups_ != nullptr && !groups_->admit(*call)) [[unlikely]]
+    return watch_for_stall(*this);
+  append(call);
   if (active_ < table_.concurrency) return wake();
+  if (table_.concurrency > 1) return watch_for_stall(*this);
   if (awaited_ == nullptr || call->chain.empty()) return;
   if (std::uint64_t through = came_back_by(*call)) lane_.doubt(identity_->id, through);
 }
@@ -110,6 +136,8 @@ void ActorCell::accept(Invocation* call) {
 void ActorCell::accept_timer(Invocation* call) {
   call->cell = this;
   call->is_timer = true;
+  ++waiting_;
+  if (groups_ != nullptr && !groups_->admit(*call)) return;
   Invocation** link = &head_;
   auto skip_timers = [&] {
     while (*link != nullptr && (*link)->is_timer) link = &(*link)->next;
@@ -119,7 +147,6 @@ void ActorCell::accept_timer(Invocation* call) {
   skip_timers();
   call->next = std::exchange(*link, call);
   if (call->next == nullptr) tail_ = call;
-  ++waiting_;
   lane_.note_expired_timer();
   if (active_ < table_.concurrency) wake();
 }
@@ -150,6 +177,7 @@ void ActorCell::run() {
     if (durable_ != nullptr) durable_->before_run();
     start(call);
   }
+  if (head_ != nullptr && table_.concurrency > 1) watch_for_stall(*this);
   if (durable_ != nullptr) durable_->after_runs();
   if (released_ && inside_ == 0 && !scheduled_) delete this;
 }
@@ -202,6 +230,8 @@ void ActorCell::done(Invocation* call) {
   std::erase(started_, call);
   if (!call->pausable() || call->running) --active_;
   call->running = false;
+  if (groups_ != nullptr) [[unlikely]]
+    leave_group(*call);
   if (gate_ != nullptr) gate_->on_finish(call);
   if (durable_ != nullptr)
     durable_->finished(call);
@@ -214,22 +244,29 @@ void ActorCell::paused(Invocation* call) {
   if (!call->running) return;
   call->running = false;
   --active_;
+  if (groups_ != nullptr) leave_group(*call);
   if (head_ != nullptr && active_ < table_.concurrency) wake();
 }
 
 void ActorCell::resumed(Invocation* call) {
   if (call->running) return;
+  if (groups_ != nullptr) groups_->occupy(*call);
   call->running = true;
   ++active_;
 }
 
 bool ActorCell::take_waiting(Invocation& call) {
+  if (groups_ != nullptr && groups_->remove(call)) {
+    --waiting_;
+    return true;
+  }
   Invocation* before = nullptr;
   for (Invocation* at = head_; at != nullptr; before = at, at = at->next) {
     if (at != &call) continue;
     (before != nullptr ? before->next : head_) = at->next;
     if (tail_ == at) tail_ = before;
     --waiting_;
+    if (groups_ != nullptr) leave_group(call);
     return true;
   }
   return false;
@@ -271,7 +308,8 @@ Invocation* ActorCell::find_local(std::uint64_t call_number) const {
     if (matches(at)) return at;
   }
   auto at = std::find_if(started_.begin(), started_.end(), matches);
-  return at == started_.end() ? nullptr : *at;
+  if (at != started_.end()) return *at;
+  return groups_ != nullptr ? groups_->find(matches) : nullptr;
 }
 
 void ActorCell::cancel(std::uint64_t call_number) {
@@ -430,6 +468,9 @@ void ActorCell::end(const Error& why) {
   // its calls: so those that it makes again keep it.
   if (durable_ != nullptr) durable_->end();
   for (Invocation* call : started_) call->cut_off();
+  if (groups_ != nullptr) {
+    for (Invocation* call : groups_->take_all()) append(call);
+  }
   while (Invocation* call = head_) {
     head_ = call->next;
     call->not_here();
@@ -477,7 +518,10 @@ void ActorCell::finish_end() {
   }
   Current before = std::exchange(current(), Current{this, nullptr});
   if (before_destructor_) before_destructor_();
-  table_.destroy(std::exchange(object_, nullptr));
+  {
+    tsan::ProgramScope shown;
+    table_.destroy(std::exchange(object_, nullptr));
+  }
   before_destructor_ = nullptr;
   if (life_) *life_ = nullptr;
   current() = before;

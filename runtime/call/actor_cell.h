@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,7 @@
 namespace troupe {
 
 class CallState;
+class ConcurrencyGroups;
 class DurableActor;
 class Invocation;
 class HopList;
@@ -128,6 +130,9 @@ class ActorCell final : public Runnable {
   void set_cpus(double cpus) { identity_->cpus = cpus; }
   bool busy() const { return active_ > 0; }
   std::uint32_t mailbox_size() const { return waiting_; }
+  // If calls are waiting for a slot, returns a number that changes whenever one of them gets it.
+  std::optional<std::uint32_t> backlog_position() const;
+  bool is_watched_for_stall = false;              // stall_warning.h
   std::uint32_t turns() const { return turns_; }  // calls started so far
   // For code that is to run later on this lane: points to null from when the object is gone.
   const std::shared_ptr<ActorCell*>& life();
@@ -136,6 +141,8 @@ class ActorCell final : public Runnable {
  private:
   Invocation* find_local(std::uint64_t call_number) const;
   void wake();
+  void append(Invocation* call);  // to the mailbox
+  void leave_group(Invocation& call);
   void start(Invocation* call);
   void refuse(Invocation* call, Error error);
   std::vector<CallState*> needed(
@@ -165,6 +172,7 @@ class ActorCell final : public Runnable {
   std::uint32_t seen_timers_ = 0;     // Lane::expired_timers() when this cell last yielded.
   std::shared_ptr<ActorCell*> life_;  // once asked for
   CallGate* gate_ = nullptr;
+  std::unique_ptr<ConcurrencyGroups> groups_;  // null: the class has none
   bool last_was_timer_ = false;
   bool scheduled_ = false;
   bool ended_ = false;

@@ -47,6 +47,7 @@ CallState::~CallState() {
 void CallState::set_continuation(Runnable* next) {
   heeded_.store(true, std::memory_order_relaxed);
   if (DuringMethods::is_on()) next->runs_during_methods = true;
+  tsan::release(&continuation_);
   Runnable* none = nullptr;
   if (continuation_.compare_exchange_strong(none, next, std::memory_order_acq_rel)) return;
   lane_->schedule_from_anywhere(next);
@@ -105,11 +106,14 @@ void CallState::finish(Status status) {
   lane_->forget_deadline(*this);
   in_flight.peer = nullptr;
   in_flight.retained.reset();
+  tsan::release(&word_);
   std::uint32_t before = word_.exchange(status, std::memory_order_acq_rel);
   if (before > kStatusMask) [[unlikely]]
     tell(before);
   Runnable* next = continuation_.exchange(&done_mark, std::memory_order_acq_rel);
-  if (next != nullptr) lane_->schedule(next);
+  if (next == nullptr) return;
+  tsan::acquire(&continuation_);
+  lane_->schedule(next);
 }
 
 void CallState::finish_from(Reader& reply) {

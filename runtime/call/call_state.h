@@ -15,6 +15,7 @@
 #include "core/base/owned.h"
 #include "core/base/pool.h"
 #include "core/base/ref.h"
+#include "core/base/thread_sanitizer.h"
 #include "core/codec/buffer.h"
 #include "runtime/lane/runnable.h"
 
@@ -35,6 +36,14 @@ class CallState : public Pooled {
   void release() {
     if (count_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
   }
+
+  // Returns whether a reference exists besides the caller's.
+  bool is_shared() const { return count_.load(std::memory_order_acquire) > 1; }
+  // Makes the completion of the call visible to ThreadSanitizer (core/base/thread_sanitizer.h).
+  void acquire_completion() const { tsan::acquire(&word_); }
+
+  // How often wait_any() has preferred another future since this one was done.
+  std::atomic<std::uint32_t>& times_passed_over() { return times_passed_over_; }
 
   Lane& lane() const { return *lane_; }
   Status status() const { return static_cast<Status>(word_.load(std::memory_order_acquire) & kStatusMask); }
@@ -105,6 +114,7 @@ class CallState : public Pooled {
   std::atomic<std::uint32_t> word_{kPending};
   std::atomic<Runnable*> continuation_{nullptr};
   mutable std::atomic<bool> heeded_{false};
+  std::atomic<std::uint32_t> times_passed_over_{0};
   Lane* lane_;
   detail::Owned<Error> error_;
 };

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "core/base/error.h"
 #include "core/codec/buffer.h"
@@ -12,6 +13,7 @@
 
 namespace troupe {
 
+class ActorCell;
 class Invocation;
 
 // Methods that every class has, under the same number in every build: the last in its table.
@@ -21,7 +23,9 @@ inline constexpr std::uint16_t kFirstBuiltIn = kVigil;
 struct MethodEntry {
   // Reads the arguments; throws DecodeError. The invocation is the caller's to hand on.
   Invocation* (*decode)(Reader& args);
-  bool writes = true;  // false: a const method, or one that is built in
+  bool writes = true;          // false: a const method, or one that is built in
+  std::uint16_t group = 0;     // An index into ClassTable::group_limits.
+  std::string_view name = {};  // For messages. It is empty for a built-in method.
 };
 
 // A class as those see it that call it. Its address tells it from another one of the same name.
@@ -41,6 +45,10 @@ struct ClassTable {
   void (*save)(const void* actor, Writer& to) = nullptr;
   void (*load)(void* actor, Reader& from) = nullptr;
   const ClassFace* face = nullptr;
+  // If the class has concurrency groups, these limits replace `concurrency`. Ungrouped methods have the
+  // first.
+  std::span<const int> group_limits = {};
+  void (*start)(ActorCell& cell) = nullptr;  // If set, it runs after `construct`, and throws like it.
 };
 
 const MethodEntry* find_method(const ClassTable& table, std::uint16_t method);  // null: there is none

@@ -5,6 +5,7 @@
 #include <cxxabi.h>
 #include <dlfcn.h>
 #include <execinfo.h>
+#include <fmt/core.h>
 
 #include <cstdlib>
 #include <exception>
@@ -27,6 +28,24 @@ struct ThrowSite {
 };
 thread_local ThrowSite last_throw;
 
+// Describes the exceptions that std::throw_with_nested() has put inside the one being handled.
+std::string nested_exceptions_text() {
+  constexpr int kMaxNestedExceptions = 16;
+  std::string text;
+  std::exception_ptr next = std::current_exception();
+  for (int depth = 0; next && depth <= kMaxNestedExceptions; ++depth) {
+    try {
+      std::rethrow_exception(std::exchange(next, nullptr));
+    } catch (const std::nested_exception& outer) {
+      next = outer.nested_ptr();
+      if (depth > 0) text += fmt::format("\n  caused by: {}", exception_text());
+    } catch (...) {
+      if (depth > 0) text += fmt::format("\n  caused by: {}", exception_text());
+    }
+  }
+  return text;
+}
+
 }  // namespace
 
 Error current_error() {
@@ -42,6 +61,7 @@ Error current_error() {
     error.message = exception_text();
   }
   save_exception(error);
+  error.message += nested_exceptions_text();
   error.backtrace = describe_frames({last_throw.frames, static_cast<std::size_t>(last_throw.count)});
   last_throw.count = 0;
   return error;

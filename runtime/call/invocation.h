@@ -71,6 +71,7 @@ class Invocation : public LaneTask, public Pooled {
   bool refused = false;  // the mailbox was full
   bool cancelled = false;
   bool running = false;
+  bool has_group_slot = false;  // See concurrency_groups.h.
   bool interrupted = false;     // cancelled, and has not been told by a wait yet
   CallState* awaits = nullptr;  // what its method waits for, or has returned
   bool shares = false;          // a caller behind a link reads the same object store

@@ -59,6 +59,7 @@ class Peer final : private Link::Sink {
   // Something may lie there that woke nobody. A socket wakes its lane.
   bool is_unread() const { return !listed && cheap_; }
   int descriptor() const { return link_->descriptor(); }
+  bool serves() const { return serves_; }
   bool wants_reading() const { return serves_ || in_flight_ > 0 || lent_.size() > 0 || link_->backlog() > 0; }
   bool flush_is_cheap() const { return cheap_; }
   std::uint32_t in_flight() const { return in_flight_; }

@@ -101,8 +101,7 @@ void Lane::start() {
   started_.store(true, std::memory_order_release);
 }
 
-void Lane::stop(const std::string& why) {
-  if (stopping_) return;
+void Lane::request_stop(const std::string& why) {
   post_function([this, why] {
     is_disconnected_ = true;
     routes_->shutdown(why);
@@ -117,6 +116,12 @@ void Lane::stop(const std::string& why) {
     else
       stopping_ = true;
   });
+  if (!stepped_) kick();
+}
+
+void Lane::stop(const std::string& why) {
+  if (stopping_) return;
+  request_stop(why);
   if (stepped_) {
     take_baton();
     current_lane = this;
@@ -125,8 +130,17 @@ void Lane::stop(const std::string& why) {
     drop_baton();
     return;
   }
-  kick();
-  // The task above runs on the lane's thread; only then do all loops end.
+  join();
+}
+
+bool Lane::join_until(std::chrono::steady_clock::time_point deadline) {
+  if (!live_threads_.wait_for_exit(deadline)) return false;
+  join();
+  return true;
+}
+
+// The task of request_stop() runs on the lane's thread; only then do all loops end.
+void Lane::join() {
   for (;;) {
     std::thread thread;
     {
@@ -584,6 +598,10 @@ Peer& Lane::add_peer(std::unique_ptr<Peer> peer) {
   peers_.emplace(added.serial, std::move(peer));
   peer_busy(added);
   return added;
+}
+
+bool Lane::has_callers() const {
+  return std::any_of(peers_.begin(), peers_.end(), [](const auto& entry) { return entry.second->serves(); });
 }
 
 void Lane::peer_busy(Peer& peer) {

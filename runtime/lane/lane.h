@@ -32,6 +32,7 @@
 #include "core/os/fd.h"
 #include "runtime/lane/deadlines.h"
 #include "runtime/lane/deadlock_detector.h"
+#include "runtime/lane/lane_threads.h"
 #include "runtime/lane/runnable.h"
 #include "runtime/lane/task.h"
 
@@ -80,6 +81,12 @@ class Lane {
   // Ends the loop, joins its threads, discards what waits; calls in flight fail with `why`. Not from the
   // lane.
   void stop(const std::string& why);
+  // The two steps of stop(). join_until() returns false if user code is still running at the deadline.
+  void request_stop(const std::string& why);
+  bool join_until(std::chrono::steady_clock::time_point deadline);
+  // Gives up on that code and returns its names. Its threads block forever when they return to the lane,
+  // which must never be destroyed.
+  std::vector<std::string> abandon();
 
   static Lane* current();  // whose baton this thread holds, or null
   static Lane* own();      // the same, also for a thread that is outside in a method
@@ -143,6 +150,7 @@ class Lane {
   Peer& add_peer(std::unique_ptr<Peer> peer);
   void peer_busy(Peer& peer);  // it has calls in flight, or serves a caller: read and arm it
   std::unordered_map<ActorId, ActorCell*>& actors() { return actors_; }
+  bool has_callers() const;         // Returns whether a caller in another process is connected.
   void stream_written(Peer& peer);  // frames were begun: flush at the end of the turn
   // Before code that may take long: writes what costs no system call now, and the rest now and then; what is
   // left is the attendant's.
@@ -179,6 +187,7 @@ class Lane {
 
  private:
   class StopWhenIdle;
+  void join();
   bool turn();
   bool look_after();  // a turn that runs nobody's code
   void write_dirty();
@@ -234,6 +243,7 @@ class Lane {
   std::atomic<bool> stopping_{false};
   std::atomic<bool> started_{false};
   std::atomic<bool> orphaned_{false};
+  std::atomic<bool> abandoned_{false};
   TaskQueue tasks_;
   ReadyQueue ready_;
   Deadlines deadlines_;
@@ -280,6 +290,8 @@ class Lane {
   std::atomic<bool> light_{false};
   std::atomic<std::uint32_t> kicks_{0};
   int quick_drives_ = 0;  // takeovers in a row that did not need to sleep; under the baton
+
+  LaneThreads live_threads_;
 };
 
 }  // namespace troupe

@@ -135,6 +135,7 @@ void Lane::doze(std::uint64_t seen, std::uint32_t kicks) {
 }
 
 void Lane::background() {
+  LaneThreads::Member member(live_threads_);
   take_baton();
   std::uint64_t seen = 0;
   while (!stopping_) {

@@ -20,6 +20,7 @@ constexpr int kReplyPolls = 20;  // In polling budgets. The actor that replies m
 using namespace lane_internal;
 
 void Lane::loop() {
+  LaneThreads::Member member(live_threads_);
   take_baton();
   current_lane = this;
   while (!stopping_) {

@@ -7,6 +7,7 @@ namespace troupe {
 #endif
 void TaskQueue::take() {
   LaneTask* list = head_.exchange(nullptr, std::memory_order_acquire);
+  tsan::acquire(&head_);
   LaneTask *ordered = nullptr, *newest = list;
   while (list != nullptr) {
     // Most tasks are calls, which span several cache lines that another CPU has written.

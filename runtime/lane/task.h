@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "core/base/pool.h"
+#include "core/base/thread_sanitizer.h"
 
 namespace troupe {
 
@@ -27,6 +28,7 @@ class TaskQueue {
  public:
   // Any thread.
   void push(LaneTask* task) {
+    tsan::release(&head_);
     task->next_ = head_.load(std::memory_order_relaxed);
     while (!head_.compare_exchange_weak(task->next_, task, std::memory_order_seq_cst,
                                         std::memory_order_relaxed)) {

@@ -66,13 +66,24 @@ void Lane::orphan() {
   visited_ = true;  // A thread that returns from a method exits.
 }
 
+std::vector<std::string> Lane::abandon() {
+  abandoned_ = true;
+  if (lends()) LaneMonitor::get().leave(*this);
+  visited_ = true;  // A thread that leaves user code blocks.
+  heavy_fence();
+  (void)is_outside();  // This makes the thread's context visible.
+  return live_threads_.describe();
+}
+
 void Lane::wait_for_attendant() const {
   if (orphaned_) {
     std::fputs("troupe: a forked process returned from its parent's actor method and is exiting\n", stderr);
     ::_exit(1);
   }
   for (int spins = 0; visited_.load(std::memory_order_acquire); ++spins) {
-    if (spins < 1000)
+    if (abandoned_)
+      ::pause();
+    else if (spins < 1000)
       cpu_relax();
     else
       std::this_thread::yield();
@@ -80,15 +91,17 @@ void Lane::wait_for_attendant() const {
 }
 
 Lane::Found Lane::attend() {
-  if (!is_outside()) return Found::nobody_out;
+  if (!is_outside() || abandoned_) return Found::nobody_out;
   visited_.store(true, std::memory_order_relaxed);
   heavy_fence();
   auto found = Found::nobody_out;
   if (outside_.load(std::memory_order_acquire)) {
     current_lane = this;
     is_monitoring = true;
+    tsan::acquire(this);
     bool calls = routes_->size() > 0 || backlogged_ || !dirty_.empty();
     found = look_after() ? Found::something : calls ? Found::nothing : Found::nobody_waits;
+    tsan::release(this);
     is_monitoring = false;
     current_lane = nullptr;
   }

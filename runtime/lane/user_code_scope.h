@@ -6,6 +6,8 @@
 // stepped manually, and when they are nested.
 #pragma once
 
+#include "core/base/thread_sanitizer.h"
+
 namespace troupe {
 
 class Lane;
@@ -23,6 +25,7 @@ class Outside {
 
  private:
   Lane* lane_;
+  tsan::ProgramScope shown_{lane_};
 };
 
 // Encloses library code that user code calls.
@@ -36,6 +39,7 @@ class Inside {
 
  private:
   Lane* lane_;
+  tsan::LibraryScope hidden_{lane_};
 };
 
 }  // namespace troupe

@@ -8,8 +8,10 @@ void GracefulShutdown::Part::begin() {
 }
 
 // The last part leaves on a lane, but the control thread must release the shared state.
-void GracefulShutdown::Part::leave(int from) {
-  if (state_.compare_exchange_strong(from, kGone)) GracefulShutdown::leave(std::move(shutdown_));
+bool GracefulShutdown::Part::leave(int from) {
+  if (!state_.compare_exchange_strong(from, kGone)) return false;
+  GracefulShutdown::leave(std::move(shutdown_));
+  return true;
 }
 
 std::shared_ptr<GracefulShutdown::Part> GracefulShutdown::add() {
@@ -30,7 +32,7 @@ kj::Promise<void> GracefulShutdown::done() {
               loop_.timer().afterDelay(kTimeout).then([self = shared_from_this()] {
                 for (auto& weak : self->parts_) {
                   auto part = weak.lock();
-                  if (part) part->leave(Part::kWaits);
+                  if (part && part->leave(Part::kWaits)) self->has_timed_out_ = true;
                 }
               }));
   leave(shared_from_this());

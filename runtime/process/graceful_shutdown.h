@@ -35,7 +35,7 @@ class GracefulShutdown : public std::enable_shared_from_this<GracefulShutdown> {
    private:
     friend class GracefulShutdown;
     enum State : int { kWaits, kEnds, kGone };
-    void leave(int from);
+    bool leave(int from);
     std::shared_ptr<GracefulShutdown> shutdown_;
     std::atomic<int> state_{kWaits};
   };
@@ -44,6 +44,8 @@ class GracefulShutdown : public std::enable_shared_from_this<GracefulShutdown> {
   std::shared_ptr<Part> add();
   // Resolves when no part remains to wait for. Call it once.
   kj::Promise<void> done();
+  // Returns whether done() has stopped waiting for an actor, whose code may still be running.
+  bool has_timed_out() const { return has_timed_out_; }
   // Called before the control loop is destroyed. Parts that leave later no longer report to it.
   void detach();
 
@@ -53,6 +55,7 @@ class GracefulShutdown : public std::enable_shared_from_this<GracefulShutdown> {
   Executor& loop_;
   std::mutex mutex_;
   bool is_detached_ = false;
+  bool has_timed_out_ = false;
   std::vector<std::weak_ptr<Part>> parts_;
   std::atomic<int> left_{1};  // done() holds one count itself.
   kj::Own<kj::PromiseFulfiller<void>> on_done_;

@@ -29,10 +29,12 @@
 #include "runtime/device/devices.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/objects/shared_tensors.h"
+#include "runtime/process/crash_report.h"
 #include "runtime/process/driver_session.h"
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/in_process_cluster.h"
 #include "runtime/process/job_info.h"
+#include "runtime/process/lane_shutdown.h"
 #include "runtime/process/last_messages.h"
 #include "runtime/process/link_listener.h"
 #include "runtime/process/object_store.h"
@@ -40,6 +42,7 @@
 #include "runtime/process/participant.h"
 #include "runtime/process/reports.h"
 #include "runtime/process/worker_servant.h"
+#include "runtime/worker/worker_exit.h"
 
 namespace troupe {
 namespace {
@@ -108,9 +111,10 @@ class Process::Impl {
   std::unique_ptr<WorkerServant> host;
   kj::Own<RpcConnection> agent;
   std::once_flag first_outside;
-  std::thread control;               // a driver's; a worker's control thread is its main thread
-  std::atomic<bool> failed{false};   // the driver ends for a failure of its actors
-  std::atomic<bool> leaving{false};  // how its actors end is of no interest any more
+  std::thread control;                          // a driver's; a worker's control thread is its main thread
+  std::atomic<bool> failed{false};              // the driver ends for a failure of its actors
+  std::atomic<bool> leaving{false};             // how its actors end is of no interest any more
+  std::atomic<bool> has_abandoned_lane{false};  // Its threads may still use this object and the loop.
 
   std::optional<std::string> head_option;
   std::string program;
@@ -193,7 +197,7 @@ void Process::Impl::run_driver(const Token& token, bool in_process, std::promise
     session = nullptr;
     inner = nullptr;
     participant.stop();
-    loop = nullptr;
+    if (!has_abandoned_lane) loop = nullptr;
   };
   try {
     LinkIdentity self;
@@ -355,11 +359,16 @@ Process::~Process() {
     (void)impl_.release();
     return;
   }
+  tsan::LibraryScope hidden;
   auto& lanes = impl_->participant.lanes();
   impl_->leaving = true;
   impl_->see_messages_off();
+  auto deadline = std::chrono::steady_clock::now() + kLeave;
   if (impl_->inner) impl_->end_inner_actors();
-  for (auto& lane : lanes) lane->stop("the program is disconnecting from the cluster");
+  for (auto some : {std::span(lanes).first(1), std::span(lanes).subspan(1)}) {
+    if (!stop_lanes(some, "the program is disconnecting from the cluster", deadline))
+      impl_->has_abandoned_lane = true;
+  }
   // A lane may have called an actor on a lane that had already stopped. Running the tasks that are left there
   // returns such calls, which would otherwise never end.
   for (auto& lane : lanes) {
@@ -372,12 +381,20 @@ Process::~Process() {
   }
   if (impl_->failed) end_as_failed();
   the_process = nullptr;
+  if (impl_->has_abandoned_lane) {
+    impl_->own_cluster = nullptr;
+    static auto* const kept = new std::vector<std::unique_ptr<Impl>>;
+    kept->push_back(std::move(impl_));
+    return;
+  }
   lanes.clear();
 }
 
 // ---- a worker ----
 
 void Process::run_worker(const WorkerStart& start, const ProcessOptions& options) {
+  tsan::LibraryScope hidden;
+  begin_worker_exit_handlers();
   try {
     start_worker(start, options);
   } catch (...) {
@@ -407,6 +424,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   if (start.set_devices)
     Devices::set_share(static_cast<double>(start.gpu_units) / static_cast<double>(Resources::kOne));
   new Process(std::move(impl));  // to the end of the program
+  report_crashes();
   auto& lanes = i.participant.lanes();
   // One more than there are for actors is for other threads, and has none before one of them comes.
   int count = std::max(1, std::min(start.lanes, kMostLanes - 1));
@@ -430,6 +448,13 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.host = std::make_unique<WorkerServant>(*i.loop, i.participant, start);
   i.reporter = report_through(*i.loop, i.participant.plane());
   i.host->last_words = [&i] { return i.reporter->flush(false); };
+  if (options.worker_exit_handlers) {
+    // Joining the actors' threads runs their thread-local destructors. The agent limits the time for all
+    // this.
+    i.host->exit_process = [&lanes, count] {
+      if (stop_lanes(std::span(lanes).first(count), "the worker is exiting", {})) exit_worker();
+    };
+  }
   i.links = std::make_unique<LinkListener>(
       *i.loop, self, *token, lanes,
       [&host = *i.host](std::uint16_t lane, std::unique_ptr<Link> link, bool is_foreign) {

@@ -61,8 +61,9 @@ using Answer = std::function<void(Result<T>)>;
 
 struct ProcessOptions {
   std::chrono::microseconds poll = PollingPolicy::kDefaultBudget;
-  bool own_cluster = true;  // a driver starts one where there is none
-  bool in_process = false;  // a driver is all of its cluster
+  bool own_cluster = true;           // a driver starts one where there is none
+  bool in_process = false;           // a driver is all of its cluster
+  bool worker_exit_handlers = true;  // RuntimeOptions describes it.
 };
 
 class Process {

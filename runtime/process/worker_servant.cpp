@@ -266,7 +266,7 @@ void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation) {
   });
 }
 
-// The process is killed next: what its actors have written must not lie in its buffers then.
+// The process exits or is killed next: what its actors have written must not lie in its buffers then.
 kj::Promise<void> WorkerServant::end_all() {
   std::vector<std::pair<ActorId, std::uint32_t>> all;
   for (auto& [actor, hosted] : hosted_) all.emplace_back(actor, hosted.incarnation);
@@ -275,7 +275,9 @@ kj::Promise<void> WorkerServant::end_all() {
     std::cout.flush();
     std::fflush(nullptr);
     kj::Promise<void> said = last_words ? last_words() : kj::Promise<void>(kj::READY_NOW);
-    return said.then([this] { return wait_for_gpu_groups(); });
+    return said.then([this] { return wait_for_gpu_groups(); }).then([this] {
+      if (exit_process && !farewell_->has_timed_out()) exit_process();
+    });
   });
 }
 

@@ -36,6 +36,7 @@ class WorkerServant {
   // Ends the actor, as after a failure of its own.
   void fail(ActorId actor, const Error& why);
   std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
+  std::function<void()> exit_process;  // If set, it is called last, unless an actor is still running.
 
  private:
   class Server;

@@ -90,8 +90,9 @@ class Comparison(unittest.TestCase):
             r"bool takes_rows\(\) const;": "int takes_rows() const;",
             r"struct Port \{": "struct Port { int added;",
             r"virtual bool is_quick": "virtual void added() = 0; virtual bool is_quick",
+            r"virtual void generate\(": "virtual bool generate(",
             # These edits keep every program working.
-            r"void save\(const std::string& path\)": "void added(); void save(std::string path, int added = 0)",
+            r"void save\(const std::string& path\)": "void added(); bool save(std::string path, int added = 0)",
             r"struct DenseLayer \{": "struct Layer; using DenseLayer = Layer; struct Layer {",
         }
         self.assertEqual(
@@ -99,6 +100,7 @@ class Comparison(unittest.TestCase):
             [
                 ("serve", "run_model(serve::Model&, int, char**) -> int"),
                 ("serve::Model", "abstract {predict, signature}"),
+                ("serve::Model", "virtual generate(std::string, std::function<bool(std::string)>) -> void"),
                 ("serve::Port", "aggregate {name, datatype, shape}"),
                 ("serve::Signature", "takes_rows() const -> bool"),
             ],

@@ -41,6 +41,7 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, ActorI
   encode(args, resources.all());
   encode(args, depth > 0 ? owner.value : 0);
   encode(args, depth);
+  encode(args, owner || Process::get().program());
   request.args.assign(args.bytes().begin(), args.bytes().end());
   if (depth == 0) request.resources = resources;
   if (depth > 0 && resources.units("cpu") > 0)
@@ -108,11 +109,11 @@ class FunctionWorker::StandInReport final : public VoidInvocation {
 };
 
 void* FunctionWorker::construct(Reader& args) {
-  auto [amounts, parent, depth] = decode_tuple<std::tuple<Amounts, std::uint64_t, int>>(args);
+  auto [amounts, parent, depth, is_owned] = decode_tuple<std::tuple<Amounts, std::uint64_t, int, bool>>(args);
   Resources resources;
   for (const auto& [name, units] : amounts) resources.set_units(name, units);
   Inside inside;
-  return new FunctionWorker(std::move(resources), ActorId{parent}, depth);
+  return new FunctionWorker(std::move(resources), ActorId{parent}, depth, is_owned);
 }
 
 Invocation* FunctionWorker::decode_retire(Reader&) { return new Retire; }
@@ -137,11 +138,12 @@ Ref<FutureState<void>> FunctionWorker::after(std::int64_t nanoseconds, F f) {
   });
 }
 
-FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth)
+FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth, bool is_owned)
     : cell_(*current().cell),
       resources_(std::move(resources)),
       parent_(parent),
       depth_(depth),
+      is_owned_(is_owned),
       is_in_process_(static_cast<bool>(Process::get().program())),
       pools_(std::make_shared<FunctionPools>(cell_.lane(), this)) {
   cell_.lane().lend_when_blocked();
@@ -191,7 +193,8 @@ std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
 }
 
 void FunctionWorker::on_start(const Invocation& call) {
-  if (retire_call_ != nullptr && call.method < function_count()) set_lending(false);
+  bool was_idle = retire_call_ != nullptr || (is_lending_ && waiting_ == 0);
+  if (was_idle && call.method < function_count()) set_lending(false);
   if (!is_submitted_function(call)) return;
   submitted_.push_back(&call);
   update_local_slots();
@@ -320,9 +323,15 @@ void FunctionWorker::check_retirement(std::int64_t waited) {
   after(delay, [total = waited + delay](FunctionWorker& worker) { worker.check_retirement(total); });
 }
 
-// A worker whose submitter has disappeared is never retired, so it exits by itself.
+// A worker whose submitter has disappeared is never retired, so it exits by itself. A submitter that is only
+// paused will send more functions, so its worker stays and lends its CPUs.
 void FunctionWorker::check_orphaned(std::uint32_t turns) {
-  if (!cell_.busy() && cell_.turns() == turns && Process::running()) (void)kill(id(), true);
+  if (!cell_.busy() && cell_.turns() == turns && Process::running()) {
+    if (is_owned_ || cell_.lane().has_callers())
+      set_lending(true);
+    else
+      (void)kill(id(), true);
+  }
   orphan_timer_ =
       after(kOrphanInterval, [now = cell_.turns()](FunctionWorker& worker) { worker.check_orphaned(now); });
 }

@@ -37,7 +37,7 @@ class FunctionWorker final : private CallGate {
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 
-  FunctionWorker(Resources resources, ActorId parent, int depth);
+  FunctionWorker(Resources resources, ActorId parent, int depth, bool is_owned);
   ~FunctionWorker();
   FunctionWorker(const FunctionWorker&) = delete;
 
@@ -82,6 +82,7 @@ class FunctionWorker final : private CallGate {
   const Resources resources_;
   const ActorId parent_;  // It is empty unless this worker is a stand-in.
   const int depth_;       // The number of stand-ins from the worker with the reservation to this one.
+  const bool is_owned_;   // The worker is terminated when its submitter exits.
   const bool is_in_process_;
   std::shared_ptr<FunctionPools> pools_;
 

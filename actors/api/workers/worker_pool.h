@@ -14,10 +14,12 @@
 #include <vector>
 
 #include "actors/api/workers/assignment.h"
+#include "actors/api/workers/broadcast_log.h"
 #include "core/base/ids.h"
 #include "runtime/lane/lane.h"
 #include "troupe/detail/piece.h"
 #include "troupe/handle.h"
+#include "troupe/pool.h"
 
 namespace troupe::detail {
 
@@ -30,7 +32,7 @@ struct PoolWorker : PlanMember {
   bool is_replaceable = false;  // It is killed if it does not reply to the ping in time.
   std::int64_t asked = 0;       // The time of the unanswered ping, or 0.
   bool has_broadcast = false;   // It has not finished a call of with_members().
-  int pings = 0;                // The number of unanswered pings.
+  int pings = 0;                // The number of unanswered pings and repeated broadcasts.
   std::uint64_t ended = 0;      // The number of finished pieces.
 };
 
@@ -40,8 +42,10 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
                        kMaxFixedPoolStrikes = 2;  // After this many failed starts in a row, the pieces fail.
 
   struct Trade {
-    std::string what;                // For messages.
-    std::function<ActorId()> spawn;  // Requests one more member.
+    std::string what;                   // For messages.
+    std::function<ActorId()> spawn;     // Requests one more member.
+    const ClassTable* table = nullptr;  // The class of the members. Broadcasts require it.
+    bool watches_members = false;       // An idle member that dies is replaced before a piece fails on it.
     // These are empty unless several pools share the machine. others_wait() returns whether another pool is
     // waiting for resources, and waits() announces that this pool is.
     std::function<bool()> others_wait;
@@ -78,13 +82,12 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void resize(std::size_t size);
   // Calls `use` when all earlier pieces have been sent. Later pieces wait until the members have finished the
   // calls that it makes. It gets `unavailable` while the pool has fewer members than its size.
-  using MemberUser = std::function<void(const Result<std::vector<ActorId>>&)>;
-  void with_members(MemberUser use);
+  void with_members(BroadcastSender use);
 
  private:
   void send(Piece& piece, PoolWorker& member);
   struct Broadcast {
-    MemberUser use;
+    BroadcastSender use;
     std::vector<Piece*> later;  // The pieces that were submitted after it.
   };
 
@@ -98,11 +101,14 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void retry_or_fail(Piece& piece, const std::optional<Error>& failure);
   void begin_call();
   void end_call();
+  void call_member(PoolWorker& member, std::uint16_t method, const Writer& arguments, CallState& reply);
   Ref<FutureState<void>> call_built_in(PoolWorker& member, std::uint16_t method);
   std::vector<std::shared_ptr<PoolWorker>> staying_members() const;
   void request_member();
+  void replay_broadcasts(const std::shared_ptr<PoolWorker>& member);
+  void watch_exit(const std::shared_ptr<PoolWorker>& member);
   void ping(const std::shared_ptr<PoolWorker>& member);
-  void handle_ping_reply(PoolWorker& member, const CallState& ping_reply);
+  void handle_ping_reply(PoolWorker& member, const Error* failure);
   void strike(const Error& why);
   void remove(PoolWorker& member);
   void release(PoolWorker& member);
@@ -121,6 +127,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   std::size_t size_ = rules_.max;                                     // The size of a pool.
   std::unordered_map<ActorId, std::shared_ptr<PoolWorker>> members_;  // Including the pending members.
   std::deque<Broadcast> broadcasts_;
+  BroadcastLog broadcast_log_;
   std::unique_ptr<PoolWorker> self_;
   std::shared_ptr<PoolWorker> stand_in_;
   std::int64_t stand_in_retry_at_ = 0;

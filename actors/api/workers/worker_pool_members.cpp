@@ -33,7 +33,47 @@ void WorkerPool::request_member() {
   }
   plan_.asked();
   members_[member->id] = member;
-  ping(member);
+  ping(member);  // It comes first, so that a failure of the constructor is reported as such.
+  replay_broadcasts(member);
+  if (trade_.watches_members) watch_exit(member);
+}
+
+// Each call counts as a ping, so the member gets no pieces until all have succeeded.
+void WorkerPool::replay_broadcasts(const std::shared_ptr<PoolWorker>& member) {
+  broadcast_log_.update();
+  for (auto [method, count] : broadcast_log_.dropped()) {
+    log(Level::warning,
+        fmt::format(
+            "the new actor {} of {} misses {} earlier calls of {}, which exceed what call_all() keeps; "
+            "if the last call is enough, use broadcast<…>(BroadcastReplay::latest, …)",
+            to_string(member->id), trade_.what, count, trade_.table->methods[method].name));
+  }
+  for (const RecordedBroadcast& call : broadcast_log_.calls()) {
+    Ref<CallState> reply = call.make_state(lane_);
+    ++member->pings;
+    call_member(*member, call.method, call.arguments, *reply);
+    when_done(reply, Runs::during_methods,
+              [self = shared_from_this(), member, method = call.method](const CallState& done) {
+                if (done.status() != CallState::kFailed) return self->handle_ping_reply(*member, nullptr);
+                Error failure(done.error().kind,
+                              fmt::format("a new actor of {} could not repeat the broadcast of {}",
+                                          self->trade_.what, self->trade_.table->methods[method].name));
+                failure.because(done.error());
+                if (!member->is_removed && !self->lane_.is_disconnected() && self->strikes_ == 0)
+                  log(Level::warning, failure.describe());
+                self->handle_ping_reply(*member, &failure);
+              });
+  }
+}
+
+// The failure of a pending ping removes a member that is starting or suspended.
+void WorkerPool::watch_exit(const std::shared_ptr<PoolWorker>& member) {
+  when_done(call_built_in(*member, kVigil), Runs::during_methods,
+            [self = shared_from_this(), member](const CallState&) {
+              if (member->is_removed || member->asked != 0) return;
+              self->release(*member);
+              self->work();
+            });
 }
 
 // Returns null while the stand-in is starting. Other members may take the piece meanwhile.
@@ -56,14 +96,22 @@ PoolWorker* WorkerPool::local_member_for(const Piece& piece) {
   return stand_in_ && stand_in_->asked == 0 ? stand_in_.get() : nullptr;
 }
 
-Ref<FutureState<void>> WorkerPool::call_built_in(PoolWorker& member, std::uint16_t method) {
-  auto reply = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
+void WorkerPool::call_member(PoolWorker& member, std::uint16_t method, const Writer& arguments,
+                             CallState& reply) {
   auto call = std::make_unique<QueuedCall>();
   call->request.method = method;
-  call->state = Ref<CallState>::share(reply.get());
+  call->args.assign(arguments.bytes().begin(), arguments.bytes().end());
+  if (arguments.has_attachments())
+    call->attachments = std::make_unique<Attachments>(*arguments.attachments());
+  call->state = Ref<CallState>::share(&reply);
   Route& route = member.ref.route(lane_);
   lane_.routes().submit_encoded(route, std::move(call));
   if (!route.waiting.empty()) lane_.hurry();
+}
+
+Ref<FutureState<void>> WorkerPool::call_built_in(PoolWorker& member, std::uint16_t method) {
+  auto reply = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
+  call_member(member, method, Writer(), *reply);
   return reply;
 }
 
@@ -71,23 +119,24 @@ void WorkerPool::ping(const std::shared_ptr<PoolWorker>& member) {
   if (member->pings++ == 0) member->asked = steady_ns();
   when_done(call_built_in(*member, kPing), Runs::during_methods,
             [self = shared_from_this(), member](const CallState& reply) {
-              self->handle_ping_reply(*member, reply);
+              self->handle_ping_reply(*member,
+                                      reply.status() == CallState::kFailed ? &reply.error() : nullptr);
             });
 }
 
-void WorkerPool::handle_ping_reply(PoolWorker& member, const CallState& ping_reply) {
+void WorkerPool::handle_ping_reply(PoolWorker& member, const Error* failure) {
   if (closed_ || member.is_removed) return;
-  if (ping_reply.status() == CallState::kFailed) {
+  if (failure != nullptr) {
     release(member);
     if (member.is_stand_in)
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
     else
-      strike(cause_if_infeasible(ping_reply.error()));
+      strike(cause_if_infeasible(*failure));
   } else if (--member.pings > 0) {
     member.is_replaceable = false;
   } else {
     member.asked = 0;
-    member.has_broadcast = false;
+    if (std::exchange(member.has_broadcast, false)) broadcast_log_.update();
     member.is_replaceable = false;
     member.last = steady_ns();
     if (!member.is_stand_in) {
@@ -186,6 +235,7 @@ void WorkerPool::close(const Error& why) {
   fail_all(why);
   start_broadcasts();
   for (const auto& member : staying_members()) release(*member);
+  broadcast_log_ = {};
 }
 
 // ---- pools ----
@@ -213,7 +263,7 @@ void WorkerPool::update_pool_size() {
   plan_.resize(size_ + static_cast<std::size_t>(std::count_if(members_.begin(), members_.end(), is_leaving)));
 }
 
-void WorkerPool::with_members(MemberUser use) {
+void WorkerPool::with_members(BroadcastSender use) {
   broadcasts_.push_back({std::move(use), {}});
   start_broadcasts();
 }
@@ -222,7 +272,8 @@ void WorkerPool::start_broadcasts() {
   while (!broadcasts_.empty() && plan_.waiting() == 0) {
     Broadcast broadcast = std::move(broadcasts_.front());
     broadcasts_.pop_front();
-    broadcast.use(member_ids());
+    std::optional<RecordedBroadcast> recorded = broadcast.use(member_ids());
+    if (recorded && !recorded->results.empty()) broadcast_log_.add(std::move(*recorded));
     for (Piece* piece : broadcast.later) plan_.add(*piece, steady_ns());
     if (closed_) {
       fail_all(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));

@@ -4,6 +4,8 @@
 // levels link with the same libraries.
 #pragma once
 
+#include "troupe/detail/library_abi.h"
+
 #ifndef TROUPE_API_LEVEL
 #define TROUPE_API_LEVEL 3  // No later release has needed a level of its own.
 #elif TROUPE_API_LEVEL < 1

@@ -12,6 +12,7 @@
 #include "runtime/call/class_table.h"
 #include "runtime/call/interface.h"
 #include "troupe/actor.h"
+#include "troupe/detail/feature_table.h"
 #include "troupe/detail/method.h"
 #include "troupe/durable.h"
 
@@ -20,11 +21,8 @@ namespace troupe::detail {
 template <class T>
 using DescriptionOf = std::remove_const_t<decltype(actor<T>)>;
 
-// Methods are compared as types, because addresses of inline functions are not constants with all flags.
-template <auto M>
-struct MethodTag;
-template <auto A, auto B>
-inline constexpr bool same_method = std::is_same_v<MethodTag<A>, MethodTag<B>>;
+template <class T>
+using FeatureTableOf = FeatureTable<T, typename FeaturesOf<typename DescriptionOf<T>::Listed>::List>;
 
 // The ordinal of M in the class's list, or -1.
 template <auto M, auto... Listed>
@@ -187,7 +185,8 @@ constexpr bool check_durable() {
       "a durable actor's class needs void save(troupe::Writer&) const and void load(troupe::Reader&)");
   static_assert(all_at_once(typename DescriptionOf<T>::Listed{}),
                 "a method of a durable actor returns its result at once: no Future, Task or Generator");
-  static_assert(actor<T>.concurrency == 1, "a durable actor cannot be concurrent");
+  static_assert(actor<T>.concurrency == 1 && !FeatureTableOf<T>::kHasGroups,
+                "a durable actor cannot be concurrent");
   return true;
 }
 
@@ -200,7 +199,8 @@ struct TableOf {
   template <auto... M>
   static constexpr std::array<MethodEntry, sizeof...(M) + 2> entries_of(MethodList<M...> list) {
     static_assert(listed_once(decltype(list){}), "a method is listed twice");
-    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>}...,
+    return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>,
+                        FeatureTableOf<T>::template group_of<M>(), method_name<M>()}...,
             MethodEntry{&decode_exit_watch, false}, MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {
@@ -213,6 +213,7 @@ struct TableOf {
       made.destroy = [](void* object) { delete static_cast<T*>(object); };
     }
     made.face = &face_of<T>;
+    FeatureTableOf<T>::add_to(made, typename DescriptionOf<T>::Listed{});
     if constexpr (Savable<T>) {
       made.save = [](const void* object, Writer& to) { static_cast<const T*>(object)->save(to); };
       made.load = [](void* object, Reader& from) { static_cast<T*>(object)->load(from); };

@@ -194,12 +194,22 @@ def uses_of(text: str) -> set[str]:
     return {f"{function[1]}({one}){function[3]}" for one in lists}
 
 
+def without_result(text: str) -> str:
+    """Returns the entry that a function would have if it returned void, and any other entry itself."""
+    function = FUNCTION.fullmatch(text)
+    if not function or " -> " not in function[3]:
+        return text
+    return f"{function[1]}({function[2]}){function[3].partition(' -> ')[0]} -> void"
+
+
 def provided_by(headers: Headers) -> Entries:
     """Returns the entries that the headers satisfy, including inherited members and weaker forms of each declaration."""
     provided: Entries = defaultdict(set, headers=set(headers.names))
     for one in headers.declarations:
         for use in uses_of(one.text):
             forms = {use, re.sub(r"\b(virtual|implicit) ", "", use), use.replace(", ...)", ")")}
+            if "virtual " not in use:  # A function may gain a result, unless a program can override it.
+                forms |= set(map(without_result, forms))
             provided[one.scope] |= forms | {f"protected {form}" for form in forms}
         if one.text == "class":
             parent, _, name = one.scope.rpartition("::")

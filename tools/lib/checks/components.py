@@ -108,6 +108,7 @@ RULES = {
     "tests/gpu/emulator/": "gpu health runtime",
     "tests/health/": "health",
     "tests/integration/": "integration",
+    "tests/workers/": "actors",
     "tests/jobs/": "jobs",
     "tests/lint/": "scripts",
     "tests/manual/": "manual",
