@@ -28,6 +28,7 @@ MapOptions& MapOptions::window(std::size_t calls) {
 }
 
 const Resources& FunctionOptions::resources() const {
+  tsan::LibraryScope hidden;
   static const Resources usual = [] {
     Resources one;
     one.set_units("cpu", Resources::kOne);

@@ -1,5 +1,6 @@
 #include "troupe/metrics.h"
 
+#include "core/base/thread_sanitizer.h"
 #include "core/config/find_cluster.h"
 #include "core/telemetry/metric_table.h"
 #include "core/telemetry/notes.h"
@@ -18,15 +19,18 @@ telemetry::Series& found(Result<telemetry::Series*> series) {
 
 telemetry::Counter counter(const std::string& name, const std::string& help,
                            const telemetry::Labels& labels) {
+  tsan::LibraryScope hidden;
   return telemetry::Counter(found(find_series(telemetry::Kind::counter, name, help, labels)));
 }
 
 telemetry::Gauge gauge(const std::string& name, const std::string& help, const telemetry::Labels& labels) {
+  tsan::LibraryScope hidden;
   return telemetry::Gauge(found(find_series(telemetry::Kind::gauge, name, help, labels)));
 }
 
 telemetry::Histogram histogram(const std::string& name, const std::string& help,
                                const telemetry::Labels& labels, const std::vector<double>& bounds) {
+  tsan::LibraryScope hidden;
   return telemetry::Histogram(found(find_series(telemetry::Kind::histogram, name, help, labels, bounds)));
 }
 

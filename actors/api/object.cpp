@@ -24,6 +24,7 @@ constexpr std::size_t round_up(std::size_t size) { return (size + 7) / 8 * 8; }
 }  // namespace
 
 ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience) {
+  tsan::LibraryScope hidden;
   ObjectClient& client = ObjectClient::get();
   if (auto space = client.try_reserve(size)) return space;
   if (auto there = client.attach(); !there) throw_failure(there.error());
@@ -55,6 +56,7 @@ void no_object() {
 }
 
 Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience) {
+  tsan::LibraryScope hidden;
   auto state = Ref<FutureState<ObjectBytes>>::adopt(new FutureState<ObjectBytes>(default_lane()));
   if (auto bytes = ObjectClient::get().try_open(*object)) {
     run_on(state->lane(), [state, bytes = std::move(*bytes)]() mutable {
@@ -74,6 +76,7 @@ Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::mi
 }
 
 ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience) {
+  tsan::LibraryScope hidden;
   if (auto bytes = ObjectClient::get().try_open(*object)) return *bytes;
   return open_object(object, patience).get();
 }

@@ -152,6 +152,7 @@ void expect_registered(const ClassTable& table) {
 
 ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args,
               std::optional<ActorId> owner) {
+  tsan::LibraryScope hidden;
   expect_registered(table);
   if (options.get_or_create() && options.name().empty()) {
     throw_failure(

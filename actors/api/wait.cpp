@@ -113,22 +113,22 @@ std::optional<std::size_t> Endings::next(std::int64_t limit) { return watch_->ne
 
 namespace {
 
-// Chooses the finished call that was passed over most often. The calls themselves keep that count, so the
+// Chooses the finished call that was skipped most often. The calls themselves keep that count, so the
 // choice is fair however they are spread over lists and threads.
 std::optional<std::size_t> longest_finished(const std::vector<CallState*>& states) {
   std::optional<std::size_t> chosen;
-  std::uint32_t most = 0;
+  std::uint32_t max_times = 0;
   for (std::size_t i = 0; i < states.size(); ++i) {
     if (states[i] == nullptr || !states[i]->done()) continue;
-    std::atomic<std::uint32_t>& count = states[i]->times_passed_over();
+    std::atomic<std::uint32_t>& count = states[i]->times_skipped();
     std::uint32_t times = count.load(std::memory_order_relaxed) + 1;
     count.store(times, std::memory_order_relaxed);
-    if (times <= most) continue;
-    most = times;
+    if (times <= max_times) continue;
+    max_times = times;
     chosen = i;
   }
   if (chosen) {
-    states[*chosen]->times_passed_over().store(0, std::memory_order_relaxed);
+    states[*chosen]->times_skipped().store(0, std::memory_order_relaxed);
     states[*chosen]->acquire_completion();
   }
   return chosen;

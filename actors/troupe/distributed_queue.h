@@ -64,7 +64,7 @@ class DistributedQueue {
   Future<void> push_async(const T& item) const {
     return send(std::span(&item, 1), {}).then([](bool) {});
   }
-  // These return false, and add nothing, if there is no room within the timeout.
+  // These return false, and add nothing, if the queue stays too full until the timeout.
   [[nodiscard]] bool try_push(const T& item, std::chrono::nanoseconds timeout = {}) const {
     return send(std::span(&item, 1), timeout).get();
   }

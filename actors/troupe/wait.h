@@ -54,7 +54,7 @@ std::vector<CallState*> states_of(const std::vector<Future<R>>& futures) {
 
 // Waits until one future has a value or an error, and returns its index. Futures whose result was taken are
 // ignored. Throws InvalidArgument if none remains. Unlike as_completed(), its cost grows with their number.
-// Of several ready futures, it returns the one that earlier calls have passed over most often.
+// Of several ready futures, it returns the one that earlier calls have skipped most often.
 template <class R>
 std::size_t wait_any(const std::vector<Future<R>>& running) {
   return *detail::wait_for_one(detail::states_of(running), 0);

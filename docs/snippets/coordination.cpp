@@ -41,8 +41,9 @@ class Inbox {
 };
 
 template <>
-inline constexpr auto troupe::actor<Inbox> =
-    troupe::describe<Inbox>("Inbox").methods<&Inbox::take, &Inbox::give>().concurrency_group<8, &Inbox::take>();
+inline constexpr auto troupe::actor<Inbox> = troupe::describe<Inbox>("Inbox")
+                                                 .methods<&Inbox::take, &Inbox::give>()
+                                                 .concurrency_group<8, &Inbox::take>();
 
 class Policy {
  public:
@@ -55,8 +56,9 @@ class Policy {
 };
 
 template <>
-inline constexpr auto troupe::actor<Policy> =
-    troupe::describe<Policy>("Policy").methods<&Policy::set_weights, &Policy::act>().on_start<&Policy::connect>();
+inline constexpr auto troupe::actor<Policy> = troupe::describe<Policy>("Policy")
+                                                  .methods<&Policy::set_weights, &Policy::act>()
+                                                  .on_start<&Policy::connect>();
 
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Inbox, Policy>);
@@ -77,5 +79,6 @@ int main(int argc, char** argv) {
   int weights = 7;
   pool.broadcast<&Policy::set_weights>(troupe::BroadcastReplay::latest, weights).get();
 
-  return sum.get() == 6 && row.get() == 42 && taken.get() == 5 && pool.call<&Policy::act>().get() == 7 ? 0 : 1;
+  return sum.get() == 6 && row.get() == 42 && taken.get() == 5 && pool.call<&Policy::act>().get() == 7 ? 0
+                                                                                                       : 1;
 }

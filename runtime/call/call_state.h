@@ -43,7 +43,7 @@ class CallState : public Pooled {
   void acquire_completion() const { tsan::acquire(&word_); }
 
   // How often wait_any() has preferred another future since this one was done.
-  std::atomic<std::uint32_t>& times_passed_over() { return times_passed_over_; }
+  std::atomic<std::uint32_t>& times_skipped() { return times_skipped_; }
 
   Lane& lane() const { return *lane_; }
   Status status() const { return static_cast<Status>(word_.load(std::memory_order_acquire) & kStatusMask); }
@@ -114,7 +114,7 @@ class CallState : public Pooled {
   std::atomic<std::uint32_t> word_{kPending};
   std::atomic<Runnable*> continuation_{nullptr};
   mutable std::atomic<bool> heeded_{false};
-  std::atomic<std::uint32_t> times_passed_over_{0};
+  std::atomic<std::uint32_t> times_skipped_{0};
   Lane* lane_;
   detail::Owned<Error> error_;
 };

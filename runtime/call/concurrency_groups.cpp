@@ -14,7 +14,7 @@ std::size_t ConcurrencyGroups::index_of(const Invocation& call) const {
 
 bool ConcurrencyGroups::admit(Invocation& call) {
   std::size_t index = index_of(call);
-  if (has_room(index))
+  if (has_free_slot(index))
     occupy(call);
   else if (call.is_timer)
     groups_[index].waiting.push_front(&call);
@@ -35,7 +35,7 @@ Invocation* ConcurrencyGroups::release(Invocation& call) {
   std::size_t index = index_of(call);
   Slots& group = groups_[index];
   --group.used;
-  if (group.waiting.empty() || !has_room(index)) return nullptr;
+  if (group.waiting.empty() || !has_free_slot(index)) return nullptr;
   Invocation* next = group.waiting.front();
   group.waiting.pop_front();
   occupy(*next);

@@ -39,7 +39,7 @@ class ConcurrencyGroups {
     std::deque<Invocation*> waiting;
   };
   std::size_t index_of(const Invocation& call) const;
-  bool has_room(std::size_t index) const { return groups_[index].used < table_.group_limits[index]; }
+  bool has_free_slot(std::size_t index) const { return groups_[index].used < table_.group_limits[index]; }
 
   const ClassTable& table_;
   std::vector<Slots> groups_;

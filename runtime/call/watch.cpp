@@ -26,6 +26,7 @@ Watches& watches() {
 }  // namespace
 
 bool watch(CallState& state, Watcher& watcher, std::size_t tag) {
+  tsan::LibraryScope hidden;
   Watches& known = watches();
   std::lock_guard lock(known.mutex);
   if (!state.mark_watched()) return false;
@@ -35,6 +36,7 @@ bool watch(CallState& state, Watcher& watcher, std::size_t tag) {
 
 // The state may have been destroyed, and its address reused by a state with another watcher.
 void unwatch(const CallState& state, const Watcher& watcher) {
+  tsan::LibraryScope hidden;
   Watches& known = watches();
   std::lock_guard lock(known.mutex);
   auto at = known.all.find(&state);

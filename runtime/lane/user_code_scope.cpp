@@ -44,6 +44,7 @@ Lane* Lane::own() { return current_lane != nullptr ? current_lane : outside_of; 
 }
 
 void Lane::call_attendant(bool known, bool hurry) {
+  tsan::LibraryScope hidden;
   if (monitor_is_idle || !known || (hurry && monitor_is_slow)) LaneMonitor::get().expect(*this, hurry);
 }
 

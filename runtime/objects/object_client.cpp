@@ -8,6 +8,7 @@
 #include <cstring>
 #include <future>
 
+#include "core/base/thread_sanitizer.h"
 #include "runtime/objects/lending.h"
 #include "runtime/objects/object_session.h"
 
@@ -118,7 +119,10 @@ std::shared_ptr<const Error> ObjectHandle::lost() const {
 }
 
 void ObjectHandle::release() {
-  if (count_.fetch_sub(1, std::memory_order_acq_rel) == 1) ObjectClient::get().retire(*this);
+  tsan::release(&count_);
+  if (count_.fetch_sub(1, std::memory_order_acq_rel) != 1) return;
+  tsan::acquire(&count_);
+  ObjectClient::get().retire(*this);
 }
 
 void ObjectClient::retire(ObjectHandle& object) {

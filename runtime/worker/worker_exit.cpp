@@ -39,7 +39,7 @@ void exit_worker() {
 
 // Like the C library's definition, it is private to each executable or shared library.
 __asm__(".hidden atexit");
-extern "C" [[gnu::weak]] int atexit(void (*handler)()) noexcept {
+extern "C" int atexit(void (*handler)()) noexcept {
   bool is_drivers = troupe::exit_stage == troupe::ExitStage::in_main;
   return abi::__cxa_atexit(is_drivers ? troupe::run_drivers_exit_handler : troupe::run_exit_handler,
                            reinterpret_cast<void*>(handler), &troupe::own_module);

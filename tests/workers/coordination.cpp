@@ -21,7 +21,8 @@ class Channel {
   }
   bool offer(int item) {
     bool is_taken = false;
-    for (; !is_taken && !consumers_.empty(); consumers_.pop_front()) is_taken = consumers_.front().set_value(item);
+    for (; !is_taken && !consumers_.empty(); consumers_.pop_front())
+      is_taken = consumers_.front().set_value(item);
     return is_taken;
   }
   long waiting() const { return std::ranges::count_if(consumers_, &troupe::Promise<int>::is_awaited); }
@@ -51,6 +52,10 @@ class Model {
     if (std::filesystem::exists("added")) throw std::runtime_error("it works only once");
     add(value);
   }
+  troupe::Task<void> add_later(int milliseconds) {
+    co_await troupe::sleep_for(std::chrono::milliseconds(milliseconds));
+    add(milliseconds);
+  }
   std::vector<int> state() const { return state_; }
   int pid() const { return getpid(); }
 
@@ -58,10 +63,11 @@ class Model {
   std::vector<int> state_;
 };
 template <>
-inline constexpr auto troupe::actor<Model> = troupe::describe<Model>("Model")
-                                                 .on_start<&Model::load>()
-                                                 .methods<&Model::add, &Model::add_once, &Model::state, &Model::pid>()
-                                                 .concurrent(4);
+inline constexpr auto troupe::actor<Model> =
+    troupe::describe<Model>("Model")
+        .on_start<&Model::load>()
+        .methods<&Model::add, &Model::add_later, &Model::add_once, &Model::state, &Model::pid>()
+        .concurrent(4);
 
 class Holder {
  public:
@@ -93,12 +99,14 @@ void fair_waits() {
       lists[n][i] = troupe::make_ready(1);
     }
   }
-  for (const auto& list : turns) check(std::ranges::min(list) == std::ranges::max(list), "all get equal turns");
+  for (const auto& list : turns)
+    check(std::ranges::min(list) == std::ranges::max(list), "all get equal turns");
 }
 
 void promises() {
   troupe::Promise<int> early;
-  check(early.set_value(1) && !early.set_value(2) && early.future().get() == 1, "only the first value counts");
+  check(early.set_value(1) && !early.set_value(2) && early.future().get() == 1,
+        "only the first value counts");
   troupe::Promise<int> dropped;
   (void)dropped.future();
   check(!dropped.is_awaited() && !dropped.set_value(1), "a destroyed future takes no value");
@@ -161,6 +169,12 @@ void broadcasts() {
   pool.broadcast<&Model::add>(troupe::BroadcastReplay::latest, 5).get();
   pool.resize(3);
   check(pool.call_all<&Model::state>().get().back() == std::vector{1, 5}, "the latest replaces the others");
+  pool.call_all<&Model::add_later>(50).get();
+  pool.call_all<&Model::add_later>(0).get();
+  pool.resize(4);
+  pool.call_all<&Model::add>(6).get();
+  for (const auto& state : pool.call_all<&Model::state>().get())
+    check(std::ranges::equal(std::span(state).last(3), std::array{50, 0, 6}), "coroutines keep their order");
 }
 
 void replacements() {
@@ -175,7 +189,8 @@ void replacements() {
   pool.call_all<&Model::add_once>(1).get();
   mark("added");
   std::string text = failure_of([&] { state_of_replacement(pool); }).describe();
-  check(text.find("add_once") != text.npos, "an actor that cannot repeat a broadcast serves nothing: " + text);
+  check(text.find("add_once") != text.npos,
+        "an actor that cannot repeat a broadcast serves nothing: " + text);
 }
 
 long consume(const DistributedQueue<int>& queue) {
@@ -197,8 +212,10 @@ void queue_basics() {
   blocked.get();
   check(queue.size() == 3 && queue.pop_batch(10) == std::vector{2, 3, 4}, "the items keep their order");
   for (auto misuse : std::vector<std::function<void()>>{
-           [&] { queue.push_batch({1, 2, 3, 4}); }, [&] { queue.pop_batch(0); },
-           [] { DistributedQueue<std::string>::find("numbers"); },
+           [&] {
+             queue.push_batch({1, 2, 3, 4});
+           },
+           [&] { queue.pop_batch(0); }, [] { DistributedQueue<std::string>::find("numbers"); },
            [] { DistributedQueue<int>::create(1, troupe::ActorOptions().max_restarts(1)); }})
     check(failure_of(misuse).kind == ErrorKind::invalid_argument, "a misuse is refused");
   auto objects = DistributedQueue<troupe::ObjectRef<std::string>>::create();
@@ -249,7 +266,8 @@ void semaphore_basics() {
   two.release();
   check(!two.is_held() && semaphore.try_acquire(1min, 3), "abandoned requests hold no permits");
   check(semaphore.available() == 3, "a release precedes the thread's next operation");
-  check(failure_of([&] { (void)semaphore.acquire(4); }).kind == ErrorKind::invalid_argument, "4 are too many");
+  check(failure_of([&] { (void)semaphore.acquire(4); }).kind == ErrorKind::invalid_argument,
+        "4 are too many");
   auto permit = semaphore.acquire();
   semaphore.kill().get();
   eventually([&] { return !permit.is_held(); }, "the permit ends with the semaphore");

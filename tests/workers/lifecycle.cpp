@@ -32,7 +32,8 @@ void append_line(const std::string& file, const std::string& line) {
   if (how == "terminate") throw_through_noexcept(throw_error);
   if (how == "arithmetic") std::raise(SIGFPE);
   if (how == "instruction") std::raise(SIGILL);
-  if (how == "bus") return *static_cast<volatile char*>(mmap(nullptr, 1, PROT_READ, MAP_SHARED, memfd_create("", 0), 0));
+  if (how == "bus")
+    return *static_cast<volatile char*>(mmap(nullptr, 1, PROT_READ, MAP_SHARED, memfd_create("", 0), 0));
   if (how == "heap") {  // The allocator aborts while it holds its lock.
     void* volatile block = std::malloc(5000);
     void* volatile guard = std::malloc(5000);
@@ -122,13 +123,15 @@ void pause_driver() {
   for (int i = 0; i < 8; ++i) tasks.push_back(troupe::submit<&sleep_briefly>(options));
   tasks.front().wait_for(1min);
   std::string self = std::to_string(getpid());
-  check(std::system(("kill -STOP " + self + "; sleep 11; kill -CONT " + self).c_str()) == 0, "the pause works");
+  check(std::system(("kill -STOP " + self + "; sleep 11; kill -CONT " + self).c_str()) == 0,
+        "the pause works");
   troupe::when_all(std::move(tasks)).get();
 }
 
 int main(int argc, char** argv) {
   std::string how = argc > 2 ? argv[2] : "";
-  if (how == "abort" && std::getenv("TEST_OWN_HANDLER") != nullptr) std::signal(SIGABRT, [](int) { _exit(42); });
+  if (how == "abort" && std::getenv("TEST_OWN_HANDLER") != nullptr)
+    std::signal(SIGABRT, [](int) { _exit(42); });
   std::atexit([] { append_line("main", "atexit"); });
   auto spawn = [](const troupe::ActorOptions& options = {}) { return troupe::spawn<Subject>(options); };
   Cases cases;

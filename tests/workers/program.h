@@ -1,5 +1,5 @@
-// The main function of the programs in this directory. Usage: PROGRAM CASE [ARGUMENT]. TEST_IN_PROCESS selects
-// in_process(). A case throws if its guarantee does not hold.
+// The main function of the programs in this directory. Usage: PROGRAM CASE [ARGUMENT]. TEST_IN_PROCESS
+// selects in_process(). A case throws if its guarantee does not hold.
 #pragma once
 
 #include <troupe/troupe.h>
@@ -28,8 +28,8 @@ inline void await_mark(const std::string& name) {
   eventually([&] { return std::filesystem::exists(name); }, "the file " + name + " exists");
 }
 
-inline int run_case(int argc, char** argv, std::span<const troupe::ClassTable* const> classes, const Cases& cases,
-                    troupe::RuntimeOptions options = {}) try {
+inline int run_case(int argc, char** argv, std::span<const troupe::ClassTable* const> classes,
+                    const Cases& cases, troupe::RuntimeOptions options = {}) try {
   troupe::Runtime runtime(argc, argv, classes, options.in_process(std::getenv("TEST_IN_PROCESS") != nullptr));
   cases.at(argc > 1 ? argv[1] : "")();
   return 0;

@@ -59,15 +59,17 @@ class Store {
 template <>
 inline constexpr auto troupe::actor<Store> =
     troupe::describe<Store>("Store")
-        .methods<&Store::append, &Store::echo, &Store::forward, &Store::block_on, &Store::from_thread, &Store::lines,
-                 &Store::race, &Store::race_with_thread, &Store::use_after_free, &Store::leak>();
+        .methods<&Store::append, &Store::echo, &Store::forward, &Store::block_on, &Store::from_thread,
+                 &Store::lines, &Store::race, &Store::race_with_thread, &Store::use_after_free,
+                 &Store::leak>();
 
 int sum(const troupe::ObjectRef<std::vector<int>>& ref) {
   auto values = ref.get();
   return std::accumulate(values.begin(), values.end(), 0);
 }
 
-void use_api(const troupe::Handle<Store>& common, const troupe::DistributedQueue<std::string>& queue, bool is_light) {
+void use_api(const troupe::Handle<Store>& common, const troupe::DistributedQueue<std::string>& queue,
+             bool is_light) {
   auto own = troupe::spawn<Store>(is_light ? troupe::ActorOptions().light() : troupe::ActorOptions());
   own.call<&Store::from_thread>().get();
   for (int i = 0; i < 20; ++i) {
@@ -78,7 +80,8 @@ void use_api(const troupe::Handle<Store>& common, const troupe::DistributedQueue
     calls.push_back(own.call<&Store::echo>(std::vector(100, i)));
     calls.push_back(common.call<&Store::echo>(std::vector(100'000, i)));
     check(calls[troupe::wait_any(calls)].get().back() == i, "the reply is right");
-    check(troupe::submit<&sum>(troupe::put(std::vector(1000, 1))).get() == 1000, "the task has read the object");
+    check(troupe::submit<&sum>(troupe::put(std::vector(1000, 1))).get() == 1000,
+          "the task has read the object");
     queue.push(seen);
     check(!queue.pop().empty(), "the item is whole");
   }

@@ -16,6 +16,7 @@
 #include "actors/api/workers/assignment.h"
 #include "actors/api/workers/broadcast_log.h"
 #include "core/base/ids.h"
+#include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "troupe/detail/piece.h"
 #include "troupe/handle.h"
@@ -34,6 +35,13 @@ struct PoolWorker : PlanMember {
   bool has_broadcast = false;   // It has not finished a call of with_members().
   int pings = 0;                // The number of unanswered pings and repeated broadcasts.
   std::uint64_t ended = 0;      // The number of finished pieces.
+
+  struct Replay {
+    std::unique_ptr<QueuedCall> call;
+    bool has_succeeded;  // The original broadcast has succeeded on another member.
+  };
+  std::deque<Replay> replays;  // The broadcasts that it has yet to be sent.
+  bool awaits_replay = false;  // The next one is sent when it has finished the previous one.
 };
 
 class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
@@ -101,11 +109,14 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void retry_or_fail(Piece& piece, const std::optional<Error>& failure);
   void begin_call();
   void end_call();
-  void call_member(PoolWorker& member, std::uint16_t method, const Writer& arguments, CallState& reply);
+  void call_member(PoolWorker& member, std::unique_ptr<QueuedCall> call);
   Ref<FutureState<void>> call_built_in(PoolWorker& member, std::uint16_t method);
   std::vector<std::shared_ptr<PoolWorker>> staying_members() const;
   void request_member();
   void replay_broadcasts(const std::shared_ptr<PoolWorker>& member);
+  void continue_replay(const std::shared_ptr<PoolWorker>& member);
+  void handle_replay_reply(PoolWorker& member, std::uint16_t method, const CallState& reply);
+  bool has_unfinished_replay() const;
   void watch_exit(const std::shared_ptr<PoolWorker>& member);
   void ping(const std::shared_ptr<PoolWorker>& member);
   void handle_ping_reply(PoolWorker& member, const Error* failure);

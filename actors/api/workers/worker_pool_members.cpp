@@ -38,34 +38,6 @@ void WorkerPool::request_member() {
   if (trade_.watches_members) watch_exit(member);
 }
 
-// Each call counts as a ping, so the member gets no pieces until all have succeeded.
-void WorkerPool::replay_broadcasts(const std::shared_ptr<PoolWorker>& member) {
-  broadcast_log_.update();
-  for (auto [method, count] : broadcast_log_.dropped()) {
-    log(Level::warning,
-        fmt::format(
-            "the new actor {} of {} misses {} earlier calls of {}, which exceed what call_all() keeps; "
-            "if the last call is enough, use broadcast<…>(BroadcastReplay::latest, …)",
-            to_string(member->id), trade_.what, count, trade_.table->methods[method].name));
-  }
-  for (const RecordedBroadcast& call : broadcast_log_.calls()) {
-    Ref<CallState> reply = call.make_state(lane_);
-    ++member->pings;
-    call_member(*member, call.method, call.arguments, *reply);
-    when_done(reply, Runs::during_methods,
-              [self = shared_from_this(), member, method = call.method](const CallState& done) {
-                if (done.status() != CallState::kFailed) return self->handle_ping_reply(*member, nullptr);
-                Error failure(done.error().kind,
-                              fmt::format("a new actor of {} could not repeat the broadcast of {}",
-                                          self->trade_.what, self->trade_.table->methods[method].name));
-                failure.because(done.error());
-                if (!member->is_removed && !self->lane_.is_disconnected() && self->strikes_ == 0)
-                  log(Level::warning, failure.describe());
-                self->handle_ping_reply(*member, &failure);
-              });
-  }
-}
-
 // The failure of a pending ping removes a member that is starting or suspended.
 void WorkerPool::watch_exit(const std::shared_ptr<PoolWorker>& member) {
   when_done(call_built_in(*member, kVigil), Runs::during_methods,
@@ -96,14 +68,7 @@ PoolWorker* WorkerPool::local_member_for(const Piece& piece) {
   return stand_in_ && stand_in_->asked == 0 ? stand_in_.get() : nullptr;
 }
 
-void WorkerPool::call_member(PoolWorker& member, std::uint16_t method, const Writer& arguments,
-                             CallState& reply) {
-  auto call = std::make_unique<QueuedCall>();
-  call->request.method = method;
-  call->args.assign(arguments.bytes().begin(), arguments.bytes().end());
-  if (arguments.has_attachments())
-    call->attachments = std::make_unique<Attachments>(*arguments.attachments());
-  call->state = Ref<CallState>::share(&reply);
+void WorkerPool::call_member(PoolWorker& member, std::unique_ptr<QueuedCall> call) {
   Route& route = member.ref.route(lane_);
   lane_.routes().submit_encoded(route, std::move(call));
   if (!route.waiting.empty()) lane_.hurry();
@@ -111,7 +76,10 @@ void WorkerPool::call_member(PoolWorker& member, std::uint16_t method, const Wri
 
 Ref<FutureState<void>> WorkerPool::call_built_in(PoolWorker& member, std::uint16_t method) {
   auto reply = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane_));
-  call_member(member, method, Writer(), *reply);
+  auto call = std::make_unique<QueuedCall>();
+  call->request.method = method;
+  call->state = Ref<CallState>::share(reply.get());
+  call_member(member, std::move(call));
   return reply;
 }
 
@@ -269,7 +237,7 @@ void WorkerPool::with_members(BroadcastSender use) {
 }
 
 void WorkerPool::start_broadcasts() {
-  while (!broadcasts_.empty() && plan_.waiting() == 0) {
+  while (!broadcasts_.empty() && plan_.waiting() == 0 && (closed_ || !has_unfinished_replay())) {
     Broadcast broadcast = std::move(broadcasts_.front());
     broadcasts_.pop_front();
     std::optional<RecordedBroadcast> recorded = broadcast.use(member_ids());
