@@ -1,8 +1,6 @@
 #include "core/base/pool.h"
 
-#include <algorithm>
 #include <cstdlib>
-#include <iterator>
 
 #include "core/base/thread_sanitizer.h"
 
@@ -13,32 +11,39 @@ constexpr std::size_t kStep = 64;       // size classes
 constexpr std::size_t kLargest = 1024;  // beyond: malloc
 constexpr unsigned kKeep = 4096;        // blocks a list keeps
 
+// It has no constructor or destructor, so an access needs no check for its initialization.
 struct Lists {
   struct Node {
     Node* next;
   };
   Node* head[kLargest / kStep] = {};
   unsigned count[kLargest / kStep] = {};
+  unsigned limit = 0;  // It is 0 without an owner: objects may outlive the lists at a thread's end.
+  bool had_owner = false;
+};
+constinit thread_local Lists lists;
 
-  // The sanitizer forgets the earlier uses of a block only when it is freed, so the lists count as full.
-  Lists() {
-    if (tsan::is_active) std::fill(std::begin(count), std::end(count), kKeep);
-  }
-  ~Lists() {
-    for (Node*& list : head) {
+struct ListsOwner {
+  // ThreadSanitizer forgets the earlier uses of a block only when it is freed.
+  ListsOwner() { lists.limit = tsan::is_active ? 0 : kKeep; }
+  ~ListsOwner() {
+    for (Lists::Node*& list : lists.head) {
       while (list != nullptr) {
-        Node* next = list->next;
+        Lists::Node* next = list->next;
         std::free(list);
         list = next;
       }
     }
-    dead = true;
+    lists.limit = 0;
   }
-  static thread_local bool dead;  // objects may outlive the lists at a thread's end
 };
 
-thread_local bool Lists::dead = false;
-thread_local Lists lists;
+[[gnu::noinline]] void free_to_heap(void* block) {
+  std::free(block);
+  if (lists.had_owner) return;
+  lists.had_owner = true;
+  thread_local const ListsOwner owner;
+}
 
 constexpr std::size_t slot(std::size_t size) { return (size - 1) / kStep; }
 
@@ -48,10 +53,10 @@ void* pool_allocate(std::size_t size) {
 #if !defined(__SANITIZE_ADDRESS__)
   if (size != 0 && size <= kLargest) {
     std::size_t s = slot(size);
-    Lists::Node* node = Lists::dead ? nullptr : lists.head[s];
-    if (node != nullptr) {
-      lists.head[s] = node->next;
-      --lists.count[s];
+    Lists& own = lists;
+    if (Lists::Node* node = own.head[s]) {
+      own.head[s] = node->next;
+      --own.count[s];
       return node;
     }
     // Whole cache lines: another thread's lists may take it, and its neighbours are with other processors.
@@ -67,20 +72,21 @@ void* pool_allocate(std::size_t size) {
 
 void pool_free(void* block, std::size_t size) noexcept {
 #if !defined(__SANITIZE_ADDRESS__)
-  if (size != 0 && size <= kLargest && !Lists::dead) {
+  if (size != 0 && size <= kLargest) {
     std::size_t s = slot(size);
-    if (lists.count[s] < kKeep) {
+    Lists& own = lists;
+    if (own.count[s] < own.limit) {
       auto* node = static_cast<Lists::Node*>(block);
-      node->next = lists.head[s];
-      lists.head[s] = node;
-      ++lists.count[s];
+      node->next = own.head[s];
+      own.head[s] = node;
+      ++own.count[s];
       return;
     }
   }
 #else
   (void)size;
 #endif
-  std::free(block);
+  free_to_heap(block);
 }
 
 }  // namespace troupe
