@@ -185,20 +185,22 @@ void pop_from_queue(const Handle<QueueActor>& queue, std::size_t max_items, Queu
   if (max_items == 0) throw_failure(Error(ErrorKind::invalid_argument, "max_items must be >= 1, got 0"));
   RequestTicket ticket = new_request_ticket();
   auto call = queue.call<&QueueActor::pop>(ticket, std::uint64_t{max_items}, timeout).release();
-  auto interest = Ref<FutureState<void>>::adopt(new FutureState<void>(result->lane()));
-  result->follow(interest.get());
-  when_done(interest, [queue, ticket](const CallState& ended) {
+  Promise<void> interest;
+  auto followed = interest.future().release();
+  result->follow(followed.get());
+  when_done(followed, [queue, ticket](const CallState& ended) {
     if (ended.status() == CallState::kFailed && Process::running())
       (void)queue.call<&QueueActor::withdraw>(ticket);
   });
-  when_done(call, [queue, interest, store, result = std::move(result)](FutureState<QueueItems>& reply) {
-    result->follow(nullptr);
-    interest->finish_value();
-    if (reply.status() == CallState::kFailed) return result->fail(reply.error());
-    if (!result->done() && result->is_shared()) return store_items(*result, *reply.value, store);
-    if (!reply.value->empty() && Process::running())
-      (void)queue.call<&QueueActor::put_back>(std::move(*reply.value));
-  });
+  when_done(call,
+            [queue, interest, store, result = std::move(result)](FutureState<QueueItems>& reply) mutable {
+              result->follow(nullptr);
+              interest.set_value();
+              if (reply.status() == CallState::kFailed) return result->fail(reply.error());
+              if (!result->done() && result->is_shared()) return store_items(*result, *reply.value, store);
+              if (!reply.value->empty() && Process::running())
+                (void)queue.call<&QueueActor::put_back>(std::move(*reply.value));
+            });
 }
 
 std::size_t size_of_queue(const Handle<QueueActor>& queue) { return queue.call<&QueueActor::size>().get(); }

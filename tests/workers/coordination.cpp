@@ -211,7 +211,7 @@ void queue_basics() {
   check(DistributedQueue<int>::find("numbers").pop() == 1, "the name finds the queue");
   blocked.get();
   check(queue.size() == 3 && queue.pop_batch(10) == std::vector{2, 3, 4}, "the items keep their order");
-  for (auto misuse : std::vector<std::function<void()>>{
+  for (const auto& misuse : std::vector<std::function<void()>>{
            [&] {
              queue.push_batch({1, 2, 3, 4});
            },
