@@ -30,6 +30,7 @@ ProcessOptions process_options(const RuntimeOptions& options) {
   ProcessOptions out;
   out.own_cluster = options.own_cluster();
   out.in_process = options.in_process();
+  out.worker_exit_handlers = options.worker_exit_handlers();
   if (options.poll().count() >= 0) {
     out.poll = options.poll();
   } else if (const char* text = std::getenv("TROUPE_POLL_US")) {
@@ -151,6 +152,7 @@ void expect_registered(const ClassTable& table) {
 
 ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args,
               std::optional<ActorId> owner) {
+  tsan::LibraryScope hidden;
   expect_registered(table);
   if (options.get_or_create() && options.name().empty()) {
     throw_failure(
@@ -192,7 +194,7 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   }
   SpawnRequest request;
   request.class_name = table.name;
-  request.shared = table.face != nullptr && table.face->interface != nullptr;
+  request.shared = table.is_cluster_service || (table.face != nullptr && table.face->interface != nullptr);
   request.args.assign(args.bytes().begin(), args.bytes().end());
   request.name = options.name();
   request.detached = options.detached();

@@ -22,8 +22,8 @@ concept ConstantFromBytes = requires {
 
 // A class without a constexpr constructor cannot be examined in that way, so its alignment must tell.
 template <class T>
-concept ProvablyWithoutAddresses = ConstantFromBytes<T> ||(!__is_literal_type(T) &&
-                                                           alignof(T) < alignof(void*));
+concept ProvablyWithoutAddresses = ConstantFromBytes<T> ||
+    (!__is_literal_type(T) && alignof(T) < alignof(void*));
 
 template <class T>
 constexpr bool is_flat();

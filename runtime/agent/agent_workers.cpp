@@ -21,8 +21,8 @@ constexpr auto kAskAgain = 1 * kj::SECONDS;
 
 std::string text(capnp::Text::Reader from) { return std::string(from.cStr(), from.size()); }
 
-// These actors outlive an upgrade of the troupe command, and their stored arguments fit every release.
-bool is_service_of_troupe(capnp::Text::Reader class_name) {
+// Releases up to 0.3 stored the specs of their cluster services without the option `shared`.
+bool is_service_of_old_release(capnp::Text::Reader class_name) {
   return class_name.startsWith("troupe::serve::") || class_name.startsWith("troupe::jobs::");
 }
 
@@ -111,7 +111,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
   auto& worker = workers_[placement.getProcess()];
   auto spec = placement.getSpec();
   bool shared = spec.getOptions().getShared() || spec.getOptions().hasDurability() ||
-                is_service_of_troupe(spec.getClassName());
+                is_service_of_old_release(spec.getClassName());
   if (worker) {
     worker->shared &= shared;
     return *worker;

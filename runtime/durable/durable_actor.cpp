@@ -188,7 +188,8 @@ DurableActor::Outcome DurableActor::outcome_of(Invocation& call) {
   if (error != nullptr)
     out.checksum = checksum(std::as_bytes(std::span(error->type)), 1);
   else
-    out.checksum = scratch.met_unordered() ? checksum_in_any_order(scratch.bytes()) : checksum(scratch.bytes());
+    out.checksum =
+        scratch.met_unordered() ? checksum_in_any_order(scratch.bytes()) : checksum(scratch.bytes());
   if (is_tell(call)) {
     if (call.error_ && !replaying_)
       log(Level::warning, fmt::format("a one-way call to {} failed: {}", name_, call.error_->describe()));
@@ -215,7 +216,8 @@ void DurableActor::finished(Invocation* call) {
   RememberedPtr answer = once != nullptr ? once->answer : nullptr;
   // A copy of the announced call may be refused while that runs.
   bool has_turn = has_run || (running_ == nullptr && unfinished_ == nullptr);
-  bool was_announced = has_turn && once != nullptr && announced_ == CallId(once->number.caller, once->number.sequence);
+  bool was_announced =
+      has_turn && once != nullptr && announced_ == CallId(once->number.caller, once->number.sequence);
   if (once != nullptr && has_run) {
     Outcome outcome = outcome_of(*call);
     const CallNumber& number = once->number;

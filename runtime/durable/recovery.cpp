@@ -24,6 +24,7 @@ class DurableActor::Replay {
         contents_(contents),
         recovery_(recovery.value_or(Recovery())),
         can_ask_(recovery.has_value()) {
+    if (cell_.table().is_cluster_service) recovery_.consent.replays = true;
     if (auto at = contents.accepted.find(actor.build_); at != contents.accepted.end()) accepted_ = at->second;
   }
 

@@ -41,6 +41,7 @@ class WorkerServant {
   kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation);
   kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
   std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
+  std::function<void()> exit_process;  // If set, it is called last, unless an actor is still running.
 
  private:
   class Server;

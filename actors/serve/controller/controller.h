@@ -99,6 +99,8 @@ class Controller {
 }  // namespace troupe::serve
 
 template <>
+inline constexpr bool troupe::detail::is_cluster_service<troupe::serve::Controller> = true;
+template <>
 inline constexpr auto troupe::actor<troupe::serve::Controller> =
     troupe::describe<troupe::serve::Controller>("troupe::serve::Controller")
         .methods<&troupe::serve::Controller::open_gateway, &troupe::serve::Controller::close_gateway,

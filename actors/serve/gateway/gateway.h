@@ -93,6 +93,8 @@ class Gateway {
 }  // namespace troupe::serve
 
 template <>
+inline constexpr bool troupe::detail::is_cluster_service<troupe::serve::Gateway> = true;
+template <>
 inline constexpr auto troupe::actor<troupe::serve::Gateway> =
     troupe::describe<troupe::serve::Gateway>("troupe::serve::Gateway")
         .constructor<troupe::serve::GatewayOptions>()

@@ -66,6 +66,8 @@ class Replica {
 }  // namespace troupe::serve
 
 template <>
+inline constexpr bool troupe::detail::is_cluster_service<troupe::serve::Replica> = true;
+template <>
 inline constexpr auto troupe::actor<troupe::serve::Replica> =
     troupe::describe<troupe::serve::Replica>("troupe::serve::Replica")
         .concurrent(1 << 20)  // The gateway limits the calls of forward().

@@ -238,7 +238,8 @@ class History {
       case 8:
         return ActorDestroyed{place.node, actor, place.incarnation};
       default:
-        return ActorAlive{place.node, actor, place.incarnation, Endpoint{place.process, place.node, "", "", "", 0}};
+        return ActorAlive{place.node, actor, place.incarnation,
+                          Endpoint{place.process, place.node, "", "", "", 0}};
     }
   }
 
