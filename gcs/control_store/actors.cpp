@@ -114,6 +114,8 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
     release_lease(record, out);
   }
   if (!live) return;
+  // An upgrade is the remedy for a build that cannot start, so the actor must not stop before its trial.
+  if (record.upgrade && was_starting) counts = false;
   bool again = may_restart && (ending_ || !counts || restart_left(record));
   over_.push_back({record.spec->actor, record.incarnation, record.failure, !again});
   if (again) {

@@ -248,6 +248,7 @@ class ControlStore {
   bool must_defer(const Spawn& spawn) const;
   void retry_deferred_spawns(Actions& out);
   SpawnResult resume_for(ActorRecord& record, const ActorSpec& asked, JobId job, Actions& out);
+  std::optional<Error> resume_detached(ActorRecord& record, Actions& out);  // Returns why it cannot.
   void resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out);
 
   struct Standing {

@@ -141,11 +141,6 @@ void ControlStore::announce(GangRecord& record, Actions& out) {
 }
 
 void ControlStore::on(GangRemove& e, Actions& out) {
-  if (const GangRecord* removed = gang(e.gang)) {
-    removed->actors.each([](ActorRecord& member) {
-      if (!member.spec->seat.elsewhere) member.departure = std::max(member.departure, Departure::orderly);
-    });
-  }
   if (!job_of_gang(e.gang)) remove_gang(e.gang, "its gang was removed", out);
   reply(e.request, Done{"gang " + to_string(ActorId{e.gang.value})}, turn_, out);
 }

@@ -9,6 +9,13 @@
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
+namespace {
+
+Error cannot_resume(ErrorKind kind, ActorId actor, const char* why) {
+  return {kind, fmt::format("cannot resume actor {}: {}", to_string(actor), why)};
+}
+
+}  // namespace
 
 void ControlStore::stop_if_durable(ActorRecord& record) {
   // Even one that never started may have calls waiting for it in the outboxes of others.
@@ -82,22 +89,25 @@ SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked
 }
 
 void ControlStore::on(ResumeActor& e, Actions& out) {
-  auto refuse = [&](ErrorKind kind, const char* why) {
-    reply(e.request, Error(kind, fmt::format("cannot resume actor {}: {}", to_string(e.actor), why)), turn_,
-          out);
-  };
   auto at = actors_.find(e.actor);
-  if (at == actors_.end() || !at->second.is_stopped)
-    return refuse(ErrorKind::invalid_argument, "it is not stopped");
-  ActorRecord& record = at->second;
-  if (record.in_job.linked) return refuse(ErrorKind::unavailable, "its process has not exited yet");
-  if (named(record.spec->full_name())) return refuse(ErrorKind::already_exists, "another actor has its name");
+  auto refusal = at != actors_.end() && at->second.is_stopped
+                     ? resume_detached(at->second, out)
+                     : cannot_resume(ErrorKind::invalid_argument, e.actor, "it is not stopped");
+  if (refusal) return reply(e.request, std::move(*refusal), turn_, out);
+  reply(e.request, Done{"actor " + to_string(e.actor)}, at->second.written, out);
+}
+
+std::optional<Error> ControlStore::resume_detached(ActorRecord& record, Actions& out) {
   ActorSpec spec = *record.spec;
+  if (record.in_job.linked)
+    return cannot_resume(ErrorKind::unavailable, spec.actor, "its process has not exited yet");
+  if (named(spec.full_name()))
+    return cannot_resume(ErrorKind::already_exists, spec.actor, "another actor has its name");
   spec.detached = true;
   spec.owner = {};
   spec.seat = {};
   resume(record, std::move(spec), record.job, out);
-  reply(e.request, Done{"actor " + to_string(e.actor)}, record.written, out);
+  return std::nullopt;
 }
 
 void ControlStore::resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out) {

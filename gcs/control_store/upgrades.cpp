@@ -82,6 +82,8 @@ void ControlStore::on(RestoreState& e, Actions& out) {
                  Error(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor))), turn_,
                  out);
   }
+  if (auto refusal = at->second.is_stopped ? resume_detached(at->second, out) : std::nullopt)
+    return reply(e.request, std::move(*refusal), turn_, out);
   JobId job = at->second.next_job();
   request_upgrade(at->second,
                   {.from = job, .to = job, .consent = e.consent, .restores = true, .requests = {e.request}},
@@ -191,10 +193,14 @@ void ControlStore::fail_upgrade(ActorRecord& record, const std::string& problem,
   Upgrade upgrade = *record.upgrade;
   // Callers repeat a request that fails as unavailable.
   bool is_late = cause->kind == ErrorKind::deadline_exceeded;
-  auto error =
-      std::make_shared<Error>(is_late ? cause->kind : ErrorKind::mismatch,
-                              fmt::format("{} keeps its previous {}, because {}: {}", describe(record),
-                                          upgrade.restores ? "state" : "build", problem, cause->message));
+  // The trial of a restore replaces the snapshot as soon as it has loaded the state.
+  bool has_refused = upgrade.failed_trials == 0 && is_own_fault(*cause) && !is_crash(*cause);
+  const char* outcome = !upgrade.restores ? "keeps its previous build"
+                        : has_refused     ? "keeps its previous state"
+                                          : "may have either its previous or the restored state";
+  auto error = std::make_shared<Error>(
+      is_late ? cause->kind : ErrorKind::mismatch,
+      fmt::format("{} {}, because {}: {}", describe(record), outcome, problem, cause->message));
   error->actor = record.spec->actor;
   error->backtrace = cause->backtrace;
   if (record.phase != ActorPhase::dead) {

@@ -289,9 +289,8 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
       spawn.actors.push_back(std::move(spec));
   }
   const ProcessRecord* process = head().core().process(process_);
-  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(), [](const SpecPtr& spec) {
-    return spec->detached || (spec->durability && !spec->name.empty());
-  });
+  bool outlives_driver = std::any_of(spawn.actors.begin(), spawn.actors.end(),
+                                     [](const SpecPtr& spec) { return spec->detached || spec->durability; });
   if (process != nullptr && outlives_driver) head().program_files(job_).retain(process->job);
   context.releaseParams();
   allow_cancellation(context);

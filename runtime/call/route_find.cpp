@@ -52,12 +52,13 @@ void RouteTable::learn(const ActorNews& news) {
     route.incarnation = std::max(route.incarnation, news.incarnation);
     route.death = news.failure;
     if (somebody_waits(route)) observe_death(route);
-    fail_orphans(route, true, news.failure.get());
-    fail_waiting(route, died_error(route.actor, route.incarnation, news.failure.get()));
-    if (news.is_stopped) {  // The next call asks whether it has been resumed.
+    // The next call asks whether it has been resumed, so the messages that fail now count as lost.
+    if (news.is_stopped) {
       route.state = Route::unknown;
       route.observed = false;
     }
+    fail_orphans(route, true, news.failure.get());
+    fail_waiting(route, died_error(route.actor, route.incarnation, news.failure.get()));
     forget_if_unused(route);
   } else if (news.infeasible) {
     route.state = Route::unknown;

@@ -105,10 +105,9 @@ bool DurableActor::begin(Invocation* call) {
   }
   OnceCall* once = call->once.get();
   // A stalled journal refuses those that read as well: they would tell of what may be lost.
-  if (core_.is_stalled()) {
-    call->failed(*core_.refusal(0));
-    return false;
-  }
+  if (core_.is_stalled()) return refuse(*call, *core_.refusal(0));
+  if (once != nullptr && overtakes_refused(once->number))
+    return refuse(*call, Error(ErrorKind::overloaded, name_ + " has refused an earlier call of this caller"));
   bool is_write = writes(*call);
   // One that reads has a remembered answer only if it was set aside.
   if (!is_write && (once == nullptr || once->number.resends < kResendsBeforeSuspicion)) return true;
@@ -132,12 +131,25 @@ bool DurableActor::begin(Invocation* call) {
   auto why = core_.refusal(once->args.size(), call->method);
   // Two actors whose outboxes are full of calls to each other must still serve those.
   if (!why && (number.caller & kDurableCaller) == 0) why = outbox_.refusal();
-  if (why) {
-    call->failed(std::move(*why));
-    return false;
-  }
+  if (why) return refuse(*call, std::move(*why));
   running_ = call;
   return true;
+}
+
+// An outbox sends a refused call again, so its later calls must not run in the meantime.
+bool DurableActor::refuse(Invocation& call, Error why) {
+  if (call.once && (call.once->number.caller & kDurableCaller) != 0 && Outbox::is_temporary(why))
+    refused_.try_emplace(call.once->number.caller, call.once->number.sequence);
+  call.failed(std::move(why));
+  return false;
+}
+
+bool DurableActor::overtakes_refused(const CallNumber& number) {
+  auto refused = refused_.empty() ? refused_.end() : refused_.find(number.caller);
+  if (refused == refused_.end() || number.sequence < refused->second) return false;
+  if (number.sequence > refused->second && number.floor <= refused->second) return true;
+  refused_.erase(refused);
+  return false;
 }
 
 // The names come before the first record of an incarnation, which may be of another build than the one

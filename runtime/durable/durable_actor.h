@@ -12,6 +12,7 @@
 
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -98,6 +99,8 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
 
   bool writes(const Invocation& call) const;
   bool has_room_for(const Invocation& call);
+  bool refuse(Invocation& call, Error why);  // Returns false.
+  bool overtakes_refused(const CallNumber& number);
   bool is_suspect(const Invocation& call);
   bool is_announced(Invocation& call);
   std::uint64_t journal(const CallRecord& record);
@@ -143,6 +146,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   Done on_snapshot_;             // For the snapshot in progress.
   Ref<EncodedCall> hold_timer_;  // Ends the pause after a hand-over.
   RememberedPtr empty_answer_ = std::make_shared<Remembered>();
+  std::map<std::uint64_t, std::uint64_t> refused_;  // For an outbox, the call that it must send again.
   std::optional<CallId> announced_;
   std::uint64_t announced_at_ = 0;  // The position of the last change of that.
   std::uint64_t replayed_checksum_ = 0;

@@ -52,6 +52,12 @@ Outbox::Outbox(Lane& lane, ActorId self, std::uint64_t caller, std::string name,
 
 Outbox::~Outbox() = default;
 
+bool Outbox::is_temporary(const Error& why) {
+  constexpr ErrorKind kKinds[] = {ErrorKind::actor_died, ErrorKind::infeasible, ErrorKind::overloaded,
+                                  ErrorKind::resource_exhausted, ErrorKind::unavailable};
+  return std::ranges::count(kKinds, why.kind) > 0;
+}
+
 std::optional<std::uint64_t> Outbox::key_of(const CallRequest& request) {
   if (request.key != 0) return request.key;
   if (request.method == kPing) return 0;
@@ -231,11 +237,8 @@ void Outbox::ended(Call& call, EncodedCall& carrier) {
   if (carrier.status() == CallState::kFailed) {
     const Error& why = carrier.error();
     Target& target = targets_.at(call.target);
-    constexpr ErrorKind kTemporary[] = {ErrorKind::actor_died, ErrorKind::infeasible, ErrorKind::overloaded,
-                                        ErrorKind::resource_exhausted, ErrorKind::unavailable};
     if (lane_.stopping()) return;
-    if (target.route->state != Route::dead && std::ranges::count(kTemporary, why.kind) > 0)
-      return pause(call.target, target, why);
+    if (target.route->state != Route::dead && is_temporary(why)) return pause(call.target, target, why);
     reply->error = std::make_unique<const Error>(why);
   }
   ImageWriter record;
@@ -357,6 +360,13 @@ bool Outbox::load_reply(std::uint64_t sequence, const JournalContents::Reply& re
   at->second->reply = from.answer();
   at->second->reply_position = reply.position;
   return from.good();
+}
+
+bool Outbox::awaits_any(std::span<const std::uint64_t> sequences) const {
+  return std::ranges::any_of(sequences, [this](std::uint64_t sequence) {
+    const Call& call = *loaded_.at(sequence);
+    return !call.is_tell && !call.reply;
+  });
 }
 
 void Outbox::start(std::uint64_t durable) {

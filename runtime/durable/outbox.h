@@ -36,6 +36,8 @@ class Outbox {
   ~Outbox();
   Outbox(const Outbox&) = delete;
 
+  static bool is_temporary(const Error& why);  // A call that fails like this is sent again.
+
   // Returns the key of the request's method, 0 for a ping, and nothing if no durable actor can serve it.
   std::optional<std::uint64_t> key_of(const CallRequest& request);
   std::optional<bool> is_durable(ActorId target) const;  // Returns nothing if only the head knows.
@@ -66,6 +68,7 @@ class Outbox {
   bool load(ImageReader& from);
   std::optional<std::uint64_t> load_call(std::span<const std::byte> record);  // Returns its sequence number.
   bool load_reply(std::uint64_t sequence, const JournalContents::Reply& reply);
+  bool awaits_any(std::span<const std::uint64_t> sequences) const;  // One of these calls lacks its result.
   void start(std::uint64_t durable);  // Forgets the calls that have ended, and sends the others.
 
  private:

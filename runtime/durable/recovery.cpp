@@ -189,13 +189,20 @@ class DurableActor::Replay {
     const auto& [attempt, count] = *contents_.suspect;
     const Error* end =
         attempt.floor + 1 == cell_.identity().incarnation ? recovery_.previous_end.get() : nullptr;
-    if (count < kMaxAttempts && (end == nullptr || !is_crash(*end))) return false;
-    const CallRecord* open = unfinished_ ? &contents_.calls.back().record : nullptr;
-    if (open != nullptr && (open->caller != attempt.caller || open->sequence != attempt.sequence))
+    // An eviction or the loss of a node is never the call's fault.
+    bool was_killed = end != nullptr ? end->wait_status >= 0 : !can_ask_;
+    if (!(end != nullptr && is_crash(*end)) && !(was_killed && count >= kMaxAttempts)) return false;
+    const Call* open = unfinished_ ? &contents_.calls.back() : nullptr;
+    if (open != nullptr &&
+        (open->record.caller != attempt.caller || open->record.sequence != attempt.sequence ||
+         actor_.outbox_.awaits_any(sends_of(*open))))
       return false;
-    Error why(ErrorKind::actor_error, fmt::format("the call was set aside without changing {}, because it "
-                                                  "ends the actor's process whenever it runs{}",
-                                                  actor_.name_, end != nullptr ? ": " + end->message : ""));
+    Error why(ErrorKind::actor_error,
+              fmt::format("the call was set aside without changing {}{}, because it ends the actor's process "
+                          "whenever it runs{}",
+                          actor_.name_,
+                          open != nullptr ? " (its calls to other durable actors remain in effect)" : "",
+                          end != nullptr ? ": " + end->message : ""));
     why.actor = cell_.identity().id;
     if (end != nullptr) why.backtrace = end->backtrace;
     log(Level::error, why.message);

@@ -106,6 +106,17 @@ class CrashingCalls(BankCase):
         self.assertRegex(crashed.message, "set aside.*signal 6")
         self.assertEqual(self.reply(self.old, "state", receiver).values, [1000, 0])
 
+    def test_a_call_is_not_blamed_while_it_waits_for_its_receiver(self):
+        account, receiver = self.open(), self.open("receiver", max_restarts=0)
+        self.kill_process(receiver)
+        self.wait_for_state("stopped", "receiver")
+        reply = self.old.send("calls", account, "send_and_wait", 1, 10, receiver)
+        for _ in range(7):
+            wait_until(lambda: "send_and_wait" in self.call("troupe", "stack", "account", status=None))
+            self.call("troupe", "kill", "account")
+        self.call("troupe", "durable", "resume", "receiver")
+        self.assertEqual(reply.result(self.timeout)[0].values, [989])
+
 
 class StoppedActors(BankCase):
     def test_the_state_outlives_its_restarts_and_the_head(self):
@@ -162,6 +173,16 @@ class Exports(BankCase):
         self.journals()[0].write_bytes(b"damage")
         self.kill_process(account)
         self.assertIn("troupe durable restore", self.reply(self.new, "state", account).message)
+        self.call("troupe", "durable", "restore", "account", "saved")
+        self.assertEqual(self.balance(account), 989)
+
+    def test_a_restore_resumes_an_actor_that_has_stopped_at_a_corrupt_journal(self):
+        account = self.open(max_restarts=1)
+        self.pay(account)
+        self.call("troupe", "durable", "export", "account", "saved")
+        self.journals()[0].write_bytes(b"damage")
+        self.kill_process(account)
+        self.wait_for_state("stopped")
         self.call("troupe", "durable", "restore", "account", "saved")
         self.assertEqual(self.balance(account), 989)
 

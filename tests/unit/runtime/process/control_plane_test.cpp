@@ -181,10 +181,12 @@ TEST_F(ControlPlaneTest, ASpawnThatWasGivenUpIsTakenBack) {
   request.actor = actor_of({7}, 2);
   request.name = "one";
   bool answered = false;
-  participant_.plane().spawn_named(request, [&](Result<ActorId> which) {
-    answered = true;
-    EXPECT_FALSE(which);
-  });
+  participant_.plane().spawn_named(
+      request, [](ActorId) {},
+      [&](Result<ActorId> which) {
+        answered = true;
+        EXPECT_FALSE(which);
+      });
   settle();
   log_.answers[1]->reject(kj_exception(Error(ErrorKind::overloaded, "too many writes wait for the store")));
   settle();
