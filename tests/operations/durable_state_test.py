@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import subprocess
 import unittest
 
 from bank import Client
@@ -50,6 +51,10 @@ class BankCase(ClusterCase):
     def wait_for_state(self, state, name="account"):
         wait_until(lambda: self.states().get(name) == state, lambda: str(self.states()))
 
+    def wait_for_method(self, method):
+        """`troupe stack` fails while the actor is starting."""
+        wait_until(lambda: method in self.start("troupe", "stack", "account", stdout=subprocess.PIPE, text=True).stdout.read())
+
     def journals(self):
         return list((self.directory / "home").glob("**/journals/*/*-*/journal"))
 
@@ -81,7 +86,7 @@ class Upgrades(BankCase):
     def test_an_upgrade_behind_a_hanging_method_times_out(self):
         account = self.open()
         self.old.send("calls", account, "hang", 0, 0, 0)
-        wait_until(lambda: "hang" in self.call("troupe", "stack", "account"))
+        self.wait_for_method("hang")
         reply = self.reply(self.new, "take_over_briefly", account)
         self.assertEqual(reply.kind, "deadline exceeded")
         self.assertIn("a method or save() is still running", reply.message)
@@ -112,7 +117,7 @@ class CrashingCalls(BankCase):
         self.wait_for_state("stopped", "receiver")
         reply = self.old.send("calls", account, "send_and_wait", 1, 10, receiver)
         for _ in range(7):
-            wait_until(lambda: "send_and_wait" in self.call("troupe", "stack", "account", status=None))
+            self.wait_for_method("send_and_wait")
             self.call("troupe", "kill", "account")
         self.call("troupe", "durable", "resume", "receiver")
         self.assertEqual(reply.result(self.timeout)[0].values, [989])
