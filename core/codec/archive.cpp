@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 
 #include <cereal/details/util.hpp>
+#include <cstring>
+#include <limits>
 #include <unordered_map>
 
 #include "core/base/throws_error.h"
@@ -101,6 +103,13 @@ void expect_stack() {
   throw ThrowsError(
       Error(ErrorKind::invalid_argument,
             "a value is nested too deeply for the thread's stack; pass its parts in a flat container"));
+}
+
+void codec_internal::write_long_double(Writer& to, long double value) {
+  constexpr bool kIsExtended = std::numeric_limits<long double>::digits == 64;  // The 80-bit format of x86.
+  char bytes[sizeof value] = {};
+  std::memcpy(bytes, &value, kIsExtended ? 10 : sizeof value);
+  to.append(bytes, sizeof bytes);
 }
 
 void encode_text(Writer& to, const std::string& text) {

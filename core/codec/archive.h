@@ -145,9 +145,14 @@ void expect_complete_object(const T& value) {
     if (typeid(value) != typeid(T)) throw_sliced(typeid(value), typeid(T));
 }
 
+// Writes zeros for its padding, so that equal values have equal bytes.
+void write_long_double(Writer& to, long double value);
+
 template <class T>
 void write(Writer& to, const T& value) {
-  if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
+  if constexpr (std::is_same_v<T, long double>) {
+    write_long_double(to, value);
+  } else if constexpr (std::is_arithmetic_v<T> || std::is_enum_v<T>) {
     to.append(&value, sizeof value);
   } else if constexpr (std::is_same_v<T, std::string>) {
     encode_text(to, value);
@@ -280,7 +285,10 @@ extern template detail::PolymorphicCasters& detail::StaticObject<detail::Polymor
 template <class T>
 requires std::is_arithmetic_v<T>
 void CEREAL_SAVE_FUNCTION_NAME(troupe::OutArchive& archive, const T& value) {
-  archive.bytes(&value, sizeof value);
+  if constexpr (std::is_same_v<T, long double>)
+    troupe::codec_internal::write_long_double(archive.writer(), value);
+  else
+    archive.bytes(&value, sizeof value);
 }
 
 template <class T>
@@ -310,7 +318,14 @@ void CEREAL_SERIALIZE_FUNCTION_NAME(troupe::InArchive& archive, SizeTag<T>& tag)
 
 template <class T>
 void CEREAL_SAVE_FUNCTION_NAME(troupe::OutArchive& archive, const BinaryData<T>& data) {
-  archive.bytes(data.data, static_cast<std::size_t>(data.size));
+  using Element = std::remove_all_extents_t<std::remove_pointer_t<std::decay_t<T>>>;
+  if constexpr (std::is_same_v<std::remove_cv_t<Element>, long double>) {
+    const auto* numbers = static_cast<const long double*>(data.data);
+    for (std::uint64_t i = 0; i < data.size / sizeof(long double); ++i)
+      troupe::codec_internal::write_long_double(archive.writer(), numbers[i]);
+  } else {
+    archive.bytes(data.data, static_cast<std::size_t>(data.size));
+  }
 }
 
 template <class T>

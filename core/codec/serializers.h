@@ -225,7 +225,8 @@ template <class T>
 auto find_serialized_class() {
   using Direct = typename Bases<T>::Direct;
   if constexpr (HasMemberSerializer<T>) {
-    using Owner = typename decltype(member_inspector(Insider())(std::type_identity<T>()))::type;
+    using Late = std::enable_if_t<HasMemberSerializer<T>, Insider>;  // For tools that skip function bodies.
+    using Owner = typename decltype(member_inspector(Late())(std::type_identity<T>()))::type;
     return std::type_identity<std::conditional_t<knows_derived<Owner, T>, T, Owner>>();
   } else if constexpr (Direct::kSize == 0) {
     return std::type_identity<T>();

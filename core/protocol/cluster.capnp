@@ -79,6 +79,7 @@ struct JobInfo {
   manifest @10 :ProgramManifest;  # null: the nodes run `executable` as it is installed there
   owner @11 :Text;          # The head sets it to the authenticated user. It is empty for the cluster token.
   batchJob @12 :Int64 = -1; # The batch job in which the program runs, or 0. Releases before 0.4 do not set it.
+  hasOutbox @13 :Bool;      # Its durable actors keep undelivered calls. Those of releases before 0.4 would drop them.
 }
 
 enum JournalPlace { node @0; shared @1; store @2; }
@@ -316,7 +317,7 @@ interface JobClient {
   # Returns the stack of each thread that runs the program's code.
   flightRecord @7 (group :UInt64, actor :UInt64) -> (record :Data);
   # Returns the encoded RankReport of a member of a stalled group (runtime/group/flight_recorder.h).
-  handOver @8 (of :Incarnation) -> ();
+  handOver @8 (of :Incarnation, emptiesOutbox :Bool) -> ();
   # The durable actor stops serving and takes a snapshot. It serves again if that fails, or if it is not ended soon.
   exportState @9 (of :Incarnation) -> (source :StateSource);
 }

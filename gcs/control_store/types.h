@@ -91,6 +91,7 @@ struct JobInfo {
   ProgramManifest manifest = {};
   std::string owner = {};  // A user, or empty for the cluster token.
   JobId batch_job = {};    // The batch job in which it runs, as the program has stated.
+  bool has_outbox = true;  // It is false for releases before 0.4.
 };
 
 // Each user has their own names for actors and gangs. Others write such a name as "~USER/NAME".

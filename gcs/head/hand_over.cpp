@@ -21,6 +21,8 @@ kj::Promise<void> request_hand_over(HeadState& head, HandOver hand_over) {
   auto request = worker->client().handOverRequest();
   request.initOf().setActor(hand_over.actor.value);
   request.getOf().setIncarnation(hand_over.incarnation);
+  JobId next = head.core().actor(hand_over.actor)->upgrade->to;
+  request.setEmptiesOutbox(!head.core().job(next)->info.has_outbox);
   return request.send().ignoreResult().then(
       [finish] { return finish(nullptr); },
       [retry, finish](kj::Exception&& failure) -> kj::Promise<void> {

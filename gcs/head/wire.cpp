@@ -74,6 +74,7 @@ JobInfo read(wire::JobInfo::Reader from) {
   info.pid = from.getPid();
   info.manifest = read_manifest(from.getManifest());
   info.owner = text(from.getOwner());
+  info.has_outbox = from.getHasOutbox();
   info.batch_job = {static_cast<std::uint64_t>(from.getBatchJob())};
   if (from.getBatchJob() < 0) {  // The program or the record is of a release before 0.4.
     std::string variable = find_variable(info.environment, "TROUPE_JOB").value_or("");
@@ -137,6 +138,7 @@ void write(wire::JobInfo::Builder to, const JobInfo& from) {
   if (!from.owner.empty()) to.setOwner(text(from.owner));
   to.setHostId(text(from.host_id));
   to.setPid(from.pid);
+  to.setHasOutbox(from.has_outbox);
   to.setBatchJob(static_cast<std::int64_t>(from.batch_job.value));
 }
 

@@ -58,7 +58,8 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   // call may run in between. If the write fails, the incarnation ends, so the change is never observed.
   void persist(State state, std::function<void()> done);
   // Stops serving and takes a snapshot. It serves again after a failure, or if it is not ended soon.
-  void hand_over(Done done);
+  // With `empties_outbox`, it first waits a few seconds for the replies to its calls, and fails without them.
+  void hand_over(bool empties_outbox, Done done);
   void export_state(Exported done);  // See state_file.h.
   void serve();                      // Ends the pause of a trial or a hand-over.
 
@@ -125,6 +126,7 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   void snapshot_if_due();
   Result<void> save_snapshot();
   void write_snapshot(const State& state);
+  void save_for_hand_over(const Done& finish, std::optional<std::int64_t> outbox_deadline);
   void start_persisting();
   void snapshot_ended(const Result<void>& outcome);
 

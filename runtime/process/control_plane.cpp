@@ -75,7 +75,7 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   }
   kj::Promise<void> handOver(HandOverContext context) override {
     auto of = context.getParams().getOf();
-    return host().hand_over({of.getActor()}, of.getIncarnation());
+    return host().hand_over({of.getActor()}, of.getIncarnation(), context.getParams().getEmptiesOutbox());
   }
   kj::Promise<void> exportState(ExportStateContext context) override {
     auto of = context.getParams().getOf();

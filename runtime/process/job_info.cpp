@@ -62,6 +62,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   to.setDirectory(worker_directory().c_str());
   to.setHostId(self.host_id.c_str());
   to.setPid(::getpid());
+  to.setHasOutbox(true);
   const char* batch_job = std::getenv("TROUPE_JOB");
   to.setBatchJob(batch_job != nullptr ? std::max(std::atoll(batch_job), 0LL) : 0);
   write_current_release(to.initRelease());

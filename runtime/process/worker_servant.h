@@ -38,7 +38,7 @@ class WorkerServant {
   // Ends the actor, as after a failure of its own.
   void fail(ActorId actor, const Error& why);
   // As in DurableActor. They fail with actor_died unless that incarnation runs here (worker_durable.cpp).
-  kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation);
+  kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation, bool empties_outbox);
   kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
   std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
   std::function<void()> exit_process;  // If set, it is called last, unless an actor is still running.

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include <cstring>
 #include <random>
 
 namespace codec_test {
@@ -121,6 +122,17 @@ TEST(Archive, PlainAggregatesNeedNothing) {
   EXPECT_EQ(round_trip(Plain{}), Plain{});
   EXPECT_EQ(round_trip(std::vector<Plain>{sample(), {}, sample()}),
             (std::vector<Plain>{sample(), {}, sample()}));
+}
+
+TEST(Archive, TheBytesOfALongDoubleDoNotDependOnItsPadding) {
+  auto encoded = [](int padding) {
+    std::vector<long double> numbers(2);
+    std::memset(numbers.data(), padding, 2 * sizeof(long double));
+    numbers[0] = numbers[1] = 1.5L;
+    return bytes_of(std::tuple(numbers, numbers[0]));
+  };
+  EXPECT_EQ(encoded(0), encoded(0xff));
+  EXPECT_EQ(round_trip(1.5L), 1.5L);
 }
 
 TEST(Archive, ContainersOfContainers) {
