@@ -5,6 +5,8 @@ function(troupe_example name)
 endfunction()
 
 troupe_example(hello hello/main.cpp)
+troupe_example(sort_records sort/main.cpp)
+troupe_example(reinforcement reinforcement/main.cpp)
 foreach(program halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
   troupe_example(${program} programs/${program}.cpp)
   target_compile_options(${program} PRIVATE ${TROUPE_LIGHT_OPTIONS})

@@ -46,6 +46,13 @@ if(NOT TROUPE_SANITIZE)
   troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_asan worker_tsan TESTS Sanitizers)
 endif()
 
+# Task graphs that are larger than memory.
+troupe_test_program(random_graphs SOURCES graphs/random_graphs.cpp DEPENDS troupe_actors)
+troupe_test_program(graph_cases SOURCES graphs/cases.cpp DEPENDS troupe_actors)
+troupe_script_tests(Graphs graphs LABELS actors integration NEEDS random_graphs TESTS RandomGraphs)
+troupe_script_tests(Graphs graphs LABELS actors integration NEEDS graph_cases TESTS Objects)
+troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement sort_records TESTS Examples)
+
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
   TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Nodes OpenaiApi

@@ -11,6 +11,7 @@
 #include "actors/api/workers/function_worker.h"
 #include "troupe/detail/function_workers.h"
 #include "troupe/function.h"
+#include "troupe/gang.h"
 
 namespace troupe {
 
@@ -18,6 +19,16 @@ FunctionOptions& FunctionOptions::resource(const std::string& name, double amoun
   Resources more = resources();
   detail::set_resource(more, name, amount);
   resources_ = std::move(more);
+  return *this;
+}
+
+FunctionOptions& FunctionOptions::bundle(const Gang& group, int index) {
+  seat_ = group.bundle(index).seat();
+  return *this;
+}
+
+FunctionOptions& FunctionOptions::bundle(const Gang& group) {
+  seat_ = group.bundle().seat();
   return *this;
 }
 
@@ -110,7 +121,14 @@ const ClassTable& function_table() {
   return table;
 }
 
+std::unique_ptr<LineageRequest> function_lineage(const FunctionOptions& options, RepeatFunction repeat) {
+  if (options.retries() <= 0) return nullptr;
+  return std::make_unique<LineageRequest>(LineageRequest{
+      [options, repeat](Reader& arguments) { return repeat(options, arguments); }, options.retries(), true});
+}
+
 void submit_function(Lane& lane, const FunctionOptions& options, Piece* piece) {
+  if (piece->may_have_inputs) piece->find_inputs();
   piece->retries = std::max(options.retries(), 0);
   piece->after_exceptions = options.after_exceptions();
   if (options.deadline().count() > 0) piece->deadline = limit_after(options.deadline());

@@ -82,9 +82,9 @@ std::unique_ptr<QueuedCall> encoded_call(CallSource& source, const CallRequest& 
 // Returns false if no argument is a lost object that can be recomputed.
 [[gnu::noinline]] bool recompute_first(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
                                        const CallRequest& request, CallState* state) {
-  ObjectOrigin::Sources origins = origins_in(source);
-  if (!any_is_lost(origins)) return false;
-  send_after_recomputing(lane, actor, origins, [&] { return encoded_call(source, request, state); });
+  ObjectList objects = objects_in_arguments(source);
+  if (!has_recomputable_loss(objects)) return false;
+  send_after_recomputing(lane, actor, objects, encoded_call(source, request, state));
   return true;
 }
 

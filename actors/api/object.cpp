@@ -1,8 +1,13 @@
 #include "troupe/object.h"
+#include "actors/api/internal/lineage.h"
+#include "core/base/clock.h"
+#include "troupe/detail/keep_resources.h"
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstring>
+#include <optional>
 
 #include "core/tensor/tensor_error.h"
 #include "runtime/lane/lane.h"
@@ -21,6 +26,39 @@ struct TensorTrailer {
 
 constexpr std::size_t round_up(std::size_t size) { return (size + 7) / 8 * 8; }
 
+using Opened = Ref<FutureState<ObjectBytes>>;
+
+void finish_opening(const Opened& state, Result<ObjectBytes> bytes) {
+  run_on(state->lane(), [state, bytes = std::move(bytes)]() mutable {
+    if (state->done()) return;
+    if (!bytes) return state->fail(bytes.error());
+    state->value.emplace(std::move(*bytes));
+    state->finish_value();
+  });
+}
+
+// Recomputes the object if it turns out to be lost. `limit` is in steady nanoseconds.
+void open_or_recompute(const Opened& state, const Ref<ObjectHandle>& object, std::int64_t limit) {
+  if (auto bytes = ObjectClient::get().try_open(*object)) return finish_opening(state, std::move(*bytes));
+  auto opened = [state, object, limit](Result<ObjectBytes> bytes) {
+    if (bytes || bytes.error().kind != ErrorKind::object_lost || !Lineage::has_lineage(*object))
+      return finish_opening(state, std::move(bytes));
+    if (!object->lost()) ObjectClient::get().declare_lost(*object, bytes.error());
+    run_on(state->lane(), [state, object, limit] {
+      if (state->done()) return;
+      state->lane().set_deadline(*state, limit);
+      Lineage::recompute(object, [state, limit](Result<Ref<ObjectHandle>> recomputed) {
+        if (!recomputed) return finish_opening(state, recomputed.error());
+        run_on(state->lane(), [state, limit, next = *recomputed] {
+          state->lane().forget_deadline(*state);
+          open_or_recompute(state, next, limit);
+        });
+      });
+    });
+  };
+  ObjectClient::get().open(object, (limit - steady_ns() + 999'999) / 1'000'000, std::move(opened));
+}
+
 }  // namespace
 
 ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience) {
@@ -38,6 +76,7 @@ ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience)
       state->finish_value();
     });
   });
+  KeepResources keep;  // More functions would only need more memory.
   return std::move(*Future<std::shared_ptr<ObjectSpace>>(state).get());
 }
 
@@ -57,27 +96,17 @@ void no_object() {
 
 Future<ObjectBytes> open_object(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience) {
   tsan::LibraryScope hidden;
-  auto state = Ref<FutureState<ObjectBytes>>::adopt(new FutureState<ObjectBytes>(default_lane()));
-  if (auto bytes = ObjectClient::get().try_open(*object)) {
-    run_on(state->lane(), [state, bytes = std::move(*bytes)]() mutable {
-      state->value.emplace(std::move(bytes));
-      state->finish_value();
-    });
-    return Future<ObjectBytes>(std::move(state));
-  }
-  ObjectClient::get().open(object, patience.count(), [state](Result<ObjectBytes> bytes) {
-    run_on(state->lane(), [state, bytes = std::move(bytes)]() mutable {
-      if (!bytes) return state->fail(bytes.error());
-      state->value.emplace(std::move(*bytes));
-      state->finish_value();
-    });
-  });
+  auto state = Opened::adopt(new FutureState<ObjectBytes>(default_lane()));
+  open_or_recompute(state, current_object(object),
+                    limit_after(std::clamp<std::chrono::milliseconds>(patience, {}, kEver)));
   return Future<ObjectBytes>(std::move(state));
 }
 
 ObjectBytes open_object_now(const Ref<ObjectHandle>& object, std::chrono::milliseconds patience) {
   tsan::LibraryScope hidden;
   if (auto bytes = ObjectClient::get().try_open(*object)) return *bytes;
+  std::optional<KeepResources> keep;  // Only a recomputation may need the reader's CPUs.
+  if (!Lineage::has_lineage(*object)) keep.emplace();
   return open_object(object, patience).get();
 }
 

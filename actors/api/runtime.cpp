@@ -1,4 +1,5 @@
 #include "troupe/runtime.h"
+#include "runtime/call/constructor_arguments.h"
 
 #include <fmt/core.h>
 
@@ -108,6 +109,19 @@ void on_failure(FailureHandler handler) {
 namespace detail {
 namespace {
 
+void check_constructor_attachments(const Attachments& attachments, const ActorOptions& options) {
+  auto is_tensor = [](const Ref<Attachment>& one) { return one->kind() != Attachment::Kind::object; };
+  if (std::ranges::any_of(attachments, is_tensor)) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "constructor arguments cannot contain GPU tensors; pass them in a call"));
+  }
+  if (options.detached() || options.durability()) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "the constructor arguments of a detached or durable actor cannot contain object "
+                        "references or handles of ends_with_handles actors; pass them in a call"));
+  }
+}
+
 Durability checked(const ClassTable& table, Durability plan) {
   if (table.save == nullptr || table.concurrency != 1) {
     throw_failure(
@@ -180,11 +194,7 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
         Error(ErrorKind::invalid_argument,
               "on_failure cannot be combined with detached: a detached actor has no owner to notify"));
   }
-  if (args.has_attachments()) {
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "constructor arguments cannot contain object references, handles of "
-                        "ends_with_handles actors, or GPU tensors; pass them in a call"));
-  }
+  if (args.has_attachments()) check_constructor_attachments(*args.attachments(), options);
   if (args.size() > kMostConstructorBytes) {
     throw_failure(
         Error(ErrorKind::invalid_argument,
@@ -195,7 +205,8 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   SpawnRequest request;
   request.class_name = table.name;
   request.shared = table.is_cluster_service || (table.face != nullptr && table.face->interface != nullptr);
-  request.args.assign(args.bytes().begin(), args.bytes().end());
+  request.args = with_object_list(args);
+  if (args.has_attachments()) request.kept = std::make_shared<Attachments>(*args.attachments());
   request.name = options.name();
   request.detached = options.detached();
   request.get_or_create = options.get_or_create();

@@ -9,6 +9,8 @@
 // Functions run in reusable worker processes. Static variables persist between functions in one worker, but
 // may be lost at any time. A function that waits lends its CPUs. A function is retried if its process or node
 // dies, or if an object that it returned is lost, so it can run more than once. An argument may be a future.
+// A function prefers the node that has the objects in its arguments, and starts when they are in memory
+// there.
 //
 // submit() is thread-safe and also works in functions and actors. The future throws ActorError if the
 // function threw, and Infeasible if no node could ever run it.
@@ -16,6 +18,7 @@
 
 #include <chrono>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -31,6 +34,8 @@
 
 namespace troupe {
 
+class Gang;
+
 class FunctionOptions {
  public:
   // Reserve resources while the function runs, in steps of 1/10,000 (default: one CPU).
@@ -43,6 +48,9 @@ class FunctionOptions {
     node_ = std::move(name);
     return *this;
   }
+  // Takes the resources from one bundle of a placement group, or from any of its bundles (default: no group).
+  FunctionOptions& bundle(const Gang& group, int index);
+  FunctionOptions& bundle(const Gang& group);
   // Sets the max retries after a process or node dies. 0 is at most once, and -1 is unlimited (default: 3).
   FunctionOptions& retries(int n) {
     retries_ = n < 0 ? std::numeric_limits<int>::max() : n;
@@ -63,6 +71,7 @@ class FunctionOptions {
 
   const Resources& resources() const;
   const std::string& node() const { return node_; }
+  const GangSeat& seat() const { return seat_; }
   int retries() const { return retries_; }
   bool retry_exceptions() const { return after_exceptions_; }
   bool after_exceptions() const { return after_exceptions_; }
@@ -72,6 +81,7 @@ class FunctionOptions {
  private:
   std::optional<Resources> resources_;  // The default is one CPU.
   std::string node_;
+  GangSeat seat_;
   int retries_ = 3;
   bool after_exceptions_ = false;
   std::chrono::nanoseconds deadline_{0};
@@ -91,13 +101,26 @@ inline constexpr bool begins_with_options<First, A...> = std::is_same_v<std::dec
 namespace detail {
 
 template <auto F>
-auto submit_now(const FunctionOptions& options, typename MethodTraits<decltype(F)>::Arguments arguments) {
+auto submit_now(const FunctionOptions& options, typename MethodTraits<decltype(F)>::Arguments arguments,
+                std::unique_ptr<LineageRequest> lineage = nullptr) {
   Lane& lane = calling_lane();
   auto* piece = new PieceOf<Functions, F>(lane, std::move(arguments));
   auto future = piece->future();
   piece->method = Listed<F>::entry.number();
+  piece->lineage = std::move(lineage);
   submit_function(lane, options, piece);
   return future;
+}
+
+using RepeatFunction = Future<ObjectList> (*)(const FunctionOptions& options, Reader& arguments);
+// Returns null if the options allow no retries.
+std::unique_ptr<LineageRequest> function_lineage(const FunctionOptions& options, RepeatFunction repeat);
+
+template <auto F>
+Future<ObjectList> repeat_function(const FunctionOptions& options, Reader& arguments) {
+  using Piece = PieceOf<Functions, F>;
+  return submit_now<F>(options, decode_tuple<typename Piece::Arguments>(arguments))
+      .then([](typename Piece::R result) { return objects_in(result); });
 }
 
 }  // namespace detail
@@ -117,18 +140,11 @@ auto submit(const FunctionOptions& options, A&&... arguments) {
         std::forward<A>(arguments)...);
   } else {
     Arguments values = detail::arguments_for<F>(std::forward<A>(arguments)...);
-    if constexpr (detail::Recomputable<typename Piece::R>::possible &&
-                  std::is_copy_constructible_v<Arguments>) {
-      if (options.retries() > 0) {
-        auto call = [options](std::chrono::milliseconds limit, const Arguments& again) {
-          FunctionOptions now = options;
-          if (limit.count() > 0) now.deadline(detail::shorter(options.deadline(), limit));
-          return detail::submit_now<F>(now, again);
-        };
-        return detail::with_origin<typename Piece::R>(options.retries(), std::move(values), std::move(call));
-      }
-    }
-    return detail::submit_now<F>(options, std::move(values));
+    if constexpr (detail::may_hold_objects<typename Piece::R>())
+      return detail::submit_now<F>(options, std::move(values),
+                                   detail::function_lineage(options, &detail::repeat_function<F>));
+    else
+      return detail::submit_now<F>(options, std::move(values));
   }
 }
 

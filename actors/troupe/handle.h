@@ -303,7 +303,7 @@ class Handle {
     using Outcome = detail::Outcome<typename detail::MethodTraits<decltype(M)>::Returned>;
     using Value = typename Outcome::Value;
     constexpr bool kMayRepeat = !Outcome::streams && !std::is_same_v<Options, detail::NoOptions>;
-    if constexpr (detail::Recomputable<Value>::possible && kMayRepeat) {
+    if constexpr (kMayRepeat && detail::may_hold_objects<Value>()) {
       if (options.recompute() > 0) return call_recomputed<M, Value>(options, std::move(values));
     }
     if constexpr (kMayRepeat) {
@@ -332,18 +332,22 @@ class Handle {
 
   template <auto M, class Value, class Arguments>
   Future<Value> call_recomputed(CallOptions options, Arguments arguments) const {
-    static_assert(std::is_copy_constructible_v<Arguments>,
-                  "the result of this call cannot be recomputed: an argument cannot be copied");
     int times = options.recompute();
     options.recompute(0);
-    auto call = [handle = *this, options, times](std::chrono::milliseconds limit, const Arguments& values) {
-      CallOptions now = options;
-      if (limit.count() > 0) now.deadline(detail::shorter(options.deadline(), limit));
-      // Made again: what took the object may be about to take the actor too.
-      if (limit.count() > 0) now.retries(std::max(options.retries(), times));
-      return handle.template call_now<M>(now, values);
+    // What took the object may be about to take the actor too.
+    CallOptions again = CallOptions(options).retries(std::max(options.retries(), times));
+    auto repeat = [handle = *this, again](Reader& from) {
+      return handle.template call_now<M>(again, detail::decode_tuple<Arguments>(from)).then([](Value result) {
+        return detail::objects_in(result);
+      });
     };
-    return detail::with_origin<Value>(times, std::move(arguments), std::move(call));
+    auto encoded =
+        std::make_shared<detail::EncodedArguments>([&](Writer& to) { detail::encode_tuple(to, arguments); });
+    detail::LineageRequest request{std::move(repeat), times};
+    return call_now<M>(options, std::move(arguments)).then([request, encoded](Value result) {
+      detail::record_lineage(request, *encoded, detail::objects_in(result));
+      return result;
+    });
   }
 
   Future<void> kill_as(bool no_restart) const;

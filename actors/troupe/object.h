@@ -159,7 +159,7 @@ class Object {
 };
 
 // A reference to an object. Copyable, an argument and a result of calls, alone or inside of other types; not
-// of constructors, and not of durable actors.
+// of durable actors.
 template <class T>
 class ObjectRef {
  public:
@@ -177,8 +177,9 @@ class ObjectRef {
     return Object<T>(open_now(patience));
   }
   Future<Object<T>> future(std::chrono::milliseconds patience = kObjectPatience) const {
-    auto opened = origin_ ? origin_->open(patience) : detail::open_object(checked(), patience);
-    return std::move(opened).then([](ObjectBytes bytes) { return Object<T>(std::move(bytes)); });
+    return detail::open_object(checked(), patience).then([](ObjectBytes bytes) {
+      return Object<T>(std::move(bytes));
+    });
   }
   // True when it could be read at once now, or within that time.
   bool wait_for(std::chrono::milliseconds limit) const {
@@ -197,8 +198,11 @@ class ObjectRef {
   template <class Archive>
   void save(Archive& archive) const {
     std::uint32_t place = 0;  // among the message's attachments, from 1; 0: none
-    if (origin_) detail::OriginCollector::note(origin_);
-    if (object_) place = static_cast<std::uint32_t>(archive.writer().attach(attachment()) + 1);
+    if (object_) {
+      Ref<ObjectHandle> object = handle();
+      detail::ObjectCollector::note(object);
+      place = static_cast<std::uint32_t>(archive.writer().attach(Ref<Attachment>::adopt(object.leave())) + 1);
+    }
     archive(place);
   }
   template <class Archive>
@@ -206,17 +210,14 @@ class ObjectRef {
     std::uint32_t place = 0;
     archive(place);
     object_ = nullptr;
-    origin_ = nullptr;
     if (place != 0)
       object_ = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(&archive.reader().attachment(place - 1)));
   }
 
  private:
-  friend struct detail::Recomputable<ObjectRef>;
-  Ref<ObjectHandle> handle() const { return origin_ ? origin_->current() : object_; }
-  Ref<Attachment> attachment() const { return Ref<Attachment>::share(handle().get()); }
+  Ref<ObjectHandle> handle() const { return detail::current_object(object_); }
   ObjectBytes open_now(std::chrono::milliseconds patience) const {
-    return origin_ ? origin_->open_now(patience) : detail::open_object_now(checked(), patience);
+    return detail::open_object_now(checked(), patience);
   }
   const Ref<ObjectHandle>& checked() const {
     if (!object_) detail::no_object();
@@ -224,40 +225,7 @@ class ObjectRef {
   }
 
   Ref<ObjectHandle> object_;
-  std::shared_ptr<detail::ObjectOrigin> origin_;  // it can be made again
 };
-
-namespace detail {
-
-// The result of a call that may be made again.
-template <class T>
-struct Recomputable<ObjectRef<T>> {
-  static constexpr bool possible = true;
-
-  template <class Call, class Arguments>
-  static ObjectRef<T> mark(ObjectRef<T> made, int times, const Arguments& arguments, Call call) {
-    Ref<ObjectHandle> object = made.handle();
-    if (!object) return made;
-    ObjectOrigin::Sources sources;
-    std::apply([&](const auto&... argument) { (add_source(sources, argument), ...); }, arguments);
-    if (ObjectOrigin::depth_over(sources) > ObjectOrigin::kMostDepth) return ObjectRef<T>(std::move(object));
-    auto again = [call = std::move(call)](std::chrono::milliseconds limit) {
-      return call(limit).then([](ObjectRef<T> made) { return made.handle(); });
-    };
-    made.origin_ =
-        std::make_shared<ObjectOrigin>(std::move(object), times, std::move(sources), std::move(again));
-    return made;
-  }
-  template <class A>
-  static void add_source(ObjectOrigin::Sources& sources, const A& argument) {
-    if constexpr (Recomputable<A>::possible) Recomputable<A>::source_of(sources, argument);
-  }
-  static void source_of(ObjectOrigin::Sources& sources, const ObjectRef<T>& of) {
-    if (of.origin_) sources.push_back(of.origin_);
-  }
-};
-
-}  // namespace detail
 
 // Puts a copy of the value into shared memory. Waits for room, for `patience` at most.
 template <class T>

@@ -1,5 +1,6 @@
 // Streams: a method that returns Generator<T> yields values one by one, and its caller reads them as a
-// Stream<T>. The generator runs only as far ahead as the reader has given credit (kStreamWindow items), so a
+// Stream<T>. The generator runs only as far ahead as the reader has given credit (kStreamWindow items or
+// kStreamWindowBytes), so a
 // slow reader holds it back. While it waits for credit the actor serves other calls. Dropping the Stream ends
 // the generator.
 #pragma once
@@ -11,6 +12,7 @@
 #include <optional>
 #include <utility>
 
+#include "runtime/call/stream_window.h"
 #include "troupe/detail/conversions.h"
 #include "troupe/task.h"
 
@@ -103,12 +105,14 @@ class StreamState final : public CallState, public Runnable {
   void take_item(Reader& item) override {
     ++received_;
     static_assert(codec_internal::can_create<T>());
+    std::uint64_t size = stream_item_size(item.remaining(), item.attachments());
     T value = T();
     codec_internal::read(item, value);
     Ref<Reading> reader;
     {
       std::lock_guard lock(mutex_);
       items_.push_back(std::move(value));
+      sizes_.push_back(size);
       std::swap(reader, reader_);
     }
     if (reader) serve(reader);
@@ -144,7 +148,8 @@ class StreamState final : public CallState, public Runnable {
   void serve(const Ref<Reading>& reader) {
     if (reader->done()) return;
     std::optional<T> item;
-    bool grant = false, busy = false;
+    std::uint32_t grant = 0;
+    bool busy = false;
     {
       std::lock_guard lock(mutex_);
       busy = waits();
@@ -152,8 +157,12 @@ class StreamState final : public CallState, public Runnable {
       if (!busy && !items_.empty()) {
         item.emplace(std::move(items_.front()));
         items_.pop_front();
-        grant = ++taken_ == kStreamWindow / 2;
-        if (grant) taken_ = 0;
+        taken_bytes_ += sizes_.front();
+        sizes_.pop_front();
+        if (++taken_ == kStreamWindow / 2 || taken_bytes_ >= kStreamWindowBytes / 4) {
+          grant = std::exchange(taken_, 0);
+          taken_bytes_ = 0;
+        }
       }
     }
     reader->follow(nullptr);
@@ -165,13 +174,15 @@ class StreamState final : public CallState, public Runnable {
       reader->value.emplace(std::move(item));
       reader->finish_value();
     }
-    if (grant) grant_credit(*this, kStreamWindow / 2);
+    if (grant > 0) grant_credit(*this, grant);
   }
 
   std::mutex mutex_;
   std::deque<T> items_;
   Ref<Reading> reader_;
+  std::deque<std::uint64_t> sizes_;  // Of the items.
   std::uint32_t taken_ = 0;
+  std::uint64_t taken_bytes_ = 0;
   std::uint64_t received_ = 0;  // under the baton
   bool ended_ = false;
 };

@@ -73,7 +73,10 @@ std::uint32_t OutArchive::number_of(std::shared_ptr<const void> pointer, std::si
   if (!pointer) return 0;
   to_.note_shared();
   if (shared_ == nullptr) shared_ = new codec_internal::SharedObjects;
-  return shared_->add(std::move(pointer), size, type, is_weak);
+  std::uint32_t number = shared_->add(pointer, size, type, is_weak);
+  bool is_first = (number & static_cast<std::uint32_t>(cereal::detail::msb_32bit)) != 0;
+  if (is_first && to_.recorder() != nullptr) to_.recorder()->meet_shared(pointer, type);
+  return number;
 }
 
 void OutArchive::check_owners() const {

@@ -112,6 +112,7 @@ class Reader {
   }
   // What the message has attached at that place; throws DecodeError when there is nothing of that kind.
   Attachment& attachment(std::size_t index, Attachment::Kind kind = Attachment::Kind::object) const;
+  const Attachments* attachments() const { return attachments_; }
 
   const std::byte* position() const { return at_; }
   // Set during load_with_layout(). It stays with this object, so a copy reads unchecked.

@@ -59,6 +59,12 @@ template <class Element, std::size_t Length>
 struct Repeated : Composed<Form::array, Element> {
   static constexpr std::size_t kLength = Length;
 };
+// In place of a length, a sequence states how it rearranges its elements. A later value keeps less.
+enum class Keys : std::uint8_t { none, equal_allowed, unique };
+template <Keys K, class... Part>
+struct Keyed : Composed<Form::sequence, Part...> {
+  static constexpr auto kLength = static_cast<std::size_t>(K);
+};
 // cereal writes the name of the dynamic type, and uses that type's functions.
 template <Form F, class T>
 using Pointer = Composed<std::is_polymorphic_v<T> ? Form::custom : F, T>;
@@ -85,22 +91,22 @@ struct Standard<std::deque<T, A>> : Composed<Form::sequence, T> {};
 template <rare_types::List T>
 struct Standard<T> : Composed<Form::sequence, typename T::value_type> {};
 template <class T, class... Rest>
-struct Standard<std::set<T, Rest...>> : Composed<Form::sequence, T> {};
+struct Standard<std::set<T, Rest...>> : Keyed<Keys::unique, T> {};
 template <class T, class... Rest>
-struct Standard<std::multiset<T, Rest...>> : Composed<Form::sequence, T> {};
+struct Standard<std::multiset<T, Rest...>> : Keyed<Keys::equal_allowed, T> {};
 template <class T, class... Rest>
-struct Standard<std::unordered_set<T, Rest...>> : Composed<Form::sequence, T> {};
+struct Standard<std::unordered_set<T, Rest...>> : Keyed<Keys::unique, T> {};
 template <class T, class... Rest>
-struct Standard<std::unordered_multiset<T, Rest...>> : Composed<Form::sequence, T> {};
+struct Standard<std::unordered_multiset<T, Rest...>> : Keyed<Keys::equal_allowed, T> {};
 // A map's parts are the key and the value of each entry.
 template <class K, class V, class... Rest>
-struct Standard<std::map<K, V, Rest...>> : Composed<Form::sequence, K, V> {};
+struct Standard<std::map<K, V, Rest...>> : Keyed<Keys::unique, K, V> {};
 template <class K, class V, class... Rest>
-struct Standard<std::multimap<K, V, Rest...>> : Composed<Form::sequence, K, V> {};
+struct Standard<std::multimap<K, V, Rest...>> : Keyed<Keys::equal_allowed, K, V> {};
 template <class K, class V, class... Rest>
-struct Standard<std::unordered_map<K, V, Rest...>> : Composed<Form::sequence, K, V> {};
+struct Standard<std::unordered_map<K, V, Rest...>> : Keyed<Keys::unique, K, V> {};
 template <class K, class V, class... Rest>
-struct Standard<std::unordered_multimap<K, V, Rest...>> : Composed<Form::sequence, K, V> {};
+struct Standard<std::unordered_multimap<K, V, Rest...>> : Keyed<Keys::equal_allowed, K, V> {};
 template <class T, class Container>
 struct Standard<std::stack<T, Container>> : Composed<Form::tuple, Container> {};
 template <template <class, class> class Q, class T, class Container>

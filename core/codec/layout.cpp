@@ -1,13 +1,17 @@
 #include "core/codec/layout.h"
 
 #include <fmt/core.h>
+#include <cereal/details/util.hpp>
 
 #include <algorithm>
+#include <atomic>
 #include <exception>
 #include <memory>
 #include <optional>
 #include <unordered_map>
+#include <unordered_set>
 
+#include "core/base/log.h"
 #include "core/codec/layout_format.h"
 #include "core/codec/layout_hooks.h"
 #include "core/codec/layout_matcher.h"
@@ -33,6 +37,15 @@ class SnapshotRecorder final : public LayoutRecorder {
     for (Shape shape : met_structs_)
       if (!table_.has_struct(shape)) table_.add(shape);
     return format_layout(to_.size() - start_, table_.types(), roots_, {buffer_.get(), used()});
+  }
+
+  void meet_shared(const std::shared_ptr<const void>& object, const std::type_info& type) override {
+    static std::atomic<bool> has_warned = false;
+    if (shared_.insert(object).second || has_warned.exchange(true)) return;
+    log(Level::warning,
+        fmt::format("save() encodes one shared {} in several calls of encode(), so load() will create a copy "
+                    "for each; encode the pointers together, for example as a std::tuple",
+                    cereal::util::demangle(type.name())));
   }
 
  private:
@@ -91,6 +104,7 @@ class SnapshotRecorder final : public LayoutRecorder {
   std::vector<TypeIndex> roots_;
   std::unordered_map<Shape, std::uint64_t> numbers_;
   std::vector<Shape> met_structs_;
+  std::unordered_set<std::shared_ptr<const void>> shared_;
 };
 
 class SnapshotChecker final : public LayoutChecker {

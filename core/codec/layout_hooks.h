@@ -6,6 +6,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
+#include <typeinfo>
 
 #include "core/codec/shape.h"
 
@@ -48,6 +50,8 @@ class LayoutRecorder {
   void meet_struct(Shape shape) {
     if (structs_.slot(shape).shape != shape) add_struct(shape);
   }
+  // Sees each object of a shared pointer, once for each value that contains it.
+  virtual void meet_shared(const std::shared_ptr<const void>& object, const std::type_info& type) = 0;
 
  protected:
   static constexpr std::size_t kInsideValue = ~std::size_t{0};

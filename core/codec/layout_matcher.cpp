@@ -161,8 +161,16 @@ void LayoutMatcher::match_counterparts(TypeIndex saved, TypeIndex wanted) {
     if (!can_be_renamed || std::ranges::any_of(saved_.types, has_new_name)) refuse(saved, wanted);
   }
   if (now.form == Form::structure) return match_fields(saved, wanted);
+  if (now.form == Form::sequence && now.size > before.size) {
+    throw DecodeError(
+        fmt::format("{} is a set or a map in this build, which could drop or reorder the elements of the "
+                    "saved container; "
+                    "load the saved type and convert it",
+                    place()));
+  }
   // A variant may have gained alternatives at its end.
-  if (before.size != now.size || before.parts.size() > now.parts.size()) refuse(saved, wanted);
+  if ((before.size != now.size && now.form != Form::sequence) || before.parts.size() > now.parts.size())
+    refuse(saved, wanted);
   std::string conflict =
       member_names::find_conflict({{0, before.names}}, {{0, now.names}}, "the snapshot", "this build");
   if (!conflict.empty()) throw DecodeError(fmt::format("{}, for {}", conflict, place()));

@@ -24,7 +24,8 @@ struct TypeFacts {
   void set_period(std::intmax_t numerator, std::intmax_t denominator);
 
   Form form = Form::custom;
-  std::uint64_t size = 0;  // The bytes of a number, the length of an array, or 1 for versioned serialization.
+  std::uint64_t size =
+      0;  // The bytes of a number, the length of an array, a sequence's Keys, or 1 if versioned.
   std::vector<Shape> parts;
   member_names::Type names;
   Shape in_archive = nullptr;  // The shape by which the archives identify a struct.
@@ -62,7 +63,10 @@ void describe(TypeFacts& facts) {
     facts.set_period(T::period::num, T::period::den);
   } else if constexpr (Is::kForm == Form::enumeration) {
     facts.set_name(member_names::spelling_of<T>());
-    if constexpr (WithEnumerators && !std::is_same_v<T, std::byte>) member_names::add_members<T>(facts.names);
+    if constexpr (WithEnumerators && !std::is_same_v<T, std::byte>) {
+      member_names::add_members<T>(facts.names);
+      member_names::add_large_enumerators<T>(facts.names, std::make_integer_sequence<int, 31>());
+    }
   } else if constexpr (Is::kForm == Form::structure) {
     facts.set_name(member_names::spelling_of<T>());
     if constexpr (Is::Parts::kSize > 0) member_names::add_members<T>(facts.names);

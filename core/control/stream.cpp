@@ -10,6 +10,7 @@
 #include <asio/post.hpp>
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "core/control/kj_error.h"
 #include "core/os/forked.h"
@@ -278,7 +279,14 @@ kj::Promise<void> SocketStream::write(const void* buffer, size_t size) {
 kj::Promise<void> SocketStream::write(kj::ArrayPtr<const kj::ArrayPtr<const kj::byte>> pieces) {
   State& s = *state_;
   if (s.broken || s.closed) return disconnected("the connection was closed");
-  for (auto piece : pieces) s.pending.insert(s.pending.end(), piece.begin(), piece.end());
+  for (auto piece : pieces) {
+    if (next_fd_ >= 0 && piece.size() > 0) {
+      int fd = std::exchange(next_fd_, -1);
+      write_with_fds(std::as_bytes(std::span(piece.begin(), piece.size())), {&fd, 1});
+    } else {
+      s.pending.insert(s.pending.end(), piece.begin(), piece.end());
+    }
+  }
   if (s.unsent() <= kWriteLimit) {
     s.flush_later();
     return kj::READY_NOW;

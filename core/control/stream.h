@@ -43,6 +43,8 @@ class SocketStream final : public kj::AsyncIoStream {
 
   // Sends `bytes` with descriptors attached (Unix sockets only), after everything written before.
   void write_with_fds(std::span<const std::byte> bytes, std::span<const int> fds);
+  // Attaches the descriptor to the next bytes that are written. It must stay open until then.
+  void attach_to_next_write(int fd) { next_fd_ = fd; }
   // The descriptors that came with the bytes read so far, at most 8 kept.
   std::vector<UniqueFd> take_fds();
 
@@ -59,6 +61,7 @@ class SocketStream final : public kj::AsyncIoStream {
 
   std::shared_ptr<State> state_;
   PeerIdentity peer_;
+  int next_fd_ = -1;
 };
 
 }  // namespace troupe

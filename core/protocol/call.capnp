@@ -34,6 +34,7 @@ struct Frame {
       args @8 :Data;
       chain @9 :List(Hop);  # callers that may be waiting for this call, outermost first
       shares @17 :Bool;     # the caller reads the object store of the callee's node: big results may lie there
+      countsBytes @22 :Bool;  # the reader of a stream also grants credit by the size of the items
     }
     value @10 :Data;        # reply: the encoded result; ends a stream
     failure @11 :Common.Failure;  # reply: the call failed

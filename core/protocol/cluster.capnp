@@ -408,4 +408,5 @@ interface Admin {
   restoreState @12 (target :Text, source :StateSource, consent :Consent) -> ();  # cancellable
   resume @13 (target :Text) -> ();       # A stopped actor runs again, detached.
   deleteState @14 (target :Text) -> ();  # It also terminates the actor.
+  vacate @15 (node :Text) -> (left :UInt64, held :UInt64);  # Moves a draining node's objects, as OtherStore.vacate does.
 }

@@ -39,8 +39,10 @@ struct ObjectOp {
 struct Blank { slot @0 :UInt32; offset @1 :UInt64; size @2 :UInt64; touched @3 :Bool; }
 
 interface ObjectStore {
-  attach @0 (client :ObjectClient) -> (node :UInt64, cluster :UInt32, process :UInt64, pins :UInt32);
-  # First of all. `pins`: which of the pin pages is this process's.
+  attach @0 (client :ObjectClient, takesOverflow :Bool)
+      -> (node :UInt64, cluster :UInt32, process :UInt64, pins :UInt32, overflow :UInt64);
+  # First of all. `pins`: which of the pin pages is this process's. Unless `overflow` is 0, the descriptor of an overflow
+  # file of that size comes with the reply.
   update @1 (ops :List(ObjectOp)) -> ();
   lease @2 (size :UInt64, count :UInt32) -> (blanks :List(Blank));
   # As many as there is room for at once, perhaps none.
@@ -49,6 +51,9 @@ interface ObjectStore {
   get @4 (ticket :UInt64, id :ObjectId, patienceMs :UInt64) -> (slot :UInt32, offset :UInt64, size :UInt64);
   # Waits until it is in memory; pinned for the caller.
   cancel @5 (ticket :UInt64) -> ();
+  prepareTask @6 (ticket :UInt64, name :Text, arguments :List(ObjectView)) -> (slots :List(UInt32));
+  # Waits until the task is admitted, and then until its arguments are in memory or have failed. They have `id` and `size`,
+  # and the slots are hints. Canceling the ticket ends the admission.
 }
 
 interface ObjectClient {
@@ -70,9 +75,24 @@ struct ObjectMemory {
   spills @13 :UInt64; restores @14 :UInt64;    # since the node's start
 }
 
+struct MemoryUser {
+  # A process that occupies object memory or waits for it.
+  enum Role { pins @0; runsTask @1; awaitsAdmission @2; awaitsArguments @3; awaitsRoom @4; }
+  role @0 :Role; pid @1 :Int32; bytes @2 :UInt64;
+  task @3 :Text; ageMs @4 :UInt64;  # Only for the roles of tasks.
+}
+
 struct Borrow {
   id @0 :ObjectId;
   transit @1 :Transit;      # node 0: none to be ended
+}
+
+struct SmallObject {
+  union {
+    absent @0 :Void;        # It is too large or unknown, so the caller asks for a source.
+    bytes @1 :Data;
+    postponed @2 :Void;     # The reply is full.
+  }
 }
 
 interface OtherStore @0xbff996dcebd102a7 {
@@ -88,10 +108,15 @@ interface OtherStore @0xbff996dcebd102a7 {
   # Of the object's home: from where the caller may fetch it. It passes it on at that address; `failed` is the node
   # that was no use before, or 0.
   fetched @7 (id :ObjectId, whole :Bool) -> ();  # the caller has all of it, or has given up
-  vacate @8 () -> (left :UInt64);
+  vacate @8 (despiteHolders :Bool) -> (left :UInt64, held :UInt64);
   # The node is about to go: those who borrow its objects are to keep them. `left`: how many would be lost now. Repeated
-  # until that is 0, which then holds for 15 s from the call.
+  # until that is 0, which then holds for 15 s from the call. `held`: how many the node's own processes use. With
+  # `despiteHolders`, these do not count as left.
   keep @9 (objects :List(ObjectView)) -> (left :UInt64);
   # From their home, with id and size: fetch them, and be their home when it is gone. `left`: not kept yet.
   home @10 (id :ObjectId) -> (node :UInt64);  # of the sender of a reference: where to borrow it; 0: ask again
+  fetchSmall @11 (ids :List(ObjectId)) -> (objects :List(SmallObject));  # From their home.
+  inherited @12 (gone :UInt64, ids :List(ObjectId)) -> (indexes :List(UInt32));
+  # Their home is lost. Returns those whose home the callee has become, because it has a complete copy.
+  users @13 () -> (users :List(MemoryUser), taskBudget :UInt64);
 }

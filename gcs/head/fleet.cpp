@@ -100,12 +100,13 @@ void Fleet::ask_for_objects() {
     // Remaining actors may create more objects.
     if (node == nullptr || !node->draining || head_.core().placement().live(id) != 0) continue;
     leaving.insert(instance->name);
-    if (!options_.vacate || node->info.objects_port == 0) {
+    if (!head_.options().vacate) {
       held_[instance->name] = 0;
       continue;
     }
-    head_.background(options_.vacate(node->info)
-                         .then([this, name = instance->name](std::uint64_t count) { held_[name] = count; },
+    head_.background(head_.options()
+                         .vacate(node->info, false)
+                         .then([this, name = instance->name](Vacancy vacancy) { held_[name] = vacancy.left; },
                                [](kj::Exception&&) {}));  // The request is retried unless the node is lost.
   }
   std::erase_if(held_, [&](const auto& one) { return leaving.count(one.first) == 0; });

@@ -25,8 +25,6 @@ struct FleetOptions {
   std::vector<NodeType> types;
   FleetRules rules;
   std::map<std::string, std::shared_ptr<Provider>> engines;  // Every provider that may have nodes, by name.
-  // Moves a node's objects to their holders, and returns how many remain. It is null without object stores.
-  std::function<kj::Promise<std::uint64_t>(const NodeInfo& node)> vacate = {};
   kj::Duration look = 500 * kj::MILLISECONDS;
 };
 

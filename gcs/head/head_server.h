@@ -18,6 +18,7 @@
 #include <string>
 
 #include "core/auth/handshake.h"
+#include "core/cluster/vacancy.h"
 #include "core/protocol/cluster.capnp.h"
 #include "gcs/control_store/control_store.h"
 #include "gcs/store/store.h"
@@ -56,6 +57,8 @@ class HeadServer {
     bool requires_tls = false;        // Nodes must then present a certificate.
     bool is_temporary = false;        // The cluster ends with the program that has started it.
     std::string audit_log = {};       // A path, or empty.
+    // See request_vacate(). It is null if the nodes have no object stores.
+    std::function<kj::Promise<Vacancy>(const NodeInfo& node, bool despite_holders)> vacate = {};
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

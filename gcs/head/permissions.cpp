@@ -53,7 +53,7 @@ PermissionRules list_permission_rules() {
          "recordAction", "exportState", "restoreState", "resume", "deleteState"});
   allow(Audience::monitors, {"metrics"});
   allow(Audience::administrators,
-        {"shutdown", "leave", "drain", "setQueues", "addUser", "updateUser", "revokeUser"});
+        {"shutdown", "leave", "drain", "vacate", "setQueues", "addUser", "updateUser", "revokeUser"});
   allow(Audience::cluster, {"actAs"});
   return rules;
 }

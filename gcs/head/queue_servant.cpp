@@ -37,6 +37,15 @@ kj::Promise<void> AdminServant::drain(DrainContext context) {
   });
 }
 
+kj::Promise<void> AdminServant::vacate(VacateContext context) {
+  const NodeRecord* node = head().core().node(head().core().node_named(text(context.getParams().getNode())));
+  if (node == nullptr || !node->draining || !head().options().vacate) return kj::READY_NOW;
+  return head().options().vacate(node->info, true).then([context](Vacancy vacancy) mutable {
+    context.getResults().setLeft(vacancy.left);
+    context.getResults().setHeld(vacancy.held);
+  });
+}
+
 kj::Promise<void> MembershipServant::leave(LeaveContext context) {
   Time notice = context.getParams().getNoticeMs();
   const NodeRecord* node = head().core().node(node_);

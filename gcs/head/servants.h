@@ -160,6 +160,7 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
   kj::Promise<void> execInJob(ExecInJobContext context) override;
   // queue_servant.cpp
   kj::Promise<void> drain(DrainContext context) override;
+  kj::Promise<void> vacate(VacateContext context) override;
   kj::Promise<void> queues(QueuesContext context) override;
   kj::Promise<void> setQueues(SetQueuesContext context) override;
   // user_servant.cpp

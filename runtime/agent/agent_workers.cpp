@@ -114,6 +114,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
                 is_service_of_old_release(spec.getClassName());
   if (worker) {
     worker->shared &= shared;
+    worker->is_durable |= spec.getOptions().hasDurability();
     return *worker;
   }
   bool light = spec.getOptions().getIsolation() == wire::Isolation::LIGHT;
@@ -127,6 +128,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
   worker->limit = LineLimit(options_.lines_per_second);
   worker->shared = shared;
+  worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();
   if (!light) {
     for (auto slot : placement.getGpus()) worker->gpus.push_back(slot);

@@ -94,6 +94,8 @@ kj::Promise<std::optional<Error>> Job::check_program(const std::string& node_nam
 kj::Promise<Result<StagedProgram>> Job::stage(bool accepts_any_build) {
   StageRequest request{description_.manifest, environment(), working_directory()};
   request.accepts_any_build = accepts_any_build;
+  request.has_durable_actors =
+      std::ranges::any_of(waiting_, [](const auto& worker) { return worker->is_durable; });
   request.job_started_unix_ms = description_.started_unix_ms;
   request.driver_exited = description_.driver_exited;
   if (cgroup_) request.cgroups = cgroup_->process_files();

@@ -214,8 +214,13 @@ Result<StagedProgram> stage_program(const StageRequest& request, const ProgramSo
         .warning = fmt::format("running the installed {}, which is another build than the job's, because {}",
                                path, reason)};
   };
-  // Installing a new build and restarting the node upgrades a service.
-  if (has_other_build && request.driver_exited && installed_unix_ms(path) > request.job_started_unix_ms)
+  // Installing a new build and restarting the node upgrades a service. A durable actor needs its own build
+  // for its journal, unless it is one of Troupe's, which follow the node's release.
+  std::error_code unknown;
+  bool may_upgrade =
+      !request.has_durable_actors || std::filesystem::equivalent(path, own_executable(), unknown);
+  if (has_other_build && may_upgrade && request.driver_exited &&
+      installed_unix_ms(path) > request.job_started_unix_ms)
     return installed("it was installed after the job had started");
   auto staged = Staging(request, source).run();
   if (staged || !has_other_build) return staged;

@@ -20,6 +20,7 @@ struct StageRequest {
   std::string directory;                 // Their working directory.
   std::string host_id;
   bool accepts_any_build = false;  // The classes of all waiting actors are shared.
+  bool has_durable_actors = false;
   std::int64_t job_started_unix_ms = 0;
   bool driver_exited = false;
   std::vector<std::string> cgroups = {};  // For SpawnOptions, if a process stages the program as its owner.

@@ -7,6 +7,7 @@
 #include "core/base/clock.h"
 #include "runtime/call/call_state.h"
 #include "runtime/call/concurrency_groups.h"
+#include "runtime/call/constructor_arguments.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/meter.h"
 #include "runtime/call/route.h"
@@ -49,7 +50,10 @@ Result<void> ActorCell::construct(Reader& args) {
     void* made = nullptr;
     {
       Outside outside;
-      made = table_.construct(args);
+      std::span bytes(args.position(), args.remaining());
+      Attachments objects = take_object_list(bytes);
+      Reader rest(bytes, &objects);
+      made = table_.construct(rest);
     }
     object_ = made;
     if (table_.start != nullptr) table_.start(*this);

@@ -112,6 +112,7 @@ void write_call(std::byte* to, std::size_t size, const CallHeader& header, std::
   call.setCredit(header.credit);
   call.setTrace(header.trace);
   call.setShares(header.shares);
+  call.setCountsBytes(header.counts_bytes);
   frame.setRefs(header.extras.refs);
   frame.setOutside(header.extras.outside);
   if (!args.empty()) call.setArgs(as_data(args));
@@ -213,6 +214,7 @@ bool parse_frame(std::span<const std::byte> frame, FrameView& view, HopList& cha
       view.call.credit = call.getCredit();
       view.call.trace = call.getTrace();
       view.call.shares = call.getShares();
+      view.call.counts_bytes = call.getCountsBytes();
       view.bytes = as_span(call.getArgs());
       view.call.number = {};
       if (root.hasNumber()) {

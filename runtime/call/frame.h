@@ -44,8 +44,9 @@ struct CallHeader {
   std::uint32_t deadline_ms = 0;  // left, 0: none
   std::uint32_t credit = 0;
   std::uint64_t trace = 0;
-  CallNumber number;    // to a durable actor
-  bool shares = false;  // the caller reads the object store of the callee's node
+  CallNumber number;          // to a durable actor
+  bool shares = false;        // the caller reads the object store of the callee's node
+  bool counts_bytes = false;  // See stream_window.h.
   FrameExtras extras;
 };
 

@@ -39,6 +39,7 @@ class Invocation : public LaneTask, public Pooled {
   // finishing.
   virtual void part_with_result() = 0;
   virtual void deliver(CallState& state) = 0;
+  virtual void encode_arguments(Writer&) const {}  // Only functions implement it.
   // Streams: the consumer takes `more` items.
   virtual void grant(std::uint32_t) {}
   virtual bool pausable() const { return false; }  // a stream, whose pauses let other calls run
@@ -71,11 +72,13 @@ class Invocation : public LaneTask, public Pooled {
   bool refused = false;  // the mailbox was full
   bool cancelled = false;
   bool running = false;
-  bool has_group_slot = false;  // See concurrency_groups.h.
-  bool interrupted = false;     // cancelled, and has not been told by a wait yet
-  CallState* awaits = nullptr;  // what its method waits for, or has returned
-  bool shares = false;          // a caller behind a link reads the same object store
-  bool may_share = true;        // its result can be of a kind that shares memory
+  bool has_group_slot = false;        // See concurrency_groups.h.
+  bool interrupted = false;           // cancelled, and has not been told by a wait yet
+  CallState* awaits = nullptr;        // what its method waits for, or has returned
+  bool shares = false;                // a caller behind a link reads the same object store
+  bool may_share = true;              // its result can be of a kind that shares memory
+  bool has_object_arguments = false;  // Of a function; see await_object_arguments().
+  bool counts_bytes = true;           // The reader of a stream follows stream_window.h.
   std::uint32_t credit = 0;
   std::uint64_t items = 0;  // sent, by a stream
   std::uint32_t turn = 0;   // numbers those that the actor has started

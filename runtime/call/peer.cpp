@@ -74,6 +74,20 @@ Result<std::vector<std::byte>> Peer::pack(std::span<const std::byte> bytes, cons
   return with_travellers(bytes, attachments, channel(), sharing, link_->peer_gpus(), lent_);
 }
 
+Result<Ref<Attachment>> Peer::store_if_oversize(std::span<const std::byte> bytes,
+                                                const Attachments* attachments) const {
+  constexpr std::size_t kHeaderBytes = 8 << 10, kReferenceBytes = 128;
+  constexpr std::int64_t kRoomMs = 60'000;
+  std::size_t size =
+      bytes.size() + kHeaderBytes + (attachments != nullptr ? attachments->size() * kReferenceBytes : 0);
+  if (size <= kMaxFrame || place_.is_foreign) return Ref<Attachment>();
+  auto space = ObjectClient::get().reserve_now(bytes.size(), kRoomMs);
+  if (!space && space.error().kind == ErrorKind::object_store_full) return space.error();
+  if (!space) return Ref<Attachment>();
+  space->write(0, bytes);
+  return Ref<Attachment>::adopt(space->seal(bytes.size()).leave());
+}
+
 bool Peer::take_references(FrameView& view) {
   if (place_.is_foreign && (view.extras.outside || names_objects(view.bytes))) return false;
   attachments_ = std::make_unique<Attachments>();
@@ -159,6 +173,7 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   header.method = request.method;
   header.one_way = state == nullptr;
   header.credit = request.credit;
+  header.counts_bytes = true;
   header.trace = request.trace;
   if (request.deadline != 0) {
     std::int64_t left = (request.deadline - steady_ns() + 999'999) / 1'000'000;
@@ -184,6 +199,22 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
       return true;
     }
     header.id = index | static_cast<std::uint64_t>(slots_[index].generation) << 32;
+  }
+  Attachments with_outside;
+  if (args.size() > kInlineResult && number == nullptr) [[unlikely]] {
+    auto stored = store_if_oversize(args, attachments);
+    if (!stored) {
+      refuse(stored.error());
+      return true;
+    }
+    if (*stored) {
+      with_outside.push_back(std::move(*stored));
+      if (attachments != nullptr)
+        with_outside.insert(with_outside.end(), attachments->begin(), attachments->end());
+      attachments = &with_outside;
+      header.extras.outside = true;
+      args = {};
+    }
   }
   std::vector<std::byte> with_refs;
   if (attachments != nullptr) {
@@ -376,8 +407,11 @@ void Peer::on_frame(std::span<const std::byte> frame) {
       if (bytes) {
         view.bytes = bytes->bytes;
         outside_ = bytes->owner;
+      } else if (view.kind == FrameKind::call) {
+        refuse_call(view, FrameKind::failure, bytes.error());
+        view.kind = FrameKind::unknown;
       } else {
-        view.kind = FrameKind::failure;  // of a result: only those lie outside
+        view.kind = FrameKind::failure;
         error_ = bytes.error();
       }
       attachments_->erase(attachments_->begin());

@@ -116,9 +116,13 @@ class Peer final : private Link::Sink {
   void on_frame(std::span<const std::byte> frame) override;
   void dispatch(const FrameView& view);
   void on_call(const FrameView& view);
+  void refuse_call(const FrameView& view, FrameKind kind, Error error);
   void on_reply(const FrameView& view);
   // Takes over what the frame refers to; false: it lies. Readers of view.bytes see the message's own bytes.
   bool take_references(FrameView& view);
+  // Puts a message that no frame can hold into an object. Returns null if it fits, or if there is no store.
+  Result<Ref<Attachment>> store_if_oversize(std::span<const std::byte> bytes,
+                                            const Attachments* attachments) const;
   Result<std::vector<std::byte>> pack(std::span<const std::byte> bytes, const Attachments& attachments,
                                       bool sharing);
   void write_value(FrameKind kind, Invocation& call, std::span<const std::byte> bytes,

@@ -17,16 +17,18 @@ FaultPoint reply_lost("link.lose_reply"), reply_twice("link.reply_twice");
 
 }  // namespace
 
+void Peer::refuse_call(const FrameView& view, FrameKind kind, Error error) {
+  error.actor = view.call.actor;
+  error.incarnation = view.call.incarnation;
+  // What an incarnation's end takes with it the caller finds out by itself.
+  if (!view.call.one_way)
+    send(failure_frame(kind, view.call.id, error));
+  else if (kind == FrameKind::failure)
+    send(failure_frame(kind, kNobody, error));
+}
+
 void Peer::on_call(const FrameView& view) {
-  auto refuse = [&](FrameKind kind, Error error) {
-    error.actor = view.call.actor;
-    error.incarnation = view.call.incarnation;
-    // What an incarnation's end takes with it the caller finds out by itself.
-    if (!view.call.one_way)
-      send(failure_frame(kind, view.call.id, error));
-    else if (kind == FrameKind::failure)
-      send(failure_frame(kind, kNobody, error));
-  };
+  auto refuse = [&](FrameKind kind, Error error) { refuse_call(view, kind, std::move(error)); };
   auto at = lane_.actors().find(view.call.actor);
   if (at == lane_.actors().end() || at->second->identity().incarnation != view.call.incarnation ||
       at->second->ended()) {
@@ -67,6 +69,7 @@ void Peer::on_call(const FrameView& view) {
   call->target = view.call.actor;
   call->incarnation = view.call.incarnation;
   call->credit = view.call.credit;
+  call->counts_bytes = view.call.counts_bytes;
   call->trace = view.call.trace;
   call->shares = view.call.shares && !place_.is_foreign;
   call->chain = chain_;
@@ -127,12 +130,17 @@ void Peer::write_value(FrameKind kind, Invocation& call, std::span<const std::by
                        std::unique_ptr<Attachments> attachments, const char* what) {
   FrameExtras extras;
   std::vector<std::byte> with_refs;
-  if (call.shares && bytes.size() > kInlineResult) {
-    if (auto space = ObjectClient::get().try_reserve(bytes.size())) {
+  if (bytes.size() > kInlineResult) {
+    auto stored = store_if_oversize(bytes, attachments.get());
+    if (!stored) return not_sent(kind, call, stored.error());
+    if (auto space =
+            call.shares && !*stored ? ObjectClient::get().try_reserve(bytes.size()) : ObjectSpace()) {
       space.write(0, bytes);
-      auto object = space.leave_unsealed(bytes.size());
+      *stored = Ref<Attachment>::adopt(space.leave_unsealed(bytes.size()).leave());
+    }
+    if (*stored) {
       if (!attachments) attachments = std::make_unique<Attachments>();
-      attachments->insert(attachments->begin(), Ref<Attachment>::adopt(object.leave()));
+      attachments->insert(attachments->begin(), std::move(*stored));
       extras.outside = true;
       bytes = {};
     }

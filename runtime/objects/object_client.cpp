@@ -10,6 +10,7 @@
 
 #include "core/base/thread_sanitizer.h"
 #include "runtime/objects/lending.h"
+#include "runtime/objects/losses.h"
 #include "runtime/objects/object_session.h"
 
 namespace troupe {
@@ -18,6 +19,7 @@ namespace {
 constexpr auto kFlushAfter = 1 * kj::MILLISECONDS;
 
 std::atomic<bool> is_fork{false};
+std::atomic<std::uint64_t> handles_made{0};
 
 std::uint32_t reserve_count(std::uint64_t size) {
   if (size <= 64 << 10) return 32;
@@ -104,7 +106,11 @@ std::size_t ObjectClient::held() const {
 
 ObjectHandle::ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
                            std::uint64_t size)
-    : id_(id), size_(size), session_(std::move(session)), slot_(slot) {}
+    : id_(id),
+      size_(size),
+      serial_(handles_made.fetch_add(1, std::memory_order_relaxed)),
+      session_(std::move(session)),
+      slot_(slot) {}
 
 bool ObjectHandle::try_retain() {
   std::uint32_t count = count_.load(std::memory_order_relaxed);
@@ -116,6 +122,55 @@ bool ObjectHandle::try_retain() {
 std::shared_ptr<const Error> ObjectHandle::lost() const {
   std::lock_guard lock(mutex_);
   return lost_;
+}
+
+std::uint64_t ObjectHandle::next_serial() { return handles_made.load(std::memory_order_relaxed); }
+
+std::shared_ptr<LossListener> ObjectHandle::listener() const {
+  std::lock_guard lock(mutex_);
+  return listener_;
+}
+
+bool ObjectHandle::set_listener(const std::shared_ptr<LossListener>& listener) {
+  {
+    std::lock_guard lock(mutex_);
+    if (listener_) return false;
+    listener_ = listener;
+  }
+  if (lost()) listener->on_lost();
+  return true;
+}
+
+void ObjectHandle::mark_lost(std::shared_ptr<const Error> why) {
+  has_lost_objects = true;
+  {
+    std::lock_guard lock(mutex_);
+    lost_ = std::move(why);
+  }
+  if (auto listening = listener()) listening->on_lost();
+}
+
+Ref<ObjectHandle> ObjectClient::find(const ObjectId& id) {
+  std::lock_guard lock(mutex_);
+  auto at = objects_.find(id);
+  if (at == objects_.end() || !at->second->try_retain()) return nullptr;
+  return Ref<ObjectHandle>::adopt(at->second);
+}
+
+void ObjectClient::declare_lost(ObjectHandle& object, const Error& why) {
+  {
+    std::lock_guard lock(mutex_);
+    auto at = objects_.find(object.id_);
+    if (at != objects_.end() && at->second == &object) objects_.erase(at);  // one that comes anew is another
+  }
+  object.mark_lost(std::make_shared<const Error>(why));
+}
+
+ObjectClient::Capacity ObjectClient::capacity() const {
+  auto session = this->session();
+  if (!session) return {};
+  const OverflowFile* overflow = session->table->overflow();
+  return {session->table->capacity(), overflow != nullptr ? overflow->size() : 0};
 }
 
 void ObjectHandle::release() {
@@ -185,10 +240,13 @@ ObjectSpace::~ObjectSpace() {
   if (session_) ObjectClient::get().push(*session_, {ObjectClient::Op::discard, {}, {}, blank_.slot});
 }
 
-std::byte* ObjectSpace::bytes() const { return session_->table->writable(nullptr) + blank_.offset; }
+std::byte* ObjectSpace::bytes() const { return session_->table->writable_at(blank_.offset); }
 
 void ObjectSpace::write(std::uint64_t at, std::span<const std::byte> from) {
-  session_->copy->copy(session_->table->writable(nullptr), blank_.offset + at, from);
+  if (session_->table->is_overflow(blank_.offset))
+    std::copy(from.begin(), from.end(), bytes() + at);
+  else
+    session_->copy->copy(session_->table->writable(nullptr), blank_.offset + at, from);
 }
 
 Ref<ObjectHandle> ObjectSpace::leave_unsealed(std::uint64_t size) {
@@ -302,13 +360,14 @@ std::optional<ObjectBytes> ObjectClient::pin(ObjectHandle& object) {
   if (object.lost_ || !object.session_) return std::nullopt;
   ObjectSession& session = *object.session_;
   if (object.pins_ == 0) {
-    const std::byte* base = session.table->readable(nullptr);
-    auto where = base == nullptr || session.dead ? std::nullopt : session.pins->pin(object.slot_, object.id_);
-    if (!where || where->size < object.size_) {
+    auto where = session.dead ? std::nullopt : session.pins->pin(object.slot_, object.id_);
+    const std::byte* bytes = where ? session.table->readable_at(where->offset) : nullptr;
+    if (bytes == nullptr || where->size < object.size_) {
       if (where) session.pins->unpin(object.slot_);
       return std::nullopt;
     }
-    object.bytes_ = base + where->offset;
+    object.bytes_ = bytes;
+    object.offset_ = where->offset;
   }
   return pinned(object);
 }
@@ -359,10 +418,9 @@ Result<ObjectBytes> ObjectClient::open_now(ObjectHandle& object, std::int64_t pa
   return result.get();
 }
 
-std::byte* ObjectClient::writable(const ObjectHandle& object, const ObjectBytes& bytes) {
-  ObjectTable& table = *object.session_->table;
-  std::byte* base = table.writable(nullptr);
-  return base == nullptr ? nullptr : base + (bytes.bytes.data() - table.readable(nullptr));
+std::byte* ObjectClient::writable(const ObjectHandle& pinned) {
+  std::lock_guard lock(pinned.mutex_);
+  return pinned.session_->table->writable_at(pinned.offset_);
 }
 
 // ---- references in messages ----
@@ -411,6 +469,12 @@ Ref<ObjectHandle> ObjectClient::receive(const Traveller& from) {
   return Ref<ObjectHandle>::adopt(found);
 }
 
+// A transit of this node's process 0 is announced by nobody, so the claim only takes a hold.
+Ref<ObjectHandle> ObjectClient::receive_held(const ObjectId& id, std::uint64_t size) {
+  (void)attach();
+  return receive({id, {node()}, 0, size});
+}
+
 ObjectSpace ObjectClient::lend(ObjectHandle& object, Traveller& out) {
   ObjectSession& session = *object.session_;
   session.table->seal(object.slot_, object.id_, object.size_);
@@ -440,7 +504,8 @@ void ObjectClient::put_back(ObjectSpace space) {
     std::lock_guard lock(session->mutex);
     auto& blanks = session->blanks[space.blank_.size];
     // Else it is given back to the store.
-    bool fits = reserve_size(space.blank_.size) == space.blank_.size;
+    bool fits = reserve_size(space.blank_.size) == space.blank_.size &&
+                !session->table->is_overflow(space.blank_.offset);
     if (!fits || session->wanted || blanks.size() >= 2 * reserve_count(space.blank_.size)) return;
     blanks.push_back(space.blank_);  // the next one taken
     space.session_ = nullptr;

@@ -73,10 +73,16 @@ class ObjectClient {
   Result<ObjectBytes> open_now(ObjectHandle& object,
                                std::int64_t patience_ms);  // waits; not on the control thread
   // The same bytes, to be written by the only reader there is: of an object made for one message.
-  std::byte* writable(const ObjectHandle& object, const ObjectBytes& bytes);
+  std::byte* writable(const ObjectHandle& pinned);
   // What seal() keeps for an object that this process watches; null: it does not, or it is gone.
   std::shared_ptr<const void> kept(const ObjectId& id) const;
   std::size_t watched() const;  // objects; for tests
+  // Calls `done` on any thread when the store has admitted the task and has loaded these distinct objects, or
+  // has failed to. The task stays admitted until give_up() gets the returned ticket.
+  std::uint64_t prepare_task(std::string name, ObjectList arguments, std::function<void()> done);
+  Ref<ObjectHandle> find(
+      const ObjectId& id);  // Returns null unless this process has a reference that is not lost.
+  void declare_lost(ObjectHandle& object, const Error& why);
   // The answer may still come.
   void give_up(std::uint64_t ticket);
 
@@ -91,6 +97,7 @@ class ObjectClient {
   Traveller send(ObjectHandle& object, std::uint64_t channel);  // seals it if need be
   void tell_now();  // the store, of what was sent: other nodes will ask it
   Ref<ObjectHandle> receive(const Traveller& from);
+  Ref<ObjectHandle> receive_held(const ObjectId& id, std::uint64_t size);  // Another process keeps it alive.
   // Memory that is lent with a message, instead (lending.h).
   ObjectSpace lend(ObjectHandle& unsealed, Traveller& out);
   Ref<ObjectHandle> borrow(const Traveller& from, std::shared_ptr<Lender> lender);
@@ -100,9 +107,13 @@ class ObjectClient {
 
   // The node of the store this process is attached to, or none.
   NodeId node() const { return {node_.load(std::memory_order_relaxed)}; }
-  void want();               // attaches in the background
-  Result<void> attach();     // waits until it is attached; not on the control thread
-  std::size_t held() const;  // objects; for tests
+  struct Capacity {
+    std::uint64_t memory = 0, disk = 0;
+  };
+  Capacity capacity() const;  // Of that store, in bytes.
+  void want();                // attaches in the background
+  Result<void> attach();      // waits until it is attached; not on the control thread
+  std::size_t held() const;   // objects; for tests
 
  private:
   friend class ObjectHandle;

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "core/control/kj_error.h"
-#include "runtime/objects/losses.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/objects/object_session.h"
 #include "runtime/objects/wire_objects.h"
@@ -125,7 +124,8 @@ void ObjectClient::begin_attach() {
     return read.then(
         [stream = kj::mv(stream), byte = kj::mv(byte)](size_t) mutable { return kj::mv(stream); });
   });
-  auto asked = greeted.then([this, made](kj::Own<SocketStream> stream) {
+  auto socket = std::make_shared<SocketStream*>();  // The session's connection owns it.
+  auto asked = greeted.then([this, made, socket](kj::Own<SocketStream> stream) {
     auto fds = stream->take_fds();
     if (fds.size() != 2)
       kj::throwFatalException(kj_exception(Error(ErrorKind::mismatch, "the object store sent no memory")));
@@ -133,15 +133,19 @@ void ObjectClient::begin_attach() {
     if (!table) kj::throwFatalException(kj_exception(table.error()));
     made->table = std::move(*table);
     made->copy.emplace(made->table->capacity());
+    *socket = stream.get();
     auto connection = kj::heap<RpcConnection>(kj::mv(stream));
     auto store = connection->bootstrap().castAs<wire::ObjectStore>();
     auto request = store.attachRequest();
     request.setClient(kj::heap<Told>(*this, made));
+    request.setTakesOverflow(true);
     made->store = kj::mv(store);
     made->connection = kj::mv(connection);
     return request.send();
   });
-  auto done = asked.then([this, made](capnp::Response<wire::ObjectStore::AttachResults> answer) {
+  auto done = asked.then([this, made, socket](capnp::Response<wire::ObjectStore::AttachResults> answer) {
+    if (auto fds = (*socket)->take_fds(); fds.size() == 1)
+      made->table->set_overflow(std::make_unique<OverflowFile>(std::move(fds[0]), answer.getOverflow()));
     made->node = {answer.getNode()};
     made->cluster = answer.getCluster();
     made->process = answer.getProcess();
@@ -211,10 +215,7 @@ void ObjectClient::ended(const std::shared_ptr<ObjectSession>& session) {
       at = theirs ? objects_.erase(at) : std::next(at);
     }
   }
-  for (auto& object : all) {
-    std::lock_guard lock(object->mutex_);
-    object->lost_ = why;
-  }
+  for (auto& object : all) object->mark_lost(why);
   std::unordered_map<ObjectId, std::shared_ptr<const void>> kept;
   {
     std::lock_guard lock(session->mutex);
@@ -285,17 +286,7 @@ void ObjectClient::flush(ObjectSession& session) {
 }
 
 void ObjectClient::lost(ObjectSession& session, const ObjectId& id, const Error& why) {
-  Ref<ObjectHandle> object;
-  {
-    std::lock_guard lock(mutex_);
-    auto at = objects_.find(id);
-    if (at == objects_.end() || at->second->session_.get() != &session || !at->second->try_retain()) return;
-    object = Ref<ObjectHandle>::adopt(at->second);
-    objects_.erase(at);  // one that comes anew is another
-  }
-  std::lock_guard lock(object->mutex_);
-  object->lost_ = std::make_shared<const Error>(why);
-  has_lost_objects = true;
+  if (auto object = find(id); object && object->session_.get() == &session) declare_lost(*object, why);
 }
 
 void ObjectClient::gone(ObjectSession& session, const std::vector<ObjectId>& ids) {
@@ -390,6 +381,9 @@ void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::ui
                                auto space = std::make_shared<ObjectSpace>();
                                space->session_ = session;
                                space->blank_ = read_blank(got.getBlank());
+                               Error unmapped;
+                               if (session->table->writable_at(space->blank_.offset, &unmapped) == nullptr)
+                                 return answer(unmapped);
                                answer(std::move(space));
                              })
                              .catch_([answer](kj::Exception&& failure) { answer(error_of(failure)); }));
@@ -420,7 +414,7 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
             .then([this, ticket, patience_ms, session, object,
                    answer](capnp::Response<wire::ObjectStore::GetResults> got) {
               Error error;
-              const std::byte* base = session->table->readable(&error);
+              const std::byte* base = session->table->readable_at(got.getOffset(), &error);
               std::optional<ObjectBytes> bytes;
               // The store has set this process's pin; a reader that ended meanwhile may have
               // taken it away.
@@ -431,7 +425,8 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
                     (object->pins_ > 0 ? object->slot_ == slot
                                        : session->pins->pin(slot, object->id()).has_value())) {
                   object->slot_ = slot;
-                  object->bytes_ = base + got.getOffset();
+                  object->bytes_ = base;
+                  object->offset_ = got.getOffset();
                   bytes = pinned(*object);
                 }
               }
@@ -443,6 +438,35 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
     return;
   }
   answer(Error(ErrorKind::object_lost, "the node's object store has shut down"));
+}
+
+std::uint64_t ObjectClient::prepare_task(std::string name, ObjectList arguments, std::function<void()> done) {
+  std::uint64_t ticket = ++tickets_;
+  auto ask = [this, ticket, name = std::move(name), arguments = std::move(arguments), done] {
+    auto session = this->session();
+    if (!session || session->store == nullptr) return done();
+    flush(*session);
+    auto call = KJ_ASSERT_NONNULL(session->store).prepareTaskRequest();
+    call.setTicket(ticket);
+    call.setName(name.c_str());
+    auto list = call.initArguments(static_cast<unsigned>(arguments.size()));
+    for (unsigned i = 0; i < list.size(); ++i) {
+      write_id(list[i].initId(), arguments[i]->id());
+      list[i].setSize(arguments[i]->size());
+    }
+    auto note_slots = [arguments](capnp::Response<wire::ObjectStore::PrepareTaskResults> reply) {
+      auto slots = reply.getSlots();
+      for (unsigned i = 0; i < std::min<std::size_t>(slots.size(), arguments.size()); ++i) {
+        std::lock_guard lock(arguments[i]->mutex_);
+        if (arguments[i]->pins_ == 0) arguments[i]->slot_ = slots[i];
+      }
+    };
+    outside_.loop->spawn(
+        "preparing a task",
+        call.send().then(kj::mv(note_slots), [](kj::Exception&&) {}).then([done] { done(); }));
+  };
+  if (!post(std::move(ask), done)) done();
+  return ticket;
 }
 
 void ObjectClient::give_up(std::uint64_t ticket) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <span>
+#include <vector>
 
 #include "core/base/error.h"
 #include "core/codec/attachment.h"
@@ -20,12 +21,24 @@ class Lender;
 class ObjectClient;
 struct ObjectSession;  // object_session.h: one attachment to a store
 
+// What a handle keeps for recomputing its object.
+class LossListener {
+ public:
+  virtual ~LossListener() = default;
+  virtual void on_lost() = 0;  // Any thread. It may be called more than once.
+};
+
 // All references of this process to an object share one handle, which has the process's reference count.
 class ObjectHandle final : public Attachment {
  public:
   const ObjectId& id() const { return id_; }
   std::uint64_t size() const { return size_; }
   std::shared_ptr<const Error> lost() const;  // Returns why the object is unreadable, or null.
+  // Handles are numbered in the order of their creation.
+  std::uint64_t serial() const { return serial_; }
+  static std::uint64_t next_serial();
+  std::shared_ptr<LossListener> listener() const;
+  bool set_listener(const std::shared_ptr<LossListener>& listener);  // Returns false if it has one.
   Kind kind() const override { return Kind::object; }
   // The object is written, but still private to this process. It is sealed when it is sent.
   bool unsealed() const { return holding_ == Holding::unsealed; }
@@ -38,6 +51,7 @@ class ObjectHandle final : public Attachment {
   ObjectHandle(std::shared_ptr<ObjectSession> session, const ObjectId& id, std::uint32_t slot,
                std::uint64_t size);
   bool try_retain();
+  void mark_lost(std::shared_ptr<const Error> why);
   // The memory is reference-counted by the store, an unsealed buffer of this process, lent by this process,
   // or borrowed from another process (lending.h).
   enum class Holding : std::uint8_t { counted, unsealed, lent, borrowed };
@@ -47,14 +61,18 @@ class ObjectHandle final : public Attachment {
   std::shared_ptr<Lender> lender_;      // The lender of a borrowed object.
   UnsealedBuffer blank_;                // The buffer of an unsealed object.
   const ObjectId id_;
-  const std::uint64_t size_;
+  const std::uint64_t size_, serial_;
   std::shared_ptr<ObjectSession> session_;
   mutable std::mutex mutex_;  // Guards the members below.
   std::uint32_t slot_, pins_ = 0;
   bool claimed_ = false;  // The store counts a reference for this handle.
   const std::byte* bytes_ = nullptr;
+  std::uint64_t offset_ = 0;  // Of `bytes_`.
   std::shared_ptr<const Error> lost_;
+  std::shared_ptr<LossListener> listener_;
 };
+
+using ObjectList = std::vector<Ref<ObjectHandle>>;
 
 // An object's bytes, which stay valid while a copy of `owner` exists.
 struct ObjectBytes {

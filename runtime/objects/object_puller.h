@@ -14,6 +14,7 @@
 
 #include "core/base/error.h"
 #include "runtime/objects/object_id.h"
+#include "runtime/objects/object_region.h"
 
 namespace troupe {
 
@@ -42,14 +43,9 @@ struct ObjectAsker {
 
 class ObjectHost {
  public:
-  // Memory of the arena. While a Region lives, its bytes stay where they are: of a reserve() until sealed()
+  // While a Region lives, its bytes stay where they are: of a reserve() until sealed()
   // or aborted(), of a pin_copy() until it is dropped (on the control thread).
-  struct Region {
-    std::byte* bytes = nullptr;
-    std::uint64_t offset = 0, size = 0;  // in the arena's file
-    int arena = -1;                      // the arena's file, for sendfile and the like
-    std::shared_ptr<void> pin;
-  };
+  using Region = ObjectRegion;
 
   virtual NodeId node() const = 0;
   // Room for a copy of a remote object that pull() asked for; waits for it. Rejected: object_store_full, or

@@ -57,13 +57,24 @@ ObjectState::~ObjectState() noexcept(false) {
   puller_ = nullptr;
 }
 
-Result<void> ObjectState::start() {
+Result<std::unique_ptr<ObjectTable>> ObjectState::create_table() {
   auto table = ObjectTable::create(options_.memory);
+  if (!table) return table;
+  Error error;
+  if ((*table)->writable(&error) == nullptr) return error;
+  if (options_.disk == 0) return table;
+  if (auto overflow = OverflowFile::create(options_.folder, options_.disk))
+    (*table)->set_overflow(std::move(*overflow));
+  else
+    log(Level::warning, "objects that do not fit into memory will be refused: " + overflow.error().message);
+  return table;
+}
+
+Result<void> ObjectState::start() {
+  if (auto made = disk_.start(); !made) return made.error();
+  auto table = create_table();
   if (!table) return table.error();
   table_ = std::move(*table);
-  Error error;
-  if (table_->writable(&error) == nullptr) return error;
-  if (auto made = disk_.start(); !made) return made.error();
   reset();
   if (!options_.socket.empty()) {
     if (auto listening = listen(); !listening) return listening;
@@ -106,12 +117,11 @@ void ObjectState::accept_peer(kj::Own<SocketStream> stream, StorePeer peer) {
   loop_.spawn("serving another node", ended.attach(kj::mv(connection)).catch_([](kj::Exception&&) {}));
 }
 
-kj::Promise<std::uint64_t> ObjectState::vacate() {
+kj::Promise<Vacancy> ObjectState::vacate(bool despite_holders) {
   auto users = users_.lock();
-  kj::Promise<std::uint64_t> of_users =
-      users ? users->vacate() : kj::Promise<std::uint64_t>(std::uint64_t{0});
-  return succession_->vacate().then([of_users = kj::mv(of_users)](std::uint64_t own) mutable {
-    return of_users.then([own](std::uint64_t others) { return own + others; });
+  kj::Promise<Vacancy> of_users = users ? users->vacate(despite_holders) : kj::Promise<Vacancy>(Vacancy());
+  return succession_->vacate(despite_holders).then([of_users = kj::mv(of_users)](Vacancy own) mutable {
+    return of_users.then([own](Vacancy others) { return own + others; });
   });
 }
 
@@ -127,17 +137,21 @@ void ObjectState::release_memory_if_unused() {
 // Another node, or the first: nothing of before is left.
 void ObjectState::reset() {
   succession_ = kj::heap<OwnershipTransfer>(loop_.timer(), *this, disk_);
+  small_fetches_ = kj::heap<SmallFetches>(*this);
+  // The other half is for the results.
+  task_arguments_ = std::make_unique<TaskArguments>(loop_, *this, table_->capacity() / 2);
   NodeId node = core_ ? core_->node() : NodeId();
   StoreCore::Limits limits;
   limits.capacity = table_->capacity();
   limits.disk = options_.disk;
   limits.slots = kObjectSlots;
+  limits.overflow = table_->overflow() != nullptr ? table_->overflow()->size() : 0;
   core_ = std::make_unique<StoreCore>(limits, *table_);
   core_->named(node, cluster_tag(options_.token));
   free_pages_.clear();
   for (std::uint32_t page = kObjectProcesses; page-- > 1;) free_pages_.push_back(page);
   table_->open_page(kOwnPage);
-  self_ = core_->attach(kOwnPage, 0);
+  self_ = core_->attach(kOwnPage, 0, true);
 }
 
 void ObjectState::named(NodeId node, const std::string& name) {
@@ -146,9 +160,7 @@ void ObjectState::named(NodeId node, const std::string& name) {
   bool before = bool(core_->node());
   if (before) {
     // The memory of before stays with those that still read it.
-    auto table = ObjectTable::create(options_.memory);
-    Error error;
-    if (table && (*table)->writable(&error) == nullptr) table = error;
+    auto table = create_table();
     if (!table) kj::throwFatalException(kj_exception(table.error()));
     log(Level::warning, fmt::format("this node rejoined as node {}; the objects of node {} are lost",
                                     to_string(node), to_string(core_->node())));
@@ -221,6 +233,7 @@ void ObjectState::accept(kj::Own<SocketStream> stream) {
   std::int32_t pid = pid_of_peer(stream->descriptor());
   UniqueFd process = watch_process(pid);
   stream->write_with_fds({&kGreeting, 1}, fds);
+  SocketStream* socket = stream.get();
   auto servant = kj::heap<ProcessServant>(weak_from_this(), number);
   auto connection = kj::heap<RpcConnection>(kj::mv(stream), kj::mv(servant), true);
   std::weak_ptr<int> alive = alive_;
@@ -228,11 +241,12 @@ void ObjectState::accept(kj::Own<SocketStream> stream) {
               connection->on_disconnect().then([this, alive, number] {
                 if (!alive.expired()) connection_ended(number);
               }));
-  connections_[number] = {kj::mv(connection), pid, std::move(process)};
+  connections_[number] = {kj::mv(connection), pid, std::move(process), socket};
 }
 
-StoreCore::Process ObjectState::attach(std::uint64_t connection, wire::ObjectClient::Client told,
-                                       std::uint32_t& page) {
+StoreCore::Process ObjectState::attach(std::uint64_t connection,
+                                       wire::ObjectStore::AttachParams::Reader params,
+                                       wire::ObjectStore::AttachResults::Builder results) {
   if (free_pages_.empty()) look_at_left_pages(true);
   auto at = connections_.find(connection);
   if (at == connections_.end() || free_pages_.empty() || !core_->node()) {
@@ -243,16 +257,24 @@ StoreCore::Process ObjectState::attach(std::uint64_t connection, wire::ObjectCli
           fmt::format("the node's object store has reached its limit of {} processes", kObjectProcesses - 1));
     kj::throwFatalException(kj_exception(why));
   }
-  page = free_pages_.back();
+  std::uint32_t page = free_pages_.back();
   free_pages_.pop_back();
   table_->open_page(page);
-  auto process = core_->attach(page, at->second.pid);
+  auto process = core_->attach(page, at->second.pid, params.getTakesOverflow());
+  results.setNode(node().value);
+  results.setCluster(core_->cluster());
+  results.setProcess(process);
+  results.setPins(page);
+  if (OverflowFile* overflow = table_->overflow(); overflow != nullptr && params.getTakesOverflow()) {
+    at->second.stream->attach_to_next_write(overflow->descriptor());
+    results.setOverflow(overflow->size());
+  }
   process_of_[connection] = process;
   Client& client = clients_[process];
   client.page = page;
   client.pid = at->second.pid;
   client.process = std::move(at->second.process);
-  client.told = kj::mv(told);
+  client.told = params.getClient();
   client.connection = kj::mv(at->second.connection);
   connections_.erase(at);
   return process;
@@ -287,6 +309,7 @@ void ObjectState::end_process(StoreCore::Process process) {
                 old.connection = nullptr;
               }));
   clients_.erase(at);
+  task_arguments_->release_all_of(process);
   decide(
       [&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) { core.detach(process, now, out); });
 }
@@ -405,7 +428,7 @@ void ObjectState::perform_one(StoreCore::Action& action) {
                   });
                 });
   } else if (auto* restore = std::get_if<StoreCore::Restore>(&action)) {
-    disk_.read(restore->id, table_->writable(nullptr) + restore->offset, restore->size,
+    disk_.read(restore->id, table_->writable_at(restore->offset), restore->size,
                [this, id = restore->id, keep = table_](Result<void> done) {
                  decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
                    core.restored(id, std::move(done), now, out);
@@ -421,7 +444,7 @@ void ObjectState::perform_one(StoreCore::Action& action) {
     peers_.claimed(claimed->transit);
   } else if (auto* pull = std::get_if<StoreCore::Pull>(&action)) {
     if (succession_->restore(pull->id)) return;
-    if (puller_) return puller_->pull(pull->id);
+    if (puller_) return small_fetches_->pull(pull->id);
     loop_.post([this, alive = std::weak_ptr<int>(alive_), id = pull->id] {
       if (!alive.expired())
         aborted(id, Error(ErrorKind::unavailable,
@@ -430,6 +453,7 @@ void ObjectState::perform_one(StoreCore::Action& action) {
                               to_string(id), to_string(id.node))));
     });
   } else if (auto* stop = std::get_if<StoreCore::StopPull>(&action)) {
+    small_fetches_->stop(stop->id);
     if (puller_) puller_->stop(stop->id);
   } else if (auto* reserved = std::get_if<StoreCore::Reserved>(&action)) {
     auto at = coming_.find(reserved->id);
@@ -448,12 +472,13 @@ void ObjectState::perform_one(StoreCore::Action& action) {
 // ---- the puller's host ----
 
 ObjectState::Region ObjectState::place_at(std::uint64_t offset, std::uint64_t size) {
-  Region place;
-  place.bytes = table_->writable(nullptr) + offset;
-  place.offset = offset;
-  place.size = size;
-  place.arena = table_->fds().arena.get();
-  return place;
+  if (table_->is_overflow(offset))
+    return {nullptr, offset - table_->capacity(), size, table_->overflow()->descriptor()};
+  return {table_->writable_at(offset), offset, size, table_->fds().arena.get()};
+}
+
+std::byte* ObjectState::address_of(const Region& region) const {
+  return region.bytes != nullptr ? region.bytes : table_->writable_at(table_->capacity() + region.offset);
 }
 
 kj::Promise<ObjectHost::Region> ObjectState::reserve(const ObjectId& id, std::uint64_t size) {
@@ -480,11 +505,15 @@ void ObjectState::aborted(const ObjectId& id, const Error& why) {
 }
 
 kj::Promise<std::optional<ObjectHost::Region>> ObjectState::pin_copy(const ObjectId& id) {
+  // An object on disk is sent from there, because restoring it would evict others.
+  bool is_on_disk = core_->is_spilled(id) || (succession_->owners().kept(id) && !core_->copy(id));
+  if (auto file = std::make_shared<UniqueFd>(is_on_disk ? disk_.open(id) : UniqueFd()); *file)
+    return std::optional(Region{.size = size_of(id).value_or(0), .file = file->get(), .pin = file});
   if (succession_->owners().kept(id)) return read(id);
   if (auto at = coming_.find(id); at != coming_.end())
     return kj::Promise<std::optional<Region>>(at->second.place);
   if (!core_->has(id)) return kj::Promise<std::optional<Region>>(std::optional<Region>());
-  if (id.node != node() && !core_->copy(id))
+  if (!core_->size_of(id) && !core_->copy(id))
     return kj::Promise<std::optional<Region>>(std::optional<Region>());
   return read(id);
 }
@@ -500,6 +529,7 @@ kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId&
   return paf.promise.then([this, alive](StoreCore::Found found) -> std::optional<Region> {
     if (alive.expired()) return std::nullopt;
     Region place = place_at(found.offset, found.size);
+    place.slot = found.slot;
     place.pin = std::shared_ptr<void>(nullptr, [this, alive, slot = found.slot, table = table_](void*) {
       if (alive.expired() || table != table_ || own_pins_[slot] == 0 || --own_pins_[slot] > 0) return;
       own_pins_.erase(slot);
@@ -507,6 +537,13 @@ kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId&
     });
     return place;
   });
+}
+
+kj::Promise<ObjectState::Regions> ObjectState::read_all(const std::vector<ObjectId>& ids) {
+  auto regions = kj::heapArrayBuilder<kj::Promise<std::optional<Region>>>(ids.size());
+  for (const ObjectId& id : ids)
+    regions.add(read(id).catch_([](kj::Exception&&) { return std::optional<Region>(); }));
+  return kj::joinPromises(regions.finish());
 }
 
 kj::Promise<ObjectSource> ObjectState::ask_source(const ObjectId& id, const ObjectAsker& self) {
@@ -553,19 +590,64 @@ std::optional<std::uint64_t> ObjectState::size_of(const ObjectId& id) const {
   return kept ? kept : core_->size_of(id);
 }
 
-kj::Promise<std::optional<StoreNode>> ObjectState::find_node(NodeId node) {
+kj::Promise<std::vector<StoreNode>> ObjectState::live_nodes() {
   KJ_IF_MAYBE (membership, membership_) {
-    return membership->nodesRequest().send().then(
-        [node](capnp::Response<wire::Membership::NodesResults> answer) -> std::optional<StoreNode> {
-          for (auto view : answer.getNodes()) {
-            if (view.getNode() != node.value || view.getLost()) continue;
-            return StoreNode{node, view.getAddress().cStr(), view.getHostId().cStr(),
-                             view.getObjectsPath().cStr(), view.getObjectsPort()};
-          }
-          return std::nullopt;
-        });
+    return membership->nodesRequest().send().then([](capnp::Response<wire::Membership::NodesResults> answer) {
+      std::vector<StoreNode> nodes;
+      for (auto view : answer.getNodes()) {
+        if (view.getLost()) continue;
+        nodes.push_back({{view.getNode()},
+                         view.getAddress().cStr(),
+                         view.getHostId().cStr(),
+                         view.getObjectsPath().cStr(),
+                         view.getObjectsPort()});
+      }
+      return nodes;
+    });
   }
   return kj_exception(Error(ErrorKind::unavailable, "the head is unavailable"));
+}
+
+kj::Promise<std::optional<StoreNode>> ObjectState::find_node(NodeId node) {
+  return live_nodes().then([node](std::vector<StoreNode>&& nodes) -> std::optional<StoreNode> {
+    for (StoreNode& one : nodes) {
+      if (one.node == node) return std::move(one);
+    }
+    return std::nullopt;
+  });
+}
+
+void ObjectState::describe_users(wire::OtherStore::UsersResults::Builder to) {
+  using Role = wire::MemoryUser::Role;
+  struct User {
+    Role role;
+    std::int32_t pid;
+    std::uint64_t bytes;
+    const TaskAdmission::Task* task = nullptr;
+  };
+  std::vector<User> users;
+  for (const StoreCore::Demand& demand : core_->demands()) {
+    if (demand.pinned > 0) users.push_back({Role::PINS, demand.pid, demand.pinned});
+    if (demand.awaited > 0) users.push_back({Role::AWAITS_ROOM, demand.pid, demand.awaited});
+  }
+  auto add = [&](Role role, const TaskAdmission::Task& task) {
+    User& user = users.emplace_back(User{role, clients_.at(task.key.first).pid, 0, &task});
+    for (const auto& [id, size] : task.arguments) user.bytes += size;
+  };
+  const TaskAdmission& admission = task_arguments_->admission();
+  for (const auto& task : admission.admitted())
+    add(task_arguments_->is_preparing(task.key) ? Role::AWAITS_ARGUMENTS : Role::RUNS_TASK, task);
+  for (const auto& task : admission.waiting()) add(Role::AWAITS_ADMISSION, task);
+  to.setTaskBudget(admission.budget());
+  auto list = to.initUsers(static_cast<unsigned>(users.size()));
+  for (unsigned i = 0; i < list.size(); ++i) {
+    list[i].setRole(users[i].role);
+    list[i].setPid(users[i].pid);
+    list[i].setBytes(users[i].bytes);
+    if (users[i].task == nullptr) continue;
+    list[i].setTask(users[i].task->name.c_str());
+    list[i].setAgeMs(static_cast<std::uint64_t>(now() - users[i].task->since));
+  }
 }
 
 void ObjectState::fill(wire::ObjectMemory::Builder to) const {

@@ -20,8 +20,10 @@
 #include "runtime/objects/other_stores.h"
 #include "runtime/objects/ownership_transfer.h"
 #include "runtime/objects/populate.h"
+#include "runtime/objects/small_fetches.h"
 #include "runtime/objects/spill_disk.h"
 #include "runtime/objects/store_core.h"
+#include "runtime/objects/task_arguments.h"
 
 namespace troupe {
 
@@ -52,7 +54,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   void accept_peer(kj::Own<SocketStream> stream, StorePeer peer);
   // The store of the cluster token passes the peers of users on, and includes their stores in its answers.
   void serve_users(std::weak_ptr<UserStores> users) { users_ = std::move(users); }
-  kj::Promise<std::uint64_t> vacate();  // As in wire::OtherStore.
+  kj::Promise<Vacancy> vacate(bool despite_holders);  // As in wire::OtherStore.
   void release_memory_if_unused();
 
   // ---- what happens ----
@@ -81,16 +83,24 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   };
   Client* client(StoreCore::Process process);
   // Numbers the process at the other end of that connection; rejected when there are too many.
-  StoreCore::Process attach(std::uint64_t connection, wire::ObjectClient::Client told, std::uint32_t& page);
+  StoreCore::Process attach(std::uint64_t connection, wire::ObjectStore::AttachParams::Reader params,
+                            wire::ObjectStore::AttachResults::Builder results);
 
   void fill(wire::ObjectMemory::Builder to) const;
+  void describe_users(wire::OtherStore::UsersResults::Builder to);
   const std::string& name() const { return name_; }
   const ObjectServiceOptions& options() const { return options_; }
   OtherStores& peers() { return peers_; }
   OwnershipTransfer& succession() { return *succession_; }
+  TaskArguments& task_arguments() { return *task_arguments_; }
   std::shared_ptr<const void> memory() const { return table_; }  // keeps it mapped
   // Pinned, from wherever it is; nothing: the store ends.
   kj::Promise<std::optional<Region>> read(const ObjectId& id);
+  // The same for several objects, without a region for those that fail. It must not be canceled.
+  using Regions = kj::Array<std::optional<Region>>;
+  kj::Promise<Regions> read_all(const std::vector<ObjectId>& ids);
+  std::byte* address_of(const Region& region) const;  // Only for system calls; see overflow_file.h.
+  kj::Promise<std::vector<StoreNode>> live_nodes();   // Rejected while no head answers.
   ObjectPuller* puller() { return puller_.get(); }
   const std::string& path() const { return options_.socket; }
   std::uint16_t port() const { return port_; }
@@ -115,9 +125,11 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
     kj::Own<RpcConnection> connection;
     std::int32_t pid = 0;
     UniqueFd process;
+    SocketStream* stream = nullptr;  // The connection owns it.
   };
 
   Result<void> listen();
+  Result<std::unique_ptr<ObjectTable>> create_table();
   void connection_ended(std::uint64_t connection);
   void end_process(StoreCore::Process process);
   void leave_page(std::uint32_t page, std::int32_t pid, UniqueFd process);
@@ -141,6 +153,8 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   OtherStores peers_;
   std::unique_ptr<ObjectPuller> puller_;
   kj::Own<OwnershipTransfer> succession_;
+  kj::Own<SmallFetches> small_fetches_;
+  std::unique_ptr<TaskArguments> task_arguments_;
   std::unique_ptr<Populate> populate_;
   std::unique_ptr<Acceptor> processes_, others_;
   std::map<std::uint64_t, Waiting> connections_;

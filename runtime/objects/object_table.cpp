@@ -9,6 +9,8 @@
 #include <cstring>
 #include <mutex>
 
+#include "core/base/log.h"
+
 namespace troupe {
 namespace {
 
@@ -100,6 +102,34 @@ std::byte* ObjectTable::writable(Error* error) {
   return mapped_write_.data();
 }
 
+std::byte* ObjectTable::in_overflow(std::uint64_t offset, bool is_writable, Error* error) {
+  auto mapped = overflow_ ? overflow_->map(is_writable)
+                          : Error(ErrorKind::internal, "an object is outside of the node's object memory");
+  if (mapped) return *mapped + (offset - capacity_);
+  if (error != nullptr) *error = mapped.error();
+  return nullptr;
+}
+
+const std::byte* ObjectTable::readable_at(std::uint64_t offset, Error* error) {
+  if (is_overflow(offset)) return in_overflow(offset, false, error);
+  const std::byte* base = readable(error);
+  return base == nullptr ? nullptr : base + offset;
+}
+
+std::byte* ObjectTable::writable_at(std::uint64_t offset, Error* error) {
+  if (is_overflow(offset)) return in_overflow(offset, true, error);
+  std::byte* base = writable(error);
+  return base == nullptr ? nullptr : base + offset;
+}
+
+bool ObjectTable::allocate_overflow(std::uint64_t offset, std::uint64_t size) {
+  auto allocated = overflow_->allocate(offset, size);
+  if (!allocated) log(Level::warning, allocated.error().message);
+  return static_cast<bool>(allocated);
+}
+
+void ObjectTable::free_overflow(std::uint64_t offset, std::uint64_t size) { overflow_->free(offset, size); }
+
 ObjectSlot& ObjectTable::at(std::uint32_t slot) const {
   return reinterpret_cast<ObjectSlot*>(table_.data() + kHeader)[slot];
 }
@@ -115,7 +145,8 @@ std::optional<ObjectTable::Where> ObjectTable::look(std::uint32_t slot, const Ob
       there.number.load(std::memory_order_relaxed) == id.number &&
       there.node.load(std::memory_order_relaxed) == id.node.value) {
     Where where{there.offset.load(std::memory_order_relaxed), there.size.load(std::memory_order_relaxed)};
-    if (where.offset <= capacity_ && where.size <= capacity_ - where.offset) return where;
+    std::uint64_t end = capacity_ + (is_overflow(where.offset) && overflow_ ? overflow_->size() : 0);
+    if (where.offset <= end && where.size <= end - where.offset) return where;
   }
   return std::nullopt;
 }
@@ -186,6 +217,10 @@ bool ObjectTable::pinned(std::uint32_t slot) const {
   return std::any_of(pages_.begin(), pages_.end(), [&](std::uint32_t page) {
     return pin_of(slot, page).load(std::memory_order_seq_cst) != 0;
   });
+}
+
+bool ObjectTable::is_pinned_by(std::uint32_t slot, std::uint32_t page) const {
+  return pin_of(slot, page).load(std::memory_order_relaxed) != 0;
 }
 
 bool ObjectTable::sealed(std::uint32_t slot) const {

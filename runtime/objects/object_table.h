@@ -21,6 +21,7 @@
 #include "core/base/error.h"
 #include "core/os/fd.h"
 #include "core/os/mapping.h"
+#include "runtime/objects/overflow_file.h"
 #include "runtime/objects/slot_table.h"
 
 namespace troupe {
@@ -58,6 +59,13 @@ class ObjectTable final : public SlotTable {
   // The arena, mapped on the first use; null with `error` set when there is no address space for it.
   const std::byte* readable(Error* error);
   std::byte* writable(Error* error);
+  // Offsets from capacity() on are in the overflow file, which is set before other threads use the table.
+  void set_overflow(std::unique_ptr<OverflowFile> file) { overflow_ = std::move(file); }
+  OverflowFile* overflow() const { return overflow_.get(); }
+  bool is_overflow(std::uint64_t offset) const { return offset >= capacity_; }
+  // These return the address of an offset in either part, and fail like the two above.
+  const std::byte* readable_at(std::uint64_t offset, Error* error = nullptr);
+  std::byte* writable_at(std::uint64_t offset, Error* error = nullptr);
 
   // ---- a process ----
   // Where that object lies, if the slot holds it, sealed. Of a slot that was pinned before, it stays so.
@@ -81,13 +89,18 @@ class ObjectTable final : public SlotTable {
   void pin(std::uint32_t slot, std::uint32_t page) override;  // a process does so, too
   bool pinned(std::uint32_t slot) const override;
   bool sealed(std::uint32_t slot) const override;
+  bool is_pinned_by(std::uint32_t slot, std::uint32_t page) const override;
+  bool allocate_overflow(std::uint64_t offset, std::uint64_t size) override;
+  void free_overflow(std::uint64_t offset, std::uint64_t size) override;
 
  private:
   ObjectTable() = default;
   ObjectSlot& at(std::uint32_t slot) const;
   std::atomic<std::uint8_t>& pin_of(std::uint32_t slot, std::uint32_t page) const;
+  std::byte* in_overflow(std::uint64_t offset, bool is_writable, Error* error);
 
   ObjectMemoryFds fds_;
+  std::unique_ptr<OverflowFile> overflow_;
   std::uint64_t capacity_ = 0;
   Mapping table_;
   std::atomic<std::byte*> read_{nullptr}, write_{nullptr};

@@ -33,6 +33,11 @@ void Owners::keep(const ObjectId& id, std::uint64_t size) {
   if (!std::exchange(one.kept, size)) kept_bytes_ += size;
 }
 
+void Owners::search(const ObjectId& id) {
+  Entry& one = entries_.try_emplace(id, Entry{id.node}).first->second;
+  one.is_asked = one.is_sought = true;
+}
+
 void Owners::forget(const ObjectId& id) {
   kept_bytes_ -= kept(id).value_or(0);
   entries_.erase(id);

@@ -21,6 +21,8 @@ class Owners {
   void sent_by(const ObjectId& id, NodeId sender);
   bool answered(const ObjectId& id);  // Returns false if no request was pending.
   void keep(const ObjectId& id, std::uint64_t size);
+  void search(const ObjectId& id);  // Its home is lost, and all nodes are being asked for a copy.
+  bool is_sought(const ObjectId& id) const { return entry(id).is_sought; }
   void forget(const ObjectId& id);
 
   struct Fates {

@@ -41,7 +41,7 @@ kj::Promise<void> on_disk(const ObjectState& state, F begin) {
 
 }  // namespace
 
-kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
+kj::Promise<Vacancy> OwnershipTransfer::vacate(bool despite_holders) {
   std::uint64_t held_here = 0;
   std::map<NodeId, Sizes> lent;
   for (const StoreCore::View& one : state_.core().list(0, state_.now())) {
@@ -49,7 +49,7 @@ kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
     for (NodeId node : one.borrowers)
       lent[node].emplace_back(one.id, owners_.kept(one.id).value_or(one.size));
   }
-  if (held_here != 0) return held_here;  // A local process uses the objects, so copies would not help.
+  if (held_here != 0 && !despite_holders) return Vacancy{held_here, held_here};
   drain_deadline_ = timer_.now() + kDrainTimeout;
   auto all = kj::heapArrayBuilder<kj::Promise<std::uint64_t>>(lent.size());
   for (auto& one : lent) {
@@ -62,8 +62,8 @@ kj::Promise<std::uint64_t> OwnershipTransfer::vacate() {
       return count;
     }));
   }
-  return kj::joinPromises(all.finish()).then([](kj::Array<std::uint64_t>&& left) {
-    return std::accumulate(left.begin(), left.end(), std::uint64_t{0});
+  return kj::joinPromises(all.finish()).then([held_here](kj::Array<std::uint64_t>&& left) {
+    return Vacancy{std::accumulate(left.begin(), left.end(), std::uint64_t{0}), held_here};
   });
 }
 
@@ -115,13 +115,14 @@ kj::Promise<void> OwnershipTransfer::write_down(const ObjectId& id) {
   return state_.read(id).then([this, id](std::optional<ObjectHost::Region>&& found) -> kj::Promise<void> {
     if (!found) return kj::READY_NOW;
     ObjectHost::Region place = std::move(*found);
-    auto written = on_disk(
-        state_, [&](SpillDisk::Done done) { disk_.write(id, place.bytes, place.size, std::move(done)); });
+    auto written = on_disk(state_, [&](SpillDisk::Done done) {
+      disk_.write(id, state_.address_of(place), place.size, std::move(done));
+    });
     return written.then([this, id, place] {
-      if (state_.core().copy(id))
+      if (state_.core().copy(id) && !state_.core().size_of(id))
         owners_.keep(id, place.size);
       else
-        disk_.remove(id);  // The object was released in the meantime.
+        disk_.remove(id);  // The object was released or adopted in the meantime.
     });
   });
 }
@@ -131,8 +132,9 @@ bool OwnershipTransfer::restore(const ObjectId& id) {
   if (!size) return false;
   auto reserved = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
   auto read = reserved.then([this, id](ObjectHost::Region&& place) {
-    return on_disk(state_,
-                   [&](SpillDisk::Done done) { disk_.read(id, place.bytes, place.size, std::move(done)); });
+    return on_disk(state_, [&](SpillDisk::Done done) {
+      disk_.read(id, state_.address_of(place), place.size, std::move(done));
+    });
   });
   tasks_.add(read.then([this, id] { state_.sealed(id); },
                        [this, id](kj::Exception&& failure) { state_.aborted(id, error_of(failure)); }));

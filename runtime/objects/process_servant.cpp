@@ -2,6 +2,8 @@
 
 #include <capnp/schema.h>
 
+#include <utility>
+
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
 #include "runtime/objects/wire_objects.h"
@@ -42,13 +44,7 @@ kj::Promise<void> ProcessServant::attach(AttachContext context) {
   auto state = locked(state_);
   if (process_ != 0)
     return kj_exception(Error(ErrorKind::invalid_argument, "the process is already attached"));
-  std::uint32_t page = 0;
-  process_ = state->attach(connection_, context.getParams().getClient(), page);
-  auto results = context.getResults();
-  results.setNode(state->node().value);
-  results.setCluster(state->core().cluster());
-  results.setProcess(process_);
-  results.setPins(page);
+  process_ = state->attach(connection_, context.getParams(), context.getResults());
   return kj::READY_NOW;
 }
 
@@ -148,10 +144,28 @@ kj::Promise<void> ProcessServant::cancel(CancelContext context) {
     give_up(client->creating);
     give_up(client->getting);
   }
+  state->task_arguments().release({process_, ticket});
   state->decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
     core.cancel(process_, ticket, now, out);
   });
   return kj::READY_NOW;
+}
+
+kj::Promise<void> ProcessServant::prepareTask(PrepareTaskContext context) {
+  constexpr std::size_t kMaxNameBytes = 200;
+  auto state = locked(state_);
+  if (state->client(process_) == nullptr)
+    return kj_exception(Error(ErrorKind::invalid_argument, "the process is not attached"));
+  auto params = context.getParams();
+  TaskAdmission::Task task{{process_, params.getTicket()},
+                           std::string(params.getName().cStr()).substr(0, kMaxNameBytes),
+                           {},
+                           state->now()};
+  for (auto argument : params.getArguments())
+    task.arguments.emplace_back(read_id(argument.getId()), argument.getSize());
+  return state->task_arguments().prepare(std::move(task)).then([context](TaskArguments::Slots slots) mutable {
+    context.getResults().setSlots(kj::arrayPtr(std::as_const(slots).data(), slots.size()));
+  });
 }
 
 // ---- other nodes ----
@@ -166,9 +180,9 @@ capnp::Capability::Server::DispatchCallResult OtherStoreServant::dispatchCall(
   auto is = [&](const char* name) {
     return method == capnp::Schema::from<wire::OtherStore>().getMethodByName(name).getOrdinal();
   };
-  bool is_allowed =
-      peer_ == StorePeer::cluster || (interface == capnp::typeId<wire::OtherStore>() &&
-                                      (peer_ == StorePeer::user_store || is("memory") || is("list")));
+  bool is_allowed = peer_ == StorePeer::cluster ||
+                    (interface == capnp::typeId<wire::OtherStore>() &&
+                     (peer_ == StorePeer::user_store || is("memory") || is("list") || is("users")));
   if (!is_allowed)
     kj::throwFatalException(kj_exception(
         Error(ErrorKind::unauthenticated, "permission denied: only nodes may make this request")));
@@ -264,8 +278,35 @@ kj::Promise<void> OtherStoreServant::fetched(FetchedContext context) {
 }
 
 kj::Promise<void> OtherStoreServant::vacate(VacateContext context) {
-  return locked(state_)->vacate().then(
-      [context](std::uint64_t left) mutable { context.getResults().setLeft(left); });
+  return locked(state_)
+      ->vacate(context.getParams().getDespiteHolders())
+      .then([context](Vacancy vacancy) mutable {
+        context.getResults().setLeft(vacancy.left);
+        context.getResults().setHeld(vacancy.held);
+      });
+}
+
+kj::Promise<void> OtherStoreServant::fetchSmall(FetchSmallContext context) {
+  return SmallFetches::serve(*locked(state_), context);
+}
+
+kj::Promise<void> OtherStoreServant::inherited(InheritedContext context) {
+  auto state = locked(state_);
+  if (!from_) return kj_exception(Error(ErrorKind::invalid_argument, "the handshake has not been completed"));
+  auto ids = context.getParams().getIds();
+  NodeId gone{context.getParams().getGone()};
+  if (gone != state->node()) state->peers().gone(gone);
+  std::vector<std::uint32_t> indexes;
+  for (unsigned i = 0; i < ids.size(); ++i) {
+    if (state->succession().owners().home_of(read_id(ids[i])) == state->node()) indexes.push_back(i);
+  }
+  context.getResults().setIndexes(kj::arrayPtr(std::as_const(indexes).data(), indexes.size()));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> OtherStoreServant::users(UsersContext context) {
+  locked(state_)->describe_users(context.getResults());
+  return kj::READY_NOW;
 }
 
 kj::Promise<void> OtherStoreServant::keep(KeepContext context) {

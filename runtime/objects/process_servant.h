@@ -22,6 +22,7 @@ class ProcessServant final : public wire::ObjectStore::Server {
   kj::Promise<void> create(CreateContext context) override;
   kj::Promise<void> get(GetContext context) override;
   kj::Promise<void> cancel(CancelContext context) override;
+  kj::Promise<void> prepareTask(PrepareTaskContext context) override;
 
  private:
   std::weak_ptr<ObjectState> state_;
@@ -47,6 +48,9 @@ class OtherStoreServant final : public wire::NodeDoor::Server {
   kj::Promise<void> source(SourceContext context) override;
   kj::Promise<void> fetched(FetchedContext context) override;
   kj::Promise<void> vacate(VacateContext context) override;
+  kj::Promise<void> fetchSmall(FetchSmallContext context) override;
+  kj::Promise<void> inherited(InheritedContext context) override;
+  kj::Promise<void> users(UsersContext context) override;
   kj::Promise<void> keep(KeepContext context) override;
   kj::Promise<void> home(HomeContext context) override;
 

@@ -34,7 +34,7 @@ Tensor view(Attachment& memory, DType dtype, const Dims& shape) {
   if (bytes->bytes.size() < count * size_of(dtype))
     throw DecodeError("a tensor's element count exceeds its shared memory");
   // It was made for this message: the receiver may change it, as it may any argument.
-  std::byte* data = ObjectClient::get().writable(static_cast<ObjectHandle&>(memory), *bytes);
+  std::byte* data = ObjectClient::get().writable(static_cast<ObjectHandle&>(memory));
   if (data == nullptr) throw DecodeError("a tensor's shared memory cannot be mapped");
   return Tensor::over(data, dtype, shape, row_major(shape), Device::cpu(), bytes->owner);
 }

@@ -22,6 +22,10 @@ class SlotTable {
   virtual void pin(std::uint32_t slot, std::uint32_t page) = 0;
   virtual bool pinned(std::uint32_t slot) const = 0;
   virtual bool sealed(std::uint32_t slot) const = 0;  // a blank that is: lent with a message (lending.h)
+  virtual bool is_pinned_by(std::uint32_t slot, std::uint32_t page) const = 0;
+  // These take offsets in the overflow file. The first returns false if the disk has no room.
+  virtual bool allocate_overflow(std::uint64_t offset, std::uint64_t size) = 0;
+  virtual void free_overflow(std::uint64_t offset, std::uint64_t size) = 0;
 
  protected:
   ~SlotTable() = default;

@@ -84,6 +84,10 @@ void SpillDisk::read(const ObjectId& id, std::byte* to, std::uint64_t size, Done
   run([path = path(id), to, size] { return read_file(path, to, size); }, std::move(done));
 }
 
+UniqueFd SpillDisk::open(const ObjectId& id) const {
+  return UniqueFd(::open(path(id).c_str(), O_RDONLY | O_CLOEXEC));
+}
+
 void SpillDisk::clear() {
   run(
       [folder = folder_]() -> Result<void> {

@@ -8,7 +8,7 @@
 namespace troupe {
 
 StoreCore::StoreCore(Limits limits, SlotTable& table)
-    : limits_(limits), table_(table), extents_(limits.capacity) {
+    : limits_(limits), table_(table), extents_(limits.capacity), overflow_(limits.overflow) {
   free_slots_.resize(limits.slots);
   for (std::uint32_t i = 0; i < limits.slots; ++i) free_slots_[i] = limits.slots - 1 - i;
 }
@@ -73,11 +73,12 @@ void StoreCore::never_born(const ObjectId& id, Actions& out) {
 
 // ---- processes ----
 
-StoreCore::Process StoreCore::attach(std::uint32_t page, std::int32_t pid) {
+StoreCore::Process StoreCore::attach(std::uint32_t page, std::int32_t pid, bool takes_overflow) {
   Process process = ++processes_made_;
   Attached& made = processes_[process];
   made.page = page;
   made.pid = pid;
+  made.takes_overflow = takes_overflow;
   return process;
 }
 
@@ -253,6 +254,12 @@ void StoreCore::answer_getters(Object& object, Actions& out) {
   for (const Getter& getter : getters) {
     auto who = processes_.find(getter.process);
     if (who == processes_.end() || who->second.dead) continue;
+    if (is_overflow(object.offset) && !who->second.takes_overflow) {
+      Error why =
+          full(object.size, "it is kept in a file, which programs built before release 0.4 cannot read");
+      out.push_back(Failed{getter.process, getter.ticket, std::move(why)});
+      continue;
+    }
     table_.pin(object.slot, who->second.page);
     out.push_back(Found{getter.process, getter.ticket, object.slot, object.offset, object.size});
   }
@@ -267,6 +274,7 @@ void StoreCore::fail_getters(Object& object, const Error& why, Actions& out) {
 // ---- bytes ----
 
 void StoreCore::touch(Object& object) {
+  if (is_overflow(object.offset)) return;  // Evicting it would make no room.
   if (object.use != 0) lru_.erase(object.use);
   object.use = ++uses_;
   lru_[object.use] = &object;
@@ -292,8 +300,11 @@ void StoreCore::release(std::uint32_t slot, std::uint64_t offset, std::uint64_t 
     return;
   }
   table_.clear(slot);
-  extents_.free(offset, extent);
   free_slots_.push_back(slot);
+  if (!is_overflow(offset)) return extents_.free(offset, extent);
+  overflow_.free(offset - limits_.capacity, extent);
+  table_.free_overflow(offset - limits_.capacity, extent);
+  disk_ -= extent;
 }
 
 bool StoreCore::retry_retired() {
@@ -365,8 +376,19 @@ std::optional<StoreCore::Copy> StoreCore::copy(const ObjectId& id) const {
 
 std::optional<std::uint64_t> StoreCore::size_of(const ObjectId& id) const {
   auto at = objects_.find(id);
-  if (at == objects_.end() || !mine(id)) return std::nullopt;
+  if (at == objects_.end() || !owns(at->second)) return std::nullopt;
   return at->second.size;
+}
+
+bool StoreCore::is_spilled(const ObjectId& id) const {
+  auto at = objects_.find(id);
+  return at != objects_.end() && at->second.state == State::disk;
+}
+
+bool StoreCore::adopt(const ObjectId& id) {
+  Object* object = find(id);
+  if (object == nullptr || object->state != State::memory) return false;
+  return object->is_adopted = true;
 }
 
 // ---- for people ----
@@ -390,6 +412,28 @@ StoreCore::Usage StoreCore::usage() const {
   return out;
 }
 
+std::vector<StoreCore::Demand> StoreCore::demands() const {
+  std::vector<const Object*> pinned;
+  for (const auto& [id, object] : objects_) {
+    if (object.state == State::memory && table_.pinned(object.slot)) pinned.push_back(&object);
+  }
+  std::map<std::int32_t, Demand> by_pid;
+  for (const auto& [number, process] : processes_) {
+    for (const Object* object : pinned) {
+      if (table_.is_pinned_by(object->slot, process.page)) by_pid[process.pid].pinned += object->size;
+    }
+  }
+  for (const Waiter& waiter : waiters_) {
+    auto object = objects_.find(waiter.id);
+    bool has_reader = object != objects_.end() && !object->second.getters.empty();
+    auto process = processes_.find(has_reader ? object->second.getters.front().process : waiter.process);
+    by_pid[process != processes_.end() ? process->second.pid : 0].awaited += waiter.size;
+  }
+  std::vector<Demand> all;
+  for (const auto& [pid, demand] : by_pid) all.push_back({pid, demand.pinned, demand.awaited});
+  return all;
+}
+
 std::vector<StoreCore::View> StoreCore::list(std::size_t limit, Now now) const {
   static constexpr const char* kNames[] = {"memory", "spilling", "disk", "restoring", "remote", "pulling"};
   std::vector<View> out;
@@ -408,14 +452,15 @@ std::vector<StoreCore::View> StoreCore::list(std::size_t limit, Now now) const {
 }
 
 std::string StoreCore::check() const {
-  std::uint64_t bytes = 0, slots = free_slots_.size(), disk = 0, transits = 0, spilling = 0;
+  std::uint64_t bytes = 0, slots = free_slots_.size(), disk = overflow_.used(), transits = 0, spilling = 0;
   for (const auto& [id, object] : objects_) {
     bool memory = object.state == State::memory || object.state == State::spilling ||
                   object.state == State::restoring || (object.state == State::pulling && object.in_memory);
     std::string name = "object " + to_string(id) + ": ";
     if (memory != object.in_memory) return name + "its state and its memory differ";
     if (object.in_memory) bytes += object.extent, ++slots;
-    if ((object.state == State::memory) != (object.use != 0)) return name + "it is in the wrong order of use";
+    if ((object.state == State::memory && !is_overflow(object.offset)) != (object.use != 0))
+      return name + "it is in the wrong order of use";
     if (object.state == State::disk || object.state == State::restoring || object.state == State::spilling)
       disk += object.size;
     if (object.state == State::spilling) spilling += object.extent;
@@ -441,7 +486,7 @@ std::string StoreCore::check() const {
   for (const auto& [slot, blank] : blanks_) bytes += blank.size, ++slots;
   for (const Retired& one : retired_) bytes += one.extent, ++slots;
   for (const auto& [until, one] : lent_) bytes += one.extent, ++slots;
-  if (bytes != extents_.used())
+  if (bytes != extents_.used() + overflow_.used())
     return "extents in use: " + std::to_string(extents_.used()) + ", known: " + std::to_string(bytes);
   if (slots != limits_.slots) return std::to_string(slots) + " slots are accounted for";
   if (disk != disk_) return "the disk's use is off by " + std::to_string(disk - disk_);

@@ -13,6 +13,9 @@
 // A transit whose message will not arrive is dropped after kTransitLease. What a dead process held goes after
 // kDeathGrace, so that what it had passed on just before can be claimed.
 //
+// When the arena has no room and nothing can leave it, the space is taken from the overflow file, whose
+// offsets follow the arena's. Such an object counts as being in memory, and stays there.
+//
 // A watched object stands for memory of its creator, a GPU's tensor. The creator may drop its hold and is
 // told, once, when nobody has one any more. When the creator is dead, those who hold it are told that it is
 // lost.
@@ -56,12 +59,14 @@ class StoreCore {
   using Now = std::int64_t;       // milliseconds of a steady clock
 
   static constexpr Now kDeathGrace = 2'000, kTransitLease = 30'000, kDiskRetry = 1'000, kUnborn = 10'000;
+  static constexpr Now kOverflowDelay = 20;  // For unused buffers to come back.
   static constexpr std::size_t kMostWaiting = 1 << 16;
   static constexpr std::size_t kMostEarly = 1 << 16;
 
   struct Limits {
     std::uint64_t capacity = 0, disk = 0;
     std::uint32_t slots = 0;
+    std::uint64_t overflow = 0;  // The size of the overflow file. Its contents count against `disk`.
   };
   using Blank = UnsealedBuffer;
 
@@ -140,7 +145,7 @@ class StoreCore {
   std::uint32_t cluster() const { return cluster_; }
 
   // ---- processes ----
-  Process attach(std::uint32_t page, std::int32_t pid);
+  Process attach(std::uint32_t page, std::int32_t pid, bool takes_overflow = false);
   void detach(Process process, Now now, Actions& out);  // it is dead: it reads nothing any more
   std::vector<Blank> lease(Process process, std::uint64_t size, std::uint32_t count);
   void create(Process process, Ticket ticket, std::uint64_t size, Now until, Now now, Actions& out);
@@ -165,6 +170,7 @@ class StoreCore {
   void claimed(const Transit& transit, Now now, Actions& out);
   void borrowed(const ObjectId& id, bool known, Now now, Actions& out);
   std::vector<ObjectId> borrowed_from(NodeId home) const;
+  bool adopt(const ObjectId& id);  // Makes a complete copy the original. Returns false if there is none.
 
   // ---- copies of remote objects ----
   void reserve(const ObjectId& id, std::uint64_t size, Now until, Now now, Actions& out);
@@ -181,6 +187,11 @@ class StoreCore {
     std::uint64_t objects = 0, spilled_objects = 0, waiting = 0, processes = 0, spills = 0, restores = 0;
   };
   Usage usage() const;
+  struct Demand {
+    std::int32_t pid = 0;  // It is 0 for the agent.
+    std::uint64_t pinned = 0, awaited = 0;
+  };
+  std::vector<Demand> demands() const;  // Of the processes that pin memory or wait for it.
   // Offsets and sizes of what processes write, or have lent.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> blanks() const;
   struct View {
@@ -205,6 +216,7 @@ class StoreCore {
   };
   std::optional<Copy> copy(const ObjectId& id) const;
   std::optional<std::uint64_t> size_of(const ObjectId& id) const;  // of an object of this node
+  bool is_spilled(const ObjectId& id) const;                       // Its file is complete.
   std::string check() const;  // what is wrong with the tables, or nothing
 
  private:
@@ -222,7 +234,8 @@ class StoreCore {
     bool borrowing = false;  // the home has not answered yet
     bool stopping = false;   // a pull that nobody waited for is being ended
     bool orphan = false;     // watched, and its creator is dead
-    Process watcher = 0;     // who is told when it goes; 0: nobody
+    bool is_adopted = false;
+    Process watcher = 0;  // who is told when it goes; 0: nobody
     std::uint32_t slot = 0;
     std::uint64_t offset = 0, extent = 0, size = 0, use = 0;
     std::vector<std::pair<Process, std::uint32_t>> holds;
@@ -238,6 +251,7 @@ class StoreCore {
     std::int32_t pid = 0;
     bool dead = false;
     bool asked = false;  // to give back
+    bool takes_overflow = false;
     std::set<std::uint32_t> blanks;
     std::unordered_map<ObjectId, std::uint32_t> holds;
     std::set<ObjectId> watches;
@@ -276,6 +290,8 @@ class StoreCore {
   void born(const ObjectId& id, Now now, Actions& out);
   void never_born(const ObjectId& id, Actions& out);
   bool mine(const ObjectId& id) const { return id.node == node_; }
+  bool owns(const Object& object) const { return mine(object.id) || object.is_adopted; }
+  bool is_overflow(std::uint64_t offset) const { return offset >= limits_.capacity; }
   void hold(Process process, Object& object);
   bool unhold(Process process, Object& object);  // one less; false: it had none
   void consume(const Transit& transit, Now now, Actions& out);
@@ -287,6 +303,8 @@ class StoreCore {
   void release(std::uint32_t slot, std::uint64_t offset, std::uint64_t extent);
   bool retry_retired();
   std::optional<Blank> take(std::uint64_t size);
+  bool may_overflow(const Waiter& waiter) const;
+  std::optional<Blank> take_overflow(const Waiter& waiter, Now now);
   void answer_getters(Object& object, Actions& out);
   void fail_getters(Object& object, const Error& why, Actions& out);
   void want_back(Object& object, Now until, Now now, Actions& out);
@@ -304,7 +322,8 @@ class StoreCore {
   SlotTable& table_;
   NodeId node_;
   std::uint32_t cluster_ = 0;
-  Extents extents_;
+  Extents extents_, overflow_;
+  Now stuck_since_ = -1;  // Since then, nothing could leave the arena for the first waiter.
   std::uint64_t populated_ = 0, uses_ = 0, spilling_ = 0, disk_ = 0, on_disk_ = 0, spills_ = 0, restores_ = 0;
   Now disk_failed_ = -kDiskRetry;
   std::uint64_t processes_made_ = 0;

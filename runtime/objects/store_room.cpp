@@ -33,8 +33,13 @@ void StoreCore::want_back(Object& object, Now until, Now now, Actions& out) {
 }
 
 void StoreCore::enqueue(Waiter waiter, Now now, Actions& out) {
-  if (waiter.size > limits_.capacity || Extents::rounded(waiter.size) > limits_.capacity)
-    return refuse(waiter, full(waiter.size, "it is larger than the node's object memory"), out);
+  if (waiter.size > limits_.capacity || Extents::rounded(waiter.size) > limits_.capacity) {
+    if (auto blank = take_overflow(waiter, now)) return grant(waiter, *blank, out);
+    const char* why = may_overflow(waiter)
+                          ? "it is larger than both the node's object memory and its free disk space"
+                          : "it is larger than the node's object memory";
+    return refuse(waiter, full(waiter.size, why), out);
+  }
   if (waiters_.size() >= kMostWaiting) {
     return refuse(
         waiter,
@@ -52,10 +57,14 @@ void StoreCore::serve(Now now, Actions& out) {
     std::uint64_t size = Extents::rounded(waiters_.front().size);
     auto blank = take(size);
     if (!blank && retry_retired()) continue;
-    if (blank) {
+    auto grant_first = [&](const Blank& taken) {
       Waiter waiter = std::move(waiters_.front());
       waiters_.pop_front();
-      grant(waiter, *blank, out);
+      grant(waiter, taken, out);
+    };
+    if (blank) {
+      stuck_since_ = -1;
+      grant_first(*blank);
       continue;
     }
     std::uint64_t before = extents_.used();
@@ -66,6 +75,11 @@ void StoreCore::serve(Now now, Actions& out) {
     for (auto& [number, process] : processes_) {
       if (process.blanks.empty() || process.dead || std::exchange(process.asked, true)) continue;
       out.push_back(GiveBack{number});
+    }
+    if (stuck_since_ < 0) stuck_since_ = now;
+    if (auto in_file = now - stuck_since_ >= kOverflowDelay ? take_overflow(first, now) : std::nullopt) {
+      grant_first(*in_file);
+      continue;
     }
     if (possible) {
       first.full_since = -1;
@@ -79,6 +93,33 @@ void StoreCore::serve(Now now, Actions& out) {
   }
 }
 
+// Programs of releases before 0.4 cannot map the file.
+bool StoreCore::may_overflow(const Waiter& waiter) const {
+  auto takes_it = [this](Process process) { return processes_.at(process).takes_overflow; };
+  if (limits_.overflow == 0) return false;
+  if (waiter.want == Want::create) return takes_it(waiter.process);
+  const auto& holds = objects_.at(waiter.id).holds;
+  return std::all_of(holds.begin(), holds.end(), [&](const auto& hold) { return takes_it(hold.first); });
+}
+
+std::optional<StoreCore::Blank> StoreCore::take_overflow(const Waiter& waiter, Now now) {
+  if (!may_overflow(waiter) || waiter.size > limits_.overflow || free_slots_.empty()) return std::nullopt;
+  std::uint64_t size = Extents::rounded(waiter.size);
+  if (disk_ + size > limits_.disk || now - disk_failed_ < kDiskRetry) return std::nullopt;
+  auto offset = overflow_.take(size);
+  if (!offset) return std::nullopt;
+  if (!table_.allocate_overflow(*offset, size)) {
+    overflow_.free(*offset, size);
+    disk_failed_ = now;
+    return std::nullopt;
+  }
+  disk_ += size;
+  Blank blank{free_slots_.back(), limits_.capacity + *offset, size, false};
+  free_slots_.pop_back();
+  table_.blank(blank.slot, blank.offset, blank.size);
+  return blank;
+}
+
 bool StoreCore::make_room(std::uint64_t size, Now now, Actions& out) {
   bool disk_refused = false, spilled_any = false;
   std::size_t most = std::min<std::size_t>(lru_.size(), 4096);
@@ -88,7 +129,7 @@ bool StoreCore::make_room(std::uint64_t size, Now now, Actions& out) {
     if (spilled_any && extents_.largest() >= size) break;
     auto at = lru_.begin();
     Object& victim = *at->second;
-    if (mine(victim.id) && (disk_ + victim.size > limits_.disk || now - disk_failed_ < kDiskRetry)) {
+    if (owns(victim) && (disk_ + victim.size > limits_.disk || now - disk_failed_ < kDiskRetry)) {
       disk_refused = true;
       touch(victim);
       continue;
@@ -99,7 +140,7 @@ bool StoreCore::make_room(std::uint64_t size, Now now, Actions& out) {
     }
     lru_.erase(at);
     victim.use = 0;
-    if (!mine(victim.id)) {  // its home has it
+    if (!owns(victim)) {  // its home has it
       victim.state = State::remote;
       victim.in_memory = false;
       table_.clear(victim.slot);

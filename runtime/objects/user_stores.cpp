@@ -142,11 +142,11 @@ void UserStores::add_usage(wire::ObjectMemory::Builder to) const {
   }
 }
 
-kj::Promise<std::uint64_t> UserStores::vacate() {
-  kj::Vector<kj::Promise<std::uint64_t>> counts;
-  for (auto& [user, store] : stores_) counts.add(store->vacate());
-  return kj::joinPromises(counts.releaseAsArray()).then([](kj::Array<std::uint64_t> all) {
-    return std::accumulate(all.begin(), all.end(), std::uint64_t{0});
+kj::Promise<Vacancy> UserStores::vacate(bool despite_holders) {
+  kj::Vector<kj::Promise<Vacancy>> counts;
+  for (auto& [user, store] : stores_) counts.add(store->vacate(despite_holders));
+  return kj::joinPromises(counts.releaseAsArray()).then([](kj::Array<Vacancy> all) {
+    return std::accumulate(all.begin(), all.end(), Vacancy());
   });
 }
 

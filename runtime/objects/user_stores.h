@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "core/cluster/vacancy.h"
 #include "runtime/objects/object_state.h"
 
 namespace troupe {
@@ -27,7 +28,7 @@ class UserStores : public std::enable_shared_from_this<UserStores> {
   void accept_peer(kj::Own<SocketStream> stream);
 
   void add_usage(wire::ObjectMemory::Builder to) const;
-  kj::Promise<std::uint64_t> vacate();
+  kj::Promise<Vacancy> vacate(bool despite_holders);
 
  private:
   // Calls `serve` with the store of the stream's user if the head confirms the token.

@@ -1,6 +1,8 @@
 // Objects' ids and transits on the wire (core/protocol/objects.capnp).
 #pragma once
 
+#include <span>
+
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_id.h"
 #include "runtime/objects/store_core.h"
@@ -14,6 +16,9 @@ inline void write_id(wire::ObjectId::Builder to, const ObjectId& id) {
 }
 inline ObjectId read_id(wire::ObjectId::Reader from) {
   return {from.getCluster(), {from.getNode()}, from.getNumber()};
+}
+inline void write_ids(capnp::List<wire::ObjectId>::Builder to, std::span<const ObjectId> ids) {
+  for (unsigned i = 0; i < to.size(); ++i) write_id(to[i], ids[i]);
 }
 inline void write_transit(wire::Transit::Builder to, const Transit& transit) {
   to.setNode(transit.node.value);

@@ -413,7 +413,9 @@ bool ControlPlane::answers(const ActorNews& news, std::uint32_t after) {
 
 void ControlPlane::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
   Known& known = known_[actor];
-  if (answers(known.news, after)) {
+  // Its node may be back, and the announcement of that may have been lost with a head.
+  bool is_doubtful = known.news.infeasible;
+  if (answers(known.news, after) && !is_doubtful) {
     lane.post_function([&lane, news = known.news] { lane.routes().learn(news); });
     // What the head does not tell us changes of is asked anew each time.
     if (!known.ours) known.news = ActorNews();
@@ -422,7 +424,7 @@ void ControlPlane::resolve(ActorId actor, std::uint32_t after, Lane& lane) {
   }
   std::uint64_t number = ++waiter_number_;
   known.waiters.push_back({&lane, after, number});
-  if (!known.ours) ask(actor, known);
+  if (!known.ours || is_doubtful) ask(actor, known);
   if (session_.hopeless()) return give_up(session_.trouble());
   notices_.waits(actor);
   // Only a lane whose link broke needs a verdict in bounded time; an actor that waits for its place may take

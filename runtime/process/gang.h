@@ -20,6 +20,8 @@ struct GangSeat {
   GangId gang;               // It is empty for an actor outside of any gang.
   std::uint32_t bundle = 0;  // Counted from 1. With 0, any bundle is used.
   bool elsewhere = false;    // The actor may run on any node if the gang is full.
+
+  bool operator==(const GangSeat&) const = default;
 };
 
 struct GangRequest {

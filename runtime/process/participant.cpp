@@ -178,8 +178,8 @@ void Participant::want(Wanted one) {
 void Participant::supervise(SpawnRequest& request) {
   if (request.detached)
     supervisor_->disown(request.actor);
-  else if (request.owner || request.on_failure)
-    supervisor_->own(request.actor, request.owner, std::move(request.on_failure));
+  else if (request.owner || request.on_failure || request.kept)
+    supervisor_->own(request.actor, request.owner, std::move(request.on_failure), std::move(request.kept));
 }
 
 ActorId Participant::spawn(SpawnRequest request) {

@@ -45,6 +45,7 @@ struct SpawnRequest {
   GangSeat seat;
   ActorId owner;
   FailureHandler on_failure;
+  std::shared_ptr<const void> kept;  // It is released when the actor is dead for good.
 };
 
 struct NodeSummary {

@@ -6,8 +6,8 @@
 
 namespace troupe {
 
-void Supervisor::own(ActorId actor, ActorId owner, FailureHandler handler) {
-  owned_[actor] = {owner, std::move(handler), true};
+void Supervisor::own(ActorId actor, ActorId owner, FailureHandler handler, std::shared_ptr<const void> kept) {
+  owned_[actor] = {owner, std::move(handler), true, std::move(kept)};
 }
 
 void Supervisor::set_handler(ActorId owner, FailureHandler handler) {

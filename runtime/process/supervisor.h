@@ -40,7 +40,7 @@ class Supervisor {
   Supervisor(const Supervisor&) = delete;
 
   // At the spawn. Not needed for the driver's actors without a handler of their own.
-  void own(ActorId actor, ActorId owner, FailureHandler handler);
+  void own(ActorId actor, ActorId owner, FailureHandler handler, std::shared_ptr<const void> kept = nullptr);
   // A detached one: it belongs to the cluster.
   void disown(ActorId actor) { owned_[actor] = {{}, nullptr, false}; }
   void forget(ActorId actor) { owned_.erase(actor); }  // there is none: its name was another's
@@ -64,6 +64,7 @@ class Supervisor {
     ActorId owner;
     FailureHandler handler;
     bool ours = true;
+    std::shared_ptr<const void> kept = {};
   };
   void run(ActorId owner, FailureHandler handler, const ActorFailure& failure);
   void escalate(ActorId owner, const ActorFailure& failure, const Error* handler_threw);

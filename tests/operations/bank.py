@@ -27,8 +27,8 @@ class Reply:
 class Client:
     """A process of one build. Any thread may use it."""
 
-    def __init__(self, cluster: Cluster, build):
-        self.process = cluster.start(f"bank_{build}", stdout=subprocess.PIPE, text=True)
+    def __init__(self, cluster: Cluster, build, program=None):
+        self.process = cluster.start(program or f"bank_{build}", stdout=subprocess.PIPE, text=True)
         self.tags, self.pending, self.lock = itertools.count(), {}, threading.Lock()
         threading.Thread(target=self.read, daemon=True).start()
 

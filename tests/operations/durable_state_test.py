@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import unittest
@@ -72,6 +73,21 @@ class Upgrades(BankCase):
         reply = self.reply(Client(self, 3), "take_over", account)
         self.assertRegex(reply.message, "Account account keeps its previous build.*build 3 cannot load this")
         self.assertEqual(self.pay(account), 978)
+
+    def test_the_old_build_returns_after_its_executable_was_replaced(self):
+        program = self.work / "service"
+        shutil.copy(shutil.which("bank_1", path=self.env["PATH"]), program)
+        first = Client(self, 1, program)
+        account = self.open(client=first)
+        self.pay(account, first)
+        first.process.stdin.close()
+        first.process.wait(self.timeout)
+        program.unlink()
+        shutil.copy(shutil.which("bank_3", path=self.env["PATH"]), program)
+        self.assertIn("keeps its previous build", self.reply(Client(self, 3, program), "take_over", account).message)
+        self.assertEqual(self.pay(account), 978)
+        self.kill_process(account)
+        self.assertEqual(self.pay(account), 967)
 
     def test_calls_are_replayed_by_another_build_only_with_consent(self):
         account = self.open()

@@ -101,6 +101,7 @@ HEAD = {
         "Admin.jobs": Row(EVERYONE),
         "Admin.actors": Row(EVERYONE, "limit = 100"),
         "Admin.logs": Row(OWNER, 'target = "~alice/vault", lines = 10', reveals=True),
+        "Admin.vacate": Row(ADMINISTRATORS, 'node = "absent"', response=SERVED),
         "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', response=SERVED),
         **{
             f"Admin.{name}": Row(OWNER, 'target = "~alice/vault"', response=SERVED)
@@ -150,11 +151,12 @@ ENDINGS = {"Admin.shutdown": Row(ADMINISTRATORS), "Admin.leave": Row(ADMINISTRAT
 NODE_PORT = {
     "NodeDoor.blobs": Row(CLUSTER),
     "OtherStore.memory": Row(EVERYONE),
+    "OtherStore.users": Row(EVERYONE),
     "OtherStore.list": Row(EVERYONE, "limit = 10"),
-    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate".split()},
+    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate fetchSmall inherited".split()},
 }
 # The node's sockets for local processes. Users have a socket of their own.
-OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel".split()]
+OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask".split()]
 # These capabilities are handed to the head or to a node. No address serves them to anybody.
 PRIVATE = {
     "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",

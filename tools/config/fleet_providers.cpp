@@ -13,10 +13,8 @@
 #include "core/config/cluster_file.h"
 #include "core/config/home.h"
 #include "core/config/host_id.h"
-#include "core/control/rpc.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
-#include "core/protocol/objects.capnp.h"
 #include "gcs/providers/kubernetes/provider.h"
 #include "gcs/providers/local.h"
 #include "gcs/providers/slurm.h"
@@ -24,22 +22,6 @@
 
 namespace troupe::tools {
 namespace {
-
-constexpr auto kProviderTimeout = 5 * kj::SECONDS;
-
-kj::Promise<std::uint64_t> vacate(ControlLoop& loop, const Token& token, const gcs::NodeInfo& node) {
-  Address address;
-  address.host = node.address;
-  address.port = node.objects_port;
-  auto count = rpc_connect(loop, address, token).then([](kj::Own<RpcConnection> connection) {
-    auto request = connection->bootstrap().castAs<wire::OtherStore>().vacateRequest();
-    return request.send().then([](auto&& answer) { return answer.getLeft(); }).attach(kj::mv(connection));
-  });
-  auto late = loop.timer().afterDelay(kProviderTimeout).then([]() -> std::uint64_t {
-    kj::throwFatalException(KJ_EXCEPTION(OVERLOADED, "the node's object store did not respond"));
-  });
-  return count.exclusiveJoin(kj::mv(late));
-}
 
 // Returns the clusters that sbatch uses if its command line names none.
 std::string clusters_from_environment() {
@@ -102,9 +84,6 @@ std::shared_ptr<const gcs::FleetOptions> make_fleet(const FleetFile& file, const
   if (file.kubernetes)
     fleet->engines["kubernetes"] =
         std::make_shared<gcs::kubernetes::KubernetesProvider>(*file.kubernetes, cluster_of_pods(file, place));
-  fleet->vacate = [&loop = place.loop, token = place.token](const gcs::NodeInfo& node) {
-    return vacate(loop, token, node);
-  };
   return fleet;
 }
 

@@ -1,11 +1,13 @@
 #include "actors/api/internal/lost_arguments.h"
 
 #include <algorithm>
+#include <atomic>
 #include <optional>
 #include <utility>
-#include <vector>
 
+#include "actors/api/internal/lineage.h"
 #include "actors/api/internal/one_shot_timer.h"
+#include "runtime/objects/losses.h"
 #include "troupe/detail/call_turn.h"
 #include "troupe/handle.h"
 
@@ -14,16 +16,15 @@ namespace {
 
 struct DelayedCall {
   std::shared_ptr<ActorRef> actor;
-  std::vector<std::pair<ObjectOrigin::Handle, std::shared_ptr<ObjectOrigin>>> encoded_objects;
   std::unique_ptr<QueuedCall> call;
   std::optional<CallTurn> turn;
 
   // Requires the lane's lock.
   void send(Lane& lane) {
     for (Ref<Attachment>& attachment : *call->attachments) {
-      for (const auto& [encoded, origin] : encoded_objects) {
-        if (attachment.get() == encoded.get()) attachment = Ref<Attachment>::share(origin->current().get());
-      }
+      if (attachment->kind() != Attachment::Kind::object) continue;
+      auto encoded = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(attachment.get()));
+      attachment = Ref<Attachment>::share(current_object(encoded).get());
     }
     if (call->state) lane.forget_deadline(*call->state);
     lane.routes().submit_encoded(actor->route(lane), std::move(call));
@@ -31,27 +32,57 @@ struct DelayedCall {
   }
 };
 
+bool is_recomputable_loss(const Ref<ObjectHandle>& object) {
+  Ref<ObjectHandle> current = current_object(object);
+  return current->lost() && Lineage::has_lineage(*current);
+}
+
 }  // namespace
 
-ObjectOrigin::Sources origins_in(CallSource& arguments) {
-  OriginCollector collector;
+ObjectList objects_in_arguments(CallSource& arguments) {
+  ObjectCollector collector;
   Writer survey = Writer::survey();
   arguments.encode(survey);
-  return std::move(collector.origins);
+  return std::move(collector.objects);
 }
 
-bool any_is_lost(const ObjectOrigin::Sources& origins) {
-  return std::any_of(origins.begin(), origins.end(),
-                     [](const auto& origin) { return origin->current()->lost() != nullptr; });
+bool tells_of_loss(const Error& why) {
+  for (const Error* at = &why; at != nullptr; at = at->cause.get()) {
+    if (at->kind == ErrorKind::object_lost) return true;
+  }
+  return false;
 }
 
-void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor,
-                            const ObjectOrigin::Sources& origins,
-                            const std::function<std::unique_ptr<QueuedCall>()>& encode) {
+bool has_recomputable_loss(const ObjectList& objects) {
+  return has_lost_objects.load(std::memory_order_relaxed) &&
+         std::ranges::any_of(objects, is_recomputable_loss);
+}
+
+void recompute_lost(const ObjectList& objects, std::function<void(Result<void>)> then) {
+  struct Progress {
+    std::atomic<std::size_t> left = 1;
+    std::atomic<bool> has_failed = false;
+    std::function<void(Result<void>)> then;
+  };
+  auto progress = std::make_shared<Progress>();
+  progress->then = std::move(then);
+  auto finish_one = [progress](const Result<Ref<ObjectHandle>>& object) {
+    if (!object && !progress->has_failed.exchange(true)) progress->then(object.error());
+    if (--progress->left == 0 && !progress->has_failed) progress->then({});
+  };
+  for (const Ref<ObjectHandle>& object : objects) {
+    if (!is_recomputable_loss(object)) continue;
+    ++progress->left;
+    Lineage::recompute(object, finish_one);
+  }
+  finish_one(Ref<ObjectHandle>());
+}
+
+void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor, const ObjectList& objects,
+                            std::unique_ptr<QueuedCall> encoded) {
   auto delayed = std::make_shared<DelayedCall>();
   delayed->actor = actor;
-  for (const auto& origin : origins) delayed->encoded_objects.emplace_back(origin->current(), origin);
-  delayed->call = encode();
+  delayed->call = std::move(encoded);
   Ref<FutureState<void>> turn;  // It is null if the turn has already begun.
   if (const CallTurn* current_turn = CallTurn::in_use(actor))
     delayed->turn.emplace(*current_turn);
@@ -67,7 +98,7 @@ void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor,
     when_done(turn, Runs::during_methods, [&lane, delayed](const CallState&) { delayed->send(lane); });
   };
   // A posted task is not a call of this caller, so the recomputation can reach the same actor unheld.
-  lane.post_function([origins, send] { ObjectOrigin::recompute_lost(origins, send); });
+  lane.post_function([objects, send] { recompute_lost(objects, send); });
 }
 
 }  // namespace troupe::detail

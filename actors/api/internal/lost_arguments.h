@@ -11,14 +11,16 @@ namespace troupe::detail {
 
 class ActorRef;
 
-// Returns the origins of all recomputable references in the arguments. Throws what encoding them throws.
-ObjectOrigin::Sources origins_in(CallSource& arguments);
-bool any_is_lost(const ObjectOrigin::Sources& origins);
+ObjectList objects_in_arguments(CallSource& arguments);  // Throws what encoding them throws.
+bool tells_of_loss(const Error& why);                    // The error or one of its causes is object_lost.
+bool has_recomputable_loss(const ObjectList& objects);
+
+// Recomputes those of the objects that are lost and have lineage, and then calls `then` once, on any thread.
+void recompute_lost(const ObjectList& objects, std::function<void(Result<void>)> then);
 
 // Sends the call in its caller's order, once its lost arguments are recomputed. If that fails, the call is
-// sent with the lost references, and reading them throws ObjectLost. `encode` is called before this returns.
-void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor,
-                            const ObjectOrigin::Sources& origins,
-                            const std::function<std::unique_ptr<QueuedCall>()>& encode);
+// sent with the lost references, and reading them throws ObjectLost.
+void send_after_recomputing(Lane& lane, const std::shared_ptr<ActorRef>& actor, const ObjectList& objects,
+                            std::unique_ptr<QueuedCall> encoded);
 
 }  // namespace troupe::detail

@@ -1,6 +1,7 @@
 #include "actors/api/workers/assignment.h"
 
 #include <algorithm>
+#include <map>
 
 namespace troupe::detail {
 
@@ -11,6 +12,7 @@ void Assignment::insert(WorkItem& item, WorkItem* before, WorkItem* after, std::
   (before != nullptr ? before->after : first_) = &item;
   (after != nullptr ? after->before : last_) = &item;
   ++waiting_;
+  preferring_ += item.node != 0 ? 1 : 0;
 }
 
 void Assignment::bounce(WorkItem& item, std::int64_t now) {
@@ -24,6 +26,7 @@ void Assignment::take_out(WorkItem& item) {
   (item.before != nullptr ? item.before->after : first_) = item.after;
   (item.after != nullptr ? item.after->before : last_) = item.before;
   --waiting_;
+  preferring_ -= item.node != 0 ? 1 : 0;
 }
 
 WorkItem* Assignment::take_first() {
@@ -81,20 +84,61 @@ Assignment::Turn Assignment::give(WorkItem& item, PlanMember& member, std::int64
   return {&item, &member};
 }
 
-PlanMember* Assignment::with_capacity(std::int64_t ns, std::int64_t max) {
+PlanMember* Assignment::with_capacity(std::int64_t ns, std::int64_t max, std::uint64_t node) {
   for (std::size_t tries = busy_.size(); tries > 0; --tries) {
     PlanMember* member = busy_[turn_ % busy_.size()];
-    if (!member->reserved && !member->leaving && member->pieces < kMaxAhead && member->expected + ns <= max)
+    if (!member->reserved && !member->leaving && member->pieces < kMaxAhead && member->expected + ns <= max &&
+        (node == 0 || member->node == node))
       return member;
     ++turn_;
   }
   return nullptr;
 }
 
-std::optional<Assignment::Turn> Assignment::next(std::int64_t now) {
-  if (first_ == nullptr) return std::nullopt;
+std::optional<Assignment::Turn> Assignment::next_beside_input(std::int64_t now, std::size_t look_ahead) {
+  for (WorkItem* item = first_; item != nullptr && !idle_.empty() && look_ahead-- > 0; item = item->after) {
+    auto is_beside = [item](const PlanMember* member) {
+      return item->node != 0 && member->node == item->node;
+    };
+    if (auto idle = std::find_if(idle_.rbegin(), idle_.rend(), is_beside); idle != idle_.rend())
+      return give(*item, **idle, now);
+    if (item->node == 0) break;  // It would otherwise be overtaken forever.
+  }
   std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
-  bool joins = !first_->alone && ns != 0;
+  bool joins = first_->node != 0 && !first_->alone && ns != 0 && !full_;
+  PlanMember* busy = joins ? with_capacity(ns, kAhead, first_->node) : nullptr;
+  return busy != nullptr ? std::optional(give(*first_, *busy, now)) : std::nullopt;
+}
+
+WorkItem* Assignment::first_not_held(std::int64_t now, std::size_t look_ahead) const {
+  if (preferring_ == 0) return first_;
+  std::map<std::uint64_t, int> held;
+  for (WorkItem* item = first_; item != nullptr && look_ahead-- > 0; item = item->after) {
+    if (item->node == 0 || held[item->node]++ >= room_.expected(item->node, now)) return item;
+  }
+  return nullptr;
+}
+
+std::uint64_t Assignment::node_to_request(std::int64_t now) const {
+  std::map<std::uint64_t, int> held;
+  std::size_t look_ahead = kLookAhead;
+  for (const WorkItem* item = first_; item != nullptr && look_ahead-- > 0; item = item->after) {
+    if (room_.free(item->node, now) > 0 && held[item->node]++ >= room_.starting(item->node))
+      return item->node;
+  }
+  return 0;
+}
+
+std::optional<Assignment::Turn> Assignment::next(std::int64_t now, std::size_t look_ahead) {
+  if (first_ == nullptr) return std::nullopt;
+  WorkItem* item = first_;
+  if (preferring_ > 0) [[unlikely]] {
+    if (auto turn = next_beside_input(now, look_ahead)) return turn;
+    item = first_not_held(now, look_ahead);
+    if (item == nullptr) return std::nullopt;
+  }
+  std::int64_t ns = item->kind->ns.load(std::memory_order_relaxed);
+  bool joins = !item->alone && ns != 0;
   PlanMember* member = joins && ns < kTiny ? with_capacity(ns, kWake) : nullptr;
   if (member == nullptr && !idle_.empty()) member = idle_.back();
   if (member == nullptr && joins && !full_) {
@@ -102,15 +146,17 @@ std::optional<Assignment::Turn> Assignment::next(std::int64_t now) {
     full_ = member == nullptr;
   }
   if (member == nullptr) return std::nullopt;
-  return give(*first_, *member, now);
+  return give(*item, *member, now);
 }
 
 std::size_t Assignment::to_request(std::int64_t now) const {
   std::size_t have = members_ + asked_;
   if (rules_.fixed) return rules_.max - std::min(have, rules_.max);
   if (have >= rules_.max || asked_ >= std::min(waiting_, std::max(kInitialRequests, members_))) return 0;
-  std::int64_t ns = std::min(first_->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
-               age = now - first_->since;
+  const WorkItem* item = first_not_held(now);
+  if (item == nullptr) return 0;
+  std::int64_t ns = std::min(item->kind->ns.load(std::memory_order_relaxed), kWorthAMember),
+               age = now - item->since;
   if (age < rules_.timeout) return 0;
   // Small pieces finish before another process could start, unless they turn out to be large.
   auto here = static_cast<std::int64_t>(members_) + (lent_ > 0 ? 1 : 0);

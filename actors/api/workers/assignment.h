@@ -4,6 +4,9 @@
 // members stay idle and can be released. If no member is idle, pieces that are known to be small are sent
 // ahead to a member that will finish soon, because a round trip for each would take longer than the work.
 //
+// A piece with a large input prefers the node that has it. It overtakes others for a member there, and is
+// held back while that node can start a member for it.
+//
 // While a function waits, the pool of its nested functions has one more slot, which uses the waiting
 // function's resources. That local slot takes the newest piece, because it is the likeliest to be awaited.
 //
@@ -16,6 +19,7 @@
 #include <optional>
 #include <vector>
 
+#include "actors/api/workers/node_room.h"
 #include "troupe/detail/piece.h"
 
 namespace troupe::detail {
@@ -25,6 +29,7 @@ struct PlanMember {
   int pieces = 0;
   std::int64_t expected = 0;  // The estimated nanoseconds of its assigned work.
   std::int64_t last = 0;      // When it joined or last finished a piece.
+  std::uint64_t node = 0;     // It is 0 until the member has joined.
   bool reserved = false;      // It has a piece that must run alone.
   bool leaving = false;       // It gets no more pieces, and is released when it has finished.
 };
@@ -44,7 +49,8 @@ class Assignment {
   static constexpr std::int64_t kWake = 300'000;  // Tiny pieces fill a member this far before waking another.
   static constexpr std::size_t kInitialRequests = 2;  // The pending requests before any member has joined.
   static constexpr std::int64_t kWorthAMember =
-      20'000'000;  // Nanoseconds of work per member that justify another.
+      20'000'000;                                // Nanoseconds of work per member that justify another.
+  static constexpr std::size_t kLookAhead = 64;  // The pieces that are considered for their nodes.
 
   explicit Assignment(AssignmentRules rules) : rules_(rules) {}
 
@@ -68,8 +74,13 @@ class Assignment {
   // Returns the piece for a free local slot, or null. next_local() assigns it to self().
   WorkItem* local_candidate() const { return self_.pieces < lent_ ? last_ : nullptr; }
   Turn next_local(std::int64_t now) { return give(*last_, self_, now); }
-  std::optional<Turn> next(std::int64_t now);
+  std::optional<Turn> next(std::int64_t now, std::size_t look_ahead = kLookAhead);
   std::size_t to_request(std::int64_t now) const;
+  std::uint64_t node_to_request(
+      std::int64_t now) const;  // For a piece that is held back; 0 if there is none.
+  bool has_preferences() const { return preferring_ > 0; }
+  NodeRoom& room() { return room_; }
+  bool has_requests_for_any_node() const { return asked_ > room_.requests(); }
   // Returns a member that has been idle for too long, or any idle member if `others_wait`, or null.
   PlanMember* to_release(std::int64_t now, bool others_wait = false) const;
   // Marks a member as leaving to free its resources, and prefers an idle one. Returns null if there is none.
@@ -89,7 +100,9 @@ class Assignment {
   void insert(WorkItem& item, WorkItem* before, WorkItem* after, std::int64_t now);
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
-  PlanMember* with_capacity(std::int64_t ns, std::int64_t max);
+  PlanMember* with_capacity(std::int64_t ns, std::int64_t max, std::uint64_t node = 0);
+  std::optional<Turn> next_beside_input(std::int64_t now, std::size_t look_ahead);
+  WorkItem* first_not_held(std::int64_t now, std::size_t look_ahead = kLookAhead) const;
   void become(PlanMember& member, PlanMember::Where where);
 
   AssignmentRules rules_;
@@ -98,6 +111,8 @@ class Assignment {
   std::vector<PlanMember*> idle_, busy_;  // The most recently busy member is last in idle_.
   std::size_t turn_ = 0;                  // An index into busy_.
   bool full_ = false;                     // No busy member can take another piece.
+  std::size_t preferring_ = 0;            // The queued pieces that have a node.
+  NodeRoom room_;
   PlanMember self_;
   int lent_ = 0;
 };

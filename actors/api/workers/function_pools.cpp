@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/api/internal/reservation.h"
 #include "actors/api/workers/function_worker.h"
 #include "core/base/clock.h"
 #include "troupe/runtime.h"
@@ -38,21 +39,29 @@ FunctionPools& FunctionPools::of(Lane& lane) {
 WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
   const Resources& resources = options.resources();
   for (Entry& entry : entries_) {
-    if (entry.resources == resources && entry.node == options.node()) return *entry.pool;
+    if (entry.resources == resources && entry.node == options.node() && entry.seat == options.seat())
+      return *entry.pool;
   }
   // The light actors of a lane share its pools, so the workers belong to none of them.
   ActorId owner = worker_ != nullptr ? worker_->id() : lane_.hands_off() ? ActorId() : running_actor();
   WorkerPool::Trade trade;
   trade.what = "the worker pool for functions";
-  trade.spawn = [resources, node = options.node(), owner] {
-    return FunctionWorker::spawn(resources, node, owner);
+  trade.spawn = [resources, node = options.node(), seat = options.seat(), owner] {
+    return FunctionWorker::spawn(resources, node, seat, owner);
   };
+  // The free resources of nodes say nothing about those of a bundle.
+  if (options.node().empty() && !options.seat().gang && !reservation()) {
+    trade.resources = resources;
+    trade.spawn_on = [resources, owner](const std::string& node) {
+      return FunctionWorker::spawn(resources, node, {}, owner);
+    };
+  }
   trade.others_wait = [this] { return has_unmet_demand(); };
   trade.waits = [this] { release_idle_workers(0); };
   trade.name_of = name_of_function;
   trade.retire_method = FunctionWorker::retire_method();
   AssignmentRules rules;
-  bool fits_locally = worker_ != nullptr && worker_->can_host(resources, options.node());
+  bool fits_locally = worker_ != nullptr && worker_->can_host(options);
   if (worker_ != nullptr && !fits_locally) rules.rest = kNestedIdleTimeoutNs;
   if (fits_locally) {
     rules.timeout = kNestedRequestDelayNs;
@@ -63,7 +72,7 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
   }
   auto pool = std::make_shared<WorkerPool>(lane_, rules, std::move(trade));
-  entries_.push_back({resources, options.node(), pool, fits_locally});
+  entries_.push_back({resources, options.node(), options.seat(), pool, fits_locally});
   if (fits_locally) pool->lend(local_slots_);
   return *pool;
 }

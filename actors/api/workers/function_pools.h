@@ -1,4 +1,5 @@
-// The worker pools of one submitter of remote functions: one for each combination of resources and node.
+// The worker pools of one submitter of remote functions: one for each combination of resources, node and
+// bundle.
 //
 // A FunctionWorker owns the pools for its nested functions, and a lane owns those of all other code that runs
 // on it. All methods require the lock of that lane.
@@ -38,6 +39,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   struct Entry {
     Resources resources;
     std::string node;
+    GangSeat seat;
     std::shared_ptr<WorkerPool> pool;
     bool fits_locally = false;
   };

@@ -34,7 +34,8 @@ std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
 std::atomic<int> in_process_workers;
 
-ActorId spawn_worker(const Resources& resources, const std::string& node, ActorId owner, int depth) {
+ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
+                     int depth) {
   SpawnRequest request;
   request.class_name = function_table().name;
   Writer args;
@@ -42,8 +43,12 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, ActorI
   encode(args, depth > 0 ? owner.value : 0);
   encode(args, depth);
   encode(args, owner || Process::get().program());
+  encode(args, std::pair(seat.gang.value, seat.bundle));
   request.args.assign(args.bytes().begin(), args.bytes().end());
-  if (depth == 0) request.resources = resources;
+  if (depth == 0) {
+    request.resources = resources;
+    request.seat = seat;
+  }
   if (depth > 0 && resources.units("cpu") > 0)
     request.threads = std::max(1, static_cast<int>(resources.amount("cpu")));
   request.node = node;
@@ -110,10 +115,11 @@ class FunctionWorker::StandInReport final : public VoidInvocation {
 
 void* FunctionWorker::construct(Reader& args) {
   auto [amounts, parent, depth, is_owned] = decode_tuple<std::tuple<Amounts, std::uint64_t, int, bool>>(args);
+  auto [gang, bundle] = decode_one<std::pair<std::uint64_t, std::uint32_t>>(args);
   Resources resources;
   for (const auto& [name, units] : amounts) resources.set_units(name, units);
   Inside inside;
-  return new FunctionWorker(std::move(resources), ActorId{parent}, depth, is_owned);
+  return new FunctionWorker(std::move(resources), GangSeat{{gang}, bundle}, ActorId{parent}, depth, is_owned);
 }
 
 Invocation* FunctionWorker::decode_retire(Reader&) { return new Retire; }
@@ -121,8 +127,9 @@ Invocation* FunctionWorker::decode_stand_in_report(Reader& args) {
   return new StandInReport(decode_one<bool>(args));
 }
 
-ActorId FunctionWorker::spawn(const Resources& resources, const std::string& node, ActorId owner) {
-  return spawn_worker(resources, node, owner, 0);
+ActorId FunctionWorker::spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
+                              ActorId owner) {
+  return spawn_worker(resources, node, seat, owner, 0);
 }
 
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
@@ -138,9 +145,10 @@ Ref<FutureState<void>> FunctionWorker::after(std::int64_t nanoseconds, F f) {
   });
 }
 
-FunctionWorker::FunctionWorker(Resources resources, ActorId parent, int depth, bool is_owned)
+FunctionWorker::FunctionWorker(Resources resources, GangSeat seat, ActorId parent, int depth, bool is_owned)
     : cell_(*current().cell),
       resources_(std::move(resources)),
+      seat_(seat),
       parent_(parent),
       depth_(depth),
       is_owned_(is_owned),
@@ -201,6 +209,7 @@ void FunctionWorker::on_start(const Invocation& call) {
 }
 
 void FunctionWorker::on_finish(const Invocation* call) {
+  if (call->has_object_arguments) argument_loader_.release(call);
   if (auto children = children_.extract(call); children && call->cancelled) {
     for (const auto& child : children.mapped())
       child->cancel(Error(ErrorKind::cancelled, "the function that submitted it was canceled"));
@@ -215,8 +224,12 @@ void FunctionWorker::update_local_slots() {
 
 // ---- nested functions ----
 
-bool FunctionWorker::can_host(const Resources& resources, const std::string& node) const {
-  return resources_.covers(resources) && (node.empty() || node == cell_.identity().node_name);
+bool FunctionWorker::can_host(const FunctionOptions& options) const {
+  const GangSeat& seat = options.seat();
+  bool is_in_seat =
+      !seat.gang || (seat.gang == seat_.gang && (seat.bundle == 0 || seat.bundle == seat_.bundle));
+  return resources_.covers(options.resources()) && is_in_seat &&
+         (options.node().empty() || options.node() == cell_.identity().node_name);
 }
 
 void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
@@ -227,6 +240,7 @@ void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
       children.reserve(2 * children.size());
     }
     children.push_back(Ref<CallState>::share(&piece->result()));
+    if (parent->has_object_arguments) argument_loader_.release(parent);  // It may wait for the child.
   }
   pools_->pool_for(options).submit(piece);
 }
@@ -243,7 +257,7 @@ bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources)
 }
 
 ActorId FunctionWorker::spawn_stand_in(const Resources& resources) const {
-  return spawn_worker(resources, cell_.identity().node_name, id(), depth_ + 1);
+  return spawn_worker(resources, cell_.identity().node_name, seat_, id(), depth_ + 1);
 }
 
 // ---- lending CPUs to the cluster ----
@@ -334,6 +348,10 @@ void FunctionWorker::check_orphaned(std::uint32_t turns) {
   }
   orphan_timer_ =
       after(kOrphanInterval, [now = cell_.turns()](FunctionWorker& worker) { worker.check_orphaned(now); });
+}
+
+void await_object_arguments(Invocation& function) {
+  if (FunctionWorker* worker = FunctionWorker::of(function.cell)) worker->argument_loader().load(function);
 }
 
 // ---- lending.h ----

@@ -11,6 +11,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "actors/api/workers/argument_loader.h"
 #include "core/base/resources.h"
 #include "runtime/call/actor_cell.h"
 #include "troupe/function.h"
@@ -33,11 +34,12 @@ class FunctionWorker final : private CallGate {
   static std::uint16_t retire_method() { return function_count(); }
 
   // Throws Failure if the worker cannot be requested.
-  static ActorId spawn(const Resources& resources, const std::string& node, ActorId owner);
+  static ActorId spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
+                       ActorId owner);
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 
-  FunctionWorker(Resources resources, ActorId parent, int depth, bool is_owned);
+  FunctionWorker(Resources resources, GangSeat seat, ActorId parent, int depth, bool is_owned);
   ~FunctionWorker();
   FunctionWorker(const FunctionWorker&) = delete;
 
@@ -47,12 +49,13 @@ class FunctionWorker final : private CallGate {
   // Takes the piece of a nested function, which is canceled if the running function is.
   void submit(const FunctionOptions& options, Piece* piece);
   // Returns whether a nested function can use this worker's resources while its parent waits.
-  bool can_host(const Resources& resources, const std::string& node) const;
+  bool can_host(const FunctionOptions& options) const;
   // Returns whether such a function runs in this process, rather than in a stand-in.
   bool runs_inline(const Piece& piece, const Resources& resources) const;
   // Spawns a worker on this node that reserves nothing, because it runs on this worker's resources.
   ActorId spawn_stand_in(const Resources& resources) const;
 
+  ArgumentLoader& argument_loader() { return argument_loader_; }
   void on_wait(bool begins, bool has_timeout);
   void keep_while_alive(ActorId actor);
 
@@ -80,6 +83,7 @@ class FunctionWorker final : private CallGate {
 
   ActorCell& cell_;
   const Resources resources_;
+  const GangSeat seat_;
   const ActorId parent_;  // It is empty unless this worker is a stand-in.
   const int depth_;       // The number of stand-ins from the worker with the reservation to this one.
   const bool is_owned_;   // The worker is terminated when its submitter exits.
@@ -89,6 +93,7 @@ class FunctionWorker final : private CallGate {
   std::vector<const Invocation*>
       submitted_;  // The running functions that are not this worker's own children.
   std::unordered_map<const Invocation*, std::vector<Ref<CallState>>> children_;  // By running function.
+  ArgumentLoader argument_loader_;
   int waiting_ = 0;
   int timed_waits_ = 0;
   bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.

@@ -16,7 +16,7 @@ namespace {
 
 constexpr std::int64_t kCheckIntervalNs = 250'000'000;
 constexpr const char* kRefusalType = "troupe::detail::Crew";
-constexpr std::int64_t kLossPropagationNs = 500'000'000;
+constexpr std::int64_t kLossPropagationNs = 2'000'000'000;
 
 // Returns whether the member has died or is unreachable.
 bool is_lost(const Error& error, ActorId member) {
@@ -57,6 +57,7 @@ void WorkerPool::submit(Piece* piece) {
   }
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
+  if (!piece->inputs.empty()) choose_node(*piece);
   if (broadcasts_.empty())
     plan_.add(*piece, steady_ns());
   else
@@ -77,6 +78,7 @@ void WorkerPool::work() {
   if (trade_.others_wait && trade_.others_wait()) {
     while (PlanMember* idle = plan_.to_release(now, true)) retire(static_cast<PoolWorker&>(*idle));
   }
+  if (plan_.has_preferences()) request_members_beside_inputs(now);
   if (now >= request_at_) {
     std::size_t more = plan_.to_request(now);
     for (std::size_t n = more; n > 0; --n) request_member();
@@ -96,7 +98,7 @@ void WorkerPool::send_pieces(std::int64_t now) {
     send(static_cast<Piece&>(*plan_.next_local(now).item), *member);
   }
   while (plan_.first() != nullptr && may_send(*plan_.first())) {
-    auto turn = plan_.next(now);
+    auto turn = plan_.next(now, plan_.has_preferences() && is_monitor_thread() ? 1 : Assignment::kLookAhead);
     if (!turn) break;
     send(static_cast<Piece&>(*turn->item), static_cast<PoolWorker&>(*turn->member));
   }
@@ -181,6 +183,11 @@ void WorkerPool::send(Piece& piece, PoolWorker& member) {
     return;
   }
   piece.member = &member;
+  if (!piece.inputs.empty() && has_recomputable_loss(piece.inputs)) {
+    account_for_end(member, piece, false);
+    begin_call();
+    return recompute_arguments(piece, 0);
+  }
   piece.last_try = &member == self_.get() && !piece.after_exceptions;
   piece.tried = piece.begin(lane_);
   CallRequest request;
@@ -233,14 +240,17 @@ void WorkerPool::ended(Piece& piece) {
   if (was_refused && !closed_) {
     piece.result().follow(nullptr);
     plan_.bounce(piece, steady_ns());
-  } else if (may_retry && why != nullptr && recompute_arguments(piece, *why)) {
-    // retry_or_fail() continues with the piece.
+  } else if (may_retry && why != nullptr && may_recover(piece, *why)) {
+    piece.result().follow(nullptr);
+    begin_call();
+    recompute_arguments(piece, steady_ns() + kLossPropagationNs);
   } else if (may_retry && again) {
     // This piece may have killed the member, so it is retried alone and cannot take others with it.
     --piece.retries;
     piece.alone |= lost;
     plan_.put_back(piece, steady_ns());
   } else {
+    if (why == nullptr && piece.lineage) record_results(piece, *tried);
     if (lost && trade_.name_of && !closed_)
       piece.fail(Error(why->kind, fmt::format("the process that ran {} exited, and no retries are left",
                                               trade_.name_of(piece.method)))
@@ -251,40 +261,6 @@ void WorkerPool::ended(Piece& piece) {
   }
   if (member.is_removed && member.pieces == 0) members_.erase(member.id);
   work();
-}
-
-// Returns true if the piece has failed on a lost argument that this process can recompute.
-bool WorkerPool::recompute_arguments(Piece& piece, const Error& why) {
-  if (piece.last_try || !tells_of_loss(why)) return false;
-  ObjectOrigin::Sources origins;
-  try {
-    origins = origins_in(piece);
-  } catch (...) {
-    return false;  // The original error is reported.
-  }
-  if (origins.empty()) return false;
-  --piece.retries;
-  piece.result().follow(nullptr);
-  begin_call();
-  auto recompute = [self = shared_from_this(), &piece, origins] {
-    ObjectOrigin::recompute_lost(origins, [self, &piece](const Result<void>& recomputed) {
-      auto failure = recomputed ? std::nullopt : std::optional(recomputed.error());
-      self->lane_.post_function([self, &piece, failure] { self->retry_or_fail(piece, failure); });
-    });
-  };
-  // The worker may have learned of the loss before this process does.
-  start_timer(lane_, steady_ns() + (any_is_lost(origins) ? 0 : kLossPropagationNs), std::move(recompute),
-              Runs::between_methods, [self = shared_from_this(), &piece](const Error& stopped) {
-                self->retry_or_fail(piece, stopped);
-              });
-  return true;
-}
-
-void WorkerPool::retry_or_fail(Piece& piece, const std::optional<Error>& failure) {
-  end_call();
-  if (!failure) return submit(&piece);
-  piece.fail(*failure);
-  delete &piece;
 }
 
 void WorkerPool::dropped(Piece& piece) {

@@ -18,6 +18,7 @@
 #include "core/base/ids.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
+#include "runtime/process/process.h"
 #include "troupe/detail/piece.h"
 #include "troupe/handle.h"
 #include "troupe/pool.h"
@@ -32,6 +33,7 @@ struct PoolWorker : PlanMember {
   bool is_stand_in = false;
   bool is_replaceable = false;  // It is killed if it does not reply to the ping in time.
   std::int64_t asked = 0;       // The time of the unanswered ping, or 0.
+  NodeId requested_node;        // It is set while a member that was requested for that node is starting.
   bool has_broadcast = false;   // It has not finished a call of with_members().
   int pings = 0;                // The number of unanswered pings and repeated broadcasts.
   std::uint64_t ended = 0;      // The number of finished pieces.
@@ -50,8 +52,11 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
                        kMaxFixedPoolStrikes = 2;  // After this many failed starts in a row, the pieces fail.
 
   struct Trade {
-    std::string what;                   // For messages.
-    std::function<ActorId()> spawn;     // Requests one more member.
+    std::string what;                // For messages.
+    std::function<ActorId()> spawn;  // Requests one more member.
+    // If this is set, pieces prefer the nodes of their inputs. It requests a member with `resources` there.
+    std::function<ActorId(const std::string& node)> spawn_on;
+    Resources resources;
     const ClassTable* table = nullptr;  // The class of the members. Broadcasts require it.
     bool watches_members = false;       // An idle member that dies is replaced before a piece fails on it.
     // These are empty unless several pools share the machine. others_wait() returns whether another pool is
@@ -77,7 +82,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void ended(Piece& piece);      // Piece calls this when an attempt has finished.
   void dropped(Piece& piece);    // Piece calls this when the lane stops.
   void close(const Error& why);  // Kills all members and fails all pieces.
-  bool lacks_members() const { return plan_.waiting() > 0 && plan_.has_requests(); }
+  bool lacks_members() const { return plan_.waiting() > 0 && plan_.has_requests_for_any_node(); }
   bool is_stalled() const { return plan_.waiting() > 0 && plan_.members() == 0; }
   bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
   // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
@@ -105,14 +110,22 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   bool may_send(const WorkItem& item);
   PoolWorker* local_member_for(const Piece& piece);
   void account_for_end(PoolWorker& member, Piece& piece, bool is_good);
-  bool recompute_arguments(Piece& piece, const Error& why);
+  // worker_pool_objects.cpp
+  void choose_node(Piece& piece) const;
+  void request_members_beside_inputs(std::int64_t now);
+  void learn_room(const Result<std::vector<NodeSummary>>& nodes);
+  void note_node(PoolWorker& member, bool has_joined);
+  static void record_results(Piece& piece, CallState& succeeded);
+  static bool may_recover(const Piece& piece, const Error& why);
+  void recompute_arguments(Piece& piece, std::int64_t await_loss_until);
   void retry_or_fail(Piece& piece, const std::optional<Error>& failure);
+
   void begin_call();
   void end_call();
   void call_member(PoolWorker& member, std::unique_ptr<QueuedCall> call);
   Ref<FutureState<void>> call_built_in(PoolWorker& member, std::uint16_t method);
   std::vector<std::shared_ptr<PoolWorker>> staying_members() const;
-  void request_member();
+  void request_member(NodeId node = {});
   void replay_broadcasts(const std::shared_ptr<PoolWorker>& member);
   void continue_replay(const std::shared_ptr<PoolWorker>& member);
   void handle_replay_reply(PoolWorker& member, std::uint16_t method, const CallState& reply);
@@ -137,6 +150,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   const AssignmentRules rules_;
   std::size_t size_ = rules_.max;                                     // The size of a pool.
   std::unordered_map<ActorId, std::shared_ptr<PoolWorker>> members_;  // Including the pending members.
+  std::unordered_map<NodeId, std::string> node_names_;
   std::deque<Broadcast> broadcasts_;
   BroadcastLog broadcast_log_;
   std::unique_ptr<PoolWorker> self_;

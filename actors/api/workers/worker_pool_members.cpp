@@ -17,6 +17,7 @@ constexpr std::int64_t kStrikeNs = 200'000'000;  // The backoff grows by this mu
 constexpr std::int64_t kUnneededNs =
     1'000'000'000;                                // A pending member is dropped after this long without work.
 constexpr std::int64_t kStuckNs = 5'000'000'000;  // A canceled or timed-out call may run this much longer.
+constexpr std::int64_t kNodeWaitNs = 2'000'000'000;  // Pieces wait this long for a member beside their input.
 
 const Error& cause_if_infeasible(const Error& error) {
   return error.cause && error.cause->kind == ErrorKind::infeasible ? *error.cause : error;
@@ -24,13 +25,15 @@ const Error& cause_if_infeasible(const Error& error) {
 
 }  // namespace
 
-void WorkerPool::request_member() {
+void WorkerPool::request_member(NodeId node) {
   std::shared_ptr<PoolWorker> member;
+  if (node) plan_.room().requested(node.value);
   try {
-    member = std::make_shared<PoolWorker>(trade_.spawn());
+    member = std::make_shared<PoolWorker>(node ? trade_.spawn_on(node_names_.at(node)) : trade_.spawn());
   } catch (const Failure& failure) {
-    return strike(failure.error());
+    return node ? plan_.room().settled(node.value, false) : strike(failure.error());
   }
+  member->requested_node = node;
   plan_.asked();
   members_[member->id] = member;
   ping(member);  // It comes first, so that a failure of the constructor is reported as such.
@@ -95,10 +98,11 @@ void WorkerPool::ping(const std::shared_ptr<PoolWorker>& member) {
 void WorkerPool::handle_ping_reply(PoolWorker& member, const Error* failure) {
   if (closed_ || member.is_removed) return;
   if (failure != nullptr) {
+    bool was_for_any_node = !member.requested_node;
     release(member);
     if (member.is_stand_in)
       stand_in_retry_at_ = steady_ns() + kStrikeNs;
-    else
+    else if (was_for_any_node)
       strike(cause_if_infeasible(*failure));
   } else if (--member.pings > 0) {
     member.is_replaceable = false;
@@ -109,6 +113,7 @@ void WorkerPool::handle_ping_reply(PoolWorker& member, const Error* failure) {
     member.last = steady_ns();
     if (!member.is_stand_in) {
       strikes_ = 0;
+      if (trade_.spawn_on) note_node(member, true);
       plan_.joined(member, member.last);
     }
     if (member.leaving && member.pieces == 0) retire(member);
@@ -158,7 +163,8 @@ void WorkerPool::release_stuck_and_unneeded() {
       bool is_idle = member->pieces == 0 && plan_.waiting() == 0 && (member->asked == 0 || is_starting);
       if (is_idle && (now - std::max(member->last, member->asked) > rules_.rest || trade_.others_wait()))
         retire(*member);
-    } else if (is_starting && is_unneeded) {
+    } else if (is_starting &&
+               (is_unneeded || (member->requested_node && now - member->asked > kNodeWaitNs))) {
       release(*member);
     }
   }
@@ -176,6 +182,7 @@ std::vector<std::shared_ptr<PoolWorker>> WorkerPool::staying_members() const {
 void WorkerPool::remove(PoolWorker& member) {
   plan_.left(member);
   if (std::exchange(member.asked, 0) != 0 && !member.is_stand_in) plan_.refused();
+  note_node(member, false);
   member.is_removed = true;
   if (member.leaving) update_pool_size();
   if (&member == stand_in_.get()) stand_in_ = nullptr;

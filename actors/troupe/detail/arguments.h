@@ -128,7 +128,7 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
                                      turn = std::move(turn), plain = std::move(plain)](auto there) mutable {
     typename Turn::Use use(turn);
     // The recomputation of a lost result gets the full timeout again.
-    if (limit != 0 && !Recomputable<Result>::possible) options.deadline(time_until(limit));
+    if (limit != 0 && !may_hold_objects<Result>()) options.deadline(time_until(limit));
     auto value = [&]<std::size_t I, class V>(std::integral_constant<std::size_t, I>, std::type_identity<V>) {
       if constexpr (is_waited<V>)
         return std::move(
@@ -141,7 +141,7 @@ auto when_there(Turn turn, Options options, F f, A&&... arguments) {
     }
     (std::index_sequence_for<A...>{});
   });
-  if (Recomputable<Result>::possible) fail_at(*result.state(), limit);
+  if (may_hold_objects<Result>()) fail_at(*result.state(), limit);
   return result;
 }
 

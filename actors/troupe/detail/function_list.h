@@ -9,8 +9,6 @@
 
 namespace troupe::detail {
 
-struct Functions {};  // Takes the role that the class has for a method.
-
 class FunctionEntry {
  public:
   // Runs before main().

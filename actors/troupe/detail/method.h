@@ -149,6 +149,11 @@ void encode_tuple(Writer& to, const Tuple& values) {
   (std::make_index_sequence<std::tuple_size_v<Tuple>>{});
 }
 
+struct Functions {};  // Takes the role that the class has for a method.
+
+// Blocks until the node has admitted the function and has its arguments in memory. Throws if it is canceled.
+void await_object_arguments(Invocation& function);
+
 // Arguments and the call; what differs by return type is in the subclasses.
 template <class T, auto M>
 class MethodInvocation : public Invocation {
@@ -161,9 +166,15 @@ class MethodInvocation : public Invocation {
     this->may_share = !shares_nothing<Stored<typename Outcome<Returned>::Value>>;
   }
 
+  void encode_arguments(Writer& to) const override {
+    if constexpr (std::is_same_v<T, Functions>) encode_tuple(to, arguments_);
+  }
+
  protected:
   Returned invoke(void* object) {
     Outside outside;  // a coroutine method only makes its frame here
+    if constexpr (std::is_same_v<T, Functions>)
+      if (this->has_object_arguments) await_object_arguments(*this);
     auto call = [&]<std::size_t... I>(std::index_sequence<I...>)->decltype(auto) {
       if constexpr (std::is_member_function_pointer_v<decltype(M)>) {
         // The method may be a base class's.
@@ -376,7 +387,8 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
   }
   void grant(std::uint32_t more) override {
     this->credit += more;
-    if (!waiting_ || this->credit == 0) return;
+    window_.taken(more);
+    if (!waiting_ || (must_wait() && !this->cancelled)) return;
     waiting_ = false;
     this->resume();
     FinalAwaiter::schedule_here(hook_);
@@ -400,6 +412,7 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
         return;
       }
       --this->credit;
+      if (this->counts_bytes) window_.sent(stream_item_size(scratch.size(), scratch.attachments()));
       sent_ = true;
       this->send_item(scratch);
       scratch.trim();
@@ -422,8 +435,9 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
   void deliver(CallState&) override {}
 
  private:
+  bool must_wait() const { return this->credit == 0 || window_.is_full(); }
   void advance() {
-    if (this->credit == 0) {
+    if (must_wait()) {
       waiting_ = true;
       this->pause();
       return;
@@ -449,6 +463,7 @@ class TypedInvocation<T, M, Generator<V>> final : public MethodInvocation<T, M> 
 
   std::optional<Generator<V>> generator_;
   CoroutineHook<TypedInvocation>* hook_ = nullptr;
+  StreamWindow window_;
   bool waiting_ = false, sent_ = true;
 };
 
@@ -458,7 +473,9 @@ using InvocationOf = TypedInvocation<T, M, typename MethodTraits<decltype(M)>::R
 template <class T, auto M>
 Invocation* decode_invocation(Reader& args) {
   using Arguments = typename MethodTraits<decltype(M)>::Arguments;
-  return new InvocationOf<T, M>(decode_tuple<Arguments>(args));
+  auto* call = new InvocationOf<T, M>(decode_tuple<Arguments>(args));
+  if constexpr (std::is_same_v<T, Functions>) call->has_object_arguments = args.attachments() != nullptr;
+  return call;
 }
 
 }  // namespace troupe::detail

@@ -1,96 +1,93 @@
-// Where an object came from: the call whose result refers to it, kept by those references of this process
-// that are that result, so that the call can be made again when the object is lost (CallOptions::recompute).
+// Finds the object references in values, and records where objects came from, so that lost ones can be
+// recomputed. docs/design/objects.md explains lineage.
 //
-// Owner: shared by the references. Any thread; the work is done on lanes. What it was made from
-// (`sources`) is made again first. Bounded: one call at a time, as many as were allowed, kAttempt for each
-// attempt; each reader waits for its own time only; kMostDepth calls that follow from each other, of which
-// the last keeps no origin. Errors: object_lost, because of what ended the last attempt; deadline_exceeded.
+// Thread-safe. Recomputation runs on lanes.
 #pragma once
 
-#include <chrono>
+#include <cstdint>
 #include <functional>
-#include <memory>
-#include <mutex>
-#include <vector>
+#include <type_traits>
 
+#include "core/codec/archive.h"
 #include "runtime/objects/object_handle.h"
 #include "troupe/future.h"
 
-namespace troupe::detail {
+namespace troupe {
 
-class ObjectOrigin : public std::enable_shared_from_this<ObjectOrigin> {
+class Tensor;
+template <class T>
+class Handle;
+
+namespace detail {
+
+template <class T>
+inline constexpr bool never_holds_objects =
+    std::is_void_v<T> || std::is_arithmetic_v<T> || std::is_enum_v<T> || std::is_same_v<T, Tensor>;
+template <class T>
+inline constexpr bool never_holds_objects<Handle<T>> = true;
+
+// It is true if the type has custom serialization, or is nested too deeply to tell.
+template <class T, int Depth = 0>
+constexpr bool may_hold_objects() {
+  if constexpr (never_holds_objects<std::remove_cvref_t<T>>) {
+    return false;
+  } else if constexpr (Depth > 5 || codec_internal::Encoding<T>::kForm == codec_internal::Form::custom) {
+    return true;
+  } else {
+    return []<class... Part>(codec_internal::TypeList<Part...>) {
+      return (may_hold_objects<Part, Depth + 1>() || ...);
+    }(typename codec_internal::Encoding<T>::Parts());
+  }
+}
+
+// Collects the objects of the references that this thread encodes while the collector exists.
+class ObjectCollector {
  public:
-  using Handle = Ref<ObjectHandle>;
-  // Makes the call once more, which ends within that time.
-  using Again = std::function<Future<Handle>(std::chrono::milliseconds limit)>;
-  using Sources = std::vector<std::shared_ptr<ObjectOrigin>>;
-  static constexpr std::chrono::milliseconds kAttempt{60'000};
-  static constexpr int kMostDepth = 256;
+  ObjectCollector();
+  ~ObjectCollector();
+  ObjectCollector(const ObjectCollector&) = delete;
+  static void note(const Ref<ObjectHandle>& object);
 
-  ObjectOrigin(Handle made, int times, Sources sources, Again again);
-  ~ObjectOrigin();
-
-  // Of an origin over these: 1 without any.
-  static int depth_over(const Sources& sources);
-  Handle current() const;
-  // Opens the object; makes it again when it turns out to be lost.
-  Future<ObjectBytes> open(std::chrono::milliseconds patience);
-  ObjectBytes open_now(std::chrono::milliseconds patience);  // and waits
-  // Recomputes those of the objects that are lost, and then calls `then` once, on any lane.
-  static void recompute_lost(const Sources& sources, std::function<void(Result<void>)> then);
+  ObjectList objects;
 
  private:
-  using Clock = std::chrono::steady_clock;
-  using Opened = Ref<FutureState<ObjectBytes>>;
-  using Renewed = std::function<void(Result<void>)>;
-
-  void attempt(Opened state, Clock::time_point until);
-  void renew(const Handle& lost, Renewed then);
-  void renew_sources(std::size_t from, Clock::time_point until);
-  void call(Clock::time_point until);
-  void called(Result<Handle> made, Clock::time_point until);
-  void answer(const Result<void>& result);
-
-  const Sources sources_;
-  const Again again_;
-  const int times_, depth_;
-  mutable std::mutex mutex_;  // guards what follows
-  Handle current_;
-  int left_;
-  std::vector<Renewed> waiting_;  // for the attempt under way; none: there is no attempt
+  ObjectCollector* outer_;
 };
 
-// Collects the origins of the references that this thread encodes while the collector exists.
-class OriginCollector {
- public:
-  OriginCollector();
-  ~OriginCollector();
-  OriginCollector(const OriginCollector&) = delete;
-  static void note(const std::shared_ptr<ObjectOrigin>& origin);
-
-  ObjectOrigin::Sources origins;
-};
-
-// Returns whether the error or one of its causes is object_lost.
-bool tells_of_loss(const Error& why);
-
-// What a result must be to be made again: specialised where it can (object.h).
-template <class Value>
-struct Recomputable {
-  static constexpr bool possible = false;
-};
-
-// The result of call(limit, arguments), which can be asked for again when the object is lost: the arguments
-// are kept for that. A limit of 0: none.
-template <class Value, class Arguments, class Call>
-Future<Value> with_origin(int times, Arguments arguments, Call call) {
-  auto kept = std::make_shared<const Arguments>(std::move(arguments));
-  auto again = [kept, call = std::move(call)](std::chrono::milliseconds limit) { return call(limit, *kept); };
-  return again(std::chrono::milliseconds(0)).then([times, kept, again](Value made) {
-    return Recomputable<Value>::mark(std::move(made), times, *kept, again);
-  });
+// Throws what encoding the value throws.
+template <class T>
+ObjectList objects_in(const T& value) {
+  ObjectCollector collector;
+  Writer survey = Writer::survey();
+  codec_internal::write(survey, value);
+  return std::move(collector.objects);
 }
-// The limit of such a call, if it has one of its own too.
-std::chrono::nanoseconds shorter(std::chrono::nanoseconds own, std::chrono::milliseconds limit);
 
-}  // namespace troupe::detail
+// Returns the object that has been recomputed in place of this one, or this one.
+Ref<ObjectHandle> current_object(const Ref<ObjectHandle>& object);
+
+// Describes a call whose results may be recomputed. It is created before the call is sent.
+struct LineageRequest {
+  // Decodes the arguments, makes the call again, and gives the objects in its result.
+  std::function<Future<ObjectList>(Reader& arguments)> repeat;
+  int times = 0;
+  bool is_eager = false;  // Lost results are recomputed as soon as any other object is.
+  std::uint64_t first_serial = ObjectHandle::next_serial();  // Older objects are not the call's own results.
+};
+
+struct EncodedArguments {
+  template <class Encode>
+  explicit EncodedArguments(Encode encode) {
+    ObjectCollector collector;
+    encode(bytes);
+    objects = std::move(collector.objects);
+  }
+  Writer bytes;
+  ObjectList objects;
+};
+
+// Does nothing but log a warning if the lineage would exceed its limits.
+void record_lineage(LineageRequest request, const EncodedArguments& arguments, const ObjectList& results);
+
+}  // namespace detail
+}  // namespace troupe

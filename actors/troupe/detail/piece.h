@@ -6,11 +6,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "runtime/call/call_request.h"
 #include "runtime/lane/runnable.h"
 #include "troupe/detail/method.h"
+#include "troupe/detail/object_origin.h"
 
 namespace troupe::detail {
 
@@ -28,6 +30,7 @@ struct WorkItem {
   WorkKind* kind = nullptr;
   std::int64_t since = 0;     // When it was queued, and later when it was assigned.
   std::int64_t expected = 0;  // Its estimated duration when it was assigned.
+  std::uint64_t node = 0;     // The node that has most of its input, or 0 if it can run anywhere.
   bool alone = false;         // Its member must have no other piece meanwhile.
 };
 
@@ -38,6 +41,8 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   virtual void settle(CallState& tried) = 0;     // Makes the attempt's outcome the result.
   virtual void fail(Error why) = 0;
   virtual CallState& result() = 0;
+  virtual ObjectList outputs(CallState& succeeded) = 0;  // The objects in an attempt's result.
+  void find_inputs();                                    // Requires the submitter's thread.
 
   void run() override;  // Notifies the pool that an attempt has finished.
   void discard() override;
@@ -47,7 +52,10 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   std::int64_t deadline = 0;      // In steady nanoseconds, or 0 for none.
   bool after_exceptions = false;  // Exceptions also cause retries.
   bool last_try = false;          // The arguments will not be needed again.
+  bool may_have_inputs = false;
 
+  ObjectList inputs;                        // The objects in the arguments.
+  std::unique_ptr<LineageRequest> lineage;  // It is null unless the results may be recomputed.
   Ref<CallState> tried;
   WorkerPool* workers = nullptr;
   PoolWorker* member = nullptr;
@@ -67,6 +75,7 @@ class PieceOf final : public Piece {
         result_(Ref<LaterState<R>>::adopt(new LaterState<R>(lane, nullptr))) {
     kind = &kind_of_work<Owner, M>;
     runs_during_methods = shares_nothing<Arguments>;
+    may_have_inputs = may_hold_objects<Arguments>();
   }
 
   Future<R> future() const { return Future<R>(Ref<FutureState<R>>::share(result_.get())); }
@@ -93,6 +102,11 @@ class PieceOf final : public Piece {
     result_->fail(std::move(why));
   }
   CallState& result() override { return *result_; }
+  ObjectList outputs([[maybe_unused]] CallState& succeeded) override {
+    if constexpr (std::is_same_v<Owner, Functions> && may_hold_objects<R>())
+      return objects_in(*static_cast<FutureState<R>&>(succeeded).value);
+    return {};
+  }
 
  private:
   static Invocation* made_of(Arguments arguments) {

@@ -13,6 +13,9 @@
 #include <cerrno>
 #include <cstring>
 #include <string>
+#include <vector>
+
+#include "runtime/objects/object_region.h"
 
 namespace troupe {
 namespace {
@@ -57,7 +60,13 @@ Result<void> send_head(SocketView socket, PullHead::Kind kind, std::uint64_t byt
 }
 
 Result<void> send_from(SocketView socket, const PullSource& source, std::uint64_t from, std::uint64_t size) {
-  if (socket.is_encrypted()) return send_all(socket, source.bytes + from, size, 0);
+  if (socket.is_encrypted() && source.bytes != nullptr) return send_all(socket, source.bytes + from, size, 0);
+  if (socket.is_encrypted()) {
+    std::vector<std::byte> buffer(size);
+    if (auto read = ObjectRegion{.offset = source.offset, .file = source.file}.read(from, buffer); !read)
+      return read;
+    return send_all(socket, buffer.data(), size, 0);
+  }
   auto at = static_cast<off_t>(source.offset + from);
   while (size > 0) {
     ssize_t n = ::sendfile(socket.descriptor(), source.file, &at, size);
@@ -66,6 +75,26 @@ Result<void> send_from(SocketView socket, const PullSource& source, std::uint64_
     size -= static_cast<std::uint64_t>(n);
   }
   return {};
+}
+
+Result<void> receive_into(SocketView socket, const PullTarget& target, std::uint64_t at, std::uint64_t size) {
+  if (target.bytes == nullptr) {
+    std::vector<std::byte> buffer(std::min<std::uint64_t>(size, 256 << 10));
+    for (std::uint64_t done = 0; done < size; done += buffer.size()) {
+      buffer.resize(std::min<std::uint64_t>(buffer.size(), size - done));
+      if (auto got = receive_all(socket, buffer.data(), buffer.size()); !got) return got;
+      auto written = ObjectRegion{.offset = target.offset, .file = target.file}.write(at + done, buffer);
+      if (!written) return written;
+    }
+    return {};
+  }
+#ifdef MADV_POPULATE_READ
+  // At once, and not page by page while the kernel copies. Pages that are there cost next to nothing.
+  auto start = reinterpret_cast<std::uintptr_t>(target.bytes + at) & ~std::uintptr_t{4095};
+  auto stop = reinterpret_cast<std::uintptr_t>(target.bytes + at + size);
+  (void)::madvise(reinterpret_cast<void*>(start), stop - start, MADV_POPULATE_READ);
+#endif
+  return receive_all(socket, target.bytes + at, size);
 }
 
 // Reads acknowledgements: those that are there, or at least one more.
@@ -186,13 +215,7 @@ Result<void> receive_object(SocketView socket, const ObjectId& id, const PullTar
     if (head.kind != PullHead::data || head.bytes > target.size - there)
       return nonsense("it sent more bytes than the object has");
     if (head.bytes == 0) continue;
-#ifdef MADV_POPULATE_READ
-    // At once, and not page by page while the kernel copies. Pages that are there cost next to nothing.
-    auto start = reinterpret_cast<std::uintptr_t>(target.bytes + there) & ~std::uintptr_t{4095};
-    auto stop = reinterpret_cast<std::uintptr_t>(target.bytes + there + head.bytes);
-    (void)::madvise(reinterpret_cast<void*>(start), stop - start, MADV_POPULATE_READ);
-#endif
-    if (auto got = receive_all(socket, target.bytes + there, head.bytes); !got) return got;
+    if (auto got = receive_into(socket, target, there, head.bytes); !got) return got;
     there += head.bytes;
     if (auto told = send_all(socket, &there, sizeof there, 0); !told) return told;
   }

@@ -21,11 +21,11 @@ namespace troupe {
 Result<void> prepare_pull_socket(int socket);
 
 struct PullSource {
-  int file = -1;             // the arena's
+  int file = -1;             // The arena, the overflow file or a spilled object.
   std::uint64_t offset = 0;  // of the object in it
   std::uint64_t size = 0;
   std::shared_ptr<Filling> filling;  // null: all of it is there
-  const std::byte* bytes = nullptr;  // The object in memory, for an encrypted socket.
+  const std::byte* bytes = nullptr;  // The object in memory, if it is in the arena.
 };
 // Returns when the puller has all of it, or with the reason why not.
 Result<void> send_object(SocketView socket, const PullSource& source, std::uint64_t from);
@@ -33,8 +33,10 @@ Result<void> send_object(SocketView socket, const PullSource& source, std::uint6
 void refuse_pull(SocketView socket, const Error& why);
 
 struct PullTarget {
-  std::byte* bytes = nullptr;
+  std::byte* bytes = nullptr;  // If it is null, the object is written to the file.
   std::uint64_t size = 0;
+  int file = -1;
+  std::uint64_t offset = 0;
 };
 // `filling` says how far the copy has come, and where to go on after an error.
 Result<void> receive_object(SocketView socket, const ObjectId& id, const PullTarget& target,

@@ -43,10 +43,19 @@ Transfer::Pull* Transfer::find(const ObjectId& id, std::uint64_t number) {
 }
 
 void Transfer::pull(const ObjectId& id) {
-  if (!pulls_.try_emplace(id).second) return;
-  loop_.post([this, id, alive = std::weak_ptr<int>(alive_)] {
-    if (!alive.expired() && pulls_.count(id) > 0) ask(id, {});
-  });
+  if (pulls_.count(id) > 0) return;
+  queued_pulls_.push_back(id);
+  start_queued_pulls();
+}
+
+void Transfer::start_queued_pulls() {
+  for (; !queued_pulls_.empty() && pulls_.size() < kMaxPulls; queued_pulls_.pop_front()) {
+    ObjectId id = queued_pulls_.front();
+    if (!pulls_.try_emplace(id).second) continue;
+    loop_.post([this, id, alive = std::weak_ptr<int>(alive_)] {
+      if (!alive.expired() && find(id, 0) != nullptr) ask(id, {});
+    });
+  }
 }
 
 void Transfer::ask(const ObjectId& id, NodeId failed_source) {
@@ -108,7 +117,7 @@ void Transfer::receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketS
   Socket socket = stream->release_socket();
   if (auto prepared = prepare_pull_socket(socket.get()); !prepared)
     return failed(id, number, prepared.error());
-  PullTarget target{pull->place->bytes, pull->place->size};
+  PullTarget target{pull->place->bytes, pull->place->size, pull->place->file, pull->place->offset};
   pull->job = threads_.start(
       std::move(socket),
       [id, target, filling = pull->filling](SocketView from) {
@@ -135,6 +144,7 @@ void Transfer::received(const ObjectId& id, std::uint64_t number, Result<void> r
   if (pull->stopping) return give_up(id, Error(ErrorKind::cancelled, "the object is no longer needed"));
   auto filling = pull->filling;
   pulls_.erase(id);
+  start_queued_pulls();
   host_.sealed(id);
   host_.tell_fetched(id, true);
   // Pinned before this turn ends, so that it cannot be given up under those that receive it from here.
@@ -180,11 +190,13 @@ void Transfer::give_up(const ObjectId& id, const Error& why) {
   if (at == pulls_.end()) return;
   at->second.filling->break_off();  // before its memory may be another's
   pulls_.erase(at);
+  start_queued_pulls();
   host_.tell_fetched(id, false);
   host_.aborted(id, why);
 }
 
 void Transfer::stop(const ObjectId& id) {
+  if (std::erase(queued_pulls_, id) > 0) pulls_.try_emplace(id);
   auto at = pulls_.find(id);
   if (at == pulls_.end()) return;
   Pull& pull = at->second;

@@ -9,6 +9,7 @@
 // cannot be reached the pull goes on asking, until it is stopped or the home is lost.
 #pragma once
 
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
@@ -27,6 +28,8 @@ namespace troupe {
 class Transfer final : public ObjectPuller {
  public:
   static constexpr int kMostTries = 20;
+  // Further pulls and requests wait. Together, these take no more than the threads that there are.
+  static constexpr std::size_t kMaxPulls = 8, kMaxSends = PullThreads::kMost - kMaxPulls;
   static constexpr auto kRetry = 200 * kj::MILLISECONDS;
   static constexpr auto kRequestTime = 5 * kj::SECONDS;
 
@@ -64,6 +67,7 @@ class Transfer final : public ObjectPuller {
   };
 
   Pull* find(const ObjectId& id, std::uint64_t number);
+  void start_queued_pulls();
   void ask(const ObjectId& id, NodeId failed);
   void receive_from(const ObjectId& id, std::uint64_t number, ObjectSource source);
   void receive(const ObjectId& id, std::uint64_t number, kj::Own<SocketStream> stream);
@@ -73,6 +77,8 @@ class Transfer final : public ObjectPuller {
 
   void serve(kj::Own<SocketStream> stream);
   void serve(Socket socket, const PullRequest& request);
+  void look_up(Socket socket, const PullRequest& request);
+  void end_send();
   void serve_early(Pull& pull);
   void serve(Socket socket, std::uint64_t from, ObjectHost::Region place, std::shared_ptr<Filling> filling);
   PullPlan& plan();
@@ -84,6 +90,7 @@ class Transfer final : public ObjectPuller {
   Token token_;
   Address here_;
   std::unordered_map<ObjectId, Pull> pulls_;
+  std::deque<ObjectId> queued_pulls_;
   std::uint64_t last_number_ = 0;
   // As a home.
   std::unique_ptr<PullPlan> plan_;
@@ -96,6 +103,8 @@ class Transfer final : public ObjectPuller {
     std::shared_ptr<void> pin;
   };
   std::map<const Filling*, Passing> passing_;
+  std::size_t sends_ = 0;  // Including those whose object is being looked up.
+  std::deque<std::pair<Socket, PullRequest>> queued_sends_;
   std::unique_ptr<Acceptor> acceptor_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();
   PullThreads threads_{loop_};  // ends first: its threads use nothing of the above but what they were given

@@ -91,9 +91,32 @@ void Transfer::serve(Socket socket, const PullRequest& request) {
   if (request.version != PullRequest::kVersion)
     return refuse_pull(socket.view(),
                        Error(ErrorKind::mismatch, "this node uses a different protocol version"));
+  constexpr std::size_t kMaxQueued = 256;  // Each has a descriptor.
+  if (sends_ < kMaxSends) return look_up(std::move(socket), request);
+  if (queued_sends_.size() >= kMaxQueued)
+    return refuse_pull(socket.view(), Error(ErrorKind::unavailable,
+                                            "too many object transfers are in progress on the source node"));
+  queued_sends_.emplace_back(std::move(socket), request);
+}
+
+void Transfer::end_send() {
+  --sends_;
+  if (queued_sends_.empty()) return;
+  loop_.post([this, alive = std::weak_ptr<int>(alive_)] {
+    if (alive.expired() || queued_sends_.empty() || sends_ >= kMaxSends) return;
+    auto [socket, request] = std::move(queued_sends_.front());
+    queued_sends_.pop_front();
+    look_up(std::move(socket), request);
+  });
+}
+
+// Each way out of this ends the send.
+void Transfer::look_up(Socket socket, const PullRequest& request) {
+  ++sends_;
   ObjectId id = request.id();
   if (auto at = pulls_.find(id); at != pulls_.end()) {
     Pull& pull = at->second;
+    if (pull.stopping || !pull.place) end_send();
     if (pull.stopping || (!pull.place && pull.early.size() >= PullPlan::kMostServed))
       return refuse_pull(socket.view(), Error(ErrorKind::unavailable,
                                               "the source node has not received any of the object yet"));
@@ -111,35 +134,37 @@ void Transfer::serve(Socket socket, const PullRequest& request) {
           .then([this, alive, held, id, from = request.from](std::optional<ObjectHost::Region> place) {
             if (alive.expired()) return;
             if (!place) {
+              end_send();
               refuse_pull(held->view(),
                           Error(ErrorKind::unavailable, "the source node has no copy of the object"));
             } else {
               serve(std::move(*held), from, std::move(*place), nullptr);
             }
           })
-          .catch_([held](kj::Exception&& failure) { refuse_pull(held->view(), error_of(failure)); }));
+          .catch_([this, alive, held](kj::Exception&& failure) {
+            if (!alive.expired()) end_send();
+            refuse_pull(held->view(), error_of(failure));
+          }));
 }
 
 void Transfer::serve_early(Pull& pull) {
-  for (auto& [socket, request] : std::exchange(pull.early, {}))
-    serve(std::move(socket), request.from, *pull.place, pull.filling);
+  for (auto& [socket, request] : std::exchange(pull.early, {})) serve(std::move(socket), request);
 }
 
 void Transfer::serve(Socket socket, std::uint64_t from, ObjectHost::Region place,
                      std::shared_ptr<Filling> filling) {
-  if (threads_.full())
-    return refuse_pull(socket.view(), Error(ErrorKind::unavailable,
-                                            "too many object transfers are in progress on the source node"));
-  PullSource source{place.arena, place.offset, place.size, filling, place.bytes};
-  if (filling) ++passing_[filling.get()].users;
-  threads_.start(
+  PullSource source{place.file, place.offset, place.size, filling, place.bytes};
+  auto job = threads_.start(
       std::move(socket), [source, from](SocketView to) { return send_object(to, source, from); },
       [this, place, filling](const Result<void>& result) {  // `place` was pinned until now
         if (!result)
           log(Level::info, fmt::format("an object transfer was interrupted: {}", result.error().message));
         auto at = passing_.find(filling.get());
         if (at != passing_.end() && --at->second.users == 0) passing_.erase(at);
+        end_send();
       });
+  if (job == 0) return end_send();
+  if (filling) ++passing_[filling.get()].users;
 }
 
 }  // namespace troupe

@@ -4,8 +4,10 @@
 #include <chrono>
 #include <cstdio>
 #include <thread>
+#include <utility>
 
 #include "actors/jobs/queries.h"
+#include "core/cluster/vacancy.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
@@ -27,6 +29,55 @@ std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
   for (auto node : answer.getNodes())
     if (node.getAlive() && node.getName() == name.c_str()) return node.getActors();
   return std::nullopt;
+}
+
+// Returns nothing if the head is of a release before 0.4.
+std::optional<Vacancy> vacate(HeadClient& client, const std::string& name) {
+  auto request = client.admin().vacateRequest();
+  request.setNode(name);
+  auto read = [](auto&& reply) { return std::optional(Vacancy{reply.getLeft(), reply.getHeld()}); };
+  auto unless_unknown = [](kj::Exception&& failure) -> std::optional<Vacancy> {
+    if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) kj::throwFatalException(kj::mv(failure));
+    return std::nullopt;
+  };
+  return client.wait(request.send().then(kj::mv(read), kj::mv(unless_unknown)));
+}
+
+// The wait ends when no object has moved for a while.
+void move_objects(HeadClient& client, const std::string& node) {
+  using Clock = std::chrono::steady_clock;
+  constexpr std::chrono::seconds kStall{60};
+  constexpr std::chrono::seconds kReleaseTime{3};  // The references of killed processes expire by then.
+  auto begin = Clock::now();
+  auto progress = begin;
+  for (std::uint64_t before = 0; actors_on(client, node);
+       std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+    std::optional<Vacancy> vacancy = vacate(client, node);
+    if (!vacancy) {
+      std::fprintf(stderr,
+                   "warning: the head is older than release 0.4, so the objects on %s were not moved\n",
+                   node.c_str());
+      return;
+    }
+    auto now = Clock::now();
+    if (vacancy->left == 0 && vacancy->held > 0 && now - begin >= kReleaseTime) {
+      std::fprintf(
+          stderr, "warning: programs that run on %s still use %s of its store, and lose them when it stops\n",
+          node.c_str(), count_of(vacancy->held, "object", "objects").c_str());
+      return;
+    }
+    if (vacancy->left == 0 && vacancy->held == 0) return;
+    if (before == 0 && vacancy->left > 0)
+      std::fprintf(stderr, "moving %s from %s\n", count_of(vacancy->left, "object", "objects").c_str(),
+                   node.c_str());
+    if (std::exchange(before, vacancy->left) != vacancy->left) progress = now;
+    if (now - progress > kStall) {
+      throw Failed(
+          fmt::format("node {} still has the only copy of {}; the other nodes may lack disk space, which "
+                      "`troupe memory` shows",
+                      node, count_of(vacancy->left, "object", "objects")));
+    }
+  }
 }
 
 int drain(const DrainOptions& options) {
@@ -62,6 +113,7 @@ int drain(const DrainOptions& options) {
                       "`troupe job list --active --node {0}`",
                       options.node));
   }
+  move_objects(client, options.node);
   std::printf("node %s is empty and accepts no new work\n", node);
   return kOk;
 }

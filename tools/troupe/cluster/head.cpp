@@ -26,6 +26,7 @@
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
 #include "gcs/head/head_server.h"
+#include "gcs/head/vacate.h"
 #include "gcs/store/redis_lease.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
@@ -250,6 +251,9 @@ int head(Options options) {
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
   server_options.core.topology_levels = std::move(topology_levels);
   server_options.core.max_job_failures = options.max_job_failures;
+  server_options.vacate = [&loop, token](const gcs::NodeInfo& node, bool despite_holders) {
+    return gcs::request_vacate(loop, token, node, despite_holders);
+  };
   server_options.read_legacy_jobs = read_legacy_table;
   if (!options.autoscale.empty())
     server_options.fleet =

@@ -192,6 +192,29 @@ TEST(Layout, AValueThatWasNotSavedCannotBeRead) {
             "loaded");
 }
 
+TEST(Layout, AContainerThatCouldLoseElementsIsRefused) {
+  EXPECT_THAT(load_as<std::set<int>>(std::vector{3, 1, 3}), HasSubstr("could drop or reorder"));
+  EXPECT_THAT(load_as<std::multiset<int>>(std::vector{3, 1, 3}), HasSubstr("could drop or reorder"));
+  EXPECT_THAT((load_as<std::map<int, int>>(std::multimap<int, int>())), HasSubstr("could drop or reorder"));
+  EXPECT_EQ(load_as<std::unordered_set<int>>(std::set{1, 3}), "loaded");
+}
+
+enum class Status { missing = 404, broken = 500, flag = 1 << 20 };
+enum class SwappedCodes { missing = 500, broken = 404 };
+enum class MovedFlag { flag = 1 << 21 };
+
+TEST(Layout, LargeEnumeratorsKeepTheirNumbers) {
+  EXPECT_THAT(load_as<SwappedCodes>(Status::missing), HasSubstr("missing"));
+  EXPECT_THAT(load_as<MovedFlag>(Status::flag), HasSubstr("flag"));
+}
+
+TEST(Layout, AnObjectThatWouldBeSplitIsReported) {
+  auto shared = std::make_shared<int>(1);
+  testing::internal::CaptureStderr();
+  EXPECT_EQ((load_as<std::shared_ptr<int>, std::shared_ptr<int>>(shared, shared)), "loaded");
+  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("encode the pointers together"));
+}
+
 TEST(Layout, ARefusalCannotBeCaught) {
   float number = 0;
   EXPECT_THAT(outcome(encoding(1), [&](Reader& from) { EXPECT_THROW(decode(from, number), DecodeError); }),
@@ -203,7 +226,7 @@ TEST(Layout, EquivalentSpellingsAreAllowed) {
   EXPECT_EQ((load_as<int, int, std::array<int, 2>>(Account(), std::pair(1, 2))), "loaded");
   EXPECT_EQ(load_as<Transfer>(Account(), Account()), "loaded");
   EXPECT_EQ((load_as<Account, Inserted>(Transfer())), "loaded");
-  EXPECT_EQ((load_as<std::map<int, int>>(std::vector<Account>{{1, 2}})), "loaded");
+  EXPECT_EQ((load_as<std::vector<Account>>(std::map<int, int>{{1, 2}})), "loaded");
   EXPECT_EQ((load_as<int, long>(State::open, std::chrono::seconds(1))), "loaded");
   std::size_t two = 2, one = 1;
   EXPECT_EQ((load_as<std::vector<std::vector<int>>, bool>(two, one, 1, std::vector{2, 3}, true)), "loaded");

@@ -91,7 +91,9 @@ class OwnershipTransferTest : public testing::Test {
       return error_of(failure).kind == ErrorKind::object_lost ? "lost" : error_of(failure).message;
     }
   }
-  std::uint64_t left_on(std::uint64_t node) { return stores[node]->succession().vacate().wait(loop.scope()); }
+  std::uint64_t left_on(std::uint64_t node) {
+    return stores[node]->succession().vacate(false).wait(loop.scope()).left;
+  }
   void vacate(std::uint64_t node) {
     until([&] { return left_on(node) == 0; });
   }

@@ -19,6 +19,9 @@ class FakeTable final : public SlotTable {
   void pin(std::uint32_t slot, std::uint32_t) override { pins.insert(slot); }
   bool pinned(std::uint32_t slot) const override { return pins.count(slot) > 0; }
   bool sealed(std::uint32_t slot) const override { return lent.count(slot) > 0; }
+  bool is_pinned_by(std::uint32_t slot, std::uint32_t) const override { return pinned(slot); }
+  bool allocate_overflow(std::uint64_t, std::uint64_t) override { return true; }
+  void free_overflow(std::uint64_t, std::uint64_t) override {}
   std::set<std::uint32_t> lent;
   std::map<std::uint32_t, ObjectId> published;
   std::multiset<std::uint32_t> pins;

@@ -26,6 +26,11 @@ struct Table final : SlotTable {
     return false;
   }
   bool sealed(std::uint32_t slot) const override { return slot % 3 == 0; }
+  bool is_pinned_by(std::uint32_t slot, std::uint32_t page) const override {
+    return pins.contains({page, slot});
+  }
+  bool allocate_overflow(std::uint64_t offset, std::uint64_t) override { return offset % 7 != 6; }
+  void free_overflow(std::uint64_t, std::uint64_t) override {}
   std::set<std::pair<std::uint32_t, std::uint32_t>> pins;
 };
 

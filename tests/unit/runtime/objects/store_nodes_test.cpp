@@ -23,6 +23,9 @@ struct NodeTable final : SlotTable {
   void pin(std::uint32_t, std::uint32_t) override {}
   bool pinned(std::uint32_t) const override { return false; }
   bool sealed(std::uint32_t) const override { return false; }
+  bool is_pinned_by(std::uint32_t, std::uint32_t) const override { return false; }
+  bool allocate_overflow(std::uint64_t, std::uint64_t) override { return false; }
+  void free_overflow(std::uint64_t, std::uint64_t) override {}
 };
 
 class Nodes {

@@ -28,7 +28,7 @@ struct Host final : ObjectHost {
     Region made;
     made.bytes = bytes;
     made.size = kSize;
-    made.arena = arena.get();
+    made.file = arena.get();
     return made;
   }
 

@@ -1,0 +1,69 @@
+#include "actors/api/workers/argument_loader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "actors/api/workers/function_worker.h"
+#include "core/base/thread_sanitizer.h"
+#include "runtime/objects/object_client.h"
+#include "troupe/detail/keep_resources.h"
+
+namespace troupe::detail {
+namespace {
+
+constexpr std::uint64_t kBytesWorthAdmission = 1 << 20;
+
+ObjectList distinct_objects_of(const Invocation& function) {
+  ObjectCollector collector;
+  Writer survey = Writer::survey();
+  function.encode_arguments(survey);
+  ObjectList objects = std::move(collector.objects);
+  auto id_of = [](const Ref<ObjectHandle>& object) { return object->id(); };
+  std::ranges::sort(objects, {}, id_of);
+  objects.erase(std::ranges::unique(objects, {}, id_of).begin(), objects.end());
+  return objects;
+}
+
+}  // namespace
+
+ArgumentLoader::~ArgumentLoader() {
+  for (const auto& [function, ticket] : tickets_) ObjectClient::get().give_up(ticket);
+}
+
+void ArgumentLoader::load(Invocation& function) {
+  ObjectList objects = distinct_objects_of(function);
+  tsan::LibraryScope hidden;
+  ObjectClient& client = ObjectClient::get();
+  std::uint64_t bytes = 0;
+  std::vector<ObjectId> ids;
+  for (const Ref<ObjectHandle>& object : objects) {
+    bytes += object->size();
+    ids.push_back(object->id());
+  }
+  // Arguments that exceed the store can only be meant for other functions, or to be read one by one.
+  if (bytes > client.capacity().memory) return;
+  auto loaded = Ref<FutureState<void>>::adopt(new FutureState<void>(function.cell->lane()));
+  {
+    Inside inside;
+    // Many short functions often share one large argument, and a request would take longer than they do.
+    bool is_cheap = ids == std::exchange(previous_, ids) || bytes < kBytesWorthAdmission;
+    auto is_here = [&](const Ref<ObjectHandle>& object) { return client.try_open(*object).has_value(); };
+    if (is_cheap && std::ranges::all_of(objects, is_here)) return;
+    tickets_[&function] =
+        client.prepare_task(name_of_function(function.method), std::move(objects), [loaded] {
+          run_on(loaded->lane(), [loaded] {
+            if (loaded->done()) return;
+            loaded->value.emplace();
+            loaded->finish_value();
+          });
+        });
+  }
+  KeepResources keep;
+  Future<void>(loaded).get();
+}
+
+void ArgumentLoader::release(const Invocation* function) {
+  if (auto ticket = tickets_.extract(function)) ObjectClient::get().give_up(ticket.mapped());
+}
+
+}  // namespace troupe::detail

@@ -1,0 +1,190 @@
+// The cases of objects_test.py. They run on the nodes home, n1 and n2.
+#include <troupe/troupe.h>
+
+#include <numeric>
+#include <thread>
+
+#include "../workers/program.h"
+
+namespace {
+
+using namespace workers;
+using Text = troupe::ObjectRef<std::string>;
+using troupe::submit;
+
+constexpr std::size_t kMegabyte = 1'000'000;
+
+troupe::FunctionOptions on(const std::string& node) { return troupe::FunctionOptions().node(node); }
+troupe::FunctionOptions on_spot() { return troupe::FunctionOptions().resource("spot", 1); }
+
+Text make(std::size_t size, char letter) { return troupe::put(std::string(size, letter)); }
+Text advance(const Text& before) { return make(before.size(), static_cast<char>(before.get()->front() + 1)); }
+std::string node_of_reader(const Text& text) {
+  return text.get()->empty() ? "" : troupe::context().node_name();
+}
+std::string doubled(const std::string& text) { return text + text; }
+std::vector<Text> by_process() { return {make(1, 'a'), make(static_cast<std::size_t>(::getpid()), 'b')}; }
+
+void read_until_released(const Text& text) {
+  auto pinned = text.get();
+  await_mark("released");
+}
+
+class Keeper {
+ public:
+  Keeper() = default;
+  explicit Keeper(const std::vector<Text>& texts) : text_(texts.back()) {}
+  void keep(const Text& text) { (text_ = text).get(); }
+  char letter() const { return text_.get()->back(); }
+  Text create(std::size_t size) const { return make(size, 'k'); }
+  int produced() const { return produced_; }
+  troupe::Generator<Text> blocks(int count) {
+    for (produced_ = 1; produced_ <= count; ++produced_) {
+      Text block = make(4 * kMegabyte, 'b');
+      co_yield block;
+    }
+  }
+
+ private:
+  Text text_;
+  int produced_ = 0;
+};
+
+}  // namespace
+
+template <>
+inline constexpr auto troupe::actor<Keeper> =
+    troupe::describe<Keeper>("Keeper")
+        .constructor<>()
+        .constructor<std::vector<Text>>()
+        .methods<&Keeper::keep, &Keeper::letter, &Keeper::create, &Keeper::produced, &Keeper::blocks>();
+
+namespace {
+
+troupe::Handle<Keeper> keeper_on(const std::string& node) {
+  auto options = troupe::ActorOptions().node(node).on_failure([](const troupe::ActorFailure&) {});
+  return troupe::spawn<Keeper>(options);
+}
+
+// The test removes nodes between these marks.
+void lose_nodes() {
+  mark("ready");
+  await_mark("lost");
+}
+
+void locality() {
+  std::vector<std::string> nodes{"n1", "n2", "home", "n2", "n1", "n1"};
+  for (const std::string& node : nodes) {
+    Text text = keeper_on(node).call<&Keeper::create>(2 * kMegabyte).get();
+    std::string reader = submit<&node_of_reader>(text).get();
+    check(reader == node, "a task with an argument on " + node + " ran on " + reader);
+  }
+}
+
+void large_values() {
+  std::string text(70 * kMegabyte, 'x');
+  text.back() = 'y';
+  for (const char* node : {"home", "n1"})
+    check(submit<&doubled>(on(node), text).get() == text + text, "an argument and a result exceed a message");
+}
+
+void fragmented() {
+  std::vector<troupe::Object<std::string>> pinned;
+  for (char letter = 'a'; letter <= 'z'; ++letter) pinned.push_back(make(kMegabyte, letter).get());
+  Text late = make(3 * kMegabyte, '!');
+  check(submit<&advance>(on("n1"), late).get().get()->back() == '"', "objects move from and to a full store");
+  for (std::size_t i = 0; i < pinned.size(); ++i)
+    check(*pinned[i] == std::string(kMegabyte, static_cast<char>('a' + i)), "pinned objects stay intact");
+}
+
+void constructor_argument() {
+  auto options = troupe::ActorOptions().node("n1").max_restarts(1);
+  auto keeper = troupe::spawn<Keeper>(options, std::vector{make(1, 'a'), make(kMegabyte, 'c')});
+  check(keeper.call<&Keeper::letter>().get() == 'c', "the constructor gets a reference");
+  keeper.restart().get();
+  check(keeper.with(troupe::CallOptions().retries(3)).call<&Keeper::letter>().get() == 'c',
+        "so does a restart");
+  keeper.kill().get();
+  auto refusal = failure_of(
+      [] { troupe::spawn<Keeper>(troupe::ActorOptions().name("d").detached(), std::vector{make(1, 'a')}); });
+  check(refusal.kind == troupe::ErrorKind::invalid_argument, refusal.describe());
+  lose_nodes();
+}
+
+void stream_window() {
+  constexpr int kBlocks = 20;
+  auto keeper = keeper_on("n1");
+  int taken = 0;
+  for (auto stream = keeper.call<&Keeper::blocks>(kBlocks); auto block = stream.next();) {
+    check(block->get()->size() == 4 * kMegabyte, "an item arrives");
+    int ahead = keeper.call<&Keeper::produced>().get() - ++taken;
+    check(ahead <= 6, "the generator is " + std::to_string(ahead) + " items ahead");
+  }
+  check(taken == kBlocks, "all items arrive");
+}
+
+std::string node_in_bundle(const troupe::PlacementGroup& group, int bundle, int depth) {
+  if (depth == 0) return troupe::context().node_name();
+  return submit<&node_in_bundle>(troupe::FunctionOptions().bundle(group, bundle), group, bundle, depth - 1)
+      .get();
+}
+
+void bundles() {
+  troupe::PlacementGroup group(3, troupe::Bundle().cpus(2), troupe::PlacementGroupOptions().strict_spread());
+  std::vector<std::string> nodes = group.placed().get();
+  for (int bundle = 0; bundle < 3; ++bundle)
+    check(node_in_bundle(group, bundle, 4) == nodes[bundle], "tasks use a group that has all CPUs");
+}
+
+void admission() {
+  std::vector<troupe::Future<void>> readers;
+  for (char letter : {'a', 'b'})
+    readers.push_back(submit<&read_until_released>(on("n1"), make(3 * kMegabyte, letter)));
+  troupe::when_all(std::move(readers)).get();
+}
+
+void copy_elsewhere() {
+  auto maker = keeper_on("n1");
+  auto reader = keeper_on("n2");
+  Text copied = maker.call<&Keeper::create>(kMegabyte).get();
+  Text alone = maker.call<&Keeper::create>(kMegabyte).get();
+  reader.call<&Keeper::keep>(copied).get();
+  lose_nodes();
+  check(copied.get()->back() == 'k', "a copy on a third node replaces the original");
+  check(failure_of([&] { alone.get(); }).kind == troupe::ErrorKind::object_lost,
+        "an object without a copy is lost");
+}
+
+void drained() {
+  Text text = keeper_on("n1").call<&Keeper::create>(kMegabyte).get();
+  lose_nodes();
+  check(text.get()->back() == 'k', "a drain moves an object");
+}
+
+// The nodes have neither the memory nor the disk space for the earlier states.
+void long_chain() {
+  constexpr int kSteps = 300;
+  Text state = submit<&make>(on_spot(), kMegabyte, char{0}).get();
+  for (int i = 0; i < kSteps; ++i) state = submit<&advance>(on_spot(), state).get();
+  std::vector<Text> irregular = submit<&by_process>(on_spot()).get();
+  lose_nodes();
+  check(state.get()->back() == static_cast<char>(kSteps), "the whole chain is recomputed");
+  std::string why = failure_of([&] { irregular[0].get(); }).message;
+  check(why.find("not deterministic") != std::string::npos, why);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  return run_case(argc, argv, troupe::classes<Keeper>,
+                  {{"locality", locality},
+                   {"large_values", large_values},
+                   {"fragmented", fragmented},
+                   {"constructor_argument", constructor_argument},
+                   {"stream_window", stream_window},
+                   {"bundles", bundles},
+                   {"admission", admission},
+                   {"copy_elsewhere", copy_elsewhere},
+                   {"drained", drained},
+                   {"long_chain", long_chain}});
+}
