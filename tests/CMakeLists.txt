@@ -50,6 +50,7 @@ endif()
 troupe_test_program(random_graphs SOURCES graphs/random_graphs.cpp DEPENDS troupe_actors)
 troupe_test_program(graph_cases SOURCES graphs/cases.cpp DEPENDS troupe_actors)
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS random_graphs TESTS RandomGraphs)
+set_tests_properties(Graphs.RandomGraphs PROPERTIES ${mostly_waiting})
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS graph_cases TESTS Objects)
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement sort_records TESTS Examples)
 

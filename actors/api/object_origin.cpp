@@ -1,4 +1,5 @@
 #include "troupe/detail/object_origin.h"
+#include "runtime/durable/block.h"
 
 #include "actors/api/internal/lineage.h"
 #include "runtime/objects/losses.h"
@@ -17,13 +18,23 @@ void ObjectCollector::note(const Ref<ObjectHandle>& object) {
   if (collector != nullptr) collector->objects.push_back(object);
 }
 
+ResultObjects objects_in_encoded(const std::function<void(Writer&)>& encode) {
+  ObjectCollector surveyed;
+  Writer survey = Writer::survey();
+  encode(survey);
+  if (surveyed.objects.size() < 2) return {std::move(surveyed.objects)};
+  EncodedArguments result(encode);
+  return {std::move(result.objects), checksum(result.bytes.bytes()),
+          checksum_in_any_order(result.bytes.bytes())};
+}
+
 Ref<ObjectHandle> current_object(const Ref<ObjectHandle>& object) {
   return has_lost_objects.load(std::memory_order_relaxed) && object->lost() ? Lineage::current(object)
                                                                             : object;
 }
 
-void record_lineage(LineageRequest request, const EncodedArguments& arguments, const ObjectList& results) {
-  if (!results.empty()) Lineage::record(std::move(request), arguments, results);
+void record_lineage(LineageRequest request, const EncodedArguments& arguments, const ResultObjects& results) {
+  if (!results.objects.empty()) Lineage::record(std::move(request), arguments, results);
 }
 
 }  // namespace troupe::detail

@@ -1,4 +1,5 @@
 #include "troupe/runtime.h"
+#include "actors/api/internal/lost_arguments.h"
 #include "runtime/call/constructor_arguments.h"
 
 #include <fmt/core.h>
@@ -205,8 +206,10 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   SpawnRequest request;
   request.class_name = table.name;
   request.shared = table.is_cluster_service || (table.face != nullptr && table.face->interface != nullptr);
-  request.args = with_object_list(args);
-  if (args.has_attachments()) request.kept = std::make_shared<Attachments>(*args.attachments());
+  Attachments objects = args.has_attachments() ? *args.attachments() : Attachments();
+  use_current_objects(objects);
+  request.args = with_object_list(args.bytes(), objects);
+  if (!objects.empty()) request.kept = std::make_shared<Attachments>(std::move(objects));
   request.name = options.name();
   request.detached = options.detached();
   request.get_or_create = options.get_or_create();
@@ -243,6 +246,21 @@ struct Life {
   }
 };
 
+// The head stores the arguments, so a lost object cannot be replaced later.
+void recompute_constructor_arguments(const Attachments& attachments) {
+  ObjectList objects;
+  for (const Ref<Attachment>& one : attachments) {
+    if (one->kind() == Attachment::Kind::object)
+      objects.push_back(Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(one.get())));
+  }
+  if (!has_recomputable_loss(objects)) return;
+  answered<void>([&](Answer<bool> answer) {
+    recompute_lost(objects, [answer = std::move(answer)](const Result<void>& done) {
+      answer(done ? Result<bool>(true) : done.error());
+    });
+  }).get(kObjectPatience);
+}
+
 }  // namespace
 
 ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer& args) {
@@ -251,6 +269,7 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
 
 std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions& options,
                                     const Writer& args) {
+  if (args.has_attachments()) recompute_constructor_arguments(*args.attachments());
   // A function's process goes on to others: what it spawned must not stay in their way.
   const ActorCell* cell = current().cell;
   bool of_function = cell != nullptr && &cell->table() == &function_table();

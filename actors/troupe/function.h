@@ -112,12 +112,12 @@ auto submit_now(const FunctionOptions& options, typename MethodTraits<decltype(F
   return future;
 }
 
-using RepeatFunction = Future<ObjectList> (*)(const FunctionOptions& options, Reader& arguments);
+using RepeatFunction = Future<ResultObjects> (*)(const FunctionOptions& options, Reader& arguments);
 // Returns null if the options allow no retries.
 std::unique_ptr<LineageRequest> function_lineage(const FunctionOptions& options, RepeatFunction repeat);
 
 template <auto F>
-Future<ObjectList> repeat_function(const FunctionOptions& options, Reader& arguments) {
+Future<ResultObjects> repeat_function(const FunctionOptions& options, Reader& arguments) {
   using Piece = PieceOf<Functions, F>;
   return submit_now<F>(options, decode_tuple<typename Piece::Arguments>(arguments))
       .then([](typename Piece::R result) { return objects_in(result); });

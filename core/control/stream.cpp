@@ -284,7 +284,7 @@ kj::Promise<void> SocketStream::write(kj::ArrayPtr<const kj::ArrayPtr<const kj::
       int fd = std::exchange(next_fd_, -1);
       write_with_fds(std::as_bytes(std::span(piece.begin(), piece.size())), {&fd, 1});
     } else {
-      s.pending.insert(s.pending.end(), piece.begin(), piece.end());
+      s.pending.insert(s.pending.end(), piece.asChars().begin(), piece.asChars().end());
     }
   }
   if (s.unsent() <= kWriteLimit) {

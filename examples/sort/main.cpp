@@ -16,6 +16,7 @@ using Block = troupe::ObjectRef<std::vector<Record>>;
 std::vector<Block> split(int part, std::size_t records, std::size_t ranges) {
   std::mt19937_64 random(part);
   std::vector<std::vector<Record>> buckets(ranges);
+  for (auto& bucket : buckets) bucket.reserve(records / ranges * 5 / 4);
   for (std::size_t i = 0; i < records; ++i) {
     std::uint64_t key = random();
     buckets[(key >> 32) * ranges >> 32].push_back({key, {i}});
@@ -26,13 +27,16 @@ std::vector<Block> split(int part, std::size_t records, std::size_t ranges) {
 }
 
 Block merge(const std::vector<Block>& blocks) {
-  std::vector<Record> all;
+  std::vector<troupe::Object<std::vector<Record>>> inputs;  // They are read in place.
+  std::vector<std::pair<std::uint64_t, const Record*>> order;
   for (const Block& block : blocks) {
-    auto records = block.get();
-    all.insert(all.end(), records.begin(), records.end());
+    for (const Record& record : inputs.emplace_back(block.get())) order.emplace_back(record.key, &record);
   }
-  std::ranges::sort(all, {}, &Record::key);
-  return troupe::put(all);
+  std::ranges::sort(order, {}, [](const auto& entry) { return entry.first; });
+  std::vector<Record> sorted;
+  sorted.reserve(order.size());
+  for (auto [key, record] : order) sorted.push_back(*record);
+  return troupe::put(sorted);
 }
 
 int main(int argc, char** argv) {

@@ -16,20 +16,19 @@ struct ListedObject {
 
 }  // namespace
 
-std::vector<std::byte> with_object_list(const Writer& arguments) {
+std::vector<std::byte> with_object_list(std::span<const std::byte> arguments, const Attachments& objects) {
   Writer all;
-  if (const Attachments* attachments = arguments.attachments()) {
-    std::uint64_t count = attachments->size();
+  if (std::uint64_t count = objects.size(); count > 0) {
     all.append(&kObjectListMark, sizeof kObjectListMark);
     all.append(&count, sizeof count);
-    for (const Ref<Attachment>& attachment : *attachments) {
+    for (const Ref<Attachment>& attachment : objects) {
       const auto& object = static_cast<const ObjectHandle&>(*attachment);
       ListedObject listed{object.id().cluster, object.id().node.value, object.id().number, object.size()};
       all.append(&listed, sizeof listed);
     }
   }
   std::vector<std::byte> bytes(all.bytes().begin(), all.bytes().end());
-  bytes.insert(bytes.end(), arguments.bytes().begin(), arguments.bytes().end());
+  bytes.insert(bytes.end(), arguments.begin(), arguments.end());
   return bytes;
 }
 

@@ -13,7 +13,7 @@
 namespace troupe {
 
 // All attachments must be objects.
-std::vector<std::byte> with_object_list(const Writer& arguments);
+std::vector<std::byte> with_object_list(std::span<const std::byte> arguments, const Attachments& objects);
 // Takes the list off, if there is one, and returns references to its objects. Throws DecodeError.
 Attachments take_object_list(std::span<const std::byte>& arguments);
 

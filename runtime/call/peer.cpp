@@ -201,7 +201,8 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
     header.id = index | static_cast<std::uint64_t>(slots_[index].generation) << 32;
   }
   Attachments with_outside;
-  if (args.size() > kInlineResult && number == nullptr) [[unlikely]] {
+  // Another build may be of a release that does not reply if it cannot fetch the arguments.
+  if (args.size() > kInlineResult && number == nullptr && theirs_ == nullptr) [[unlikely]] {
     auto stored = store_if_oversize(args, attachments);
     if (!stored) {
       refuse(stored.error());

@@ -45,6 +45,12 @@ std::uint64_t checksum(std::span<const std::byte> bytes, std::uint64_t seed) {
   return XXH3_64bits_withSeed(bytes.data(), bytes.size(), seed);
 }
 
+std::uint64_t checksum_in_any_order(std::span<const std::byte> bytes) {
+  std::uint64_t counts[256] = {};
+  for (std::byte one : bytes) ++counts[std::to_integer<int>(one)];
+  return checksum(std::as_bytes(std::span(counts)));
+}
+
 void BlockBuilder::add(const CallRecord& record) {
   if (bytes_.empty()) bytes_.resize(kBlockHeader);
   RecordHeader header{record.caller, record.sequence,

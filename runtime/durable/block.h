@@ -74,5 +74,7 @@ std::uint64_t block_first(const Bytes& block);
 
 // The checksum of files and blocks.
 std::uint64_t checksum(std::span<const std::byte> bytes, std::uint64_t seed = 0);
+// It is equal for all permutations of the bytes, such as those of an unordered container.
+std::uint64_t checksum_in_any_order(std::span<const std::byte> bytes);
 
 }  // namespace troupe

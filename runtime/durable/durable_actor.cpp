@@ -19,13 +19,6 @@ std::uint64_t caller_of(const Durability& plan, const ActorIdentity& who) {
   return kDurableCaller | checksum(std::as_bytes(std::span(parts)));
 }
 
-// The same unordered container may list its elements in another order after it was loaded.
-std::uint64_t checksum_in_any_order(std::span<const std::byte> bytes) {
-  std::uint64_t counts[256] = {};
-  for (std::byte one : bytes) ++counts[std::to_integer<int>(one)];
-  return checksum(std::as_bytes(std::span(counts)));
-}
-
 }  // namespace
 
 DurableActor::DurableActor(ActorCell& cell, Lane& lane, Durability plan, std::shared_ptr<Journal> journal,

@@ -176,6 +176,7 @@ void StoreCore::created(Process process, const ObjectId& id, std::uint32_t slot,
   object.size = size;
   object.born = now;
   object.pid = who->second.pid;
+  object.may_overflow = who->second.takes_overflow;
   if (watched) {
     object.watcher = process;
     who->second.watches.insert(id);

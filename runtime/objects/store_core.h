@@ -235,7 +235,8 @@ class StoreCore {
     bool stopping = false;   // a pull that nobody waited for is being ended
     bool orphan = false;     // watched, and its creator is dead
     bool is_adopted = false;
-    Process watcher = 0;  // who is told when it goes; 0: nobody
+    bool may_overflow = true;  // False if its creator cannot map the file, so neither can its readers.
+    Process watcher = 0;       // who is told when it goes; 0: nobody
     std::uint32_t slot = 0;
     std::uint64_t offset = 0, extent = 0, size = 0, use = 0;
     std::vector<std::pair<Process, std::uint32_t>> holds;

@@ -98,8 +98,9 @@ bool StoreCore::may_overflow(const Waiter& waiter) const {
   auto takes_it = [this](Process process) { return processes_.at(process).takes_overflow; };
   if (limits_.overflow == 0) return false;
   if (waiter.want == Want::create) return takes_it(waiter.process);
-  const auto& holds = objects_.at(waiter.id).holds;
-  return std::all_of(holds.begin(), holds.end(), [&](const auto& hold) { return takes_it(hold.first); });
+  const Object& object = objects_.at(waiter.id);
+  return object.may_overflow && std::all_of(object.holds.begin(), object.holds.end(),
+                                            [&](const auto& hold) { return takes_it(hold.first); });
 }
 
 std::optional<StoreCore::Blank> StoreCore::take_overflow(const Waiter& waiter, Now now) {

@@ -1,6 +1,7 @@
 // Decides when the tasks of a node may load their arguments. Tasks are admitted in order, while the distinct
-// arguments of all admitted tasks fit the budget. One task is always admitted. So is the next one if nothing
-// has changed for kStall, because the admitted tasks may be waiting for it.
+// arguments of all admitted tasks fit the budget. One task is always admitted, and so is any that adds
+// little. If the queue has not moved for kStall, the oldest task stops counting, because it may be waiting
+// for a later one.
 //
 // Pure. Owner: TaskArguments. Times are milliseconds.
 #pragma once
@@ -26,12 +27,13 @@ class TaskAdmission {
     std::string name;
     std::vector<std::pair<ObjectId, std::uint64_t>> arguments;  // With their sizes.
     std::int64_t since = 0;
+    bool is_counted = false;
   };
 
   explicit TaskAdmission(std::uint64_t budget) : budget_(budget) {}
 
   void request(Task task) { waiting_.push_back(std::move(task)); }
-  void release(Key key, std::int64_t now);           // The task may be waiting, admitted or unknown.
+  void release(Key key);                             // The task may be waiting, admitted or unknown.
   std::vector<const Task*> admit(std::int64_t now);  // Returns the tasks that have just been admitted.
 
   std::uint64_t budget() const { return budget_; }
@@ -39,10 +41,13 @@ class TaskAdmission {
   const std::list<Task>& admitted() const { return admitted_; }
 
  private:
+  std::uint64_t added_by(const Task& task) const;
+  void stop_counting(Task& task);
+
   std::uint64_t budget_, used_ = 0;
-  std::int64_t changed_at_ = 0;
+  std::int64_t changed_at_ = 0;  // When the queue last moved.
   std::list<Task> waiting_, admitted_;
-  std::unordered_map<ObjectId, int> readers_;  // The number of admitted tasks that have this argument.
+  std::unordered_map<ObjectId, int> readers_;  // The number of counted tasks that have this argument.
 };
 
 }  // namespace troupe

@@ -1,10 +1,14 @@
 #include "runtime/objects/task_arguments.h"
 
+#include "core/control/kj_error.h"
 #include "runtime/objects/object_state.h"
 
 namespace troupe {
 
 kj::Promise<TaskArguments::Slots> TaskArguments::prepare(TaskAdmission::Task task) {
+  if (admission_.waiting().size() + admission_.admitted().size() >= kObjectProcesses ||
+      task.arguments.size() > kObjectSlots)
+    return kj_exception(Error(ErrorKind::overloaded, "the object store has too many tasks to prepare"));
   auto pair = kj::newPromiseAndFulfiller<Slots>();
   release(task.key);  // The process has used its ticket again.
   preparing_.emplace(task.key, kj::mv(pair.fulfiller));
@@ -15,7 +19,7 @@ kj::Promise<TaskArguments::Slots> TaskArguments::prepare(TaskAdmission::Task tas
 
 void TaskArguments::release(TaskAdmission::Key key) {
   if (auto preparing = preparing_.extract(key)) preparing.mapped()->fulfill({});
-  admission_.release(key, state_.now());
+  admission_.release(key);
   admit();
 }
 

@@ -193,7 +193,14 @@ bool receive_travellers(std::span<const std::byte>& bytes, Attachments& attachme
 Result<ObjectBytes> outside_bytes(const Attachments& attachments) {
   if (attachments.empty() || attachments[0]->kind() != Attachment::Kind::object)
     return Error(ErrorKind::internal, "a message has an out-of-line payload but refers to no object");
-  return ObjectClient::get().open_now(static_cast<ObjectHandle&>(*attachments[0]), kOutsideMs);
+  constexpr std::uint64_t kSlowestBytesPerMs = 2'000;
+  auto& object = static_cast<ObjectHandle&>(*attachments[0]);
+  auto bytes = ObjectClient::get().open_now(
+      object, kOutsideMs + static_cast<std::int64_t>(object.size() / kSlowestBytesPerMs));
+  // The call's own deadline has not passed.
+  if (!bytes && bytes.error().kind == ErrorKind::deadline_exceeded)
+    bytes.error().kind = ErrorKind::object_lost;
+  return bytes;
 }
 
 }  // namespace troupe

@@ -25,6 +25,11 @@ std::string node_of_reader(const Text& text) {
 std::string doubled(const std::string& text) { return text + text; }
 std::vector<Text> by_process() { return {make(1, 'a'), make(static_cast<std::size_t>(::getpid()), 'b')}; }
 
+std::vector<std::pair<int, Text>> by_node() {
+  int first = troupe::context().node_name() == "n3" ? 2 : 1;
+  return {{first, make(1, 'a')}, {3 - first, make(1, 'b')}};
+}
+
 void read_until_released(const Text& text) {
   auto pinned = text.get();
   await_mark("released");
@@ -167,10 +172,16 @@ void long_chain() {
   Text state = submit<&make>(on_spot(), kMegabyte, char{0}).get();
   for (int i = 0; i < kSteps; ++i) state = submit<&advance>(on_spot(), state).get();
   std::vector<Text> irregular = submit<&by_process>(on_spot()).get();
+  auto reordered = submit<&by_node>(on_spot()).get();
+  Text argument = submit<&make>(on_spot(), std::size_t{1}, 'c').get();
   lose_nodes();
   check(state.get()->back() == static_cast<char>(kSteps), "the whole chain is recomputed");
   std::string why = failure_of([&] { irregular[0].get(); }).message;
-  check(why.find("not deterministic") != std::string::npos, why);
+  check(why.find("bytes instead of") != std::string::npos, why);
+  why = failure_of([&] { reordered[0].second.get(); }).message;
+  check(why.find("in another order") != std::string::npos, why);
+  auto keeper = troupe::spawn<Keeper>(troupe::ActorOptions(), std::vector{argument});
+  check(keeper.call<&Keeper::letter>().get() == 'c', "a constructor gets a recomputed argument");
 }
 
 }  // namespace

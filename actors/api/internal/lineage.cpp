@@ -84,24 +84,27 @@ struct Lineage::Attempt {
 
 // ---- recording ----
 
-Lineage::Lineage(LineageRequest request, const EncodedArguments& arguments, std::size_t results)
+Lineage::Lineage(LineageRequest request, const EncodedArguments& arguments, const ResultObjects& results)
     : request_(std::move(request)),
       arguments_(arguments.bytes.bytes().begin(), arguments.bytes.bytes().end()),
-      outputs_(results) {
+      checksum_(results.checksum),
+      checksum_in_any_order_(results.checksum_in_any_order),
+      outputs_(results.objects.size()) {
   std::lock_guard lock(shared().mutex);
-  std::uint64_t heaviest_source = 0;
+  for (const Ref<ObjectHandle>& object : arguments.objects) {
+    auto origin = origin_of(*object);
+    if (!origin) continue;
+    depth_ = std::max(depth_, origin->lineage->depth_ + 1);
+    chain_kept_ = std::max(chain_kept_, origin->lineage->chain_kept_);
+  }
   auto reference = arguments.objects.begin();  // The references are a subsequence of the attachments.
   for (const Ref<Attachment>& attachment :
        arguments.bytes.has_attachments() ? *arguments.bytes.attachments() : Attachments()) {
     bool is_reference = reference != arguments.objects.end() && reference->get() == attachment.get();
-    const Input& input =
-        inputs_.emplace_back(is_reference ? describe_input(*reference++) : Input{.other = attachment});
-    if (!input.source) continue;
-    depth_ = std::max(depth_, input.source->depth_ + 1);
-    heaviest_source = std::max(heaviest_source, input.source->chain_kept_);
+    inputs_.push_back(is_reference ? describe_input(*reference++) : Input{.other = attachment});
   }
-  chain_kept_ += heaviest_source;
-  size_ = 2 * sizeof(Lineage) + arguments_.size() + inputs_.size() * sizeof(Input) + results * sizeof(Output);
+  size_ = 2 * sizeof(Lineage) + arguments_.size() + inputs_.size() * sizeof(Input) +
+          outputs_.size() * sizeof(Output);
   shared().description_bytes += size_;
 }
 
@@ -136,7 +139,10 @@ Lineage::Input Lineage::describe_input(const Ref<ObjectHandle>& object) {
     if (auto value = known->second.lock()) return {.value = std::move(value)};
   }
   auto [memory, disk] = ObjectClient::get().capacity();
-  if (shared().kept_bytes + object->size() > (memory + disk) / 4) return {.id = object->id()};
+  // A loop that puts a new value in each step must not fill the disk.
+  bool is_chain_full = depth_ > 1 && chain_kept_ + object->size() > memory;
+  if (is_chain_full || shared().kept_bytes + object->size() > (memory + disk) / 4)
+    return {.id = object->id()};
   auto value = std::make_shared<KeptValue>(object);
   shared().kept[object->id()] = value;
   chain_kept_ += object->size();
@@ -144,20 +150,20 @@ Lineage::Input Lineage::describe_input(const Ref<ObjectHandle>& object) {
 }
 
 // A result without lineage ends its chain, so the earlier part is released.
-void Lineage::record(LineageRequest request, const EncodedArguments& arguments, const ObjectList& results) {
+void Lineage::record(LineageRequest request, const EncodedArguments& arguments,
+                     const ResultObjects& results) {
   tsan::LibraryScope hidden;
   std::uint64_t first_serial = request.first_serial;
-  auto lineage = std::make_shared<Lineage>(std::move(request), arguments, results.size());
+  auto lineage = std::make_shared<Lineage>(std::move(request), arguments, results);
   std::lock_guard lock(shared().mutex);
   if (lineage->depth_ > kMaxLineageDepth)
     return warn_about_lineage(fmt::format("they follow from more than {} calls", kMaxLineageDepth));
-  if (lineage->depth_ > 1 && lineage->chain_kept_ > ObjectClient::get().capacity().memory)
-    return warn_about_lineage("they follow from more data of put() than the object memory holds");
   if (shared().description_bytes > kMaxLineageBytes) {
     return warn_about_lineage(fmt::format("the arguments of their calls exceed {}",
                                           text::format_size(static_cast<double>(kMaxLineageBytes))));
   }
-  for (std::size_t i = 0; i < results.size(); ++i) lineage->adopt(i, results[i], first_serial);
+  for (std::size_t i = 0; i < results.objects.size(); ++i)
+    lineage->adopt(i, results.objects[i], first_serial);
 }
 
 // An object that is older than the call may be one of its arguments, which must not refer to the call.
@@ -259,12 +265,10 @@ void Lineage::gather_inputs() {
                    input.value ? input.value->object : ObjectClient::get().find(input.id)) {
       take(std::move(object));
     } else {
-      take(Error(
-          ErrorKind::object_lost,
-          fmt::format(
-              "a lost object could not be reconstructed, because the program has released its "
-              "argument {}; Troupe keeps such arguments only up to a quarter of the object memory and disk",
-              to_string(input.id))));
+      take(Error(ErrorKind::object_lost,
+                 fmt::format("a lost object could not be reconstructed, because its argument {} exceeded the "
+                             "limit of values that lineage keeps, and was released; keep a reference to it",
+                             to_string(input.id))));
     }
   }
   arrive();
@@ -273,22 +277,27 @@ void Lineage::gather_inputs() {
 void Lineage::call(const std::shared_ptr<Attempt>& attempt) {
   if (attempt->failure) return finish(*attempt->failure);
   attempt->first_serial = ObjectHandle::next_serial();
-  Future<ObjectList> results;
+  Future<ResultObjects> results;
   try {
     Reader arguments(arguments_, &attempt->inputs);
     results = request_.repeat(arguments);
   } catch (...) {
     return called(*attempt, failure_of(std::current_exception()));
   }
-  when_done(results.state(), [self = shared_from_this(), attempt](FutureState<ObjectList>& done) {
-    self->called(*attempt, done.status() == CallState::kFailed ? Result<ObjectList>(done.error())
+  when_done(results.state(), [self = shared_from_this(), attempt](FutureState<ResultObjects>& done) {
+    self->called(*attempt, done.status() == CallState::kFailed ? Result<ResultObjects>(done.error())
                                                                : std::move(*done.value));
   });
 }
 
 // Results of different runs may be combined, which is right only if the call is deterministic.
-Result<void> Lineage::check_results(const ObjectList& results) const {
+Result<void> Lineage::check_results(const ResultObjects& repeated) const {
+  const ObjectList& results = repeated.objects;
   const ObjectId& id = outputs_.front().id;
+  // Other differences are allowed, because a result may also have a time or the name of a node.
+  if (repeated.checksum != checksum_ && repeated.checksum_in_any_order == checksum_in_any_order_)
+    return not_recomputed(
+        id, ": its call is not deterministic, because it returned its results in another order");
   if (results.size() != outputs_.size()) {
     return not_recomputed(
         id, fmt::format(": its call returned {} references instead of {}", results.size(), outputs_.size()));
@@ -302,15 +311,18 @@ Result<void> Lineage::check_results(const ObjectList& results) const {
   return {};
 }
 
-void Lineage::called(const Attempt& attempt, Result<ObjectList> results) {
+void Lineage::called(const Attempt& attempt, Result<ResultObjects> repeated) {
   // An actor call is not repeated by itself if an argument is lost while it runs.
-  if (!results && tells_of_loss(results.error()) && has_recomputable_loss(attempt.recomputable_inputs))
+  if (!repeated && tells_of_loss(repeated.error()) && has_recomputable_loss(attempt.recomputable_inputs))
     return gather_inputs();
   std::unique_lock lock(shared().mutex);
-  if (!results)
-    results = not_recomputed(outputs_[waiting_.front().first].id, "").because(results.error());
-  else if (auto checked = check_results(*results); !checked)
+  Result<ObjectList> results = ObjectList();
+  if (!repeated)
+    results = not_recomputed(outputs_[waiting_.front().first].id, "").because(repeated.error());
+  else if (auto checked = check_results(*repeated); !checked)
     results = checked.error();
+  else
+    results = std::move(repeated->objects);
   for (std::size_t i = 0; results && i < outputs_.size(); ++i) {
     Ref<ObjectHandle>& object = (*results)[i];
     if (Ref<ObjectHandle> survivor = available(i)) {

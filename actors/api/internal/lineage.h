@@ -20,12 +20,12 @@ class Lineage : public std::enable_shared_from_this<Lineage> {
   // It is called once, on any thread. Errors have the kind object_lost.
   using Obtained = std::function<void(Result<Ref<ObjectHandle>>)>;
 
-  static void record(LineageRequest request, const EncodedArguments& arguments, const ObjectList& results);
+  static void record(LineageRequest request, const EncodedArguments& arguments, const ResultObjects& results);
   static bool has_lineage(const ObjectHandle& object);
   static Ref<ObjectHandle> current(Ref<ObjectHandle> object);  // See current_object().
   static void recompute(const Ref<ObjectHandle>& lost, Obtained then);
 
-  Lineage(LineageRequest request, const EncodedArguments& arguments, std::size_t results);
+  Lineage(LineageRequest request, const EncodedArguments& arguments, const ResultObjects& results);
   ~Lineage();
   Lineage(const Lineage&) = delete;
 
@@ -56,12 +56,13 @@ class Lineage : public std::enable_shared_from_this<Lineage> {
   void obtain(std::size_t index, Obtained then);
   void gather_inputs();
   void call(const std::shared_ptr<Attempt>& attempt);
-  void called(const Attempt& attempt, Result<ObjectList> results);
-  Result<void> check_results(const ObjectList& results) const;
+  void called(const Attempt& attempt, Result<ResultObjects> repeated);
+  Result<void> check_results(const ResultObjects& repeated) const;
   void finish(const Result<ObjectList>& results);
 
   const LineageRequest request_;
   const std::vector<std::byte> arguments_;
+  const std::uint64_t checksum_, checksum_in_any_order_;  // Of the first result.
   std::vector<Input> inputs_;
   std::size_t depth_ = 1;
   std::uint64_t size_ = 0;  // The memory of this description.

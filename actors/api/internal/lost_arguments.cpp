@@ -21,11 +21,7 @@ struct DelayedCall {
 
   // Requires the lane's lock.
   void send(Lane& lane) {
-    for (Ref<Attachment>& attachment : *call->attachments) {
-      if (attachment->kind() != Attachment::Kind::object) continue;
-      auto encoded = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(attachment.get()));
-      attachment = Ref<Attachment>::share(current_object(encoded).get());
-    }
+    use_current_objects(*call->attachments);
     if (call->state) lane.forget_deadline(*call->state);
     lane.routes().submit_encoded(actor->route(lane), std::move(call));
     turn.reset();
@@ -56,6 +52,14 @@ bool tells_of_loss(const Error& why) {
 bool has_recomputable_loss(const ObjectList& objects) {
   return has_lost_objects.load(std::memory_order_relaxed) &&
          std::ranges::any_of(objects, is_recomputable_loss);
+}
+
+void use_current_objects(Attachments& attachments) {
+  for (Ref<Attachment>& attachment : attachments) {
+    if (attachment->kind() != Attachment::Kind::object) continue;
+    auto encoded = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(attachment.get()));
+    attachment = Ref<Attachment>::share(current_object(encoded).get());
+  }
 }
 
 void recompute_lost(const ObjectList& objects, std::function<void(Result<void>)> then) {

@@ -15,6 +15,8 @@ ObjectList objects_in_arguments(CallSource& arguments);  // Throws what encoding
 bool tells_of_loss(const Error& why);                    // The error or one of its causes is object_lost.
 bool has_recomputable_loss(const ObjectList& objects);
 
+void use_current_objects(Attachments& attachments);  // Replaces those that have been recomputed.
+
 // Recomputes those of the objects that are lost and have lineage, and then calls `then` once, on any thread.
 void recompute_lost(const ObjectList& objects, std::function<void(Result<void>)> then);
 

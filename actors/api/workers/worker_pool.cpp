@@ -226,6 +226,7 @@ void WorkerPool::ended(Piece& piece) {
     // There is no member to update.
   } else if (lost) {
     release(member);
+    retire_idle_members_on(member.node);
   } else if (why != nullptr && is_given_up(*why)) {
     // The method may still be running. A pool's actors have state, so only a timeout replaces them.
     bool is_overdue = !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;
@@ -248,6 +249,7 @@ void WorkerPool::ended(Piece& piece) {
     // This piece may have killed the member, so it is retried alone and cannot take others with it.
     --piece.retries;
     piece.alone |= lost;
+    if (lost) piece.node = 0;
     plan_.put_back(piece, steady_ns());
   } else {
     if (why == nullptr && piece.lineage) record_results(piece, *tried);

@@ -137,6 +137,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void remove(PoolWorker& member);
   void release(PoolWorker& member);
   void retire(PoolWorker& member);
+  void retire_idle_members_on(std::uint64_t node);
   void suspend_until_responsive(PoolWorker& member);
   void release_stuck_and_unneeded();
   void fail_all(const Error& why);

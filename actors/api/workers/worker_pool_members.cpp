@@ -113,7 +113,7 @@ void WorkerPool::handle_ping_reply(PoolWorker& member, const Error* failure) {
     member.last = steady_ns();
     if (!member.is_stand_in) {
       strikes_ = 0;
-      if (trade_.spawn_on) note_node(member, true);
+      if (!rules_.fixed) note_node(member, true);
       plan_.joined(member, member.last);
     }
     if (member.leaving && member.pieces == 0) retire(member);
@@ -203,6 +203,13 @@ void WorkerPool::retire(PoolWorker& member) {
               if (Process::running()) (void)kill(kept->id, true);
             });
   remove(member);
+}
+
+// They may have died with the member that was lost, and each would use up one retry of its piece.
+void WorkerPool::retire_idle_members_on(std::uint64_t node) {
+  for (const auto& member : staying_members()) {
+    if (node != 0 && member->node == node && member->where == PlanMember::idle) retire(*member);
+  }
 }
 
 void WorkerPool::close(const Error& why) {

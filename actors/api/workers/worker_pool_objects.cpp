@@ -91,8 +91,8 @@ void WorkerPool::note_node(PoolWorker& member, bool has_joined) {
 void WorkerPool::record_results(Piece& piece, CallState& succeeded) {
   if (piece.last_try) return;
   try {
-    ObjectList results = piece.outputs(succeeded);
-    if (results.empty()) return;
+    ResultObjects results = piece.outputs(succeeded);
+    if (results.objects.empty()) return;
     record_lineage(std::move(*piece.lineage), EncodedArguments([&](Writer& to) { piece.encode(to); }),
                    results);
   } catch (...) {

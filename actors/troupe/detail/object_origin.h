@@ -54,13 +54,17 @@ class ObjectCollector {
   ObjectCollector* outer_;
 };
 
-// Throws what encoding the value throws.
+struct ResultObjects {
+  ObjectList objects;
+  // Of the encoded result, if it has several objects. They tell whether a repeated call has rearranged it.
+  std::uint64_t checksum = 0, checksum_in_any_order = 0;
+};
+
+// These throw what encoding the result throws.
+ResultObjects objects_in_encoded(const std::function<void(Writer&)>& encode);
 template <class T>
-ObjectList objects_in(const T& value) {
-  ObjectCollector collector;
-  Writer survey = Writer::survey();
-  codec_internal::write(survey, value);
-  return std::move(collector.objects);
+ResultObjects objects_in(const T& result) {
+  return objects_in_encoded([&](Writer& to) { codec_internal::write(to, result); });
 }
 
 // Returns the object that has been recomputed in place of this one, or this one.
@@ -69,7 +73,7 @@ Ref<ObjectHandle> current_object(const Ref<ObjectHandle>& object);
 // Describes a call whose results may be recomputed. It is created before the call is sent.
 struct LineageRequest {
   // Decodes the arguments, makes the call again, and gives the objects in its result.
-  std::function<Future<ObjectList>(Reader& arguments)> repeat;
+  std::function<Future<ResultObjects>(Reader& arguments)> repeat;
   int times = 0;
   bool is_eager = false;  // Lost results are recomputed as soon as any other object is.
   std::uint64_t first_serial = ObjectHandle::next_serial();  // Older objects are not the call's own results.
@@ -87,7 +91,7 @@ struct EncodedArguments {
 };
 
 // Does nothing but log a warning if the lineage would exceed its limits.
-void record_lineage(LineageRequest request, const EncodedArguments& arguments, const ObjectList& results);
+void record_lineage(LineageRequest request, const EncodedArguments& arguments, const ResultObjects& results);
 
 }  // namespace detail
 }  // namespace troupe

@@ -41,8 +41,8 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   virtual void settle(CallState& tried) = 0;     // Makes the attempt's outcome the result.
   virtual void fail(Error why) = 0;
   virtual CallState& result() = 0;
-  virtual ObjectList outputs(CallState& succeeded) = 0;  // The objects in an attempt's result.
-  void find_inputs();                                    // Requires the submitter's thread.
+  virtual ResultObjects outputs(CallState& succeeded) = 0;  // The objects in an attempt's result.
+  void find_inputs();                                       // Requires the submitter's thread.
 
   void run() override;  // Notifies the pool that an attempt has finished.
   void discard() override;
@@ -102,7 +102,7 @@ class PieceOf final : public Piece {
     result_->fail(std::move(why));
   }
   CallState& result() override { return *result_; }
-  ObjectList outputs([[maybe_unused]] CallState& succeeded) override {
+  ResultObjects outputs([[maybe_unused]] CallState& succeeded) override {
     if constexpr (std::is_same_v<Owner, Functions> && may_hold_objects<R>())
       return objects_in(*static_cast<FutureState<R>&>(succeeded).value);
     return {};

@@ -67,9 +67,9 @@ TEST_F(EdgeCases, TheExceptionOfADroppedFutureIsLogged) {
   EXPECT_THAT(output, testing::Not(testing::HasSubstr("zzzz")));
 }
 
-TEST_F(EdgeCases, AnObjectLargerThanItsReadersMemoryIsRejected) {
+TEST_F(EdgeCases, AnObjectLargerThanItsReadersMemoryAndDiskIsRejected) {
   add_node("--name large --object-memory 128M");
-  add_node("--name small --object-memory 32M");
+  add_node("--name small --object-memory 32M --object-disk 32M");
   run_case("too_large");
 }
 

@@ -1,6 +1,7 @@
 #include "objects.h"
 
 #include <signal.h>
+#include <troupe/nodes.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -342,6 +343,7 @@ void objects_spill() {
     all.clear();
     std::vector<troupe::Object<std::vector<std::uint64_t>>> views;
     for (int i = 0; i < 7; ++i) views.push_back(troupe::put(ones(kWords)).get());
+    for (int i = 0; i < 4; ++i) views.push_back(troupe::put(ones(2 * kWords)).get());  // These fill the disk.
     check(failure_of([&] { troupe::put(ones(2 * kWords), 300ms); }).kind ==
               troupe::ErrorKind::object_store_full,
           "a put waits to its limit");
@@ -407,20 +409,16 @@ void objects_far() {
   check(add(*far.get()) == 21'000'000, "an object of another node");
   all_read(far, 21'000'000, keepers.size());
 
+  auto unread = keepers.back().call<&Keeper::make>(7, 1000).get();
   int agent = parent_of(parent_of(keepers.back().call<&Keeper::pid>().get()));
   check(agent > 1 && ::kill(agent, SIGKILL) == 0, "the agent of the far node");
-  eventually(
-      [&] {
-        try {
-          (void)far.get();
-          return false;
-        } catch (const troupe::ObjectLost&) {
-          return true;
-        }
-      },
-      "an object is lost with its node");
+  eventually([count = keepers.size()] { return troupe::schedulable_nodes().size() < count; },
+             "the far node is lost");
+  check(failure_of([&] { (void)unread.get(); }).kind == troupe::ErrorKind::object_lost,
+        "an object is lost with its node");
+  check(add(*far.get()) == 21'000'000, "unless another node has a copy");
   all_read(near, right, keepers.size() - 1);
-  near = far = {};
+  near = far = unread = {};
   nothing_is_left();
 }
 
@@ -443,11 +441,11 @@ void objects_again() {
   auto twice = maker.with(again.retries(1).after_exceptions()).call<&Keeper::doubled>(made).get();
   auto plain = maker.call<&Keeper::make>(4, 1000).get();
   auto first = twice.id();
-  check(add(*twice.get()) == 600'000, "made once");
+  check(maker.call<&Keeper::sum>(twice).get() == 600'000, "made once");
   check(::kill(last, SIGKILL) == 0, "the node of both");
-  check(failure_of([&] {
-          for (;;) (void)plain.get();
-        }).kind == troupe::ErrorKind::object_lost,
+  eventually([count = all.size()] { return troupe::schedulable_nodes().size() < count; },
+             "that node is lost");
+  check(failure_of([&] { (void)plain.get(); }).kind == troupe::ErrorKind::object_lost,
         "one that may not be made again is lost");
   check(add(*twice.get()) == 600'000, "made again, with its source");
   check(twice.id() != first, "as another object");

@@ -1,6 +1,6 @@
 """The algorithm of examples/sort on Ray's tasks, for `tools/bench/versus_shuffle`.
 
-Usage: shuffle.py MEBIBYTES PARTITIONS NODES CPUS_PER_NODE STORE_BYTES DIRECTORY. It prints the seconds of the sort."""
+Usage: shuffle.py MEBIBYTES PARTITIONS NODES CPUS_PER_NODE STORE_BYTES. It prints the seconds of the sort."""
 
 import sys
 import time
@@ -47,9 +47,8 @@ def sort(mebibytes: int, parts: int) -> None:
 def main() -> None:
     mebibytes, parts, nodes, cpus, store = map(int, sys.argv[1:6])
     cluster = Cluster()
-    for index in range(nodes):
-        first = {"include_dashboard": False, "temp_dir": sys.argv[6]} if index == 0 else {}
-        cluster.add_node(num_cpus=cpus, object_store_memory=store, **first)
+    for _ in range(nodes):
+        cluster.add_node(num_cpus=cpus, object_store_memory=store, include_dashboard=False)
     ray.init(address=cluster.address)
     try:
         sort(8, 2 * nodes * cpus)  # The workers start and import NumPy.

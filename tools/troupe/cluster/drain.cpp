@@ -43,8 +43,8 @@ std::optional<Vacancy> vacate(HeadClient& client, const std::string& name) {
   return client.wait(request.send().then(kj::mv(read), kj::mv(unless_unknown)));
 }
 
-// The wait ends when no object has moved for a while.
-void move_objects(HeadClient& client, const std::string& node) {
+// Returns what remains on the node, or nothing. The wait ends when no object has moved for a while.
+std::optional<std::string> move_objects(HeadClient& client, const std::string& node) {
   using Clock = std::chrono::steady_clock;
   constexpr std::chrono::seconds kStall{60};
   constexpr std::chrono::seconds kReleaseTime{3};  // The references of killed processes expire by then.
@@ -53,20 +53,12 @@ void move_objects(HeadClient& client, const std::string& node) {
   for (std::uint64_t before = 0; actors_on(client, node);
        std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
     std::optional<Vacancy> vacancy = vacate(client, node);
-    if (!vacancy) {
-      std::fprintf(stderr,
-                   "warning: the head is older than release 0.4, so the objects on %s were not moved\n",
-                   node.c_str());
-      return;
-    }
+    if (!vacancy) return "a head before release 0.4 cannot move its objects";
     auto now = Clock::now();
-    if (vacancy->left == 0 && vacancy->held > 0 && now - begin >= kReleaseTime) {
-      std::fprintf(
-          stderr, "warning: programs that run on %s still use %s of its store, and lose them when it stops\n",
-          node.c_str(), count_of(vacancy->held, "object", "objects").c_str());
-      return;
-    }
-    if (vacancy->left == 0 && vacancy->held == 0) return;
+    if (vacancy->left == 0 && vacancy->held == 0) break;
+    if (vacancy->left == 0 && now - begin >= kReleaseTime)
+      return fmt::format("programs on its machine still use {} of its store",
+                         count_of(vacancy->held, "object", "objects"));
     if (before == 0 && vacancy->left > 0)
       std::fprintf(stderr, "moving %s from %s\n", count_of(vacancy->left, "object", "objects").c_str(),
                    node.c_str());
@@ -78,6 +70,7 @@ void move_objects(HeadClient& client, const std::string& node) {
                       node, count_of(vacancy->left, "object", "objects")));
     }
   }
+  return std::nullopt;
 }
 
 int drain(const DrainOptions& options) {
@@ -113,8 +106,11 @@ int drain(const DrainOptions& options) {
                       "`troupe job list --active --node {0}`",
                       options.node));
   }
-  move_objects(client, options.node);
-  std::printf("node %s is empty and accepts no new work\n", node);
+  if (auto remainder = move_objects(client, options.node))
+    std::printf("node %s has no work and accepts no new work, but %s; stopping it loses them\n", node,
+                remainder->c_str());
+  else
+    std::printf("node %s is empty and accepts no new work\n", node);
   return kOk;
 }
 

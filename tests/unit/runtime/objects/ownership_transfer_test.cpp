@@ -149,22 +149,30 @@ TEST_F(OwnershipTransferTest, ALastMomentBorrowerLosesNothing) {
   pass(id, 1, 2);
   vacate(1);
   pass(id, 2, 3);
-  EXPECT_EQ(read(id, 3), "right");
   end(1);
   until([&] {
     return !stores[3]->core().has(id) || stores[3]->succession().owners().home_of(id) == NodeId{2};
   });
   EXPECT_EQ(read(id, 3), "right");
   end(2);
-  EXPECT_EQ(read(id, 3), "lost");
+  EXPECT_EQ(read(id, 3), "right") << "its copy has become the original";
 }
 
-TEST_F(OwnershipTransferTest, AnObjectThatCannotBeTransferredIsLostWithItsNode) {
+TEST_F(OwnershipTransferTest, ACopyInMemoryServesOtherBorrowersAndLeaksNothing) {
   ObjectId id = put();
   pass(id, 1, kWithoutDisk);
   EXPECT_EQ(read(id, kWithoutDisk), "right");
-  for (int i = 0; i < 20; ++i) EXPECT_EQ(left_on(1), 1u);
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(left_on(1), 1u) << "a drain does not rely on memory";
   pass(id, kWithoutDisk, 2);
+  end(1);
+  EXPECT_EQ(read(id, 2), "right");
+  drop(id, 2);
+  until([&] { return !stores[2]->core().has(id) && !stores[kWithoutDisk]->core().has(id); });
+}
+
+TEST_F(OwnershipTransferTest, AnObjectWithoutACopyIsLostWithItsNode) {
+  ObjectId id = put();
+  pass(id, 1, 2);
   end(1);
   EXPECT_EQ(read(id, 2), "lost");
 }

@@ -42,7 +42,7 @@ struct Flight {
 
 class Model {
  public:
-  explicit Model(unsigned seed) : random_(seed), core_({4 << 20, 6 << 20, 40}, table_) {
+  explicit Model(unsigned seed) : random_(seed), core_({4 << 20, 6 << 20, 40, seed % 2 * (6 << 20)}, table_) {
     core_.named({1}, 5);
   }
 
@@ -52,7 +52,7 @@ class Model {
       case 0:
         if (processes_.size() < 4) {
           std::uint32_t page = ++pages_;
-          processes_[core_.attach(page, 1)] = {page, {}, {}, {}};
+          processes_[core_.attach(page, 1, pick(8) != 0)] = {page, {}, {}, {}};
         }
         break;
       case 1:
