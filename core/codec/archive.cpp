@@ -67,7 +67,7 @@ void throw_sliced(const std::type_info& actual, const std::type_info& declared) 
 OutArchive::OutArchive(Writer& to) : OutputArchive(this), to_(to) {}
 OutArchive::~OutArchive() noexcept { delete shared_; }
 
-std::uint32_t OutArchive::number_of(std::shared_ptr<const void> pointer, std::size_t size,
+std::uint32_t OutArchive::number_of(const std::shared_ptr<const void>& pointer, std::size_t size,
                                     const std::type_info& type) {
   bool is_weak = std::exchange(is_next_weak_, false);
   if (!pointer) return 0;

@@ -63,7 +63,8 @@ class OutArchive : public cereal::OutputArchive<OutArchive, cereal::AllowEmptyCl
   }
 
  private:
-  std::uint32_t number_of(std::shared_ptr<const void> pointer, std::size_t size, const std::type_info& type);
+  std::uint32_t number_of(const std::shared_ptr<const void>& pointer, std::size_t size,
+                          const std::type_info& type);
   void check_owners() const;
 
   Writer& to_;

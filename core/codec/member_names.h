@@ -136,17 +136,18 @@ void add_members(Type& to) {
 }
 
 // Status codes and flags. Only snapshots look for them, because that takes long to compile.
-template <class E, int... Bit>
-void add_large_enumerators(Type& to, std::integer_sequence<int, Bit...>) {
+template <class E>
+void add_large_enumerators([[maybe_unused]] Type& to) {
   constexpr int kDigits = std::numeric_limits<std::underlying_type_t<E>>::digits;
   constexpr int kRangeBits = 10;
-  if constexpr (kDigits > kRangeBits)
+  if constexpr (kDigits > kRangeBits) {
     add_enumerators_of<E, kHighestEnumerator + 1>(
         to, std::make_integer_sequence<int, (1 << kRangeBits) - kHighestEnumerator - 1>());
-  constexpr auto is_flag = [](int bit) { return bit >= kRangeBits && bit < kDigits; };
-  ((is_flag(Bit) ? add_enumerators(to, 1 << Bit, Spelling::of<enum_value<E, (is_flag(Bit) ? 1 << Bit : 0)>>())
-                 : void()),
-   ...);
+    [&]<int... Bit>(std::integer_sequence<int, Bit...>) {
+      (add_enumerators_of<E, (1 << (kRangeBits + Bit))>(to, std::make_integer_sequence<int, 1>()), ...);
+    }
+    (std::make_integer_sequence<int, (kDigits < 31 ? kDigits : 31) - kRangeBits>());
+  }
 }
 
 template <class T>

@@ -65,7 +65,7 @@ void describe(TypeFacts& facts) {
     facts.set_name(member_names::spelling_of<T>());
     if constexpr (WithEnumerators && !std::is_same_v<T, std::byte>) {
       member_names::add_members<T>(facts.names);
-      member_names::add_large_enumerators<T>(facts.names, std::make_integer_sequence<int, 31>());
+      member_names::add_large_enumerators<T>(facts.names);
     }
   } else if constexpr (Is::kForm == Form::structure) {
     facts.set_name(member_names::spelling_of<T>());

@@ -21,8 +21,8 @@ std::vector<Block> split(int part, std::size_t records, std::size_t ranges) {
     std::uint64_t key = random();
     buckets[(key >> 32) * ranges >> 32].push_back({key, {i}});
   }
-  std::vector<Block> blocks;
-  for (const auto& bucket : buckets) blocks.push_back(troupe::put(bucket));
+  std::vector<Block> blocks(ranges);
+  for (std::size_t range = 0; range < ranges; ++range) blocks[range] = troupe::put(buckets[range]);
   return blocks;
 }
 

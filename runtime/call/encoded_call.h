@@ -16,8 +16,9 @@ class EncodedCall final : public CallState {
   // code.
   template <class Done>
   static Ref<EncodedCall> make(Lane& lane, Done done) {
-    auto call = Ref<EncodedCall>::adopt(new EncodedCall(lane));
-    call->set_continuation(new Continuation<Done>(call, std::move(done)));
+    auto* state = new EncodedCall(lane);
+    auto call = Ref<EncodedCall>::adopt(state);
+    state->set_continuation(new Continuation<Done>(call, std::move(done)));
     return call;
   }
 

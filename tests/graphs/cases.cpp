@@ -81,8 +81,7 @@ void locality() {
   std::vector<std::string> nodes{"n1", "n2", "home", "n2", "n1", "n1"};
   for (const std::string& node : nodes) {
     Text text = keeper_on(node).call<&Keeper::create>(2 * kMegabyte).get();
-    std::string reader = submit<&node_of_reader>(text).get();
-    check(reader == node, "a task with an argument on " + node + " ran on " + reader);
+    check(submit<&node_of_reader>(text).get() == node, "a task runs beside its argument on " + node);
   }
 }
 

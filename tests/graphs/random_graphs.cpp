@@ -20,7 +20,7 @@ using Blocks = std::vector<Block>;
 
 constexpr std::size_t kHalfAStore = (4 << 20) / sizeof(Word);
 
-struct Work {
+struct Recipe {
   Word salt = 0;
   std::vector<std::size_t> sizes;  // Of its results, in words.
   bool pauses = false;             // It waits while it reads its first input.
@@ -40,24 +40,26 @@ Block make_block(Word first, std::size_t size) {
   return troupe::put(words);
 }
 
-Blocks plain(const Work& work, const Blocks& inputs) {
-  Word state = work.salt;
+Blocks plain(const Recipe& recipe, const Blocks& inputs) {
+  Word state = recipe.salt;
   std::vector<troupe::Object<std::vector<Word>>> pinned;
   for (const Block& input : inputs) {
     state = mix(state, sum_of(*pinned.emplace_back(input.get())));
-    if (work.pauses && pinned.size() == 1) troupe::sleep_for(30ms).get();
+    if (recipe.pauses && pinned.size() == 1) troupe::sleep_for(30ms).get();
   }
   Blocks results;
-  for (std::size_t size : work.sizes) results.push_back(make_block(mix(state, results.size()), size));
+  for (std::size_t size : recipe.sizes) results.push_back(make_block(mix(state, results.size()), size));
   return results;
 }
 
-Labeled in_struct(const Work& work, const Blocks& inputs) {
-  Blocks results = plain(work, inputs);
+Labeled in_struct(const Recipe& recipe, const Blocks& inputs) {
+  Blocks results = plain(recipe, inputs);
   return {"results", {results.front(), {results.begin() + 1, results.end()}}};
 }
 
-Blocks nested(const Work& work, const Blocks& inputs) { return troupe::submit<&plain>(work, inputs).get(); }
+Blocks nested(const Recipe& recipe, const Blocks& inputs) {
+  return troupe::submit<&plain>(recipe, inputs).get();
+}
 
 struct Value {
   Block block;
@@ -130,13 +132,13 @@ class Graph {
     return run_stage(std::move(reducers));
   }
 
-  troupe::Future<Blocks> submit(const Work& work, const Blocks& inputs) {
+  troupe::Future<Blocks> submit(const Recipe& recipe, const Blocks& inputs) {
     std::size_t form = between(0, 5);
-    if (form == 0) return troupe::submit<&nested>(work, inputs);
-    if (form > 2) return troupe::submit<&plain>(work, inputs);
-    return troupe::submit<&in_struct>(work, inputs).then([](Labeled labeled) {
-      auto& [first, rest] = labeled.blocks;
-      rest.insert(rest.begin(), first);
+    if (form == 0) return troupe::submit<&nested>(recipe, inputs);
+    if (form > 2) return troupe::submit<&plain>(recipe, inputs);
+    return troupe::submit<&in_struct>(recipe, inputs).then([](Labeled labeled) {
+      Blocks rest = std::move(labeled.blocks.second);
+      rest.insert(rest.begin(), labeled.blocks.first);
       return rest;
     });
   }
@@ -145,16 +147,16 @@ class Graph {
     std::vector<troupe::Future<Blocks>> running;
     Values results;
     for (Task& task : tasks) {
-      Work work{random_(), task.sizes, between(0, 3) == 0};
-      Word state = work.salt;
+      Recipe recipe{random_(), task.sizes, between(0, 3) == 0};
+      Word state = recipe.salt;
       Blocks inputs;
       for (const Value& input : std::exchange(task.inputs, {})) {
         state = mix(state, input.sum);
         inputs.push_back(input.block);
       }
-      for (std::size_t i = 0; i < work.sizes.size(); ++i)
-        results.push_back({{}, sum_of_block(mix(state, i), work.sizes[i])});
-      running.push_back(submit(work, inputs));
+      for (std::size_t i = 0; i < recipe.sizes.size(); ++i)
+        results.push_back({{}, sum_of_block(mix(state, i), recipe.sizes[i])});
+      running.push_back(submit(recipe, inputs));
     }
     auto result = results.begin();
     for (auto& future : running) {

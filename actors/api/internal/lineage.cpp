@@ -277,17 +277,16 @@ void Lineage::gather_inputs() {
 void Lineage::call(const std::shared_ptr<Attempt>& attempt) {
   if (attempt->failure) return finish(*attempt->failure);
   attempt->first_serial = ObjectHandle::next_serial();
-  Future<ResultObjects> results;
   try {
     Reader arguments(arguments_, &attempt->inputs);
-    results = request_.repeat(arguments);
+    when_done(request_.repeat(arguments).state(), [self = shared_from_this(),
+                                                   attempt](FutureState<ResultObjects>& done) {
+      self->called(*attempt, done.status() == CallState::kFailed ? Result<ResultObjects>(done.error())
+                                                                 : std::move(*done.value));
+    });
   } catch (...) {
-    return called(*attempt, failure_of(std::current_exception()));
+    called(*attempt, failure_of(std::current_exception()));
   }
-  when_done(results.state(), [self = shared_from_this(), attempt](FutureState<ResultObjects>& done) {
-    self->called(*attempt, done.status() == CallState::kFailed ? Result<ResultObjects>(done.error())
-                                                               : std::move(*done.value));
-  });
 }
 
 // Results of different runs may be combined, which is right only if the call is deterministic.

@@ -20,7 +20,8 @@ ObjectList distinct_objects_of(const Invocation& function) {
   ObjectList objects = std::move(collector.objects);
   auto id_of = [](const Ref<ObjectHandle>& object) { return object->id(); };
   std::ranges::sort(objects, {}, id_of);
-  objects.erase(std::ranges::unique(objects, {}, id_of).begin(), objects.end());
+  auto is_same = [](const auto& one, const auto& other) { return one->id() == other->id(); };
+  objects.erase(std::unique(objects.begin(), objects.end(), is_same), objects.end());
   return objects;
 }
 
