@@ -1,7 +1,5 @@
 #include "core/cluster/wire.h"
 
-#include "core/control/kj_error.h"
-
 namespace troupe {
 
 void write_endpoint(wire::Endpoint::Builder to, const Endpoint& from) {
@@ -66,26 +64,6 @@ Resources read_resources(capnp::List<wire::Amount>::Reader from) {
   Resources out;
   for (auto amount : from) out.set_units(amount.getName().cStr(), amount.getUnits());
   return out;
-}
-
-Consent read_consent(wire::Consent::Reader from) { return {from.getReplays(), from.getDiscards()}; }
-
-void write_consent(wire::Consent::Builder to, Consent from) {
-  to.setReplays(from.replays);
-  to.setDiscards(from.discards);
-}
-
-Recovery read_recovery(wire::Recovery::Reader from) {
-  Recovery out{from.getIsTrial(), from.getRestores(), read_consent(from.getConsent()), nullptr};
-  if (from.hasPreviousEnd()) out.previous_end = std::make_shared<Error>(read_failure(from.getPreviousEnd()));
-  return out;
-}
-
-void write_recovery(wire::Recovery::Builder to, const Recovery& from) {
-  to.setIsTrial(from.is_trial);
-  to.setRestores(from.restores);
-  write_consent(to.initConsent(), from.consent);
-  if (from.previous_end) write_failure(to.initPreviousEnd(), *from.previous_end);
 }
 
 }  // namespace troupe

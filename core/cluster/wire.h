@@ -4,7 +4,6 @@
 #include "core/base/resources.h"
 #include "core/cluster/durability.h"
 #include "core/cluster/records.h"
-#include "core/cluster/recovery.h"
 #include "core/cluster/topology_request.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -28,10 +27,5 @@ void write_amounts(Init&& init, const Resources& from) {
     list[i++].setUnits(units);
   }
 }
-
-Consent read_consent(wire::Consent::Reader from);
-void write_consent(wire::Consent::Builder to, Consent from);
-Recovery read_recovery(wire::Recovery::Reader from);
-void write_recovery(wire::Recovery::Builder to, const Recovery& from);
 
 }  // namespace troupe

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include "core/control/kj_error.h"
+#include "core/control/recovery_wire.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"

@@ -2,6 +2,7 @@
 
 #include "core/control/call_faults.h"
 #include "core/control/kj_error.h"
+#include "core/control/recovery_wire.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/wire.h"
 

@@ -9,6 +9,7 @@
 #include <map>
 
 #include "core/control/kj_error.h"
+#include "core/control/recovery_wire.h"
 #include "core/protocol/store.capnp.h"
 #include "gcs/head/job_wire.h"
 #include "gcs/head/wire.h"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "core/control/recovery_wire.h"
 #include "gcs/head/cancellation.h"
 
 #include "core/blobs/blob_servant.h"

@@ -1,4 +1,4 @@
-// The continuation of a node's arena on disk. It holds objects for which the arena has no room because its
+// The continuation of a node's arena on disk. It holds objects for which the arena has no space because its
 // contents are pinned or fragmented. The file has no name, so it disappears with its last user.
 //
 // Owner: ObjectTable. Thread-safe. A process could truncate the file, so the agent passes its mapping only to

@@ -7,6 +7,7 @@
 
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
+#include "core/control/recovery_wire.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/inspection.h"

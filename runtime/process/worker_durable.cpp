@@ -68,8 +68,8 @@ kj::Promise<Bytes> WorkerServant::fetch_state_to_restore(ActorId actor, std::uin
 
 void WorkerServant::end_trial_when_recorded(ActorId actor, std::uint32_t incarnation) {
   if (!hosts(actor, incarnation)) return;
-  plane_.describe(actor, incarnation - 1, [this, actor, incarnation](const Result<ActorNews>& news) {
-    if (!news || news->phase != ActorPhase::alive || news->incarnation != incarnation) {
+  plane_.describe(actor, incarnation - 1, [this, actor, incarnation](const Result<ActorNews>& state) {
+    if (!state || state->phase != ActorPhase::alive || state->incarnation != incarnation) {
       auto retry = [this, actor, incarnation] { end_trial_when_recorded(actor, incarnation); };
       return loop_.spawn("waiting for the end of an upgrade",
                          loop_.timer().afterDelay(HeadSession::kRetry).then(kj::mv(retry)));

@@ -7,6 +7,7 @@
 #include <iostream>
 
 #include "core/control/kj_error.h"
+#include "core/control/recovery_wire.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"

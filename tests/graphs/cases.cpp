@@ -35,10 +35,10 @@ void read_until_released(const Text& text) {
   await_mark("released");
 }
 
-class Keeper {
+class Holder {
  public:
-  Keeper() = default;
-  explicit Keeper(const std::vector<Text>& texts) : text_(texts.back()) {}
+  Holder() = default;
+  explicit Holder(const std::vector<Text>& texts) : text_(texts.back()) {}
   void keep(const Text& text) { (text_ = text).get(); }
   char letter() const { return text_.get()->back(); }
   Text create(std::size_t size) const { return make(size, 'k'); }
@@ -58,17 +58,17 @@ class Keeper {
 }  // namespace
 
 template <>
-inline constexpr auto troupe::actor<Keeper> =
-    troupe::describe<Keeper>("Keeper")
+inline constexpr auto troupe::actor<Holder> =
+    troupe::describe<Holder>("Holder")
         .constructor<>()
         .constructor<std::vector<Text>>()
-        .methods<&Keeper::keep, &Keeper::letter, &Keeper::create, &Keeper::produced, &Keeper::blocks>();
+        .methods<&Holder::keep, &Holder::letter, &Holder::create, &Holder::produced, &Holder::blocks>();
 
 namespace {
 
-troupe::Handle<Keeper> keeper_on(const std::string& node) {
+troupe::Handle<Holder> holder_on(const std::string& node) {
   auto options = troupe::ActorOptions().node(node).on_failure([](const troupe::ActorFailure&) {});
-  return troupe::spawn<Keeper>(options);
+  return troupe::spawn<Holder>(options);
 }
 
 // The test removes nodes between these marks.
@@ -80,7 +80,7 @@ void lose_nodes() {
 void locality() {
   std::vector<std::string> nodes{"n1", "n2", "home", "n2", "n1", "n1"};
   for (const std::string& node : nodes) {
-    Text text = keeper_on(node).call<&Keeper::create>(2 * kMegabyte).get();
+    Text text = holder_on(node).call<&Holder::create>(2 * kMegabyte).get();
     check(submit<&node_of_reader>(text).get() == node, "a task runs beside its argument on " + node);
   }
 }
@@ -103,25 +103,25 @@ void fragmented() {
 
 void constructor_argument() {
   auto options = troupe::ActorOptions().node("n1").max_restarts(1);
-  auto keeper = troupe::spawn<Keeper>(options, std::vector{make(1, 'a'), make(kMegabyte, 'c')});
-  check(keeper.call<&Keeper::letter>().get() == 'c', "the constructor gets a reference");
-  keeper.restart().get();
-  check(keeper.with(troupe::CallOptions().retries(3)).call<&Keeper::letter>().get() == 'c',
+  auto holder = troupe::spawn<Holder>(options, std::vector{make(1, 'a'), make(kMegabyte, 'c')});
+  check(holder.call<&Holder::letter>().get() == 'c', "the constructor gets a reference");
+  holder.restart().get();
+  check(holder.with(troupe::CallOptions().retries(3)).call<&Holder::letter>().get() == 'c',
         "so does a restart");
-  keeper.kill().get();
+  holder.kill().get();
   auto refusal = failure_of(
-      [] { troupe::spawn<Keeper>(troupe::ActorOptions().name("d").detached(), std::vector{make(1, 'a')}); });
+      [] { troupe::spawn<Holder>(troupe::ActorOptions().name("d").detached(), std::vector{make(1, 'a')}); });
   check(refusal.kind == troupe::ErrorKind::invalid_argument, refusal.describe());
   lose_nodes();
 }
 
 void stream_window() {
   constexpr int kBlocks = 20;
-  auto keeper = keeper_on("n1");
+  auto holder = holder_on("n1");
   int taken = 0;
-  for (auto stream = keeper.call<&Keeper::blocks>(kBlocks); auto block = stream.next();) {
+  for (auto stream = holder.call<&Holder::blocks>(kBlocks); auto block = stream.next();) {
     check(block->get()->size() == 4 * kMegabyte, "an item arrives");
-    int ahead = keeper.call<&Keeper::produced>().get() - ++taken;
+    int ahead = holder.call<&Holder::produced>().get() - ++taken;
     check(ahead <= 6, "the generator is " + std::to_string(ahead) + " items ahead");
   }
   check(taken == kBlocks, "all items arrive");
@@ -148,11 +148,11 @@ void admission() {
 }
 
 void copy_elsewhere() {
-  auto maker = keeper_on("n1");
-  auto reader = keeper_on("n2");
-  Text copied = maker.call<&Keeper::create>(kMegabyte).get();
-  Text alone = maker.call<&Keeper::create>(kMegabyte).get();
-  reader.call<&Keeper::keep>(copied).get();
+  auto maker = holder_on("n1");
+  auto reader = holder_on("n2");
+  Text copied = maker.call<&Holder::create>(kMegabyte).get();
+  Text alone = maker.call<&Holder::create>(kMegabyte).get();
+  reader.call<&Holder::keep>(copied).get();
   lose_nodes();
   check(copied.get()->back() == 'k', "a copy on a third node replaces the original");
   check(failure_of([&] { alone.get(); }).kind == troupe::ErrorKind::object_lost,
@@ -160,7 +160,7 @@ void copy_elsewhere() {
 }
 
 void drained() {
-  Text text = keeper_on("n1").call<&Keeper::create>(kMegabyte).get();
+  Text text = holder_on("n1").call<&Holder::create>(kMegabyte).get();
   lose_nodes();
   check(text.get()->back() == 'k', "a drain moves an object");
 }
@@ -179,14 +179,14 @@ void long_chain() {
   check(why.find("bytes instead of") != std::string::npos, why);
   why = failure_of([&] { reordered[0].second.get(); }).message;
   check(why.find("in another order") != std::string::npos, why);
-  auto keeper = troupe::spawn<Keeper>(troupe::ActorOptions(), std::vector{argument});
-  check(keeper.call<&Keeper::letter>().get() == 'c', "a constructor gets a recomputed argument");
+  auto holder = troupe::spawn<Holder>(troupe::ActorOptions(), std::vector{argument});
+  check(holder.call<&Holder::letter>().get() == 'c', "a constructor gets a recomputed argument");
 }
 
 }  // namespace
 
 int main(int argc, char** argv) {
-  return run_case(argc, argv, troupe::classes<Keeper>,
+  return run_case(argc, argv, troupe::classes<Holder>,
                   {{"locality", locality},
                    {"large_values", large_values},
                    {"fragmented", fragmented},

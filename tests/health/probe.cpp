@@ -1,10 +1,12 @@
 // Usage: health_probe train|gang|busy|stall "NAME=VALUE..."
 // The programs of the tests in this directory. Each prints its result as JSON.
+#include <fmt/core.h>
 #include <troupe/gang.h>
 #include <troupe/group.h>
 #include <troupe/text.h>
 #include <troupe/train.h>
 #include <troupe/troupe.h>
+#include <unistd.h>
 
 #include <csignal>
 #include <cstdio>
@@ -173,8 +175,10 @@ void run_stall(const std::string& fault, unsigned seed) {
   errors.reserve(members.size());
   for (std::size_t i = 0; i < members.size(); ++i)
     errors.push_back(members[i].call<&Member::reduce>(healthy_operations, i == culprit ? fault : ""));
-  std::printf("{\"fault\": \"%s\", \"culprit\": %zu, \"error\": %s}\n", fault.c_str(), culprit,
-              text::quote_json(errors[(culprit + 1) % errors.size()].get()).c_str());
+  // One write keeps the line whole beside the log.
+  std::string line = fmt::format("{{\"fault\": \"{}\", \"culprit\": {}, \"error\": {}}}\n", fault, culprit,
+                                 text::quote_json(errors[(culprit + 1) % errors.size()].get()));
+  if (::write(STDOUT_FILENO, line.data(), line.size()) < 0) std::abort();
   for (auto& member : members) (void)member.kill();
 }
 

@@ -54,7 +54,7 @@ class BankCase(ClusterCase):
 
     def wait_for_method(self, method):
         """`troupe stack` fails while the actor is starting."""
-        wait_until(lambda: method in self.start("troupe", "stack", "account", stdout=subprocess.PIPE, text=True).stdout.read())
+        wait_until(lambda: f"Account::{method}" in self.start("troupe", "stack", "account", stdout=subprocess.PIPE, text=True).stdout.read())
 
     def journals(self):
         return list((self.directory / "home").glob("**/journals/*/*-*/journal"))

@@ -40,8 +40,8 @@ capnp::InterfaceSchema interface_named(const std::string& name) {
   using namespace wire;
   return find_interface<Admin, Agent, AttachedProcess, BlobStore, Door, FleetAdmin, Head, JobClient,
                         JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectStore, Observed, ObserverAdmin,
-                        OtherStore, Session, TaskAgent, TaskMembership, Upload, UsersAdmin, Worker,
-                        WorkersAgent>(name);
+                        OtherStore, Session, StateSource, TaskAgent, TaskMembership, Upload, UsersAdmin,
+                        Worker, WorkersAgent>(name);
 }
 
 void complete_parameters(capnp::DynamicStruct::Builder parameters) {

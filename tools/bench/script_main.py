@@ -1,6 +1,7 @@
 """The command line and the output of the benchmarks that are scripts."""
 
 import argparse
+import dataclasses
 import json
 import os
 import platform
@@ -53,3 +54,21 @@ def main(description: str, cases: Mapping[str, Any], run_case: Callable[[str, in
             print(report(name, cases[name].unit, values, floors, arguments.json), flush=True)
     except (BenchmarkError, OSError, subprocess.TimeoutExpired) as error:
         sys.exit(f"troupe bench: {str(error)[-3000:]}")
+
+
+@dataclasses.dataclass
+class PairedCase:
+    """`measure` takes the troupe command, and returns the value and the floor of one run."""
+
+    unit: str
+    description: str
+    measure: Callable[[str], tuple[float, float]]
+    runs: int = 1
+
+
+def main_of_pairs(description: str, cases: Mapping[str, PairedCase]) -> None:
+    def run_case(name: str, runs: int, troupe: str) -> tuple[list[float], list[float]]:
+        results = [cases[name].measure(troupe) for _ in range(runs)]
+        return [value for value, _ in results], [floor for _, floor in results]
+
+    main(description, cases, run_case)

@@ -114,7 +114,7 @@ WorkItem* Assignment::first_not_held(std::int64_t now, std::size_t look_ahead) c
   if (preferring_ == 0) return first_;
   std::map<std::uint64_t, int> held;
   for (WorkItem* item = first_; item != nullptr && look_ahead-- > 0; item = item->after) {
-    if (item->node == 0 || held[item->node]++ >= room_.expected(item->node, now)) return item;
+    if (item->node == 0 || held[item->node]++ >= node_capacity_.expected(item->node, now)) return item;
   }
   return nullptr;
 }
@@ -123,7 +123,7 @@ std::uint64_t Assignment::node_to_request(std::int64_t now) const {
   std::map<std::uint64_t, int> held;
   std::size_t look_ahead = kLookAhead;
   for (const WorkItem* item = first_; item != nullptr && look_ahead-- > 0; item = item->after) {
-    if (room_.free(item->node, now) > 0 && held[item->node]++ >= room_.starting(item->node))
+    if (node_capacity_.free(item->node, now) > 0 && held[item->node]++ >= node_capacity_.starting(item->node))
       return item->node;
   }
   return 0;

@@ -19,7 +19,7 @@
 #include <optional>
 #include <vector>
 
-#include "actors/api/workers/node_room.h"
+#include "actors/api/workers/node_capacity.h"
 #include "troupe/detail/piece.h"
 
 namespace troupe::detail {
@@ -79,8 +79,8 @@ class Assignment {
   std::uint64_t node_to_request(
       std::int64_t now) const;  // For a piece that is held back; 0 if there is none.
   bool has_preferences() const { return preferring_ > 0; }
-  NodeRoom& room() { return room_; }
-  bool has_requests_for_any_node() const { return asked_ > room_.requests(); }
+  NodeCapacity& node_capacity() { return node_capacity_; }
+  bool has_requests_for_any_node() const { return asked_ > node_capacity_.requests(); }
   // Returns a member that has been idle for too long, or any idle member if `others_wait`, or null.
   PlanMember* to_release(std::int64_t now, bool others_wait = false) const;
   // Marks a member as leaving to free its resources, and prefers an idle one. Returns null if there is none.
@@ -112,7 +112,7 @@ class Assignment {
   std::size_t turn_ = 0;                  // An index into busy_.
   bool full_ = false;                     // No busy member can take another piece.
   std::size_t preferring_ = 0;            // The queued pieces that have a node.
-  NodeRoom room_;
+  NodeCapacity node_capacity_;
   PlanMember self_;
   int lent_ = 0;
 };

@@ -113,7 +113,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   // worker_pool_objects.cpp
   void choose_node(Piece& piece) const;
   void request_members_beside_inputs(std::int64_t now);
-  void learn_room(const Result<std::vector<NodeSummary>>& nodes);
+  void learn_capacity(const Result<std::vector<NodeSummary>>& nodes);
   void note_node(PoolWorker& member, bool has_joined);
   static void record_results(Piece& piece, CallState& succeeded);
   static bool may_recover(const Piece& piece, const Error& why);

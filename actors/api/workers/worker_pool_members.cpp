@@ -27,11 +27,11 @@ const Error& cause_if_infeasible(const Error& error) {
 
 void WorkerPool::request_member(NodeId node) {
   std::shared_ptr<PoolWorker> member;
-  if (node) plan_.room().requested(node.value);
+  if (node) plan_.node_capacity().requested(node.value);
   try {
     member = std::make_shared<PoolWorker>(node ? trade_.spawn_on(node_names_.at(node)) : trade_.spawn());
   } catch (const Failure& failure) {
-    return node ? plan_.room().settled(node.value, false) : strike(failure.error());
+    return node ? plan_.node_capacity().settled(node.value, false) : strike(failure.error());
   }
   member->requested_node = node;
   plan_.asked();

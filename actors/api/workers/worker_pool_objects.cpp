@@ -43,12 +43,12 @@ void WorkerPool::choose_node(Piece& piece) const {
   if (!trade_.spawn_on) return;
   std::unordered_set<ObjectId> counted;
   std::map<NodeId, std::uint64_t> bytes;
-  std::uint64_t most = kBytesWorthANode - 1;
+  std::uint64_t max_bytes = kBytesWorthANode - 1;
   for (const Ref<ObjectHandle>& input : piece.inputs) {
     Ref<ObjectHandle> object = current_object(input);
     if (!counted.insert(object->id()).second) continue;
-    if (std::uint64_t there = bytes[object->id().node] += object->size(); there > most) {
-      most = there;
+    if (std::uint64_t there = bytes[object->id().node] += object->size(); there > max_bytes) {
+      max_bytes = there;
       piece.node = object->id().node.value;
     }
   }
@@ -56,33 +56,33 @@ void WorkerPool::choose_node(Piece& piece) const {
 
 void WorkerPool::request_members_beside_inputs(std::int64_t now) {
   while (std::uint64_t node = plan_.node_to_request(now)) request_member({node});
-  if (!plan_.room().should_ask(now) || !Process::running()) return;
-  plan_.room().asked(now);
+  if (!plan_.node_capacity().should_ask(now) || !Process::running()) return;
+  plan_.node_capacity().asked(now);
   Process::get().nodes([weak = weak_from_this(), &lane = lane_](Result<std::vector<NodeSummary>> nodes) {
     lane.post_function([weak, nodes = std::move(nodes)] {
-      if (auto self = weak.lock()) self->learn_room(nodes);
+      if (auto self = weak.lock()) self->learn_capacity(nodes);
     });
   });
 }
 
-void WorkerPool::learn_room(const Result<std::vector<NodeSummary>>& nodes) {
-  std::map<NodeRoom::Node, int> free;
+void WorkerPool::learn_capacity(const Result<std::vector<NodeSummary>>& nodes) {
+  std::map<NodeCapacity::Node, int> free;
   node_names_.clear();
   for (const NodeSummary& node : nodes ? *nodes : std::vector<NodeSummary>()) {
     free[node.id.value] = nodes->size() > 1 ? workers_that_fit(node, trade_.resources) : 0;
     node_names_[node.id] = node.name;
   }
-  plan_.room().learned(std::move(free), steady_ns());
+  plan_.node_capacity().learned(std::move(free), steady_ns());
   work();
 }
 
 void WorkerPool::note_node(PoolWorker& member, bool has_joined) {
   NodeId requested = std::exchange(member.requested_node, {});
-  if (requested) plan_.room().settled(requested.value, has_joined);
+  if (requested) plan_.node_capacity().settled(requested.value, has_joined);
   const Peer* peer = has_joined && member.node == 0 ? member.ref.route(lane_).peer : nullptr;
   if (peer == nullptr) return;
   member.node = peer->place().node.value;
-  if (!requested) plan_.room().occupied(member.node);
+  if (!requested) plan_.node_capacity().occupied(member.node);
 }
 
 // ---- lineage ----

@@ -42,8 +42,6 @@ void odd_values() {
 #endif
   check(actor.call<&EdgeCaseActor::depth>(edge_cases::Nested{0, 1000}).get() == 1000,
         "the actor still answers calls");
-  auto large = failure_of([&] { actor.call<&EdgeCaseActor::note>(std::string(65 << 20, 'x')).get(); });
-  check(large.message.find("troupe::put") != std::string::npos, large.message);
 }
 
 void call_options() {

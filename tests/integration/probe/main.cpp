@@ -91,9 +91,8 @@ void api(ActorOptions options) {
         "the actor has seen the cancel");
   std::string big(1 << 20, 'b');
   check(a.call<&Worker::echo>(big).get() == big, "a big argument and result");
-  check(failure_of([&] { a.call<&Worker::echo>(std::string(80 << 20, 'x')).get(); }).kind ==
-            troupe::ErrorKind::invalid_argument,
-        "an argument above the cap");
+  big.resize(80 << 20, 'x');
+  check(a.call<&Worker::echo>(big).get() == big, "an argument and a result that no message can hold");
   check(a.call<&Worker::total>().get() == 8, "which leaves the link alive");
   std::vector<std::thread> threads;
   std::atomic<int> right_answers{0};

@@ -22,6 +22,7 @@ std::string script_of_case(const std::string& name) {
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
+  if (name.starts_with("shuffle_")) return "shuffle";
   if (name.starts_with("data_parquet")) return "data_parquet";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
@@ -51,12 +52,14 @@ Run add_bench(App& app) {
     if (options->list)
       replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
                        bench, folder / "jobs", folder / "serve_llm", folder / "train_torch",
-                       folder / "data_parquet", folder / "finetune", folder / "parallel"});
+                       folder / "data_parquet", folder / "finetune", folder / "parallel",
+                       folder / "shuffle"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
       throw UsageError(
-          "the job_, serve_llm, data_parquet, finetune_, parallel_ and libtorch cases need their own "
+          "the job_, serve_llm, data_parquet, finetune_, parallel_, shuffle_ and libtorch cases need their "
+          "own "
           "cluster; run them "
           "separately "
           "from the other cases");

@@ -49,7 +49,7 @@ TEST_F(AssignmentTest, PrefersIdleWorkersAndTheMostRecentlyUsed) {
   EXPECT_EQ(next(), &a);
 }
 
-TEST_F(AssignmentTest, APieceWaitsForItsNodeOnlyWhileThatHasRoom) {
+TEST_F(AssignmentTest, APieceWaitsForItsNodeOnlyWhileThatHasCapacity) {
   PlanMember far, near;
   far.node = 1;
   near.node = 2;
@@ -58,18 +58,18 @@ TEST_F(AssignmentTest, APieceWaitsForItsNodeOnlyWhileThatHasRoom) {
   first.node = second.node = 2;
   plan.add(first, now);
   plan.add(second, now);
-  plan.room().asked(now);
+  plan.node_capacity().asked(now);
   EXPECT_EQ(next(), nullptr) << "the head has not answered";
-  plan.room().learned({{2, 1}}, now);
+  plan.node_capacity().learned({{2, 1}}, now);
   EXPECT_EQ(next(), &far);
   EXPECT_EQ(last, &second);
   EXPECT_EQ(plan.to_request(now), 0U);
   ASSERT_EQ(plan.node_to_request(now), 2U);
-  plan.room().requested(2);
+  plan.node_capacity().requested(2);
   EXPECT_EQ(plan.node_to_request(now), 0U);
   plan.ended(far, second, now, true);
   EXPECT_EQ(next(), nullptr);
-  plan.room().settled(2, true);
+  plan.node_capacity().settled(2, true);
   join(near);
   EXPECT_EQ(next(), &near);
 }

@@ -12,7 +12,7 @@
 
 namespace troupe::detail {
 
-class NodeRoom {
+class NodeCapacity {
  public:
   using Node = std::uint64_t;
   static constexpr std::int64_t kFresh = 250'000'000;  // How long the head's answer is used, and waited for.

@@ -1,6 +1,6 @@
-"""The algorithm of examples/sort on Ray's tasks, for `tools/bench/versus_shuffle`.
+"""The algorithm of examples/sort on Ray's tasks, for `tools/bench/shuffle`.
 
-Usage: shuffle.py MEBIBYTES PARTITIONS NODES CPUS_PER_NODE STORE_BYTES. It prints the seconds of the sort."""
+Usage: shuffle_peer.py MEBIBYTES PARTITIONS NODES CPUS_PER_NODE STORE_BYTES. It prints the seconds of the sort."""
 
 import sys
 import time
