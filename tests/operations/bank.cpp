@@ -46,7 +46,9 @@ class Account {
     return crash_reading();
   }
   long stamp(long id) { return pay(id, 0) + ::getpid(); }  // Its replay diverges.
-  long hang() const { return ::pause(); }
+  long hang() const {
+    for (;;) ::pause();  // A signal, such as that of `troupe stack`, ends one pause.
+  }
   void break_save() { is_unsavable_ = true; }
   long crash_reading() const {
     rlimit no_core{};
