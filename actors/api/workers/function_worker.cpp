@@ -1,5 +1,6 @@
 #include "actors/api/workers/function_worker.h"
 
+#include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,6 +26,7 @@ constexpr std::int64_t kSlowPollInterval = 250 * kMillisecond;
 constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
 constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
 constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
+constexpr std::int64_t kTrimHeapAfter = 50 * kMillisecond;
 constexpr int kMaxStandInDepth = 3;
 
 using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
@@ -205,6 +207,7 @@ void FunctionWorker::on_start(const Invocation& call) {
   if (was_idle && call.method < function_count()) set_lending(false);
   if (!is_submitted_function(call)) return;
   submitted_.push_back(&call);
+  started_at_ = steady_ns();
   update_local_slots();
 }
 
@@ -214,7 +217,10 @@ void FunctionWorker::on_finish(const Invocation* call) {
     for (const auto& child : children.mapped())
       child->cancel(Error(ErrorKind::cancelled, "the function that submitted it was canceled"));
   }
-  if (std::erase(submitted_, call) > 0) update_local_slots();
+  if (std::erase(submitted_, call) == 0) return;
+  update_local_slots();
+  // The next function may run on another thread, which cannot reuse what this thread's heap has retained.
+  if (!is_in_process_ && steady_ns() - started_at_ >= kTrimHeapAfter) ::malloc_trim(0);
 }
 
 // Children that their parent has left behind inherit its resources.

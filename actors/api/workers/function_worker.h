@@ -94,6 +94,7 @@ class FunctionWorker final : private CallGate {
       submitted_;  // The running functions that are not this worker's own children.
   std::unordered_map<const Invocation*, std::vector<Ref<CallState>>> children_;  // By running function.
   ArgumentLoader argument_loader_;
+  std::int64_t started_at_ = 0;  // When the last of submitted_ started.
   int waiting_ = 0;
   int timed_waits_ = 0;
   bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.
