@@ -80,7 +80,7 @@ void lose_nodes() {
 void locality() {
   std::vector<std::string> nodes{"n1", "n2", "home", "n2", "n1", "n1"};
   for (const std::string& node : nodes) {
-    Text text = holder_on(node).call<&Holder::create>(2 * kMegabyte).get();
+    Text text = holder_on(node).call<&Holder::create>(20 * kMegabyte).get();
     check(submit<&node_of_reader>(text).get() == node, "a task runs beside its argument on " + node);
   }
 }

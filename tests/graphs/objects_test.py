@@ -20,7 +20,7 @@ class Objects(GraphCase):
         self.finish(program)
 
     def test_a_task_runs_beside_its_argument(self):
-        self.finish(self.start_case("locality"))
+        self.finish(self.start_case("locality", "--object-memory", "64MiB"))
 
     def test_arguments_and_results_exceed_a_message_and_the_memory(self):
         self.finish(self.start_case("large_values"))
