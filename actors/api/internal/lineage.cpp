@@ -279,11 +279,11 @@ void Lineage::call(const std::shared_ptr<Attempt>& attempt) {
   attempt->first_serial = ObjectHandle::next_serial();
   try {
     Reader arguments(arguments_, &attempt->inputs);
-    when_done(request_.repeat(arguments).state(), [self = shared_from_this(),
-                                                   attempt](FutureState<ResultObjects>& done) {
+    auto finished = [self = shared_from_this(), attempt](FutureState<ResultObjects>& done) {
       self->called(*attempt, done.status() == CallState::kFailed ? Result<ResultObjects>(done.error())
                                                                  : std::move(*done.value));
-    });
+    };
+    when_done(request_.repeat(arguments).release(), std::move(finished));
   } catch (...) {
     called(*attempt, failure_of(std::current_exception()));
   }

@@ -104,6 +104,7 @@ std::optional<Assignment::Turn> Assignment::next_beside_input(std::int64_t now, 
       return give(*item, **idle, now);
     if (item->node == 0) break;  // It would otherwise be overtaken forever.
   }
+  if (first_ == nullptr) return std::nullopt;
   std::int64_t ns = first_->kind->ns.load(std::memory_order_relaxed);
   bool joins = first_->node != 0 && !first_->alone && ns != 0 && !full_;
   PlanMember* busy = joins ? with_capacity(ns, kAhead, first_->node) : nullptr;
