@@ -24,6 +24,10 @@ void write_data_list(capnp::List<capnp::Data>::Builder to, const std::vector<std
   for (unsigned i = 0; i < to.size(); ++i) to.set(i, data_of(from[i]));
 }
 
+void write_job_ids(capnp::List<std::uint64_t>::Builder to, const std::vector<JobId>& from) {
+  for (unsigned i = 0; i < to.size(); ++i) to.set(i, from[i].value);
+}
+
 }  // namespace
 
 const char* name_of(JobLaunch launch) { return enumerator_name(launch, {"once", "node", "gpu"}); }
@@ -63,10 +67,14 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
                .array_limit = from.getArrayLimit(),
                .interactive = from.getInteractive(),
                .topology = read_topology(from.getTopology()),
-               .owner = string_from(from.getOwner())};
+               .owner = string_from(from.getOwner()),
+               .begin = from.getBeginUnixMs()};
   for (auto word : from.getCommand()) spec.command.push_back(bytes_of(word));
   for (auto entry : from.getEnvironment()) spec.environment.push_back(bytes_of(entry));
   for (std::uint64_t id : from.getAfter()) spec.after.push_back({id});
+  for (std::uint64_t id : from.getAfterAny()) spec.after_any.push_back({id});
+  for (std::uint64_t id : from.getAfterFailure()) spec.after_failure.push_back({id});
+  for (auto name : from.getExcludedNodes()) spec.excluded_nodes.push_back(string_from(name));
   return spec;
 }
 
@@ -90,8 +98,15 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
   to.setPreemptible(from.preemptible);
   to.setOutput(data_of(from.output));
   to.setError(data_of(from.error));
-  auto after = to.initAfter(from.after.size());
-  for (unsigned i = 0; i < after.size(); ++i) after.set(i, from.after[i].value);
+  write_job_ids(to.initAfter(from.after.size()), from.after);
+  if (!from.after_any.empty()) write_job_ids(to.initAfterAny(from.after_any.size()), from.after_any);
+  if (!from.after_failure.empty())
+    write_job_ids(to.initAfterFailure(from.after_failure.size()), from.after_failure);
+  to.setBeginUnixMs(from.begin);
+  if (!from.excluded_nodes.empty()) {
+    auto names = to.initExcludedNodes(from.excluded_nodes.size());
+    for (unsigned i = 0; i < names.size(); ++i) names.set(i, from.excluded_nodes[i]);
+  }
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
   if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);

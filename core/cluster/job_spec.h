@@ -40,6 +40,9 @@ struct JobSpec {
   bool interactive = false;
   TopologyRequest topology = {};
   std::string owner = {};
+  std::vector<JobId> after_any = {}, after_failure = {};
+  std::int64_t begin = 0;
+  std::vector<std::string> excluded_nodes = {};
 
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.

@@ -41,6 +41,10 @@ struct JobSpec {
   interactive @21 :Bool;              # The job holds its resources for as long as a command is attached to it.
   topology @22 :Cluster.TopologyRequest;
   owner @23 :Text;                    # As in Cluster.JobInfo.
+  afterAny @24 :List(UInt64);         # Jobs or arrays that must finish first, in any state.
+  afterFailure @25 :List(UInt64);     # Jobs or arrays that must finish first, and not succeed.
+  beginUnixMs @26 :Int64;             # It does not start before this time.
+  excludedNodes @27 :List(Text);      # It does not run on nodes with these names.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
