@@ -140,6 +140,7 @@ troupe_script_tests(Jobs jobs ON_CLUSTER LABELS jobs TESTS Nodes Queues Submit)
 troupe_test_needs(Jobs.Submit hello snippet_gang)
 troupe_test_needs(Jobs.Queues digits)
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Agents Chaos Commands Environment Exec Heads Launch Limits Output)
+troupe_script_tests(Jobs jobs LABELS jobs sweep TESTS Maintenance Policy)
 troupe_gtest_program(test_job_client FILES jobs/client_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Client LABELS jobs NEEDS troupe test_job_client
             COMMAND troupe run --local --cpus 2 $<TARGET_FILE:test_job_client>)

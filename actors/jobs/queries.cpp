@@ -37,6 +37,36 @@ JobIds change_jobs(HeadClient& client, Request& request, const JobFilter& filter
   return changed;
 }
 
+template <class Describe>
+StoppedWork request_change(HeadClient& client, const JobFilter& filter, Describe describe) {
+  auto request = jobs_admin(client).changeJobsRequest();
+  write_filter(request.initFilter(), filter);
+  request.setUser(current_user());
+  describe(request.initChange());
+  auto response = call_jobs_admin(client, request);
+  StoppedWork changed;
+  for (std::uint64_t id : response.getJobs()) changed.jobs.push_back(id);
+  for (std::uint64_t id : response.getPrograms()) changed.programs.push_back(id);
+  return changed;
+}
+
+std::vector<BatchJob> read_jobs(capnp::List<wire::BatchJob>::Reader jobs,
+                                capnp::List<wire::Submission>::Reader submissions) {
+  std::unordered_map<std::uint64_t, std::shared_ptr<const JobSpec>> specs;
+  for (auto submission : submissions)
+    specs[submission.getId()] = std::make_shared<const JobSpec>(read_job_spec(submission.getSpec()));
+  std::vector<BatchJob> all;
+  all.reserve(jobs.size());
+  for (auto job : jobs) {
+    auto spec = specs.find(job.getSubmission());
+    if (spec == specs.end())
+      throw_failure(ErrorKind::internal,
+                    fmt::format("the head returned job {} without its submission", job.getJob()));
+    all.push_back(read_batch_job(job, spec->second));
+  }
+  return all;
+}
+
 }  // namespace
 
 std::optional<JobName> try_parse_job_name(std::string_view word) {
@@ -115,32 +145,28 @@ JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRang
   request.setNewestFirst(range.newest_first);
   request.setDetails(range.details);
   request.setAfterId(range.after_id);
+  request.setWithPrograms(filter.with_programs);
   auto response = call_jobs_admin(client, request);
-  std::unordered_map<std::uint64_t, std::shared_ptr<const JobSpec>> specs;
-  for (auto submission : response.getSubmissions())
-    specs[submission.getId()] = std::make_shared<const JobSpec>(read_job_spec(submission.getSpec()));
-  JobPage page{.total = response.getTotal()};
-  auto jobs = response.getJobs();
-  page.jobs.reserve(jobs.size());
-  for (auto job : jobs) {
-    auto spec = specs.find(job.getSubmission());
-    if (spec == specs.end())
-      throw_failure(ErrorKind::internal,
-                    fmt::format("the head returned job {} without its submission", job.getJob()));
-    page.jobs.push_back(read_batch_job(job, spec->second));
-  }
+  JobPage page{read_jobs(response.getJobs(), response.getSubmissions()), response.getTotal(),
+               read_jobs(response.getPrograms(), response.getProgramSpecs())};
+  for (BatchJob& program : page.programs) program.is_program = true;
   return page;
 }
 
 std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details) {
-  std::vector<BatchJob> jobs;
+  std::vector<BatchJob> jobs, programs;
   JobRange range{.limit = details ? kDetailedJobsPerPage : kJobsPerPage, .details = details};
-  for (;;) {
+  for (;; range.after_id = jobs.back().id) {
     JobPage page = list_job_page(client, filter, range);
+    if (jobs.empty()) jobs.reserve(page.total + page.programs.size());
     std::ranges::move(page.jobs, std::back_inserter(jobs));
-    if (page.jobs.empty() || page.jobs.size() >= page.total) return jobs;
-    range.after_id = jobs.back().id;
+    std::ranges::move(page.programs, std::back_inserter(programs));
+    if (page.jobs.empty() || page.jobs.size() >= page.total) break;
   }
+  auto first_program = static_cast<std::ptrdiff_t>(jobs.size());
+  std::ranges::move(programs, std::back_inserter(jobs));
+  std::ranges::inplace_merge(jobs, jobs.begin() + first_program, {}, &BatchJob::id);
+  return jobs;
 }
 
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id) {
@@ -190,6 +216,38 @@ JobIds hold_jobs(HeadClient& client, const JobFilter& filter) {
 JobIds release_jobs(HeadClient& client, const JobFilter& filter) {
   auto request = jobs_admin(client).releaseJobsRequest();
   return change_jobs(client, request, filter);
+}
+
+JobIds requeue_jobs(HeadClient& client, const JobFilter& filter) {
+  return request_change(client, filter, [](wire::JobChange::Builder change) { change.setRequeue(); }).jobs;
+}
+
+JobIds signal_jobs(HeadClient& client, const JobFilter& filter, int signal) {
+  return request_change(client, filter, [&](wire::JobChange::Builder change) { change.setSignal(signal); })
+      .jobs;
+}
+
+JobIds update_jobs(HeadClient& client, const JobFilter& filter, const JobUpdate& update) {
+  auto describe = [&](wire::JobChange::Builder change) {
+    auto to = change.initUpdate();
+    to.setTimeLimitMs(update.time_limit_ms.value_or(-1));
+    to.setHasPriority(update.priority.has_value());
+    to.setPriority(update.priority.value_or(0));
+    to.setQueue(update.queue);
+  };
+  return request_change(client, filter, describe).jobs;
+}
+
+StoppedWork stop_work(HeadClient& client, const JobFilter& filter,
+                      std::optional<std::chrono::milliseconds> max_grace) {
+  try {
+    return request_change(client, filter, [&](wire::JobChange::Builder change) {
+      change.initStop().setMaxGraceMs(max_grace ? max_grace->count() : -1);
+    });
+  } catch (const HeadFailed& failure) {
+    if (failure.kind() != ErrorKind::mismatch || max_grace) throw;
+    return {stop_jobs(client, filter), {}};
+  }
 }
 
 }  // namespace troupe::jobs

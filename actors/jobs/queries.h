@@ -22,6 +22,17 @@ struct JobFilter {
   std::string name;
   std::string node;
   std::string words;
+  bool with_programs = false;  // Lists also have the programs that reserve resources, such as sweeps.
+};
+
+struct JobUpdate {
+  std::optional<std::int64_t> time_limit_ms;
+  std::optional<std::int32_t> priority;
+  std::string queue;
+};
+
+struct StoppedWork {
+  JobIds jobs, programs;
 };
 
 struct JobRange {
@@ -35,6 +46,7 @@ struct JobRange {
 struct JobPage {
   std::vector<BatchJob> jobs;
   std::size_t total = 0;
+  std::vector<BatchJob> programs = {};  // Only the first page has them.
 };
 
 // "7", "job:7", or "7_3" for the job with index 3 in array 7.
@@ -89,5 +101,11 @@ bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds
 JobIds stop_jobs(HeadClient& client, const JobFilter& filter);
 JobIds hold_jobs(HeadClient& client, const JobFilter& filter);
 JobIds release_jobs(HeadClient& client, const JobFilter& filter);
+JobIds requeue_jobs(HeadClient& client, const JobFilter& filter);
+JobIds signal_jobs(HeadClient& client, const JobFilter& filter, int signal);
+JobIds update_jobs(HeadClient& client, const JobFilter& filter, const JobUpdate& update);
+// Also stops the programs that reserve resources, unless the head is older than release 0.4.
+StoppedWork stop_work(HeadClient& client, const JobFilter& filter,
+                      std::optional<std::chrono::milliseconds> max_grace);
 
 }  // namespace troupe::jobs

@@ -32,6 +32,7 @@ struct BatchJob {
   std::int64_t ended_ms = 0;
   std::int64_t run_ms = 0;
   std::vector<JobAttempt> history;
+  bool is_program = false;  // Its spec has the resources that it holds now.
 
   bool has_finished() const { return state >= JobState::succeeded; }
   bool is_in_array() const { return submission != id; }

@@ -30,6 +30,13 @@ double fits(const Resources& total, const Needs& needs) {
   return out;
 }
 
+// Returns the eviction if the worker has reached its queue's time limit, or else null.
+const Error* time_limit_of(const Error& death) {
+  for (const Error* why = &death; why->cause; why = why->cause.get())
+    if (why->cause->kind == ErrorKind::deadline_exceeded) return why;
+  return nullptr;
+}
+
 // A function whose process dies is at fault, unless the process was killed from outside.
 bool is_at_fault(const Plan& plan, const Error& death) {
   const Error* cause = &death;
@@ -123,6 +130,10 @@ void Driver::collect() {
     try {
       worker.end.get();
     } catch (const ActorDied& death) {
+      if (const Error* eviction = time_limit_of(death.error())) {
+        report_lost(worker, *eviction, true);
+        continue;
+      }
       bool at_fault = is_at_fault(plan_, death.error());
       const Error* why = &death.error();
       while (!at_fault && why->cause) why = why->cause.get();

@@ -6,6 +6,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "core/base/byte_size.h"
 #include "core/base/labels.h"
 
 namespace troupe {
@@ -71,7 +72,7 @@ std::string Resources::describe() const {
     char number[32];
     std::snprintf(number, sizeof number, "%.10g", static_cast<double>(units) / kOne);
     if (!text.empty()) text += ", ";
-    text += is_label(name) ? name : name + " " + number;
+    text += is_label(name) ? name : name + " " + (name == "memory" ? describe_bytes(amount(name)) : number);
   }
   return text.empty() ? "nothing" : text;
 }

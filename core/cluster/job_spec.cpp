@@ -9,8 +9,8 @@ namespace {
 
 static_assert(static_cast<int>(wire::JobLaunch::GPU) == static_cast<int>(JobLaunch::gpu));
 static_assert(static_cast<int>(wire::BatchState::STOPPED) == static_cast<int>(JobState::stopped));
-static_assert(static_cast<int>(wire::WaitReason::INFEASIBLE) == static_cast<int>(WaitReason::infeasible));
-static_assert(static_cast<int>(wire::AttemptCause::OVERRAN) == static_cast<int>(AttemptCause::overran));
+static_assert(static_cast<int>(wire::WaitReason::BEGIN_TIME) == static_cast<int>(WaitReason::begin_time));
+static_assert(static_cast<int>(wire::AttemptCause::REQUEUED) == static_cast<int>(AttemptCause::requeued));
 
 template <class Enum>
 const char* enumerator_name(Enum value, std::initializer_list<const char*> names) {
@@ -38,12 +38,13 @@ const char* name_of(JobState state) {
 
 const char* name_of(WaitReason reason) {
   return enumerator_name(reason, {"none", "held", "dependency", "array_limit", "retry_delay", "resources",
-                                  "queue_limit", "new_nodes", "unusable_nodes", "infeasible"});
+                                  "queue_limit", "new_nodes", "unusable_nodes", "infeasible", "begin_time"});
 }
 
 const char* name_of(AttemptCause cause) {
-  return enumerator_name(cause, {"none", "exited", "time_limit", "out_of_memory", "node_lost", "stopped",
-                                 "not_started", "killed", "preempted", "drained", "overran_estimate"});
+  return enumerator_name(
+      cause, {"none", "exited", "time_limit", "out_of_memory", "node_lost", "stopped", "not_started",
+              "killed", "preempted", "drained", "overran_estimate", "requeued"});
 }
 
 JobSpec read_job_spec(wire::JobSpec::Reader from) {

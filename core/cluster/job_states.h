@@ -24,7 +24,8 @@ enum class WaitReason : std::uint8_t {
   queue_limit,     // Its queue is using all that it may use.
   new_nodes,       // No node has joined yet, or the autoscaler has to add one.
   unusable_nodes,  // The nodes that are large enough are out of service, too old or about to expire.
-  infeasible       // Neither the nodes nor the autoscaler's node types can ever fit it.
+  infeasible,      // Neither the nodes nor the autoscaler's node types can ever fit it.
+  begin_time
 };
 
 // Why an attempt has ended.
@@ -35,11 +36,12 @@ enum class AttemptCause : std::uint8_t {
   out_of_memory,
   node_lost,
   stopped,
-  not_started,  // The node was shutting down.
+  not_started,  // The node was shutting down or faulty.
   killed,
   preempted,
   drained,
-  overran  // It was backfilled, exceeded its estimate, and gave way.
+  overran,  // It was backfilled, exceeded its estimate, and gave way.
+  requeued
 };
 
 // These return the names that `troupe job status --json` prints, or "unknown".

@@ -22,6 +22,9 @@ struct NodeInfo {
   supportsUsers @11 :Bool;  # It honors Owner.
   usersObjectsPath @12 :Text;  # The socket of the object stores of users.
   isolationProblem @13 :Text;  # Explains how the node fails to separate the jobs of users, or is empty.
+  price @14 :Float64;       # For one hour.
+  isUnchecked @15 :Bool;    # It takes no work until TaskMembership.reportFaults says that its checks have passed.
+  changesTasks @16 :Bool;   # Its agent has TaskAgent.changeTask.
 }
 
 struct Owner {
@@ -34,7 +37,7 @@ struct Owner {
 struct NodeFault {
   # The reason why a node, or one of its GPUs, is out of service.
   gpu @0 :Int32 = -1;       # The GPU's slot, or -1 for the whole node.
-  cause @1 :Text;           # xid, ecc, missing_gpu, disk, health_check or job_failures
+  cause @1 :Text;           # xid, ecc, missing_gpu, disk, unresponsive, health_check, start_failure or job_failures
   reason @2 :Text;
   sinceUnixMs @3 :Int64;    # The head sets it.
   isOver @4 :Bool;          # The agent reports that the condition has ended.
@@ -280,8 +283,10 @@ interface Session {
   lend @17 (actor :UInt64, on :Bool) -> ();
   # An actor of the asking process waits: others may have its CPUs meanwhile. It gets them back at once, and the node is
   # short of them until others end. May be repeated.
-  giveWay @18 () -> (wanted :Bool);
-  # Whether a job waits for resources that runs fewer actors than the asking one: none, or less by two.
+  giveWay @18 (actor :UInt64, withGang :Bool) -> (wanted :Bool, actors :List(UInt64));
+  # Asks whether reservations should be returned (docs/design/policy.md). `actor` is a worker of the asking process that is
+  # between two pieces of work; `withGang` says that it can return its whole gang. Without `actor`, the answer lists the wanted
+  # actors that the process has spawned. Heads before 0.4 ignore the parameters, and set only `wanted`.
   gangCreate @19 (gang :Gang) -> (state :GangState);   # may be repeated
   gangAwait @20 (gang :UInt64, after :UInt32, now :Bool) -> (state :GangState);  # cancellable
   # Answers when it was placed more often than that, or is known to fit nowhere; `now`: at once.
@@ -349,6 +354,7 @@ struct NodeView {
   closed @15 :Bool;         # It is draining or out of service.
   usersObjectsPath @16 :Text;  # As in NodeInfo.
   setsClosed @17 :Bool;     # Heads before 0.4 leave it false, and those of 0.2 never set `closed`.
+  hostedActors @18 :Int32 = -1;  # Unlike `actors`, it counts no bundles, but the actors in them. Heads before 0.4 do not set it.
 }
 struct JobView {
   job @0 :UInt64; name @1 :Text; phase @2 :Text; pid @3 :Int32; hostId @4 :Text;
@@ -376,9 +382,10 @@ struct Queue {
   name @0 :Text; parent @1 :Text; weight @2 :Float64 = 1;
   quota @3 :List(Common.Amount); limit @4 :List(Common.Amount); borrows @5 :Bool = true;
   forbidden @6 :List(Text);  # The resources whose limit is 0.
-  defaultTimeLimitMs @7 :Int64; maxTimeLimitMs @8 :Int64;  # Of batch jobs. With 0, the parent's value applies.
+  defaultTimeLimitMs @7 :Int64; maxTimeLimitMs @8 :Int64;  # With 0, the parent's value applies.
   members @9 :List(Text);    # If it is null, the queue does not restrict who may use it.
   maxPriority @10 :Int32;    # For users who are not administrators.
+  maxGracePeriodMs @11 :Int64; defaultMemoryPerCpu @12 :Float64;  # With 0, the parent's value applies.
 }
 struct QueueView {
   queue @0 :Queue; waiting @1 :UInt32; running @2 :UInt32;  # gangs in it and below it
@@ -399,7 +406,7 @@ interface Admin {
   # Detached durable actors sleep until their cluster is started again on the same state, unless `forget`.
   shutdown @6 (forget :Bool) -> ();
   leave @7 () -> ();  # the head alone ends; everybody waits for the next one
-  drain @8 (node :Text, on :Bool, noticeMs :Int64) -> (what :Text);
+  drain @8 (node :Text, on :Bool, noticeMs :Int64, reason :Text) -> (what :Text);
   # Nothing new comes to the node, or does again. noticeMs: so long after, at most, what is there has left; -1: it stays.
   queues @9 () -> (queues :List(QueueView), gangs :List(GangView));
   setQueues @10 (queues :List(Queue), halfLifeMs :Int64) -> ();  # all of them; kept in the store

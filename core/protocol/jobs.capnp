@@ -52,7 +52,7 @@ enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; 
 enum WaitReason {
   # core/cluster/job_states.h describes them.
   none @0; held @1; dependency @2; arrayLimit @3; retryDelay @4; resources @5; queueLimit @6; newNodes @7;
-  unusableNodes @8; infeasible @9;
+  unusableNodes @8; infeasible @9; beginTime @10;
 }
 
 enum AttemptCause {
@@ -63,11 +63,12 @@ enum AttemptCause {
   outOfMemory @3;
   nodeLost @4;     # The node shut down, failed, or lost the task's supervisor.
   stopped @5;      # For a node, this is any request of the head.
-  notStarted @6;   # The node was shutting down and never started the command.
+  notStarted @6;   # The node was shutting down or faulty, and never started the command.
   killed @7;
   preempted @8;
   drained @9;
   overran @10;     # It was backfilled, exceeded its estimate, and gave way.
+  requeued @11;
 }
 
 struct Attempt {
@@ -114,7 +115,21 @@ struct JobFilter {
   words @6 :Text;              # A part of the name, user, queue or ID, in any case.
 }
 
-struct JobUsage { user @0 :Text; queue @1 :Text; attempts @2 :UInt64; cpuSeconds @3 :Float64; gpuSeconds @4 :Float64; }
+struct JobChange {
+  union {
+    stop :group { maxGraceMs @0 :Int64 = -1; }  # With -1, each job gets its own grace period. It also stops programs.
+    requeue @1 :Void;
+    signal @2 :Int32;
+    update :group { timeLimitMs @3 :Int64 = -1; hasPriority @4 :Bool; priority @5 :Int32; queue @6 :Text; }
+    # A negative time limit and an empty queue leave those as they are.
+  }
+}
+
+struct JobUsage {
+  user @0 :Text; queue @1 :Text;
+  attempts @2 :UInt64;         # The reservations that have started.
+  cpuSeconds @3 :Float64; gpuSeconds @4 :Float64; cost @5 :Float64;
+}
 
 struct LogChunk {
   # Positions count the bytes of a task's standard output and standard error together.
@@ -148,10 +163,10 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   submitJob @0 (spec :JobSpec, arrayIndexes :List(UInt32), held :Bool) -> (id :UInt64, reason :Text);
   # The jobs of an array have the IDs that follow `id`, in the order of their indexes. `reason` says why the first job
   # has to wait, if it does.
-  listJobs @1 (filter :JobFilter, skip :UInt32, limit :UInt32, newestFirst :Bool, details :Bool, afterId :UInt64)
-    -> (jobs :List(BatchJob), submissions :List(Submission), total :UInt32);
+  listJobs @1 (filter :JobFilter, skip :UInt32, limit :UInt32, newestFirst :Bool, details :Bool, afterId :UInt64, withPrograms :Bool)
+    -> (jobs :List(BatchJob), submissions :List(Submission), total :UInt32, programs :List(BatchJob), programSpecs :List(Submission));
   # Returns at most 20,000 jobs in the order of their IDs, and their submissions. `total` counts all matches whose ID is
-  # greater than `afterId`.
+  # greater than `afterId`. `withPrograms` adds the programs that reserve resources, which `total` does not count.
   awaitJobs @2 (ids :List(UInt64), timeoutMs :UInt32) -> (finished :Bool);  # cancellable
   # Returns when all these jobs and arrays have finished, or after the timeout.
   stopJobs @3 (filter :JobFilter, user :Text) -> (jobs :List(UInt64));
@@ -162,6 +177,10 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   readJobLog @7 (job :UInt64, attempt :UInt32, rank :UInt32, position :UInt64, lastLines :UInt32) -> (chunk :LogChunk);  # cancellable
   # With `lastLines`, the chunk starts at a position after which at least that many lines follow, if the log has them.
   execInJob @8 (job :UInt64, rank :UInt32, request :ExecRequest) -> (process :AttachedProcess);
+  changeJobs @9 (filter :JobFilter, user :Text, change :JobChange) -> (jobs :List(UInt64), programs :List(UInt64));
+  # Returns the unfinished jobs and the programs that it has changed.
+  usageReport @10 (sinceUnixMs :Int64, untilUnixMs :Int64) -> (usage :List(JobUsage), exactSinceUnixMs :Int64, omitsUndated :Bool);
+  # Mirrors gcs::UsageReport (gcs/jobs/usage_ledger.h).
 }
 
 struct Task {
@@ -198,6 +217,8 @@ interface TaskAgent extends(Cluster.Agent) {
   readTaskLog @2 (key :Cluster.TaskKey, position :UInt64, lastLines :UInt32) -> (chunk :LogChunk);  # cancellable
   # Fails with not_found if the node has no such log.
   execInTask @3 (task :Task, request :ExecRequest) -> (process :AttachedProcess);
+  changeTask @4 (key :Cluster.TaskKey, timeLimitMs :Int64 = -1, signal :Int32) -> ();
+  # Sets the time limit unless it is negative, and sends the signal to the command unless it is 0.
 }
 
 interface TaskMembership extends(Telemetry.ObservedMembership) {
@@ -205,7 +226,7 @@ interface TaskMembership extends(Telemetry.ObservedMembership) {
   reportTasks @0 (tasks :List(TaskStatus), closed :Bool) -> ();
   # Returns when the statuses are durable. The node reports a task when it starts, has new output, or ends, and again
   # after each join. `closed` says that the node is shutting down and starts no more tasks.
-  reportFaults @1 (faults :List(Cluster.NodeFault)) -> ();
+  reportFaults @1 (faults :List(Cluster.NodeFault), isChecked :Bool) -> ();
   # Returns when the faults are durable. It is idempotent.
   checkClaim @2 (claim :Text) -> (isValid :Bool, mayRun :Bool);
   # Tells whether the token of a user or a job is still valid, and whether its holder may run programs.
@@ -230,6 +251,7 @@ struct BatchJobRecord {
   runner @10 :UInt64;          # The actor of release 0.2 that runs the attempt.
   runnerIncarnation @11 :UInt32;
   wasKilled @12 :Bool;
+  takesChanges @13 :Bool;
 }
 
 struct JobOutputRecord {
@@ -238,4 +260,10 @@ struct JobOutputRecord {
   tails @1 :List(Tail);
 }
 
-struct JobUsageRecord { version @0 :UInt16 = 1; usage @1 :JobUsage; }
+struct JobUsageRecord { version @0 :UInt16 = 1; usage @1 :JobUsage; }  # A total that a release before 0.4 has recorded.
+
+struct UsagePageRecord {
+  struct Interval { startUnixMs @0 :Int64; endUnixMs @1 :Int64; usage @2 :JobUsage; }
+  version @0 :UInt16 = 1;
+  intervals @1 :List(Interval);
+}

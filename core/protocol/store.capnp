@@ -8,6 +8,13 @@ $Cxx.namespace("troupe::wire");
 
 struct NodeRecord {
   info @0 :Cluster.NodeInfo; alive @1 :Bool; joinedUnix @2 :Int64; reason @3 :Text; faults @4 :List(Cluster.NodeFault);
+  drain @5 :Drain;                  # It is null unless an operator has drained the node.
+  isDown @6 :Bool;                  # It was lost without notice.
+}
+struct Drain { reason @0 :Text; emptyByUnixMs @1 :Int64; }
+struct AllocationTerms {
+  # Mirrors gcs::AllocationTerms. Releases before 0.4 do not store it.
+  user @0 :Text; sinceUnixMs @1 :Int64; price @2 :Float64; isRenewed @3 :Bool;
 }
 struct JobRecord { info @0 :Cluster.JobInfo; ended @1 :Bool; startedUnix @2 :Int64; endedUnix @3 :Int64; reason @4 :Text; process @5 :UInt64; }
 struct ActorRecord {
@@ -18,6 +25,7 @@ struct ActorRecord {
   heir @12 :UInt64;                 # the job of its next incarnation, when that is another one
   bundle @13 :UInt32;               # of its gang, which holds its place for it, from 1; 0: it holds its own
   stopped @14 :Bool; resumedAs @15 :UInt64; upgrade @16 :Upgrade;  # As in gcs::ActorRecord.
+  terms @17 :AllocationTerms;
 }
 struct Upgrade { from @0 :UInt64; to @1 :UInt64; consent @2 :Cluster.Consent; isTrial @3 :Bool; }
 struct GangRecord {
@@ -25,6 +33,7 @@ struct GangRecord {
   parts @4 :List(Part);             # what it holds, a part for each bundle; none: it waits
   removed @5 :Bool;                 # it goes when its last actor has gone
   queues @6 :QueueTree;             # of the record with number 0, which has nothing else
+  terms @7 :AllocationTerms;
 }
 struct QueueTree { queues @0 :List(Cluster.Queue); halfLifeMs @1 :Int64; }
 struct InstanceRecord {

@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/byte_size.h"
 #include "core/text/strings.h"
 
 namespace troupe::text {
@@ -141,14 +142,6 @@ std::string format_limit(std::chrono::duration<double> limit) {
   return seconds > 0 && seconds < 60 ? fmt::format("{:g}s", seconds) : format_duration(seconds);
 }
 
-std::string format_size(double bytes) {
-  constexpr const char* kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB"};
-  std::size_t unit = 0;
-  while (bytes >= 1023.5 && unit + 1 < std::size(kUnits)) {
-    bytes /= 1024;
-    ++unit;
-  }
-  return fmt::format("{:.{}f}{}", bytes, unit == 0 || bytes >= 99.95 ? 0 : 1, kUnits[unit]);
-}
+std::string format_size(double bytes) { return describe_bytes(bytes); }
 
 }  // namespace troupe::text

@@ -4,15 +4,12 @@
 
 #include <algorithm>
 
+#include "gcs/queue/bounds.h"
+
 namespace troupe::gcs {
 namespace {
 
 enum class Membership : std::uint8_t { excluded, open, member };
-
-const Queue* find_queue(const QueueTree& tree, const std::string& name) {
-  auto found = std::ranges::find(tree.queues, name, &Queue::name);
-  return found == tree.queues.end() ? nullptr : &*found;
-}
 
 Membership membership_of(const QueueTree& tree, const std::string& name, const std::string& user) {
   const Queue* queue = find_queue(tree, name);

@@ -100,6 +100,7 @@ struct Done {
 };
 struct JobsChanged {
   std::vector<JobId> jobs;
+  std::vector<JobId> programs = {};
 };
 using Answer = std::variant<Done, Error, NodeJoined, JobOpened, SessionOpened, std::vector<SpawnResult>,
                             ActorState, GangState, JobsChanged>;
@@ -111,7 +112,7 @@ struct Reply {
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
   std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
-               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram, HandOver>
+               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram, HandOver, LimitTask>
       what;
 };
 using Actions = std::vector<Action>;

@@ -161,6 +161,7 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
   NodeId node = record.node;
   ProcessId process_id = record.process;
   lend(record, false);
+  close_allocation(record, out);
   GangId gang = record.bundle == kAnyBundle ? GangId{} : record.spec->seat.gang;
   if (gang)
     placement_.give_back(gang, record.bundle, record.spec->resources, record.gpus);
@@ -213,7 +214,8 @@ void ControlStore::enqueue(ActorRecord& record) {
   Seat seat = record.spec->seat;
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
-  seat.queued |= !record.spec->queue.empty();
+  seat.queued |= waits_in_queue(*record.spec);
+  if (!record.spec->resources.empty()) jobs_.at(record.job).queue = queue_of(*record.spec);
   placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat,
                   excluded_nodes(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
@@ -262,6 +264,7 @@ void ControlStore::begin_incarnation(ActorRecord& record, Grant grant, Actions& 
     gangs_.at(record.spec->seat.gang).actors.add(record);
   }
   ++there.leases;
+  open_allocation(record);
   if (record.spec->durability && record.spec->durability->place == Durability::Place::node) {
     record.home = node.info.name;  // its files lie there
   }
@@ -293,7 +296,7 @@ void ControlStore::send_place(const ActorRecord& record, Actions& out) {
 
 void ControlStore::announce(ActorRecord& record, Actions& out) {
   ProcessId session = record.spawner();
-  if (processes_.count(session) != 0 || session == last_told_)
+  if (processes_.count(session) != 0 || last_told_.contains(session))
     out.push_back({record.written, Notify{session, state_of(record)}});
   answer_waiters(record, out);
 }

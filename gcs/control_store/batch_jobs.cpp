@@ -31,16 +31,26 @@ GangPtr gang_spec_of(GangId id, const JobSpec& spec, bool overran) {
   demand.user = spec.owner;
   gang->name = "job " + to_string(job_of_gang(id));
   gang->detached = true;
+  gang->excluded_nodes = spec.excluded_nodes;
   return gang;
 }
 
 }  // namespace
 
+Result<void> ControlStore::admit_job(JobSpec& spec, const std::vector<std::uint32_t>& array_indexes) const {
+  if (spec.queue.empty()) spec.queue = kDefaultQueue;
+  auto check_demand = [&] { return scheduler_.check_demand(gang_spec_of({}, spec, false)->demand); };
+  Result<void> accepted = check_submission(spec, array_indexes);
+  if (accepted) accepted = check_demand();
+  if (!accepted || !queues_) return accepted;
+  Resources requested = spec.resources;
+  accepted = apply_bounds(spec, bounds_of(spec.queue));
+  if (accepted && spec.resources != requested) return check_demand();
+  return accepted;
+}
+
 void ControlStore::on(SubmitJob& e, Actions& out) {
-  if (e.spec.queue.empty()) e.spec.queue = kDefaultQueue;
-  Result<void> accepted = check_submission(e.spec, e.array_indexes);
-  if (accepted) accepted = scheduler_.check_demand(gang_spec_of({}, e.spec, false)->demand);
-  if (accepted && queues_) accepted = apply_time_limit(e.spec, *queues_);
+  Result<void> accepted = admit_job(e.spec, e.array_indexes);
   if (accepted) accepted = batch_.check_capacity(e.spec, std::max<std::size_t>(e.array_indexes.size(), 1));
   if (!accepted) return reply(e.request, accepted.error(), 0, out);
   JobId id{next_id(Counter::job, out)};
@@ -49,28 +59,33 @@ void ControlStore::on(SubmitJob& e, Actions& out) {
   reply(e.request, JobsChanged{{id}}, turn_, out);
 }
 
-void ControlStore::on(ChangeJobs& e, Actions& out) {
-  auto selected = batch_.select(e.filter);
-  if (!selected) return reply(e.request, selected.error(), 0, out);
-  std::vector<JobId> ids;
-  for (const BatchJob* job : *selected)
-    if (!job->is_finished()) ids.push_back(job->id);
-  // Later jobs go first, so that a job is stopped rather than failed by the end of its dependency.
-  bool is_release = e.change == ChangeJobs::Change::release;
-  if (!is_release) std::reverse(ids.begin(), ids.end());
-  std::erase_if(ids, [&](JobId id) {
-    return e.change == ChangeJobs::Change::stop ? !batch_.stop(id, e.user, now_)
-                                                : !batch_.set_held(id, !is_release, now_);
-  });
-  std::sort(ids.begin(), ids.end());
-  reply(e.request, JobsChanged{std::move(ids)}, turn_, out);
+// A running attempt keeps its resources, but the scheduler needs its new priority and its expected end.
+void ControlStore::refresh_job_gang(const BatchJob& job, Actions& out) {
+  auto found = gangs_.find(job.gang);
+  if (found == gangs_.end() || job.runner || found->second.phase == GangPhase::leaving) return;
+  GangRecord& record = found->second;
+  if (record.phase == GangPhase::waiting) {
+    ReserveGang again{job.gang};
+    remove_gang(job.gang, "its job has changed", out);
+    return carry_out(again, out);
+  }
+  record.spec = gang_spec_of(job.gang, batch_.spec(job), job.overran);
+  Demand demand = record.spec->demand;
+  demand.submitted = record.submitted;
+  scheduler_.submit(std::move(demand), now_);
+  scheduler_.started(job.gang, *placement_.bundles().parts(job.gang), job.history.back().started,
+                     job.backfilled);
+  settled_changes_ = ~std::uint64_t{0};
 }
 
 void ControlStore::kill_batch_job(const JobEnd& e, Actions& out) {
   auto selected = batch_.select({.ids = {e.job}});
   std::vector<JobId> ids;
   for (const BatchJob* job : *selected) ids.push_back(job->id);
-  for (JobId id : ids) (void)batch_.kill(id, e.reason, now_);
+  for (JobId id : ids) {
+    stop_unknown_tasks(id, out);
+    (void)batch_.kill(id, e.reason, now_);
+  }
   reply(e.request, Done{"job " + to_string(e.job)}, turn_, out);
 }
 
@@ -105,11 +120,13 @@ void ControlStore::carry_out(ReserveGang& effect, Actions& out) {
 }
 
 void ControlStore::carry_out(ReleaseGang& effect, Actions& out) {
+  if (effect.ended != 0) close_allocation(effect.gang.value, effect.ended, out);
   remove_gang(effect.gang, "its job has ended", out);
   settled_changes_ = ~std::uint64_t{0};
 }
 
 void ControlStore::carry_out(RunTask& effect, Actions& out) { out.push_back({turn_, effect}); }
+void ControlStore::carry_out(LimitTask& effect, Actions& out) { out.push_back({turn_, effect}); }
 void ControlStore::carry_out(DropUpload& effect, Actions& out) { out.push_back({turn_, std::move(effect)}); }
 void ControlStore::carry_out(JobUpdate& effect, Actions& out) { out.push_back({0, std::move(effect)}); }
 
@@ -117,7 +134,7 @@ void ControlStore::carry_out(StopTask& effect, Actions& out) {
   const BatchJob* job = batch_.job(effect.task.job);
   if (job == nullptr || !job->runner) return out.push_back({turn_, effect});
   if (auto gang = gangs_.find(job->gang); gang != gangs_.end())
-    warn_gang(gang->second, effect.grace + kTimeToReport, "its job is being stopped", out);
+    warn_gang(gang->second, effect.grace + kTimeToReport, {"its job is being stopped"}, out);
 }
 
 const std::string* ControlStore::owner_of(JobId id) const {
@@ -139,7 +156,7 @@ void ControlStore::start_batch_job(const Start& start) {
   const NodeInfo& first = nodes_.at(start.nodes.front()).info;
   for (NodeId id : start.nodes) {
     const NodeInfo& node = nodes_.at(id).info;
-    nodes.push_back({id, node.name});
+    nodes.push_back({id, node.name, node.changes_tasks});
     const NodeInfo& unreachable = is_loopback_address(first.address) ? first : node;
     if (batch_.spec(*job).launch == JobLaunch::once || node.host_id == first.host_id ||
         !is_loopback_address(unreachable.address))
@@ -156,8 +173,8 @@ void ControlStore::start_batch_job(const Start& start) {
 void ControlStore::evict_batch_job(GangId gang, AttemptCause cause, const std::string& why, Time notice) {
   const BatchJob* job = batch_job_of(gang);
   if (job == nullptr) return;
-  Time grace = std::min(batch_.spec(*job).grace, notice - std::min(kTimeToReport, notice / 2));
-  if (cause != AttemptCause::drained) grace = batch_.spec(*job).grace;
+  Time grace =
+      cause == AttemptCause::drained ? notice - std::min(kTimeToReport, notice / 2) : batch_.spec(*job).grace;
   batch_.end_attempt(job->id, cause, why, grace, now_);
 }
 

@@ -91,6 +91,8 @@ std::string ControlStore::check() const {
       ++members[record.spec->seat.gang];
       continue;
     }
+    if (record.spec->resources.empty() != (allocation(id.value) == nullptr))
+      return who() + "is not accounted";
     ++live[record.node];
     Resources held = record.spec->resources;
     if (record.lends) held.set_units("cpu", 0);
@@ -137,8 +139,9 @@ std::string ControlStore::check() const {
     if (job.ended && process(job.driver) != nullptr)
       return "job " + to_string(id) + " ended but its driver is kept";
   }
+  auto is_forgettable = [&](NodeId id) { return !nodes_.at(id).awaits_repair(); };
   if (dead_actors_.size() > options_.dead_actors || dead_jobs_.size() > options_.dead_jobs ||
-      dead_nodes_.size() > options_.dead_nodes) {
+      std::ranges::count_if(dead_nodes_, is_forgettable) > static_cast<std::ptrdiff_t>(options_.dead_nodes)) {
     return "too many records of finished actors, jobs and nodes";
   }
   return {};

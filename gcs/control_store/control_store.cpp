@@ -8,8 +8,9 @@
 namespace troupe::gcs {
 
 const char* to_string(Table table) {
-  constexpr const char* kNames[] = {"nodes",     "jobs",        "actors",     "counters",    "gangs",
-                                    "instances", "submissions", "batch_jobs", "job_outputs", "job_usage"};
+  constexpr const char* kNames[] = {"nodes",       "jobs",      "actors",      "counters",
+                                    "gangs",       "instances", "submissions", "batch_jobs",
+                                    "job_outputs", "job_usage", "usage"};
   return kNames[static_cast<int>(table)];
 }
 
@@ -29,7 +30,7 @@ void ControlStore::apply(Event event, Time now, Actions& out) {
   std::visit([&](auto& e) { on(e, out); }, event);
   doom_the_doomed(out);
   retry_deferred_spawns(out);
-  last_told_ = {};
+  last_told_.clear();
   settle_all(out);
   trim(out);
 }
@@ -40,6 +41,7 @@ std::optional<Time> ControlStore::wake_at() const {
   auto sooner = [&](Time other) { at = at ? std::min(*at, other) : other; };
   if (!deadlines_.empty()) sooner(*deadlines_.begin());
   if (!leaving_.empty()) sooner(leaving_.begin()->first);
+  if (!time_limits_.empty()) sooner(time_limits_.begin()->first);
   if (!drained_.empty()) sooner(drained_.begin()->first);
   if (std::optional<Time> due = batch_.wake_at()) sooner(*due);
   if (std::optional<Time> due = scheduler_.wake_at(); due && (!gangs_.empty() || alone_ != 0)) sooner(*due);
@@ -76,13 +78,14 @@ void ControlStore::on(Tick&, Actions& out) {
     waiters_.erase(waiting);
   }
   if (!deadlines_.empty() && *deadlines_.begin() <= now_) forget_awaited(out);
+  enforce_time_limits(out);
   while (!leaving_.empty() && leaving_.begin()->first <= now_) {
     GangId id = leaving_.begin()->second;
     leaving_.erase(leaving_.begin());
     if (auto gang = gangs_.find(id); gang != gangs_.end()) {
       empty_gang(gang->second, out);
-    } else if (auto alone = actors_.find({id.value}); alone != actors_.end() && alone->second.leaves) {
-      move_out(alone->second, "preempted by other work", out);
+    } else if (auto alone = actors_.find({id.value}); alone != actors_.end() && alone->second.eviction) {
+      move_out(alone->second, *alone->second.eviction, out);
     }
   }
   while (!drained_.empty() && drained_.begin()->first <= now_) empty_node(drained_.begin()->second, out);
@@ -124,6 +127,12 @@ void ControlStore::on(Shutdown& e, Actions& out) {
       out.push_back({turn_, ShutdownNode{id, "the cluster was shut down"}});
     }
     lose_node(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
+  }
+  if (e.forget) {
+    while (!allocations_.empty()) close_allocation(allocations_.begin()->first, now_, out);
+    for (std::uint64_t page : ledger_.clear()) persist(Table::usage, page, out);
+    for (auto& [id, node] : nodes_)
+      if (std::exchange(node.drain, std::nullopt)) persist(Table::nodes, id.value, out);
   }
   reply(e.request, Done{}, turn_, out);
 }
@@ -172,12 +181,7 @@ void ControlStore::trim(Actions& out) {
     jobs_.erase(id);
     persist(Table::jobs, id.value, out);
   }
-  while (dead_nodes_.size() > options_.dead_nodes) {
-    NodeId id = dead_nodes_.front();
-    dead_nodes_.pop_front();
-    nodes_.erase(id);
-    persist(Table::nodes, id.value, out);
-  }
+  trim_nodes(out);
 }
 
 const ActorRecord* ControlStore::actor(ActorId id) const {
@@ -209,13 +213,6 @@ bool ControlStore::wants(const PlaceActor& place) const {
 ActorId ControlStore::named(const std::string& name) const {
   auto at = names_.find(name);
   return at == names_.end() ? ActorId{} : at->second;
-}
-
-NodeId ControlStore::node_named(const std::string& name) const {
-  for (const auto& [id, node] : nodes_) {
-    if (node.phase != NodePhase::dead && node.info.name == name) return id;
-  }
-  return {};
 }
 
 }  // namespace troupe::gcs

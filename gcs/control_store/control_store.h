@@ -18,6 +18,7 @@
 #include "gcs/control_store/records.h"
 #include "gcs/jobs/failure_ledger.h"
 #include "gcs/placement/placement.h"
+#include "gcs/queue/bounds.h"
 #include "gcs/queue/scheduler.h"
 
 namespace troupe::gcs {
@@ -82,13 +83,28 @@ class ControlStore {
   const TopologyLevels& topology_levels() const { return options_.topology_levels; }
   bool accepts_work(const NodeRecord& node) const;  // It is neither draining nor out of service.
   ActorId named(const std::string& name) const;
-  NodeId node_named(const std::string& name) const;  // of a node that is not dead
+  NodeId node_named(const std::string& name) const;   // of a node that is not dead
+  NodeId latest_node(const std::string& name) const;  // It may be dead.
   ActorState state_of(const ActorRecord& record) const;
   std::string waiting_reason(const ActorRecord& record) const;
   // It needs no node as long as nobody calls it: what it knows lies in the store.
   bool can_sleep(const ActorRecord& record) const;
-  // Whether another job waits for resources that has fewer leases than this one: none, or less by two.
-  bool should_give_way(JobId job) const;
+  // Returns whether a worker should return its reservation, or `with_gang` that of its gang, before more
+  // work.
+  bool should_give_way(ActorId id, bool with_gang) const;
+  std::vector<ActorId> wanted_workers(ProcessId spawner) const;  // Its actors that other work waits for.
+  std::string user_of(JobId id) const;  // Returns a name such as "ada@login1", or "" for an unknown job.
+  QueueBounds bounds_of(const std::string& queue) const;
+  const Allocation* allocation(std::uint64_t holder) const;  // By the ID of an actor or a gang.
+  const std::map<std::uint64_t, Allocation>& allocations() const { return allocations_; }
+  const UsageLedger& ledger() const { return ledger_; }
+  UsageReport usage(UsagePeriod period, Time now) const;
+  std::map<JobId, ProgramView> listed_programs(Time now) const;
+  // Both fail with not_found for an unknown ID. The first removes the IDs of programs from the filter.
+  Result<std::vector<ProgramView>> select_programs(JobFilter& filter, Time now) const;
+  Result<std::vector<const BatchJob*>> select_batch_jobs(const JobFilter& filter) const;
+  Error unknown_batch_job(JobId id) const;
+  bool is_older_than_nodes() const { return is_older_than_nodes_; }
   bool ending() const { return ending_; }     // the cluster was shut down
   bool wants(const PlaceActor& place) const;  // whether the command is still to be given
   bool wants(const HandOver& hand_over) const;
@@ -134,6 +150,7 @@ class ControlStore {
   void on(HandedOver&, Actions&);
   void on(ResumeActor&, Actions&);
   void on(Lend&, Actions&);
+  void on(Renew&, Actions&);
   void on(GangCreate&, Actions&);
   void on(GangAwait&, Actions&);
   void on(GangRemove&, Actions&);
@@ -159,7 +176,6 @@ class ControlStore {
   // Nodes and GPUs that are out of service (health.cpp).
   void add_fault(NodeId id, NodeFault fault, Actions& out);
   bool is_widespread(const NodeFault& fault) const;
-  void inherit_faults(NodeRecord& node) const;
   void apply_faults(NodeId id);
   void evict_for_faults(NodeId id, Actions& out);
   void evict_from_gpu(NodeId id, const NodeFault& fault, Actions& out);
@@ -169,13 +185,51 @@ class ControlStore {
   void report_task(const TaskStatus& status, Actions& out);
   std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
-  // Batch jobs (batch_jobs.cpp, job_nodes.cpp, legacy_jobs.cpp).
+  // The records of nodes (node_records.cpp).
+  std::vector<NodeId> nodes_named(const std::vector<std::string>& names) const;
+  bool is_autoscaled(const NodeRecord& node) const;
+  void add_node_record(NodeId id, NodeRecord node);
+  void update_openness(NodeId id);
+  void erase_dead_node(NodeId id, Actions& out);
+  void forget_node(const std::string& name, Actions& out);
+  void trim_nodes(Actions& out);
+
+  // Accounting and time limits (allocations.cpp). Without `stored` terms, an allocation begins now.
+  double price_of(const Resources& bundle, NodeId id) const;
+  void open_allocation(const ActorRecord& record, std::optional<AllocationTerms> stored = {});
+  void open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored = {});
+  void open_allocation(std::uint64_t holder, Allocation allocation);
+  void close_allocation(const ActorRecord& record, Actions& out);
+  void close_allocation(std::uint64_t holder, Time ended, Actions& out);  // It may be closed already.
+  void set_deadline(std::uint64_t holder, Allocation& allocation);
+  void enforce_time_limits(Actions& out);
+
+  // giving_way.cpp
+  struct Contender;
+  std::vector<Contender> contenders_of(JobId holder) const;
+  bool has_better_claim(const Contender& contender, const ActorRecord& holder, const Resources& held) const;
+  bool is_wanted(const std::vector<Contender>& contenders, const ActorRecord& holder, bool with_gang) const;
+  bool is_wanted(const std::vector<Contender>& contenders, const ActorRecord& holder, const Resources& held,
+                 NodeId id) const;
+
+  // Tasks that the head does not expect (unknown_tasks.cpp).
+  bool is_newer_than_records(const TaskKey& task) const;
+  void reconcile_unexpected_task(NodeId id, const TaskKey& task, Actions& out);
+  void report_unknown_task(NodeId id, const TaskStatus& status, Actions& out);
+  bool stop_unknown_tasks(JobId job, Actions& out);  // Returns whether there were any.
+
+  // Batch jobs (batch_jobs.cpp, job_changes.cpp, job_nodes.cpp, legacy_jobs.cpp).
+  Result<void> admit_job(JobSpec& spec, const std::vector<std::uint32_t>& array_indexes) const;
+  Result<JobSpec> updated_spec(const std::vector<const BatchJob*>& jobs, const SpecUpdate& update) const;
+  Result<void> update_jobs(const std::vector<JobId>& ids, const SpecUpdate& update, Actions& out);
+  void refresh_job_gang(const BatchJob& job, Actions& out);
   void settle_all(Actions& out);
   void carry_out(SaveJobRecord& effect, Actions& out);
   void carry_out(ReserveGang& effect, Actions& out);
   void carry_out(ReleaseGang& effect, Actions& out);
   void carry_out(RunTask& effect, Actions& out);
   void carry_out(StopTask& effect, Actions& out);
+  void carry_out(LimitTask& effect, Actions& out);
   void carry_out(DropUpload& effect, Actions& out);
   void carry_out(JobUpdate& effect, Actions& out);
   const BatchJob* batch_job_of(GangId gang) const;
@@ -251,12 +305,6 @@ class ControlStore {
   std::optional<Error> resume_detached(ActorRecord& record, Actions& out);  // Returns why it cannot.
   void resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out);
 
-  struct Standing {
-    double share = 0, due = 1;  // of the cluster
-  };
-  std::map<std::string, Standing> standings() const;  // of the queues
-  const GangRecord* gang_of(const JobRecord& job) const;
-
   // Gangs.
   GangId named_gang(const std::string& name) const;
   void settle_gangs(Actions& out);
@@ -268,21 +316,26 @@ class ControlStore {
   void judge_new(GangRecord& record, Actions& out);
   void apply_judgement(GangRecord& record, Actions& out);
   void place_gang(const Start& start, Actions& out);
-  void warn_gang(GangRecord& record, Time notice, std::string why, Actions& out);
+  void warn_gang(GangRecord& record, Time notice, Eviction eviction, Actions& out);
   void drain(NodeId id, Time notice, Actions& out);
   void empty_node(NodeId id, Actions& out);
   static bool serves_others(const ActorRecord& record);
   void end_drain_if_alone(NodeId id, Actions& out);
   void leave_if_broken(GangId id, Actions& out);  // for a node that was lost
   void empty_gang(GangRecord& record, Actions& out);
-  void move_out(ActorRecord& record, const std::string& why, Actions& out);
+  void move_out(ActorRecord& record, const Eviction& eviction, Actions& out);
   void gang_left(GangId id, Actions& out);  // if nobody is in it any more
   // Actors of a submitted job that its gang has no room for: each is a gang of its own to the scheduler.
-  void submit(ActorRecord& record, const GangRecord* of);  // Without a gang, the actor has its own queue.
+  bool waits_in_queue(const ActorSpec& spec) const;  // It does so even without such a gang.
+  std::string queue_of(const ActorSpec& spec) const;
+  std::int32_t priority_of(const ActorSpec& spec) const;
+  void submit(ActorRecord& record);
+  void count_in_queue(ActorRecord& record);  // It holds its resources already.
+  void move_actors_into_queues();
   void submit_beyond(Actions& out);
   void withdraw(ActorRecord& record);
   void place_alone(const Start& start, Actions& out);
-  void warn_alone(const Preempt& preempt, Actions& out);
+  void warn_actor(ActorRecord& record, Time notice, Eviction eviction, Actions& out);
   void remove_gang(GangId id, const std::string& why, Actions& out);
   void remove_gangs_of(ProcessId process, ActorId owner, const std::string& why, Actions& out);
   void announce(GangRecord& record, Actions& out);
@@ -306,6 +359,7 @@ class ControlStore {
   // Processes, jobs, nodes.
   void process_over(ProcessId id, Cause why, Actions& out, bool was_refused = false);
   void end_job(JobId id, const std::string& reason, Actions& out, EndCause cause = EndCause::lost);
+  void kill_program(JobId id, const std::string& reason, EndCause cause, Actions& out);
   void end_job_on(NodeId node, JobId job, Actions& out);
   void close_job_if_gone(JobId id);
   // Makes the next turn judge the waiting gangs again, because the nodes that they may use have changed.
@@ -352,11 +406,13 @@ class ControlStore {
   std::set<Time> deadlines_;                  // of awaited nodes and jobs
   std::vector<Doomed> doomed_;
   std::vector<IncarnationOver> over_;
-  ProcessId
-      last_told_;  // of a driver that hears how its actors end, though its job has ended with this event
+  std::set<ProcessId>
+      last_told_;  // These drivers hear how their actors end, though this event ended their jobs.
   std::deque<ActorId> dead_actors_;
   std::deque<JobId> dead_jobs_;
   std::deque<NodeId> dead_nodes_;
+  bool has_new_dead_nodes_ = false;  // Or they have changed, so that some may have to be forgotten.
+  std::unordered_map<std::string, NodeId> latest_nodes_;
   Placement placement_;
   std::map<GangId, GangRecord> gangs_;
   std::unordered_map<std::string, GangId> gang_names_;  // of those that were not removed
@@ -376,6 +432,12 @@ class ControlStore {
   std::set<NodeId> legacy_nodes_;                       // Their agents cannot run batch jobs.
   std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
   Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.
+  std::map<std::uint64_t, Allocation> allocations_;
+  std::set<std::pair<Time, std::uint64_t>> time_limits_;
+  std::map<std::pair<std::string, std::string>, std::uint32_t> running_batch_jobs_;  // By user and queue.
+  UsageLedger ledger_;
+  Time oldest_record_ = 0;  // When the oldest node or batch job that this head has loaded came, or 0.
+  bool is_older_than_nodes_ = false;
 };
 
 }  // namespace troupe::gcs

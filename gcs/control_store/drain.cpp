@@ -6,31 +6,42 @@
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
+namespace {
+
+constexpr std::size_t kMaxDrainReasonBytes = 500;
+
+}  // namespace
 
 void ControlStore::on(NodeDrain& e, Actions& out) {
-  NodeId id = node_named(e.name);
+  NodeId id = e.is_by_operator ? latest_node(e.name) : node_named(e.name);
   if (!id) {
     reply(e.request, Error(ErrorKind::not_found, fmt::format("node {} not found", e.name)), turn_, out);
     return;
   }
   NodeRecord& node = nodes_.at(id);
-  node.draining = e.on;
-  drained_.erase({std::exchange(node.leave_by, 0), id});
-  bool clears_faults = !e.on && e.clears_faults && !node.faults.empty();
-  if (clears_faults) {
-    node.faults.clear();
-    apply_faults(id);
+  if (e.is_by_operator) {
+    if (e.reason.empty() && node.drain) e.reason = node.drain->reason;
+    node.drain.reset();
+    if (e.on) node.drain = {e.reason.substr(0, kMaxDrainReasonBytes), e.notice < 0 ? 0 : now_ + e.notice};
+    if (!e.on) node.faults.clear();
+    has_new_dead_nodes_ = true;
     persist(Table::nodes, id.value, out);
+  } else if (node.drain && (!e.on || e.notice < 0)) {
+    return reply(e.request, Done{"node " + e.name}, 0, out);
   }
-  if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
-  reconsider_gangs();
+  node.draining = e.on || node.is_closed;
+  drained_.erase({std::exchange(node.leave_by, 0), id});
+  apply_faults(id);
   if (e.on && e.notice >= 0) drain(id, e.notice, out);
-  reply(e.request, Done{"node " + e.name}, clears_faults ? turn_ : 0, out);
+  reply(e.request, Done{"node " + e.name}, e.is_by_operator ? turn_ : 0, out);
 }
 
+// A node that is down may still have batch jobs, which wait for its agent.
 void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   NodeRecord& node = nodes_.at(id);
-  node.leave_by = now_ + notice;
+  bool is_dead = node.phase == NodePhase::dead;
+  drained_.erase({node.leave_by, id});
+  node.leave_by = is_dead ? 0 : now_ + notice;
   node.evicted_actors.reset();
   std::string why = fmt::format("node {} is being drained", node.info.name);
   std::vector<GangId> gangs;
@@ -44,6 +55,7 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
     gangs_.at(gang).was_evicted = true;
     warn_gang(gangs_.at(gang), notice, why, out);
   }
+  if (is_dead) return;
   if (notice == 0) return empty_node(id, out);
   drained_.insert({node.leave_by, id});
   for (ProcessId process : node.processes) {
@@ -88,16 +100,16 @@ void ControlStore::on(Ready& e, Actions& out) {
   auto process = processes_.find(e.process);
   if (process == processes_.end() || !process->second.node) return;
   const NodeRecord& node = nodes_.at(process->second.node);
-  std::vector<std::pair<ActorRecord*, std::string>> leaving;
+  std::vector<std::pair<ActorRecord*, Eviction>> leaving;
   process->second.hosted.each([&](ActorRecord& record) {
     if (record.spec->max_restarts == 0 || serves_others(record)) return;
-    if (record.leaves) {
-      leaving.emplace_back(&record, "preempted by other work");
+    if (record.eviction) {
+      leaving.emplace_back(&record, *record.eviction);
     } else if (record.bundle == kAnyBundle) {
       bool is_spared = node.evicted_actors && !node.evicted_actors->contains(record.spec->actor);
       if (node.leave_by != 0 && !is_spared) leaving.emplace_back(&record, why_emptied(node));
     } else if (const GangRecord* of = gang(record.spec->seat.gang); of->phase == GangPhase::leaving) {
-      leaving.emplace_back(&record, of->why);
+      leaving.emplace_back(&record, of->eviction);
     }
   });
   for (auto& [record, why] : leaving) move_out(*record, why, out);

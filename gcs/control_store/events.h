@@ -36,13 +36,16 @@ struct NodeDrain {
   RequestId request = 0;
   std::string name;
   bool on = true;
-  Time notice = -1;            // then those that are there leave, after that time at most; -1: they stay
-  bool clears_faults = false;  // Only an operator returns a node to service.
-};                             // takes no new actors
+  Time notice = -1;  // then those that are there leave, after that time at most; -1: they stay
+  // An operator's drain is stored. Only an operator ends it, and returns a faulty node to service.
+  bool is_by_operator = false;
+  std::string reason = {};
+};  // takes no new actors
 struct FaultsReported {
   RequestId request = 0;
   NodeId node;
   std::vector<NodeFault> faults;
+  bool is_checked = false;  // All of its checks have run.
 };
 
 // Jobs and the sessions of their processes.
@@ -121,6 +124,14 @@ struct Lend {
   bool on = true;
 };
 
+// A worker of that process is between two pieces of work, so its time limit starts again unless it must give
+// way.
+struct Renew {
+  ProcessId session;
+  ActorId actor;
+  bool with_gang = false;  // This applies to its gang.
+};
+
 // Gangs. One may come again, and is answered as before.
 struct GangCreate {
   RequestId request = 0;
@@ -162,11 +173,15 @@ struct SubmitJob {
   bool held = false;
 };
 struct ChangeJobs {
-  enum class Change : std::uint8_t { stop, hold, release };
+  enum class Change : std::uint8_t { stop, hold, release, requeue, update };
   RequestId request = 0;
   Change change = Change::stop;
   JobFilter filter;
   std::string user = {};
+  // These two apply to `stop`.
+  Time max_grace = INT64_MAX;
+  bool with_programs = false;
+  SpecUpdate update = {};
 };
 struct TasksReported {
   RequestId request = 0;
@@ -237,6 +252,6 @@ using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed
                            Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
                            ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
                            SubmitJob, ChangeJobs, TasksReported, ImportJobs, LegacyCommandEnded,
-                           FaultsReported, ProgramChecked, RestoreState, HandedOver, ResumeActor>;
+                           FaultsReported, ProgramChecked, RestoreState, HandedOver, ResumeActor, Renew>;
 
 }  // namespace troupe::gcs

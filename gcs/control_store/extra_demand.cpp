@@ -1,5 +1,6 @@
-// Actors that exceed their batch job's reservation become extra demand in the job's queue. The actors that
-// users start outside of a batch job wait in a queue in the same way.
+// Actors that exceed their batch job's reservation become extra demand in the job's queue. On a cluster with
+// queues or users, all other actors that reserve resources wait in a queue in the same way.
+#include <algorithm>
 #include <utility>
 
 #include "core/base/labels.h"
@@ -7,17 +8,34 @@
 
 namespace troupe::gcs {
 
-void ControlStore::submit(ActorRecord& record, const GangRecord* of) {
+bool ControlStore::waits_in_queue(const ActorSpec& spec) const {
+  bool has_seat = spec.seat.gang && !spec.seat.elsewhere;
+  return !spec.resources.empty() && !has_seat && (queues_ || !spec.queue.empty() || !spec.user.empty());
+}
+
+std::string ControlStore::queue_of(const ActorSpec& spec) const {
+  if (const GangRecord* of = gang(spec.seat.gang)) return of->spec->demand.queue;
+  return spec.queue.empty() ? kDefaultQueue : spec.queue;
+}
+
+std::int32_t ControlStore::priority_of(const ActorSpec& spec) const {
+  const GangRecord* of = gang(spec.seat.gang);
+  return of != nullptr ? of->spec->demand.priority : 0;
+}
+
+void ControlStore::submit(ActorRecord& record) {
   Demand demand;
   demand.id = {record.spec->actor.value};  // It is unique, as actors and gangs share one ID space.
   demand.bundles = {record.spec->resources};
   if (const std::string& node = record.home.empty() ? record.spec->node : record.home; !node.empty())
     demand.bundles.front().set_units(name_label(node), Resources::kOne);
-  demand.queue = record.spec->queue;
+  demand.queue = queue_of(*record.spec);
+  demand.priority = priority_of(*record.spec);
   demand.user = record.spec->user;
-  if (of != nullptr) {
-    demand.queue = of->spec->demand.queue;
-    demand.priority = of->spec->demand.priority;
+  // As without queues, actors are spread over the nodes. GPUs are packed, to keep whole nodes free.
+  if (record.spec->resources.units(kGpuName) == 0) demand.strategy = Strategy::spread;
+  if (const GangRecord* of = gang(record.spec->seat.gang)) {
+    demand.strategy = Strategy::pack;
     demand.preemptible = of->spec->demand.preemptible;
     demand.notice = of->spec->demand.notice;
   }
@@ -29,15 +47,32 @@ void ControlStore::submit(ActorRecord& record, const GangRecord* of) {
   settled_changes_ = ~std::uint64_t{0};
 }
 
+void ControlStore::count_in_queue(ActorRecord& record) {
+  submit(record);
+  scheduler_.started({record.spec->actor.value}, {{record.node, record.gpus}}, now_);
+}
+
+// The first queues also apply to the actors that exist already.
+void ControlStore::move_actors_into_queues() {
+  std::vector<ActorId> ids;
+  for (const auto& [id, record] : actors_)
+    if (!record.queued && waits_in_queue(*record.spec)) ids.push_back(id);
+  std::ranges::sort(ids);
+  for (ActorId id : ids) {
+    ActorRecord& record = actors_.at(id);
+    if (record.node && record.bundle == kAnyBundle) count_in_queue(record);
+    if (placement_.waits(id)) enqueue(record);
+  }
+}
+
 // Submits the actors that did not fit into their gang.
 void ControlStore::submit_beyond(Actions& out) {
   if (beyond_.empty()) return;
   for (ActorId id : std::exchange(beyond_, {})) {
     auto at = actors_.find(id);
     if (at == actors_.end() || !placement_.waits(id) || at->second.queued) continue;
-    if (const GangRecord* of = gang(at->second.spec->seat.gang);
-        of != nullptr || !at->second.spec->queue.empty())
-      submit(at->second, of);
+    if (gang(at->second.spec->seat.gang) != nullptr || waits_in_queue(*at->second.spec))
+      submit(at->second);
     else
       enqueue(at->second);  // It is placed as if it had no gang.
   }
@@ -45,9 +80,9 @@ void ControlStore::submit_beyond(Actions& out) {
 }
 
 void ControlStore::withdraw(ActorRecord& record) {
-  if (!std::exchange(record.queued, false)) return;
-  if (std::exchange(record.leaves, false))
+  if (std::exchange(record.eviction, nullptr))
     std::erase_if(leaving_, [&](const auto& one) { return one.second.value == record.spec->actor.value; });
+  if (!std::exchange(record.queued, false)) return;
   --alone_;
   scheduler_.ended({record.spec->actor.value}, now_);
   settled_changes_ = ~std::uint64_t{0};
@@ -60,13 +95,10 @@ void ControlStore::place_alone(const Start& start, Actions& out) {
   begin_incarnation(record, std::move(grant), out);
 }
 
-void ControlStore::warn_alone(const Preempt& preempt, Actions& out) {
-  ActorRecord& record = actors_.at({preempt.victim.value});
-  const GangRecord* of = gang(record.spec->seat.gang);
-  Time notice = of == nullptr ? 0 : of->spec->demand.notice;
-  record.leaves = true;
-  out.push_back({0, Warn{record.process, notice, "preempted by other work"}});
-  leaving_.insert({now_ + notice, preempt.victim});
+void ControlStore::warn_actor(ActorRecord& record, Time notice, Eviction eviction, Actions& out) {
+  if (notice > 0) out.push_back({0, Warn{record.process, notice, eviction.why}});
+  if (!record.eviction) record.eviction = std::make_unique<Eviction>(std::move(eviction));
+  leaving_.insert({now_ + notice, {record.spec->actor.value}});
 }
 
 }  // namespace troupe::gcs

@@ -112,13 +112,18 @@ void ControlStore::settle_gangs(Actions& out) {
   if (std::exchange(nodes_changed_, false)) judge_gangs(out);
   std::optional<Time> due = scheduler_.wake_at();
   if (settled_changes_ == placement_.changes() && !(due && *due <= now_)) return;
+  // A node that has not reconnected since the head restarted may have room.
+  scheduler_.allow_preemption(deadlines_.empty() || std::ranges::none_of(nodes_, [](const auto& entry) {
+                                return entry.second.phase == NodePhase::awaited;
+                              }));
   Decisions decisions;
   scheduler_.decide(placement_.hosts(), now_, decisions);
   for (const Start& start : decisions.start)
     gangs_.count(start.gang) != 0 ? place_gang(start, out) : place_alone(start, out);
   for (const Preempt& preempt : decisions.preempt) {
     if (gangs_.count(preempt.victim) == 0) {
-      warn_alone(preempt, out);
+      warn_actor(actors_.at({preempt.victim.value}), preempt.leave_by - now_, {"preempted by other work"},
+                 out);
       continue;
     }
     GangRecord& victim = gangs_.at(preempt.victim);
@@ -145,26 +150,27 @@ void ControlStore::place_gang(const Start& start, Actions& out) {
   ++record.epoch;
   scheduler_.started(start.gang, placement_.place_gang(start.gang, start.nodes), now_, start.backfilled);
   persist(Table::gangs, start.gang.value, out);
+  open_allocation(record);
   start_batch_job(start);
   announce(record, out);
 }
 
 // The gang's actors can save their work during the grace period.
-void ControlStore::warn_gang(GangRecord& record, Time notice, std::string why, Actions& out) {
+void ControlStore::warn_gang(GangRecord& record, Time notice, Eviction eviction, Actions& out) {
   if (record.phase != GangPhase::placed || record.removed) return;
   if (!record.unchecked_nodes.empty())  // Its members have not been sent to their nodes.
-    move_starting_members(record, std::make_shared<Error>(ErrorKind::actor_died, why), out);
+    move_starting_members(record, std::make_shared<Error>(ErrorKind::actor_died, eviction.why), out);
   GangId id = record.spec->demand.id;
   record.phase = GangPhase::leaving;
   record.leave_by = now_ + notice;
-  record.why = std::move(why);
+  record.eviction = std::move(eviction);
   placement_.close_gang(id);
   if (notice <= 0) return empty_gang(record, out);
   std::set<ProcessId> processes;
   record.actors.each([&](const ActorRecord& member) {
     if (member.node) processes.insert(member.process);
   });
-  for (ProcessId process : processes) out.push_back({0, Warn{process, notice, record.why}});
+  for (ProcessId process : processes) out.push_back({0, Warn{process, notice, record.eviction.why}});
   leaving_.insert({record.leave_by, id});
   gang_left(id, out);
 }
@@ -184,15 +190,17 @@ void ControlStore::leave_if_broken(GangId id, Actions& out) {
 void ControlStore::empty_gang(GangRecord& record, Actions& out) {
   GangId id = record.spec->demand.id;
   leaving_.erase({record.leave_by, id});
-  record.actors.each([&](ActorRecord& member) { move_out(member, record.why, out); });
+  record.actors.each([&](ActorRecord& member) { move_out(member, record.eviction, out); });
   gang_left(id, out);
 }
 
 // The actor restarts with its gang, if it is restartable. This does not count as a failure.
-void ControlStore::move_out(ActorRecord& record, const std::string& why, Actions& out) {
+void ControlStore::move_out(ActorRecord& record, const Eviction& eviction, Actions& out) {
   if (record.phase != ActorPhase::starting && record.phase != ActorPhase::alive) return;
-  incarnation_over(record, failure(ErrorKind::actor_died, fmt::format("it was evicted: {}", why), record),
-                   Lease::held, record.spec->max_restarts != 0, out, false);
+  auto why =
+      std::make_shared<Error>(*failure(ErrorKind::actor_died, "it was evicted: " + eviction.why, record));
+  why->cause = eviction.cause;
+  incarnation_over(record, std::move(why), Lease::held, record.spec->max_restarts != 0, out, false);
 }
 
 void ControlStore::gang_left(GangId id, Actions& out) {
@@ -215,6 +223,7 @@ void ControlStore::gang_left(GangId id, Actions& out) {
   } else {
     return;
   }
+  close_allocation(id.value, now_, out);
   persist(Table::gangs, id.value, out);
 }
 

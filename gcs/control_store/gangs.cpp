@@ -50,7 +50,7 @@ GangState ControlStore::state_of(const GangRecord& record) const {
     const NodeRecord* there = node(part.node);  // It is null if it was lost during the gang's eviction.
     state.nodes.push_back(there == nullptr ? to_string(part.node) : there->info.name);
   }
-  if (record.phase == GangPhase::leaving) state.waiting = record.why;
+  if (record.phase == GangPhase::leaving) state.waiting = record.eviction.why;
   if (record.phase != GangPhase::waiting) return state;
   if (!record.infeasible || !knows_nodes()) {
     const GangRecord* first = gang(scheduler_.first());
@@ -178,6 +178,8 @@ void ControlStore::on(SetQueues& e, Actions& out) {
   if (auto ok = check_queues(e.tree); !ok) return reply(e.request, ok.error(), 0, out);
   queues_ = std::move(e.tree);
   scheduler_.configure(*queues_, now_);
+  move_actors_into_queues();
+  for (auto& [holder, allocation] : allocations_) set_deadline(holder, allocation);
   settled_changes_ = ~std::uint64_t{0};
   persist(Table::gangs, 0, out);
   reply(e.request, Done{"queues"}, turn_, out);

@@ -14,9 +14,11 @@ namespace {
 constexpr Time kEvictionGrace = 30'000;
 constexpr std::size_t kMaxFaultReasonBytes = 500, kMaxFaults = 256;
 
+// Returns the fault for which the node's work is evicted, or null.
 const NodeFault* fault_of_whole_node(const NodeRecord& node) {
-  auto found = std::find_if(node.faults.begin(), node.faults.end(),
-                            [](const NodeFault& fault) { return fault.gpu == NodeFault::kWholeNode; });
+  auto found = std::find_if(node.faults.begin(), node.faults.end(), [](const NodeFault& fault) {
+    return fault.gpu == NodeFault::kWholeNode && fault.evicts_work();
+  });
   return found == node.faults.end() ? nullptr : &*found;
 }
 
@@ -35,15 +37,15 @@ std::deque<NodeSlots> make_hosts_idle(std::vector<Host>& hosts) {
 
 // The autoscaler replaces a node of its own as a whole, so one bad GPU closes it.
 bool ControlStore::accepts_work(const NodeRecord& node) const {
-  if (node.draining || fault_of_whole_node(node) != nullptr) return false;
-  return node.faults.empty() || std::none_of(instances_.begin(), instances_.end(), [&](const auto& entry) {
-           return entry.second.name == node.info.name && entry.second.phase != InstancePhase::gone;
-         });
+  if (node.draining || node.info.is_unchecked || !node.unknown_tasks.empty()) return false;
+  bool has_closing_fault = std::ranges::count(node.faults, NodeFault::kWholeNode, &NodeFault::gpu) > 0;
+  return !has_closing_fault && (node.faults.empty() || !is_autoscaled(node));
 }
 
 void ControlStore::on(FaultsReported& e, Actions& out) {
   auto node = nodes_.find(e.node);
-  if (node == nodes_.end() || node->second.phase != NodePhase::alive) e.faults.clear();
+  if (node == nodes_.end() || node->second.phase != NodePhase::alive)
+    return reply(e.request, Done{}, turn_, out);
   for (NodeFault& fault : e.faults) {
     if (!fault.is_over) {
       add_fault(e.node, std::move(fault), out);
@@ -52,6 +54,10 @@ void ControlStore::on(FaultsReported& e, Actions& out) {
     auto is_it = [&](const NodeFault& known) { return known.gpu == fault.gpu && known.cause == fault.cause; };
     if (std::erase_if(node->second.faults, is_it) == 0) continue;
     apply_faults(e.node);
+    persist(Table::nodes, e.node.value, out);
+  }
+  if (e.is_checked && std::exchange(node->second.info.is_unchecked, false)) {
+    update_openness(e.node);
     persist(Table::nodes, e.node.value, out);
   }
   reply(e.request, Done{}, turn_, out);
@@ -72,13 +78,6 @@ void ControlStore::add_fault(NodeId id, NodeFault fault, Actions& out) {
   evict_for_faults(id, out);
 }
 
-void ControlStore::inherit_faults(NodeRecord& node) const {
-  auto predecessor = std::find_if(nodes_.rbegin(), nodes_.rend(), [&](const auto& entry) {
-    return entry.second.info.name == node.info.name;
-  });
-  if (predecessor != nodes_.rend()) node.faults = predecessor->second.faults;
-}
-
 void ControlStore::apply_faults(NodeId id) {
   NodeRecord& node = nodes_.at(id);
   for (std::int32_t gpu = 0; gpu < node.info.resources.units("gpu") / Resources::kOne; ++gpu) {
@@ -86,12 +85,11 @@ void ControlStore::apply_faults(NodeId id) {
                                    [&](const NodeFault& fault) { return fault.gpu == gpu; });
     placement_.set_gpu_in_service(id, static_cast<std::uint16_t>(gpu), is_healthy);
   }
-  if (node.phase == NodePhase::alive) placement_.set_open(id, accepts_work(node));
   if (node.evicted_actors && fault_of_whole_node(node) == nullptr) {
     drained_.erase({std::exchange(node.leave_by, 0), id});
     node.evicted_actors.reset();
   }
-  reconsider_gangs();
+  update_openness(id);
 }
 
 void ControlStore::evict_for_faults(NodeId id, Actions& out) {
@@ -233,6 +231,7 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   const GangRecord* record = gang(job.gang);
   if (suspects.empty() || record == nullptr) return {};
   std::vector<NodeId> unusable = excluded_for_job(job.gang);
+  for (NodeId id : nodes_named(record->spec->excluded_nodes)) unusable.push_back(id);
   unusable.insert(unusable.end(), suspects.begin(), suspects.end());
   std::vector<Host> others = placement_.hosts();
   std::erase_if(others,

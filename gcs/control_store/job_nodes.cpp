@@ -10,7 +10,6 @@ namespace troupe::gcs {
 namespace {
 
 constexpr Time kExclusionInterval = 1'000;
-constexpr Time kStrayTaskGrace = 10'000;
 
 std::string time_text(Time time) { return text::format_duration(static_cast<double>(time) / 1000); }
 
@@ -29,10 +28,26 @@ std::string describe_largest(const Resources& request, const auto& nodes) {
   return out;
 }
 
+// Names the first node that takes no work for another reason than a fault.
+std::string describe_closed_nodes(const auto& nodes) {
+  for (const auto& [id, node] : nodes) {
+    if (node.phase == NodePhase::dead) continue;
+    const char* state = node.draining                 ? "is drained"
+                        : node.info.is_unchecked      ? "has not passed its checks yet"
+                        : !node.unknown_tasks.empty() ? "runs jobs that the head does not know"
+                                                      : nullptr;
+    if (state != nullptr) return fmt::format("; node {} {} (see `troupe list nodes`)", node.info.name, state);
+  }
+  return {};
+}
+
 }  // namespace
 
 void ControlStore::on(TasksReported& e, Actions& out) {
-  for (const TaskStatus& status : e.tasks) report_task(status, out);
+  for (const TaskStatus& status : e.tasks) {
+    report_unknown_task(e.node, status, out);
+    report_task(status, out);
+  }
   if (auto node = nodes_.find(e.node);
       e.closed && node != nodes_.end() && node->second.phase == NodePhase::alive) {
     node->second.is_closed = true;
@@ -110,13 +125,9 @@ bool ControlStore::adopt(const TaskKey& task, NodeId id, Actions& out) {
 
 // It runs before anything else is placed on the node.
 void ControlStore::reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks, Actions& out) {
-  for (const TaskKey& task : tasks) {
-    if (adopt(task, id, out)) continue;
-    // An attempt that was replaced must not write its checkpoint beside the new one.
-    const BatchJob* job = batch_.job(task.job);
-    bool is_replaced = job != nullptr && (!job->is_finished() || job->starts > task.attempt);
-    out.push_back({turn_, StopTask{id, task, is_replaced ? 0 : kStrayTaskGrace}});
-  }
+  std::vector<TaskKey> unexpected;
+  for (const TaskKey& task : tasks)
+    if (!adopt(task, id, out)) unexpected.push_back(task);
   std::set<TaskKey> present(tasks.begin(), tasks.end());
   for (const TaskKey& task : tasks_on(nodes_.at(id).info.name)) {
     if (present.contains(task) || !batch_.expects(task)) continue;
@@ -129,6 +140,7 @@ void ControlStore::reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks,
       batch_.task_undelivered(task, now_);
     }
   }
+  for (const TaskKey& task : unexpected) reconcile_unexpected_task(id, task, out);
 }
 
 void ControlStore::list_limited_nodes() {
@@ -204,6 +216,7 @@ JobReason ControlStore::explain_wait(const BatchJob& job, const GangRecord& gang
   bool lacks_nodes = state.reason == WaitReason::infeasible || state.reason == WaitReason::unusable_nodes;
   if (lacks_nodes && std::ranges::any_of(nodes_, has_fault))
     state.waiting += "; some nodes or GPUs are out of service (see `troupe list nodes`)";
+  if (state.reason == WaitReason::unusable_nodes) state.waiting += describe_closed_nodes(nodes_);
   for (NodeId suspect : suspects_to_avoid(job))
     state.waiting += fmt::format("; it avoids node {}, on which it has failed", nodes_.at(suspect).info.name);
   return {state.reason, state.waiting};

@@ -49,24 +49,17 @@ void ControlStore::on(JobReturnFailed& e, Actions&) {
 
 void ControlStore::on(JobEnd& e, Actions& out) {
   if (e.request != 0 && batch_.knows(e.job)) return kill_batch_job(e, out);
+  if (e.request != 0 && stop_unknown_tasks(e.job, out))
+    return reply(e.request, Done{"job " + to_string(e.job)}, turn_, out);
   if (jobs_.count(e.job) == 0) {
     reply(e.request, Error(ErrorKind::not_found, fmt::format("job {} not found", to_string(e.job))), turn_,
           out);
     return;
   }
-  // A driver that goes by itself does not listen any more; one whose job is killed waits for what it called.
-  if (e.request != 0) last_told_ = jobs_.at(e.job).driver;
-  end_job(e.job, e.reason, out, e.cause);
-  // Asked for by name, the job takes its detached actors along; a driver that goes leaves them.
-  if (e.request != 0) {
-    auto why = std::make_shared<Error>(ErrorKind::cancelled, e.reason);
-    jobs_.at(e.job).actors.each([&](ActorRecord& record) { doomed_.push_back({record.spec->actor, why}); });
-    std::vector<GangId> gangs;
-    for (const auto& [id, record] : gangs_) {
-      if (record.job == e.job) gangs.push_back(id);
-    }
-    for (GangId id : gangs) remove_gang(id, e.reason, out);
-  }
+  if (e.request != 0)
+    kill_program(e.job, e.reason, e.cause, out);
+  else
+    end_job(e.job, e.reason, out, e.cause);
   reply(e.request, Done{"job " + to_string(e.job)}, turn_, out);
 }
 

@@ -88,7 +88,7 @@ void ControlStore::follow_legacy_runners() {
       status.message.clear();
     } else if (record != nullptr && record->was_evicted) {
       status.cause = AttemptCause::preempted;
-      status.message = record->why;
+      status.message = record->eviction.why;
     } else if (job.runner_incarnation != kAllIncarnations &&
                (runner == nullptr || runner->phase == ActorPhase::dead)) {
       // A runner ends itself after its command, and the node's next report brings the exit status.

@@ -36,6 +36,8 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
       return_node(id, node, e, out);
       reconcile_tasks(id, e.tasks, out);
       evict_for_faults(id, out);
+      if (node.drain && node.drain->empty_by != 0)
+        drain(id, std::max<Time>(node.drain->empty_by - now_, 0), out);
       return;
     }
     if (info.name.empty() ? !same : node.info.name != info.name) continue;
@@ -59,12 +61,12 @@ void ControlStore::on(NodeJoin& e, Actions& out) {
   NodeRecord node;
   node.info = std::move(info);
   node.joined = now_;
-  inherit_faults(node);
-  add_to_placement(id, node.info, true);
+  add_node_record(id, std::move(node));
+  const NodeRecord& added = nodes_.at(id);
+  add_to_placement(id, added.info, accepts_work(added));
   nodes_changed_ = true;
   persist(Table::nodes, id.value, out);
-  reply(e.request, NodeJoined{id, node.info.name}, turn_, out);
-  nodes_.emplace(id, std::move(node));
+  reply(e.request, NodeJoined{id, added.info.name}, turn_, out);
   update_exclusions();
   reconcile_tasks(id, e.tasks, out);
   evict_for_faults(id, out);
@@ -87,8 +89,13 @@ void ControlStore::on(NodeReturnFailed& e, Actions&) {
 
 void ControlStore::on(NodeRemove& e, Actions& out) {
   NodeId id = node_named(e.name);
-  if (give_up_on_node(e.name, "it was removed") && !id)
+  bool was_awaited = give_up_on_node(e.name, "it was removed");
+  const NodeRecord* last = node(latest_node(e.name));
+  bool is_missed = last != nullptr && last->awaits_repair();
+  if (!id && (was_awaited || is_missed)) {
+    forget_node(e.name, out);
     return reply(e.request, Done{"node " + e.name}, turn_, out);
+  }
   if (!id) {
     reply(e.request, Error(ErrorKind::not_found, fmt::format("node {} not found", e.name)), turn_, out);
     return;
@@ -108,6 +115,14 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out,
   drained_.erase({std::exchange(node.leave_by, 0), id});
   node.reason = reason;
   node.end_cause = cause;
+  node.unknown_tasks.clear();
+  bool is_replaceable = is_autoscaled(node);  // No node will have its name again.
+  bool has_given_notice = node.is_closed || (node.draining && !node.drain);
+  node.is_down = cause == EndCause::lost && !has_given_notice && !is_replaceable;
+  if (is_replaceable) {
+    node.drain.reset();
+    node.faults.clear();
+  }
   persist(Table::nodes, id.value, out);
   // Before what takes the place of its actors. Where nothing does, they may end in order.
   if (!ending_) out.push_back({turn_, NodeGone{id}});
@@ -127,6 +142,7 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out,
   for (const auto& [gang, record] : gangs_) gangs.push_back(gang);
   for (GangId gang : gangs) leave_if_broken(gang, out);
   dead_nodes_.push_back(id);
+  has_new_dead_nodes_ = true;
 }
 
 // The agent lived on while the head was away. It is told again what it should host, and what not; it answers
@@ -135,6 +151,10 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
   node.phase = NodePhase::alive;
   node.deadline = 0;
   node.info.address = join.info.address;
+  node.info.price = join.info.price;
+  node.info.is_unchecked = join.info.is_unchecked;
+  node.info.changes_tasks = join.info.changes_tasks;
+  node.unknown_tasks.clear();
   placement_.set_open(id, accepts_work(node));
   std::set<JobId> leased = node.jobs;
   // A job without a lease there left no trace in the store, but its zygote may run.
@@ -185,6 +205,7 @@ void ControlStore::forget_awaited(Actions& out) {
     if (node.phase == NodePhase::awaited && node.deadline <= now_) nodes.push_back(id);
   }
   for (NodeId id : nodes) lose_node(id, "it did not reconnect after the head restarted", out);
+  reconsider_gangs();
   std::vector<JobId> jobs;
   for (const auto& [id, job] : jobs_) {
     if (job.awaited && job.deadline <= now_) jobs.push_back(id);

@@ -83,6 +83,7 @@ struct PrintAction {
   std::string operator()(const StopTask& a) const {
     return "stop " + task(a.node, a.task) + " in=" + std::to_string(a.grace);
   }
+  std::string operator()(const LimitTask& a) const { return "limit " + task(a.node, a.task); }
   std::string operator()(const DropUpload& a) const { return "drop " + a.name; }
   std::string operator()(const JobUpdate& a) const { return "news " + to_string(a.job) + " " + a.cause; }
   std::string operator()(const Reply& a) const {

@@ -12,6 +12,7 @@
 #include "gcs/control_store/restart_history.h"
 #include "gcs/control_store/types.h"
 #include "gcs/jobs/job_table.h"
+#include "gcs/jobs/usage_ledger.h"
 
 namespace troupe::gcs {
 
@@ -112,7 +113,7 @@ struct ActorRecord {
   bool served = false;                       // durable: some incarnation was alive
   bool lends = false;                        // its CPUs, to others
   bool queued = false;                       // known to the scheduler, as a gang of its own
-  bool leaves = false;                       // it was warned: others need its place
+  std::unique_ptr<Eviction> eviction;        // It is set once the actor was warned on its own.
   std::string home;                          // durable in files of a node: its name
   JobId heir;                                // whose the next incarnation is, if not `job`'s
   std::uint32_t bundle = kAnyBundle;         // of its gang, which the lease is of; kAnyBundle: of the node
@@ -141,7 +142,7 @@ struct GangRecord {
   std::uint32_t epoch = 0;
   Time submitted = 0;
   Time leave_by = 0;         // leaving: then its actors are ended
-  std::string why;           // it leaves
+  Eviction eviction;         // Why it leaves.
   bool was_evicted = false;  // It leaves because of a preemption or a drain.
   bool infeasible = false;   // unknown to the scheduler, then
   bool may_be = false;       // infeasible, but nodes may come that hold it
@@ -151,6 +152,38 @@ struct GangRecord {
   // Its members start when all of its nodes have checked the program (refusals.cpp). This is not stored.
   std::uint32_t checked_epoch = 0;
   std::set<NodeId> unchecked_nodes;
+};
+
+// The stored part of an allocation.
+struct AllocationTerms {
+  std::string user;
+  Time since = 0;
+  double price = 0;         // For one hour.
+  bool is_renewed = false;  // Its holder is a worker, whose time limit applies to each piece of work.
+};
+
+// A reservation that is held now: that of a placed gang, or of an actor that has resources outside of any
+// bundle.
+struct Allocation {
+  JobId job;
+  std::string queue;
+  Resources total;
+  AllocationTerms terms;
+  Time limit_from = 0;
+  Time deadline = 0;  // With 0, it has no time limit.
+};
+
+// A program that reserves resources, in the form of a batch job.
+struct ProgramView {
+  BatchJob job;
+  JobSpec spec;
+  JobReason reason;
+};
+
+// An operator's order that a node take no work.
+struct Drain {
+  std::string reason;
+  Time empty_by = 0;  // With 0, its work stays.
 };
 
 struct ProcessRecord {
@@ -173,6 +206,8 @@ enum class NodePhase : std::uint8_t {
 };  // awaited: known from before the head's restart
 
 struct NodeRecord {
+  bool awaits_repair() const { return is_down || drain || !faults.empty(); }
+
   NodeInfo info;
   NodePhase phase = NodePhase::alive;
   bool draining = false;
@@ -187,6 +222,9 @@ struct NodeRecord {
   std::vector<NodeFault> faults;  // A node that joins under the same name inherits them.
   // If it is set, only these actors must leave at `leave_by`.
   std::optional<std::set<ActorId>> evicted_actors;
+  std::optional<Drain> drain;       // It is inherited like the faults, and implies `draining`.
+  bool is_down = false;             // It was lost without notice.
+  std::set<TaskKey> unknown_tasks;  // See unknown_tasks.cpp. The node lists them again at each join.
 };
 
 struct JobRecord {
@@ -208,8 +246,10 @@ struct JobRecord {
   std::set<NodeId> refusing_nodes;  // They cannot run its program. The next head learns this again.
   std::set<NodeId> capable_nodes;   // They have confirmed that they can run it.
   Chain<&ActorRecord::in_job> actors;
-  std::uint32_t live = 0;   // actors that are not dead
-  std::uint32_t heirs = 0;  // Claims of actors that may need its program: heirs, upgrades and stopped ones.
+  std::uint32_t live = 0;     // actors that are not dead
+  std::uint32_t holders = 0;  // The actors that hold resources.
+  std::string queue;          // That of its latest request for resources, if any. It is not stored.
+  std::uint32_t heirs = 0;    // Claims of actors that may need its program: heirs, upgrades and stopped ones.
 };
 
 // What the store gives back at the start.
@@ -220,6 +260,8 @@ struct StoredNode {
   Time joined = 0;
   std::string reason;
   std::vector<NodeFault> faults = {};
+  std::optional<Drain> drain = {};
+  bool is_down = false;
 };
 struct StoredJob {
   JobInfo info;
@@ -247,6 +289,7 @@ struct StoredActor {
   bool is_stopped = false;
   ActorId resumed_as = {};
   std::optional<Upgrade> upgrade = {};
+  std::optional<AllocationTerms> terms = {};
 };
 struct StoredGang {
   GangPtr spec;
@@ -256,6 +299,7 @@ struct StoredGang {
   std::vector<Part> parts;  // that it holds
   bool removed = false;
   std::optional<QueueTree> queues;  // it is none, and stands for these
+  std::optional<AllocationTerms> terms = {};
 };
 struct Snapshot {
   std::vector<StoredNode> nodes;
@@ -265,6 +309,7 @@ struct Snapshot {
   std::optional<QueueTree> queues;  // none were ever given
   std::vector<Instance> instances;
   StoredJobs batch;
+  UsageLedger ledger;
   std::uint64_t counters[kCounters] = {};  // first number that was never given out
   std::uint64_t margin = 0;                // numbers to skip, when a counter was unreadable
 };

@@ -28,16 +28,13 @@ std::vector<NodeId> ControlStore::excluded_nodes(const ActorRecord& record) cons
 
 std::vector<NodeId> ControlStore::excluded_nodes(const GangRecord& record) const {
   const Demand& demand = record.spec->demand;
-  std::vector<NodeId> excluded;
+  std::vector<NodeId> excluded = nodes_named(record.spec->excluded_nodes);
   if (job_of_gang(demand.id)) {
-    excluded = excluded_for_job(demand.id);
+    for (NodeId id : excluded_for_job(demand.id)) excluded.push_back(id);
     if (const BatchJob* job = batch_job_of(demand.id)) {
       for (NodeId id : suspects_to_avoid(*job)) excluded.push_back(id);
     }
     return excluded;
-  }
-  for (const std::string& name : record.spec->excluded_nodes) {
-    if (NodeId id = node_named(name)) excluded.push_back(id);
   }
   const JobRecord* job = this->job(record.job);
   if (job == nullptr || job->refusing_nodes.empty()) return excluded;

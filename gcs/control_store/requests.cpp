@@ -286,8 +286,8 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   const GangRecord* gang = this->gang(record.spec->seat.gang);
   bool waits_with_gang = gang != nullptr && gang->phase == GangPhase::waiting && !record.spec->seat.elsewhere;
   if (waits_with_gang && placement_.waits(record.spec->actor)) return state_of(*gang).waiting;
-  bool waits_in_queue = record.queued && !record.spec->queue.empty() && !record.infeasible;
-  if (waits_in_queue && placement_.waits(record.spec->actor))
+  if (record.queued && waits_in_queue(*record.spec) && !record.infeasible &&
+      placement_.waits(record.spec->actor))
     return scheduler_.reason({record.spec->actor.value});
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
   if (record.is_stopped) return "stopped, and its state is kept: " + record.failure->message;

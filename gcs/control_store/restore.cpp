@@ -20,6 +20,11 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   now_ = now;
   for (int i = 0; i < kCounters; ++i)
     next_[i] = limits_[i] = std::max<std::uint64_t>(1, snapshot.counters[i]);
+  auto note_age = [&](Time time) {
+    oldest_record_ = oldest_record_ == 0 ? time : std::min(oldest_record_, time);
+  };
+  has_new_dead_nodes_ = true;
+  ledger_ = std::move(snapshot.ledger);
   auto by_id = [](const auto& a, const auto& b) { return a.id < b.id; };
   std::sort(snapshot.nodes.begin(), snapshot.nodes.end(), by_id);
   for (StoredNode& stored : snapshot.nodes) {
@@ -28,6 +33,11 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     node.joined = stored.joined;
     node.reason = std::move(stored.reason);
     node.faults = std::move(stored.faults);
+    node.drain = std::move(stored.drain);
+    node.draining = node.drain.has_value();
+    node.is_down = stored.is_down;
+    note_age(node.joined);
+    latest_nodes_[node.info.name] = stored.id;
     node.phase = stored.alive ? NodePhase::awaited : NodePhase::dead;
     if (stored.alive) {
       node.deadline = now + options_.grace;
@@ -67,6 +77,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   for (const Submission& stored : snapshot.batch.submissions)
     next_[1] = limits_[1] = std::max(limits_[1], stored.id.value + stored.array_size + 1);
   for (BatchJob& job : snapshot.batch.jobs) {
+    note_age(job.submitted);
     for (const StoredGang& stored : job.runner ? snapshot.gangs : std::vector<StoredGang>())
       if (stored.spec->name == legacy_runner_name(job.id)) job.gang = stored.spec->demand.id;
   }
@@ -144,10 +155,8 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   const GangRecord* of = gang(record.spec->seat.gang);
   bool is_beyond_gang = of != nullptr && record.spec->seat.elsewhere && record.spec->node.empty() &&
                         !record.spec->resources.empty();
-  if (leased && record.bundle == kAnyBundle && (is_beyond_gang || !record.spec->queue.empty())) {
-    submit(record, of);
-    scheduler_.started({id.value}, {{record.node, record.gpus}}, now_);
-  }
+  if (leased && record.bundle == kAnyBundle && (is_beyond_gang || waits_in_queue(*record.spec)))
+    count_in_queue(record);
   if (jobs_.count(stored.heir) != 0) name_heir(record, stored.heir);
   if (dead) return;
   ++job->second.live;
@@ -176,6 +185,8 @@ void ControlStore::restore_gang(StoredGang& stored) {
     gang_names_[stored.spec->full_name()] = demand.id;
   if (record.infeasible) return;  // until it is judged
   record.phase = GangPhase::placed;
+  // The allocation of a batch job ends with its attempt, even if actors still hold the gang.
+  if (!job_of_gang(demand.id) || !record.removed) open_allocation(record, std::move(stored.terms));
   if (record.removed) return placement_.close_gang(demand.id);
   Demand asked = demand;
   asked.submitted = stored.submitted;
@@ -269,6 +280,7 @@ void ControlStore::hold_lease(ActorRecord& record, const StoredActor& stored) {
   record.bundle = stored.bundle;
   JobRecord::OnNode& there = jobs_.at(stored.job).nodes[stored.node];
   ++there.leases;
+  open_allocation(record, stored.terms);
   there.started = true;
   if (light && record.phase != ActorPhase::dead) there.light = stored.process;
   NodeRecord& node = nodes_.at(stored.node);

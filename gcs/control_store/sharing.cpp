@@ -1,6 +1,6 @@
-// Shares resources between jobs: waiting actors lend their CPUs, and jobs give way to each other.
+// Frees the resources that actors do not use: waiting actors lend their CPUs, and idle durable ones need no
+// node.
 #include <algorithm>
-#include <map>
 
 #include "gcs/control_store/control_store.h"
 
@@ -36,64 +36,6 @@ bool ControlStore::can_sleep(const ActorRecord& record) const {
   auto asked = waiters_.find(spec.actor);
   return asked == waiters_.end() ||
          std::all_of(asked->second.begin(), asked->second.end(), [](const Waiter& one) { return one.over; });
-}
-
-// Returns the gang of the job's actors, or null if they are in no queue.
-const GangRecord* ControlStore::gang_of(const JobRecord& job) const {
-  const GangRecord* found = nullptr;
-  (void)job.actors.any([&](const ActorRecord& record) {
-    found = gang(record.spec->seat.gang);
-    return found != nullptr;
-  });
-  return found;
-}
-
-// Returns each queue's current share and the share to which its weight entitles it.
-std::map<std::string, ControlStore::Standing> ControlStore::standings() const {
-  std::map<std::string, Standing> all;
-  std::map<std::string, double> weights;  // The total weight of each queue's children.
-  auto queues = scheduler_.queues();
-  for (const QueueView& queue : queues) weights[queue.parent] += queue.weight;
-  for (const QueueView& queue : queues) {
-    auto parent = all.find(queue.parent);
-    double above = parent == all.end() ? 1 : parent->second.due;
-    all[queue.name] = {queue.share, above * queue.weight / weights[queue.parent]};
-  }
-  return all;
-}
-
-bool ControlStore::should_give_way(JobId id) const {
-  if (placement_.waiting() == 0) return false;
-  auto leases_of = [](const JobRecord& job) {
-    std::uint32_t leases = 0;
-    for (const auto& [node, there] : job.nodes) leases += there.leases;
-    return leases;
-  };
-  auto self = jobs_.find(id);
-  if (self == jobs_.end()) return false;
-  std::uint32_t own = leases_of(self->second);
-  if (own == 0) return false;
-  const GangRecord* own_gang = gang_of(self->second);
-  auto queues = own_gang == nullptr ? std::map<std::string, Standing>() : standings();
-  for (const auto& [other, job] : jobs_) {
-    std::uint32_t leases = leases_of(job);
-    if (other == id || leases >= job.live) continue;
-    const GangRecord* gang = own_gang == nullptr ? nullptr : gang_of(job);
-    bool has_less = leases + 2 <= own || leases == 0;
-    if (gang != nullptr && gang->spec->demand.queue != own_gang->spec->demand.queue) {
-      // Compares the weighted shares that the queues would have if one actor moved between them.
-      const Standing &here = queues[own_gang->spec->demand.queue], &there = queues[gang->spec->demand.queue];
-      double one = here.share / own;
-      has_less = (here.share - one) * there.due >= (there.share + one) * here.due;
-    }
-    if (!has_less) continue;
-    // Unplaced actors that are backing off or are infeasible do not count.
-    if (job.actors.any([&](const ActorRecord& record) {
-          return placement_.waits(record.spec->actor) && !placement_.needs_another_node(record.spec->actor);
-        }))
-      return true;
-  }
-  return false;
 }
 
 }  // namespace troupe::gcs

@@ -36,9 +36,10 @@ enum class Table : std::uint8_t {
   submissions,
   batch_jobs,
   job_outputs,
-  job_usage
+  job_usage,
+  usage
 };
-inline constexpr int kTables = 10;
+inline constexpr int kTables = 11;
 enum class Counter : std::uint8_t { node, job, process };  // keys of Table::counters
 inline constexpr int kCounters = 3;
 
@@ -58,6 +59,9 @@ struct NodeInfo {
   bool supports_users = false;
   std::string users_objects_path = {};
   std::string isolation_problem = {};
+  double price = 0;  // For one hour.
+  bool is_unchecked = false;
+  bool changes_tasks = false;
 };
 
 // Mirrors wire::NodeFault.
@@ -68,6 +72,9 @@ struct NodeFault {
   std::string cause, reason;
   Time since = 0;
   bool is_over = false;
+
+  // A node that fails to start new jobs may still run its others well.
+  bool evicts_work() const { return cause != "start_failure"; }
 
   // Returns "node a" or "GPU 1 of node a".
   std::string subject(const std::string& node) const {
@@ -168,6 +175,14 @@ struct GangState {
 };
 
 inline ProcessId spawner_of(GangId gang) { return {gang.value >> kActorCounterBits}; }
+
+// Why actors must leave their place.
+struct Eviction {
+  Eviction(std::string text = {}, Cause data = nullptr)  // NOLINT(google-explicit-constructor)
+      : why(std::move(text)), cause(std::move(data)) {}
+  std::string why;
+  Cause cause;  // If it is set, the actors' failures carry it.
+};
 
 struct IncarnationOver {
   ActorId actor;

@@ -77,7 +77,8 @@ kj::Promise<void> AdminServant::status(StatusContext context) {
 }
 
 kj::Promise<void> AdminServant::nodes(NodesContext context) {
-  view_nodes(head().core(), [&](unsigned n) { return context.getResults().initNodes(n); });
+  view_nodes(
+      head().core(), [&](unsigned n) { return context.getResults().initNodes(n); }, NodeRecords::latest);
   return kj::READY_NOW;
 }
 

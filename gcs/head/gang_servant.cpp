@@ -1,4 +1,5 @@
 // The session's calls for gangs.
+#include "core/control/kj_error.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"
@@ -10,7 +11,13 @@ kj::Promise<void> SessionServant::gangCreate(GangCreateContext context) {
   auto gang = context.getParams().getGang();
   std::shared_ptr<GangSpec> spec = read(gang);
   spec->demand.user = caller().user;
-  spec->demand.queue = admit_to_queue(text(gang.getQueue()), spec->demand.priority);
+  spec->demand.queue = admit_to_queue(gang.getQueue().size() > 0 ? text(gang.getQueue()) : queue_of_program(),
+                                      spec->demand.priority);
+  QueueBounds bounds = head().core().bounds_of(spec->demand.queue);
+  spec->demand.notice = bounds.bounded_grace(spec->demand.notice);
+  for (Resources& bundle : spec->demand.bundles) {
+    if (auto completed = bounds.complete(bundle); !completed) return kj_exception(completed.error());
+  }
   auto make = [&](RequestId request) { return GangCreate{request, process_, spec}; };
   return head().ask(make).then([context](kj::Own<Answer>&& answer) mutable {
     write(context.getResults().initState(), std::get<GangState>(*answer));

@@ -87,6 +87,8 @@ QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
                            queue.getMaxTimeLimitMs()});
     for (auto name : queue.getForbidden()) tree.queues.back().forbidden.push_back(text(name));
     tree.queues.back().max_priority = queue.getMaxPriority();
+    tree.queues.back().max_grace_period = queue.getMaxGracePeriodMs();
+    tree.queues.back().default_memory_per_cpu = queue.getDefaultMemoryPerCpu();
     if (!queue.hasMembers()) continue;
     std::vector<std::string>& members = tree.queues.back().members.emplace();
     for (auto name : queue.getMembers()) members.push_back(text(name));
@@ -106,6 +108,8 @@ void write(wire::Queue::Builder to, const Queue& from) {
   to.setDefaultTimeLimitMs(from.default_time_limit);
   to.setMaxTimeLimitMs(from.max_time_limit);
   to.setMaxPriority(from.max_priority);
+  to.setMaxGracePeriodMs(from.max_grace_period);
+  to.setDefaultMemoryPerCpu(from.default_memory_per_cpu);
   if (!from.members) return;
   auto members = to.initMembers(static_cast<unsigned>(from.members->size()));
   for (unsigned i = 0; i < members.size(); ++i) members.set(i, text((*from.members)[i]));

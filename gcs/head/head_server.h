@@ -27,6 +27,7 @@ namespace troupe::gcs {
 
 class Damage;
 class HeadState;
+class Webhook;
 struct FleetOptions;
 
 class HeadServer {
@@ -59,6 +60,7 @@ class HeadServer {
     std::string audit_log = {};       // A path, or empty.
     // See request_vacate(). It is null if the nodes have no object stores.
     std::function<kj::Promise<Vacancy>(const NodeInfo& node, bool despite_holders)> vacate = {};
+    std::shared_ptr<Webhook> webhook = {};  // It may be null.
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

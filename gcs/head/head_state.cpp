@@ -57,7 +57,7 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   // If this fails, the next head finds the same.
   if (!repairs.empty()) store_.write(std::move(repairs), [](Result<void>) {});
   if (!options_.events.empty()) {
-    observer_ = std::make_shared<Observer>(core_, options_.events, now());
+    observer_ = std::make_shared<Observer>(core_, options_.events, now(), options_.webhook);
     tasks_.add(tick_observer());
   }
   take(out);
@@ -146,6 +146,8 @@ void HeadState::carry_out(Action action) {
     send_order(*this, *run);
   } else if (auto* stop = std::get_if<StopTask>(&action.what)) {
     send_order(*this, *stop);
+  } else if (auto* limit = std::get_if<LimitTask>(&action.what)) {
+    send_order(*this, *limit);
   } else if (auto* upload = std::get_if<DropUpload>(&action.what)) {
     wire::BlobStore::Client blobs = kj::heap<BlobServant>(upload->owner);
     auto request = blobs.dropRequest();

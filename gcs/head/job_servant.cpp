@@ -2,7 +2,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <set>
 #include <span>
 
@@ -28,13 +27,14 @@ constexpr auto kNodeLogTimeout = 10 * kj::SECONDS;
   kj::throwFatalException(kj_exception(Error(kind, std::move(message))));
 }
 
-const BatchJob& find_batch_job(const JobTable& table, JobId id) {
+const BatchJob& find_batch_job(const ControlStore& core, JobId id) {
+  const JobTable& table = core.batch();
   if (const BatchJob* job = table.job(id)) return *job;
   if (const Submission* array = table.submission(id))
     refuse_call(ErrorKind::invalid_argument,
                 fmt::format("job {} is an array; choose one of its jobs, {} to {}", id.value, id.value + 1,
                             id.value + array->array_size));
-  refuse_call(ErrorKind::not_found, fmt::format("job {} not found; see `troupe job list`", id.value));
+  kj::throwFatalException(kj_exception(core.unknown_batch_job(id)));
 }
 
 kj::Promise<bool> when_finished(const std::weak_ptr<HeadState>& weak, std::vector<JobId> ids,
@@ -62,31 +62,13 @@ void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t p
     to.initPieces(1)[0].setBytes(data_of(std::string_view(tail.bytes).substr(start - first)));
 }
 
-}  // namespace
-
-template <class Context>
-kj::Promise<void> AdminServant::change_jobs(Context context, ChangeJobs::Change change, std::string user) {
-  head().refuse_if_overloaded();
-  JobFilter filter = read(context.getParams().getFilter());
-  if (!caller().is_administrator()) {
-    for (JobId id : filter.ids) require(Access::own, id);
-    if (!filter.user.empty() && filter.user != caller().user)
-      deny("user " + filter.user, "changing the jobs of another user requires the role administrator");
-    filter.owner = caller().user;
-  }
-  if (!caller().has_cluster_token()) user = caller().user;
-  auto make = [&](RequestId request) {
-    return ChangeJobs{request, change, std::move(filter), std::move(user)};
-  };
-  return head().ask(make).then([this, context, change](kj::Own<Answer>&& answer) mutable {
-    constexpr std::array kActions = {"stop", "hold", "release"};
-    const std::vector<JobId>& ids = std::get<JobsChanged>(*answer).jobs;
-    auto list = context.getResults().initJobs(ids.size());
-    for (unsigned i = 0; i < list.size(); ++i) list.set(i, ids[i].value);
-    for (const std::string& target : describe_job_ranges(ids))
-      audit(kActions.at(static_cast<std::size_t>(change)), target);
-  });
+template <class Results>
+void write_usage_rows(Results results, const UsageReport& report) {
+  auto list = results.initUsage(report.rows.size());
+  for (unsigned i = 0; i < list.size(); ++i) write(list[i], report.rows[i]);
 }
+
+}  // namespace
 
 kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
   head().refuse_if_overloaded();
@@ -112,10 +94,32 @@ kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
   });
 }
 
+void AdminServant::list_programs(const std::vector<ProgramView>& programs,
+                                 wire::JobsAdmin::ListJobsResults::Builder to) const {
+  auto jobs = to.initPrograms(programs.size());
+  auto specs = to.initProgramSpecs(programs.size());
+  for (unsigned i = 0; i < jobs.size(); ++i) {
+    const auto& [job, spec, reason] = programs[i];
+    write_view(jobs[i], job, false, head().now());
+    jobs[i].setReason(text(reason.text));
+    jobs[i].setWaitReason(static_cast<wire::WaitReason>(reason.wait));
+    if (may(Access::read, job.id))
+      write(specs[i], {job.id, spec}, Secrets::hidden);
+    else
+      write_summary(specs[i], {job.id, spec});
+  }
+}
+
 kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   auto params = context.getParams();
   const ControlStore& core = head().core();
-  auto selected = core.batch().select(read(params.getFilter()));
+  JobFilter filter = read(params.getFilter());
+  if (params.getWithPrograms()) {
+    auto programs = core.select_programs(filter, head().now());
+    if (!programs) return kj_exception(programs.error());
+    if (params.getAfterId() == 0) list_programs(*programs, context.getResults());
+  }
+  auto selected = core.select_batch_jobs(filter);
   if (!selected) return kj_exception(selected.error());
   std::erase_if(*selected,
                 [after = params.getAfterId()](const BatchJob* job) { return job->id.value <= after; });
@@ -158,7 +162,7 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
 kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
   std::vector<JobId> ids;
   for (std::uint64_t id : context.getParams().getIds()) {
-    if (!head().core().batch().knows({id})) (void)find_batch_job(head().core().batch(), {id});
+    if (!head().core().batch().knows({id})) (void)find_batch_job(head().core(), {id});
     ids.push_back({id});
   }
   kj::TimePoint deadline = head().timer().now() + context.getParams().getTimeoutMs() * kj::MILLISECONDS;
@@ -168,29 +172,27 @@ kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
   });
 }
 
-kj::Promise<void> AdminServant::stopJobs(StopJobsContext context) {
-  return change_jobs(context, ChangeJobs::Change::stop, text(context.getParams().getUser()));
-}
-
-kj::Promise<void> AdminServant::holdJobs(HoldJobsContext context) {
-  return change_jobs(context, ChangeJobs::Change::hold, "");
-}
-
-kj::Promise<void> AdminServant::releaseJobs(ReleaseJobsContext context) {
-  return change_jobs(context, ChangeJobs::Change::release, "");
-}
-
 kj::Promise<void> AdminServant::jobUsage(JobUsageContext context) {
-  std::vector<JobUsage> usage = head().core().batch().usage(head().now());
-  auto list = context.getResults().initUsage(usage.size());
-  for (unsigned i = 0; i < list.size(); ++i) write(list[i], usage[i]);
+  write_usage_rows(context.getResults(), head().core().usage({}, head().now()));
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> AdminServant::usageReport(UsageReportContext context) {
+  UsagePeriod period{context.getParams().getSinceUnixMs(), context.getParams().getUntilUnixMs()};
+  if (period.since < 0 || period.until <= period.since)
+    refuse_call(ErrorKind::invalid_argument,
+                fmt::format("the period must end after its start, got {} to {}", period.since, period.until));
+  UsageReport report = head().core().usage(period, head().now());
+  write_usage_rows(context.getResults(), report);
+  context.getResults().setExactSinceUnixMs(report.exact_since);
+  context.getResults().setOmitsUndated(report.omits_undated);
   return kj::READY_NOW;
 }
 
 kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
   auto params = context.getParams();
   const ControlStore& core = head().core();
-  const BatchJob& job = find_batch_job(core.batch(), {params.getJob()});
+  const BatchJob& job = find_batch_job(core, {params.getJob()});
   require(Access::read, job.id);
   auto attempt = std::find_if(job.history.begin(), job.history.end(),
                               [&](const JobAttempt& one) { return one.number == params.getAttempt(); });
@@ -222,7 +224,7 @@ kj::Promise<void> AdminServant::readJobLog(ReadJobLogContext context) {
 
 kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
   auto params = context.getParams();
-  const BatchJob& job = find_batch_job(head().core().batch(), {params.getJob()});
+  const BatchJob& job = find_batch_job(head().core(), {params.getJob()});
   require(Access::own, job.id);
   std::uint32_t rank = params.getRank();
   if (!job.is_running() || job.runner)

@@ -91,8 +91,8 @@ JobFilter read(wire::JobFilter::Reader from) {
 }
 
 JobUsage read(wire::JobUsage::Reader from) {
-  return {text(from.getUser()), text(from.getQueue()), from.getAttempts(), from.getCpuSeconds(),
-          from.getGpuSeconds()};
+  return {text(from.getUser()), text(from.getQueue()), from.getAttempts(),
+          from.getCpuSeconds(), from.getGpuSeconds(),  from.getCost()};
 }
 
 void write(wire::JobUsage::Builder to, const JobUsage& from) {
@@ -101,6 +101,7 @@ void write(wire::JobUsage::Builder to, const JobUsage& from) {
   to.setAttempts(from.attempts);
   to.setCpuSeconds(from.cpu_seconds);
   to.setGpuSeconds(from.gpu_seconds);
+  to.setCost(from.cost);
 }
 
 Submission read(wire::Submission::Reader from) {
@@ -166,6 +167,7 @@ void write(wire::BatchJobRecord::Builder to, const BatchJob& from) {
   to.setRunner(from.runner.value);
   to.setRunnerIncarnation(from.runner_incarnation);
   to.setWasKilled(from.was_killed);
+  to.setTakesChanges(from.takes_changes);
 }
 
 BatchJob read(wire::BatchJobRecord::Reader from) {
@@ -185,7 +187,7 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.ended = view.getEndedUnixMs();
   job.ran = view.getRunMs();
   for (auto attempt : view.getHistory()) {
-    checked_enum(attempt.getCause(), AttemptCause::overran);
+    checked_enum(attempt.getCause(), AttemptCause::requeued);
     KJ_REQUIRE(attempt.getTasks() >= 1 && attempt.getTasks() <= attempt.getNodes().size());
     job.history.push_back(read_attempt(attempt));
   }
@@ -202,6 +204,7 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.runner = {from.getRunner()};
   job.runner_incarnation = from.getRunnerIncarnation();
   job.was_killed = from.getWasKilled();
+  job.takes_changes = from.getTakesChanges();
   KJ_REQUIRE(job.is_running() ? !job.history.empty() && job.places.size() == job.history.back().tasks
                               : job.places.empty());
   return job;

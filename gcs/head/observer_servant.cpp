@@ -69,7 +69,7 @@ kj::Promise<void> AdminServant::findJobs(FindJobsContext context) {
   for (JobId id : jobs) {
     auto to = list[i++];
     view_job_for_caller(id, to.initView());
-    to.setUser(text(user_of(core, id)));
+    to.setUser(text(core.user_of(id)));
     to.setCommand(text(may(Access::read, id) ? command_of(core, id) : kPrivateText));
     to.setCost(observer_of(head()).cost_of(id));
   }

@@ -43,14 +43,14 @@ PermissionRules list_permission_rules() {
          "stateToRestore"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
-  allow(Audience::anyone,
-        {"status",   "nodes",      "jobs",     "actors",     "logs",   "queues",    "fleet",    "dashboard",
-         "changes",  "findActors", "findJobs", "events",     "notes",  "alarms",    "timeline", "overview",
-         "listJobs", "awaitJobs",  "jobUsage", "readJobLog", "whoAmI", "listUsers", "auditLog"});
+  allow(Audience::anyone, {"status",   "nodes",       "jobs",       "actors",     "logs",      "queues",
+                           "fleet",    "dashboard",   "changes",    "findActors", "findJobs",  "events",
+                           "notes",    "alarms",      "timeline",   "overview",   "listJobs",  "awaitJobs",
+                           "jobUsage", "usageReport", "readJobLog", "whoAmI",     "listUsers", "auditLog"});
   allow(Audience::people, {"rotateToken", "share"});
   allow(Audience::members,
-        {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs", "execInJob",
-         "recordAction", "exportState", "restoreState", "resume", "deleteState"});
+        {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs", "changeJobs",
+         "execInJob", "recordAction", "exportState", "restoreState", "resume", "deleteState"});
   allow(Audience::monitors, {"metrics"});
   allow(Audience::administrators,
         {"shutdown", "leave", "drain", "vacate", "setQueues", "addUser", "updateUser", "revokeUser"});

@@ -26,13 +26,14 @@ kj::Promise<void> when_empty(const std::weak_ptr<HeadState>& weak, NodeId node, 
 
 kj::Promise<void> AdminServant::drain(DrainContext context) {
   auto params = context.getParams();
-  NodeDrain event{0, text(params.getNode()), params.getOn(), params.getNoticeMs(), true};
+  NodeDrain event{0,    text(params.getNode()),  params.getOn(), params.getNoticeMs(),
+                  true, text(params.getReason())};
   auto make = [&](RequestId request) {
     event.request = request;
     return event;
   };
   return head().ask(make).then([this, context, event](kj::Own<Answer>&& answer) mutable {
-    audit(event.on ? "drain" : "undrain", "node " + event.name);
+    audit(event.on ? "drain" : "undrain", "node " + event.name, event.reason);
     context.getResults().setWhat(text(std::get<Done>(*answer).what));
   });
 }
@@ -57,7 +58,9 @@ kj::Promise<void> MembershipServant::leave(LeaveContext context) {
 
 kj::Promise<void> MembershipServant::reportFaults(ReportFaultsContext context) {
   std::vector<NodeFault> faults = read(context.getParams().getFaults());
-  return head().ask([&](RequestId request) { return FaultsReported{request, node_, faults}; }).ignoreResult();
+  bool is_checked = context.getParams().getIsChecked();
+  auto make = [&](RequestId request) { return FaultsReported{request, node_, faults, is_checked}; };
+  return head().ask(make).ignoreResult();
 }
 
 kj::Promise<void> AdminServant::queues(QueuesContext context) {

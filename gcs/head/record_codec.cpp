@@ -35,7 +35,28 @@ std::string encode_node(const NodeRecord& from) {
     to.setJoinedUnix(from.joined / 1000);
     if (!from.faults.empty()) write(to.initFaults(static_cast<unsigned>(from.faults.size())), from.faults);
     to.setReason(text(from.reason));
+    to.setIsDown(from.is_down);
+    if (!from.drain) return;
+    to.initDrain().setReason(text(from.drain->reason));
+    to.getDrain().setEmptyByUnixMs(from.drain->empty_by);
   });
+}
+
+template <class Builder>
+void write_terms(Builder record, const Allocation* allocation) {
+  if (allocation == nullptr) return;
+  wire::AllocationTerms::Builder to = record.initTerms();
+  to.setUser(text(allocation->terms.user));
+  to.setSinceUnixMs(allocation->terms.since);
+  to.setPrice(allocation->terms.price);
+  to.setIsRenewed(allocation->terms.is_renewed);
+}
+
+template <class Reader>
+std::optional<AllocationTerms> read_terms(Reader record) {
+  if (!record.hasTerms()) return std::nullopt;
+  wire::AllocationTerms::Reader from = record.getTerms();
+  return AllocationTerms{text(from.getUser()), from.getSinceUnixMs(), from.getPrice(), from.getIsRenewed()};
 }
 
 std::string encode_job(const JobRecord& from) {
@@ -72,7 +93,7 @@ RestartHistory read_history(wire::RestartHistory::Reader from) {
   return history;
 }
 
-std::string encode_actor(const ActorRecord& from) {
+std::string encode_actor(const ControlStore& core, const ActorRecord& from) {
   return packed<wire::ActorRecord>([&](wire::ActorRecord::Builder to) {
     write(to.initSpec(), *from.spec);
     to.setJob(from.job.value);
@@ -89,6 +110,7 @@ std::string encode_actor(const ActorRecord& from) {
     if (!from.home.empty()) to.setHome(text(from.home));
     to.setBundle(from.bundle + 1);
     to.setHeir(from.heir.value);
+    write_terms(to, core.allocation(from.spec->actor.value));
     to.setStopped(from.is_stopped);
     to.setResumedAs(from.resumed_as.value);
     if (from.upgrade) {
@@ -111,6 +133,7 @@ std::string encode_gang(const ControlStore& core, const GangRecord& from) {
     to.setEpoch(from.epoch);
     to.setSubmittedUnixMs(from.submitted);
     to.setRemoved(from.removed);
+    write_terms(to, core.allocation(from.spec->demand.id.value));
     const std::vector<Part>& parts = *core.placement().bundles().parts(from.spec->demand.id);
     auto list = to.initParts(static_cast<unsigned>(parts.size()));
     for (unsigned i = 0; i < list.size(); ++i) {
@@ -149,12 +172,15 @@ void require(bool sound) {
 }
 
 StoredNode read_node(std::uint64_t id, wire::NodeRecord::Reader from) {
-  return {{id},
-          read(from.getInfo()),
-          from.getAlive(),
-          from.getJoinedUnix() * 1000,
-          text(from.getReason()),
-          read(from.getFaults())};
+  StoredNode node{{id},
+                  read(from.getInfo()),
+                  from.getAlive(),
+                  from.getJoinedUnix() * 1000,
+                  text(from.getReason()),
+                  read(from.getFaults())};
+  if (from.hasDrain()) node.drain = {text(from.getDrain().getReason()), from.getDrain().getEmptyByUnixMs()};
+  node.is_down = from.getIsDown();
+  return node;
 }
 
 StoredJob read_job(std::uint64_t id, wire::JobRecord::Reader from) {
@@ -177,6 +203,7 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   actor.served = from.getServed();
   actor.home = text(from.getHome());
   actor.heir = {from.getHeir()};
+  actor.terms = read_terms(from);
   actor.is_stopped = from.getStopped();
   actor.resumed_as = {from.getResumedAs()};
   if (auto upgrade = from.getUpgrade(); from.hasUpgrade())
@@ -206,6 +233,7 @@ StoredGang read_gang(std::uint64_t id, wire::GangRecord::Reader from) {
                   {},
                   from.getRemoved(),
                   {}};
+  gang.terms = read_terms(from);
   const Demand& demand = gang.spec->demand;
   for (auto stored : from.getParts()) {
     Part part{{stored.getNode()}, {}};
@@ -246,10 +274,22 @@ std::optional<std::string> encode_job_record(const JobTable& jobs, Table table, 
     return packed<wire::BatchJobRecord>([&](auto to) { write(to, *found); });
   if (const auto* found = table == Table::job_outputs ? jobs.tails().find(id) : nullptr)
     return packed<wire::JobOutputRecord>([&](auto to) { write(to, *found); });
-  if (auto found = jobs.stored_usage().find(id.value);
-      table == Table::job_usage && found != jobs.stored_usage().end())
+  if (auto found = jobs.undated_usage().find(id.value);
+      table == Table::job_usage && found != jobs.undated_usage().end())
     return packed<wire::JobUsageRecord>([&](auto to) { write(to.initUsage(), found->second); });
   return std::nullopt;
+}
+
+std::optional<std::string> encode_usage_page(const std::vector<UsageInterval>& page) {
+  if (page.empty()) return std::nullopt;
+  return packed<wire::UsagePageRecord>([&](wire::UsagePageRecord::Builder to) {
+    auto intervals = to.initIntervals(static_cast<unsigned>(page.size()));
+    for (unsigned i = 0; i < intervals.size(); ++i) {
+      intervals[i].setStartUnixMs(page[i].start);
+      intervals[i].setEndUnixMs(page[i].end);
+      write(intervals[i].initUsage(), page[i].usage);
+    }
+  });
 }
 
 bool number(const std::string& from, std::uint64_t& to) {
@@ -301,6 +341,23 @@ StoredJobs decode_batch_jobs(const Tables& tables, Batch& repairs) {
   return all;
 }
 
+UsageLedger decode_ledger(const Tables& tables, Batch& repairs) {
+  UsageLedger ledger;
+  auto read_page = [&](std::uint64_t id, wire::UsagePageRecord::Reader from) {
+    require(from.getVersion() == kJobRecordVersion);
+    std::vector<UsageInterval> page;
+    for (auto one : from.getIntervals()) {
+      require(one.getStartUnixMs() >= 0 && one.getStartUnixMs() <= one.getEndUnixMs());
+      page.push_back({one.getStartUnixMs(), one.getEndUnixMs(), read(one.getUsage())});
+    }
+    ledger.restore(id, page);
+    return id;
+  };
+  std::vector<std::uint64_t> pages;
+  read_all<wire::UsagePageRecord>(StoreTable::usage, tables, read_page, pages, repairs);
+  return ledger;
+}
+
 }  // namespace
 
 void quarantine(StoreTable table, const Entry& entry, Batch& repairs) {
@@ -318,7 +375,7 @@ Write encode(const ControlStore& core, Table table, std::uint64_t id) {
       if (const JobRecord* job = core.job({id})) write.value = encode_job(*job);
       break;
     case Table::actors:
-      if (const ActorRecord* actor = core.actor({id})) write.value = encode_actor(*actor);
+      if (const ActorRecord* actor = core.actor({id})) write.value = encode_actor(core, *actor);
       break;
     case Table::counters:
       write.value = std::to_string(core.counter(static_cast<Counter>(id)));
@@ -336,6 +393,9 @@ Write encode(const ControlStore& core, Table table, std::uint64_t id) {
     case Table::job_outputs:
     case Table::job_usage:
       write.value = encode_job_record(core.batch(), table, {id});
+      break;
+    case Table::usage:
+      write.value = encode_usage_page(core.ledger().page(id));
       break;
   }
   return write;
@@ -369,8 +429,9 @@ Batch encode_all(const ControlStore& core) {
     all.push_back(encode(core, Table::batch_jobs, id.value));
     if (core.batch().tails().find(id) != nullptr) all.push_back(encode(core, Table::job_outputs, id.value));
   }
-  for (const auto& [id, usage] : core.batch().stored_usage())
+  for (const auto& [id, usage] : core.batch().undated_usage())
     all.push_back(encode(core, Table::job_usage, id));
+  for (std::uint64_t page : core.ledger().pages()) all.push_back(encode(core, Table::usage, page));
   return all;
 }
 
@@ -382,6 +443,7 @@ Snapshot decode(const Tables& tables, Batch& repairs) {
   read_all<wire::GangRecord>(StoreTable::gangs, tables, read_gang, all.gangs, repairs);
   read_all<wire::InstanceRecord>(StoreTable::instances, tables, read_instance, all.instances, repairs);
   all.batch = decode_batch_jobs(tables, repairs);
+  all.ledger = decode_ledger(tables, repairs);
   std::erase_if(all.gangs, [&](StoredGang& one) {
     if (one.queues) all.queues = std::move(one.queues);
     return !one.spec;

@@ -384,8 +384,20 @@ kj::Promise<void> SessionServant::lend(LendContext context) {
 }
 
 kj::Promise<void> SessionServant::giveWay(GiveWayContext context) {
-  const ProcessRecord* process = head().core().process(process_);
-  context.getResults().setWanted(process != nullptr && head().core().should_give_way(process->job));
+  ActorId worker{context.getParams().getActor()};
+  bool with_gang = context.getParams().getWithGang();
+  const ControlStore& core = head().core();
+  std::vector<ActorId> wanted;
+  if (!worker) {
+    wanted = core.wanted_workers(process_);
+  } else if (const ActorRecord* record = core.actor(worker);
+             record != nullptr && record->process == process_) {
+    if (core.should_give_way(worker, with_gang)) wanted.push_back(worker);
+    head().apply(Renew{process_, worker, with_gang});
+  }
+  context.getResults().setWanted(!wanted.empty());
+  auto list = context.getResults().initActors(static_cast<unsigned>(wanted.size()));
+  for (unsigned i = 0; i < list.size(); ++i) list.set(i, wanted[i].value);
   return kj::READY_NOW;
 }
 

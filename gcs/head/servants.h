@@ -106,6 +106,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   // Resolves when the job's driver has shown what its workers on these nodes have written, or at a limit.
   kj::Promise<void> output_told(JobId id, const std::vector<NodeId>& nodes);
   // session_access.cpp
+  std::string queue_of_program() const;      // Returns its TROUPE_QUEUE, or an empty string.
   Cause admit_actor(ActorSpec& spec) const;  // Sets the owner and the queue, or returns a refusal.
   void write_state(wire::ActorState::Builder to, const ActorState& state) const;
   void require_own_id(std::uint64_t id, const char* kind) const;
@@ -152,12 +153,15 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
   kj::Promise<void> submitJob(SubmitJobContext context) override;
   kj::Promise<void> listJobs(ListJobsContext context) override;
   kj::Promise<void> awaitJobs(AwaitJobsContext context) override;
+  kj::Promise<void> jobUsage(JobUsageContext context) override;
+  kj::Promise<void> usageReport(UsageReportContext context) override;
+  kj::Promise<void> readJobLog(ReadJobLogContext context) override;
+  kj::Promise<void> execInJob(ExecInJobContext context) override;
+  // job_change_servant.cpp
   kj::Promise<void> stopJobs(StopJobsContext context) override;
   kj::Promise<void> holdJobs(HoldJobsContext context) override;
   kj::Promise<void> releaseJobs(ReleaseJobsContext context) override;
-  kj::Promise<void> jobUsage(JobUsageContext context) override;
-  kj::Promise<void> readJobLog(ReadJobLogContext context) override;
-  kj::Promise<void> execInJob(ExecInJobContext context) override;
+  kj::Promise<void> changeJobs(ChangeJobsContext context) override;
   // queue_servant.cpp
   kj::Promise<void> drain(DrainContext context) override;
   kj::Promise<void> vacate(VacateContext context) override;
@@ -180,6 +184,11 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
   const ActorRecord& find_durable_actor(capnp::Text::Reader target) const;
   kj::Promise<void> export_running(ExportStateContext context);
   void view_job_for_caller(JobId id, wire::JobView::Builder to) const;
+  void list_programs(const std::vector<ProgramView>& programs,
+                     wire::JobsAdmin::ListJobsResults::Builder to) const;
+  JobFilter own_jobs(wire::JobFilter::Reader from) const;  // Limits the filter to what the caller may change.
+  kj::Promise<JobsChanged> apply_change(ChangeJobs event);
+  kj::Promise<JobsChanged> signal_jobs(const JobFilter& filter, int signal);
   template <class Context>
   kj::Promise<void> change_jobs(Context context, ChangeJobs::Change change, std::string user);
   User find_user(const std::string& name) const;

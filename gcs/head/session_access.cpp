@@ -2,26 +2,35 @@
 #include <fmt/core.h>
 
 #include "core/control/kj_error.h"
+#include "core/os/process.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"
 
 namespace troupe::gcs {
 
+std::string SessionServant::queue_of_program() const {
+  const JobRecord* job = head().core().job(job_);
+  if (job == nullptr || !head().core().queues()) return {};
+  return find_variable(job->info.environment, "TROUPE_QUEUE").value_or("");
+}
+
 Cause SessionServant::admit_actor(ActorSpec& spec) const {
   spec.user = caller().user;
   spec.queue.clear();
-  if (caller().has_cluster_token()) return nullptr;
   const ControlStore& core = head().core();
+  if (caller().has_cluster_token() && !core.queues()) return nullptr;
   const GangRecord* gang = core.gang(spec.seat.gang);
   // Another user's gang may get this ID later.
   if (gang == nullptr && spec.seat.elsewhere) spec.seat = {};
   try {
     if (gang != nullptr) require_own_id(spec.seat.gang.value, "the actor's gang");
     if (!core.queues() || spec.resources.empty() || (spec.seat.gang && !spec.seat.elsewhere)) return nullptr;
-    spec.queue = gang != nullptr ? gang->spec->demand.queue : admit_to_queue("", 0);
+    spec.queue = gang != nullptr ? gang->spec->demand.queue : admit_to_queue(queue_of_program(), 0);
   } catch (const kj::Exception& refusal) {
     return std::make_shared<Error>(error_of(refusal));
   }
+  if (auto completed = core.bounds_of(spec.queue).complete(spec.resources); !completed)
+    return std::make_shared<Error>(completed.error());
   auto fits = core.scheduler().check_demand({.bundles = {spec.resources}, .queue = spec.queue});
   return fits ? nullptr : std::make_shared<Error>(fits.error());
 }

@@ -40,6 +40,16 @@ void send_order(HeadState& head, const RunTask& order) {
   }));
 }
 
+void send_order(HeadState& head, const LimitTask& order) {
+  NodeOutbox* node = head.node(order.node);
+  const JobTable& batch = head.core().batch();
+  if (node == nullptr || !batch.expects(order.task)) return;
+  auto request = node->agent().castAs<wire::TaskAgent>().changeTaskRequest();
+  write(request.initKey(), order.task);
+  request.setTimeLimitMs(batch.spec(*batch.job(order.task.job)).time_limit);
+  head.background(request.send().ignoreResult());
+}
+
 void send_order(HeadState& head, const StopTask& order) {
   NodeOutbox* node = head.node(order.node);
   if (node == nullptr) return;

@@ -12,6 +12,7 @@ namespace troupe::gcs {
 // The job table must expect the task.
 void write_task(wire::Task::Builder to, const HeadState& head, const TaskKey& task);
 void send_order(HeadState& head, const RunTask& order);
+void send_order(HeadState& head, const LimitTask& order);
 void send_order(HeadState& head, const StopTask& order);
 
 }  // namespace troupe::gcs

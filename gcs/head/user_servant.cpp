@@ -118,6 +118,7 @@ kj::Promise<void> AdminServant::rotateToken(RotateTokenContext context) {
 
 kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
   head().refuse_if_overloaded();
+  constexpr Time kRevocationGrace = 10'000;
   User user = find_user(text(context.getParams().getName()));
   user.is_revoked = true;
   audit("revoke user", "user " + user.name);
@@ -140,8 +141,11 @@ kj::Promise<void> AdminServant::revokeUser(RevokeUserContext context) {
   for (GangId id : gangs)
     done.add(head().ask([&](RequestId request) { return GangRemove{request, id}; }).ignoreResult());
   auto stop = [&](RequestId request) {
-    return ChangeJobs{
-        request, ChangeJobs::Change::stop, {.owner = user.name}, caller().name() + ", who revoked its user"};
+    return ChangeJobs{request,
+                      ChangeJobs::Change::stop,
+                      {.owner = user.name},
+                      caller().name() + ", who revoked its user",
+                      kRevocationGrace};
   };
   done.add(head().ask(stop).then([this, context, stopped](kj::Own<Answer>&& answer) mutable {
     for (JobId id : std::get<JobsChanged>(*answer).jobs) stopped.push_back(id);

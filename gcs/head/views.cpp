@@ -1,6 +1,6 @@
 #include "gcs/head/views.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <ctime>
@@ -47,6 +47,40 @@ std::vector<std::string> isolation_problems(const HeadState& head) {
   return lines;
 }
 
+std::string describe_node(const NodeRecord& node) {
+  std::vector<std::string> notes;
+  bool is_dead = node.phase == NodePhase::dead;
+  if (is_dead) notes.push_back((node.is_down ? "down: " : "") + node.reason);
+  if (node.phase == NodePhase::awaited) notes.emplace_back("has not reconnected since the head restarted");
+  if (node.drain || (node.draining && !is_dead))
+    notes.push_back(node.drain && !node.drain->reason.empty() ? "draining: " + node.drain->reason
+                                                              : "draining");
+  if (node.info.is_unchecked && !is_dead) notes.emplace_back("has not passed its checks yet");
+  for (const NodeFault& fault : node.faults) {
+    std::string subject = fault.gpu == NodeFault::kWholeNode ? "" : fmt::format("GPU {} is ", fault.gpu);
+    notes.push_back(fmt::format("{}out of service: {}", subject, fault.reason));
+  }
+  if (!node.unknown_tasks.empty()) notes.emplace_back("runs jobs that the head does not know");
+  return fmt::to_string(fmt::join(notes, "; "));
+}
+
+void add_warnings_of_old_state(const ControlStore& core, std::vector<std::string>& all) {
+  if (!core.is_older_than_nodes()) return;
+  all.emplace_back(
+      "the head's state is older than its nodes: it does not know which jobs were submitted or have "
+      "finished, or which "
+      "users were revoked, since that state was saved");
+  for (const auto& [id, node] : core.nodes()) {
+    for (const TaskKey& task : node.unknown_tasks) {
+      if (all.size() > kMostWarnings) return;
+      all.push_back(
+          fmt::format("node {0} runs job {1}, of which the head has no record, and takes no other work until "
+                      "that ends; `troupe kill job:{1}` stops it",
+                      node.info.name, task.job.value));
+    }
+  }
+}
+
 std::vector<std::string> warnings_of(const HeadState& head, const Visibility& visibility) {
   std::vector<std::string> all = isolation_problems(head);
   if (const std::string& problem = head.access().audit_log().problem(); !problem.empty())
@@ -60,6 +94,7 @@ std::vector<std::string> warnings_of(const HeadState& head, const Visibility& vi
                     clock_text(since)));
   }
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
+  add_warnings_of_old_state(head.core(), all);
   std::size_t infeasible = 0;
   for (const auto& [id, record] : head.core().actors()) {
     if (!record.infeasible || !visibility.shows({record.spec->user, record.job.value})) continue;
@@ -90,19 +125,16 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
   if (!node.info.users_objects_path.empty()) to.setUsersObjectsPath(text(node.info.users_objects_path));
   to.setActors(core.placement().live(id));
   to.setJoinedUnix(node.joined / 1000);
-  std::string reason = node.reason;
-  if (node.phase == NodePhase::awaited) reason = "has not reconnected since the head restarted";
-  if (node.phase == NodePhase::alive && node.draining) reason = "draining";
-  if (node.phase == NodePhase::alive && !node.faults.empty()) {
-    for (const NodeFault& fault : node.faults) {
-      std::string subject = fault.gpu == NodeFault::kWholeNode ? "" : fmt::format("GPU {} is ", fault.gpu);
-      reason += fmt::format("{}{}out of service: {}", reason.empty() ? "" : "; ", subject, fault.reason);
-    }
-    write(to.initFaults(static_cast<unsigned>(node.faults.size())), node.faults);
+  std::uint32_t hosted = 0;
+  for (JobId job : node.jobs) {
+    const auto& nodes = core.job(job)->nodes;
+    if (auto there = nodes.find(id); there != nodes.end()) hosted += there->second.leases;
   }
+  to.setHostedActors(static_cast<std::int32_t>(hosted));
+  if (!node.faults.empty()) write(to.initFaults(static_cast<unsigned>(node.faults.size())), node.faults);
   to.setSetsClosed(true);
   to.setClosed(!core.accepts_work(node));
-  to.setReason(text(reason));
+  to.setReason(text(describe_node(node)));
   const NodeSlots* slots = core.placement().node(id);
   auto shown = [&](Resources all) {
     all.set_units(name_label(node.info.name), 0);
@@ -215,7 +247,7 @@ std::vector<std::string> describe_job_ranges(const std::vector<JobId>& sorted) {
 std::string describe_job(const ControlStore& core, JobId id) {
   const std::string* owner = core.owner_of(id);
   bool is_unverified = owner != nullptr && owner->empty();
-  return command_of(core, id) + (is_unverified ? fmt::format(" (as {})", user_of(core, id)) : "");
+  return command_of(core, id) + (is_unverified ? fmt::format(" (as {})", core.user_of(id)) : "");
 }
 
 void view_cluster(const HeadState& head, const Visibility& visibility, wire::ClusterView::Builder to) {
@@ -226,7 +258,8 @@ void view_cluster(const HeadState& head, const Visibility& visibility, wire::Clu
   to.setStartedUnix(head.started() / 1000);
   to.setStoreState(text(head.store().state()));
   to.setStoreAwaySince(away_since(head));
-  view_nodes(core, [&](unsigned n) { return to.initNodes(n); });
+  view_nodes(
+      core, [&](unsigned n) { return to.initNodes(n); }, NodeRecords::latest);
   auto running = static_cast<unsigned>(core.batch().running().size());
   for (const auto& [id, job] : core.jobs()) running += !job.ended;
   to.setJobsRunning(running);

@@ -20,16 +20,20 @@ void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Tim
 void view_actor(const ControlStore& core, const ActorRecord& record, const std::string& reader,
                 wire::ActorView::Builder to);
 
-// All nodes, living ones first in the order they joined.
+// All nodes, living ones first in the order they joined. People see only the latest record of each name,
+// whereas programs also need to know that its predecessors are gone.
+enum class NodeRecords : std::uint8_t { latest, all };
 template <class Init>
-void view_nodes(const ControlStore& core, Init&& init) {
-  auto list = init(static_cast<unsigned>(core.nodes().size()));
-  unsigned i = 0;
+void view_nodes(const ControlStore& core, Init&& init, NodeRecords which = NodeRecords::all) {
+  std::vector<NodeId> ids;
   for (bool dead : {false, true}) {
     for (const auto& [id, node] : core.nodes()) {
-      if ((node.phase == NodePhase::dead) == dead) view_node(core, id, list[i++]);
+      bool is_shown = !dead || which == NodeRecords::all || core.latest_node(node.info.name) == id;
+      if ((node.phase == NodePhase::dead) == dead && is_shown) ids.push_back(id);
     }
   }
+  auto list = init(static_cast<unsigned>(ids.size()));
+  for (unsigned i = 0; i < list.size(); ++i) view_node(core, ids[i], list[i]);
 }
 
 }  // namespace troupe::gcs

@@ -40,7 +40,10 @@ NodeInfo read(wire::NodeInfo::Reader from) {
           {from.getGpuDistances().begin(), from.getGpuDistances().end()},
           from.getSupportsUsers(),
           text(from.getUsersObjectsPath()),
-          text(from.getIsolationProblem())};
+          text(from.getIsolationProblem()),
+          from.getPrice(),
+          from.getIsUnchecked(),
+          from.getChangesTasks()};
 }
 
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from) {
@@ -121,6 +124,9 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   to.setRunsJobs(from.runs_jobs);
   to.setExpiresUnixMs(from.expires);
   to.setSupportsUsers(from.supports_users);
+  to.setPrice(from.price);
+  to.setIsUnchecked(from.is_unchecked);
+  to.setChangesTasks(from.changes_tasks);
   if (!from.users_objects_path.empty()) to.setUsersObjectsPath(text(from.users_objects_path));
   if (!from.isolation_problem.empty()) to.setIsolationProblem(text(from.isolation_problem));
   if (!from.gpu_distances.empty()) to.setGpuDistances({from.gpu_distances.data(), from.gpu_distances.size()});

@@ -53,29 +53,19 @@ Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32
   return {};
 }
 
-Result<void> apply_time_limit(JobSpec& spec, const QueueTree& tree) {
-  auto find = [&](const std::string& name) {
-    return std::find_if(tree.queues.begin(), tree.queues.end(),
-                        [&](const Queue& queue) { return queue.name == name; });
+Result<void> apply_bounds(JobSpec& spec, const QueueBounds& bounds) {
+  auto refuse = [](const char* field, Time max, const std::string& queue, Time asked) {
+    return invalid_job(fmt::format("the {} must be at most {}, the maximum of queue {}, got {}", field,
+                                   text::format_limit(std::chrono::milliseconds(max)), queue,
+                                   text::format_limit(std::chrono::milliseconds(asked))));
   };
-  Time usual = 0;
-  const Queue* strictest = nullptr;
-  for (auto queue = find(spec.queue); queue != tree.queues.end(); queue = find(queue->parent)) {
-    if (usual == 0) usual = queue->default_time_limit;
-    if (queue->max_time_limit > 0 &&
-        (strictest == nullptr || queue->max_time_limit < strictest->max_time_limit))
-      strictest = &*queue;
-  }
-  if (strictest == nullptr) {
-    if (spec.time_limit == 0) spec.time_limit = usual;
-    return {};
-  }
-  Time max = strictest->max_time_limit;
-  if (spec.time_limit == 0) spec.time_limit = usual == 0 ? max : std::min(usual, max);
-  if (spec.time_limit <= max) return {};
-  return invalid_job(fmt::format("the time limit must be at most {}, the maximum of queue {}, got {}",
-                                 text::format_limit(std::chrono::milliseconds(max)), strictest->name,
-                                 text::format_limit(std::chrono::milliseconds(spec.time_limit))));
+  if (spec.time_limit == 0) spec.time_limit = bounds.default_time_limit;
+  if (bounds.max_time_limit > 0 && spec.time_limit > bounds.max_time_limit)
+    return refuse("time limit", bounds.max_time_limit, bounds.time_queue, spec.time_limit);
+  if (spec.grace == JobSpec().grace) spec.grace = bounds.bounded_grace(spec.grace);
+  if (spec.grace != bounds.bounded_grace(spec.grace))
+    return refuse("grace period", bounds.max_grace_period, bounds.grace_queue, spec.grace);
+  return bounds.complete(spec.resources);
 }
 
 }  // namespace troupe::gcs

@@ -6,6 +6,7 @@
 
 #include "core/base/error.h"
 #include "gcs/jobs/records.h"
+#include "gcs/queue/bounds.h"
 
 namespace troupe::gcs {
 
@@ -13,8 +14,8 @@ inline constexpr std::size_t kMaxArraySize = 50'000;
 
 // Fails with invalid_argument.
 Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32_t>& array_indexes);
-// Gives a job without a time limit the default of its queue, or else the maximum. Fails with invalid_argument
-// if its own limit exceeds that maximum.
-Result<void> apply_time_limit(JobSpec& spec, const QueueTree& tree);
+// Gives the job the defaults of its queue. Fails with invalid_argument if it asks for more than the queue
+// allows.
+Result<void> apply_bounds(JobSpec& spec, const QueueBounds& bounds);
 
 }  // namespace troupe::gcs

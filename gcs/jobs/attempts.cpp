@@ -11,13 +11,22 @@ namespace {
 
 constexpr std::size_t kMaxHistory = 50;
 constexpr std::size_t kMaxLastLinesBytes = 8192;
+constexpr std::ptrdiff_t kMaxExcusedLosses = 10;
 constexpr Time kReportDelay = 2'000;  // After the grace period, a node needs time to report the end.
 constexpr Time kSteadyRun = 600'000;  // The failure of an attempt that ran this long resets the backoff.
 
 // Returns whether the job was not at fault, and so keeps its retries.
 bool is_eviction(AttemptCause cause) {
   return cause == AttemptCause::preempted || cause == AttemptCause::drained ||
-         cause == AttemptCause::overran || cause == AttemptCause::not_started;
+         cause == AttemptCause::overran || cause == AttemptCause::not_started ||
+         cause == AttemptCause::requeued;
+}
+
+// The loss of a node uses no retry, unless so many were lost that the job may be their cause. A job without
+// retries is not repeated, because its command may still be running.
+bool is_excused_loss(const BatchJob& job, const JobSpec& spec) {
+  return job.history.back().cause == AttemptCause::node_lost && spec.retries > 0 &&
+         std::ranges::count(job.history, AttemptCause::node_lost, &JobAttempt::cause) <= kMaxExcusedLosses;
 }
 
 std::string describe_attempt_end(const JobAttempt& attempt) {
@@ -49,6 +58,7 @@ void JobTable::placed(JobId id, const std::vector<PlacedOn>& nodes, bool backfil
   BatchJob& job = jobs_.at(id);
   begin_attempt(job, nodes, now);
   job.backfilled = backfilled;
+  job.takes_changes = std::ranges::all_of(nodes, &PlacedOn::changes_tasks);
   send(job, 0);
 }
 
@@ -89,7 +99,8 @@ void JobTable::report(const TaskStatus& status, Time now) {
                           ? fmt::format("node {} was lost: {}", node, status.message)
                           : status.message;
     if (status.cause == AttemptCause::not_started)
-      attempt.message = fmt::format("node {} shut down before the command started", node);
+      attempt.message = fmt::format("node {} did not start the command{}{}", node,
+                                    status.message.empty() ? "" : ": ", status.message);
     attempt.failed_node = node;
     attempt.last_lines = status.last_lines;
     if (status.cause != AttemptCause::node_lost) attempt.status = status.status;
@@ -200,6 +211,7 @@ void JobTable::task_found(const TaskKey& task, const PlacedOn& node) {
   std::replace(attempt.nodes.begin() + attempt.tasks, attempt.nodes.end(), old_name, node.name);
   save(JobRecordKind::job, job.id);
   if (attempt.cause != AttemptCause::none) effects_.emplace_back(StopTask{node.id, task, job.grace});
+  if (job.takes_changes) effects_.emplace_back(LimitTask{node.id, task});  // It may have missed an update.
 }
 
 void JobTable::task_undelivered(const TaskKey& task, Time now) {
@@ -222,7 +234,6 @@ void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
   }
   attempt.ended = std::max(ended, attempt.started);
   job.ran += attempt.ended - attempt.started;
-  account(spec(job), attempt.ended - attempt.started);
   job.places.clear();
   job.runner = {};
   running_.erase(job.id);
@@ -244,7 +255,13 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
     std::string note = job.note + (how.empty() ? "" : is_own_end ? "; the command " : "; ") + how;
     return conclude(job.was_killed ? JobState::failed : JobState::stopped, note);
   }
-  if (is_eviction(attempt.cause)) {
+  // Nobody would be attached to the next attempt.
+  if (spec(job).interactive && attempt.cause != AttemptCause::not_started)
+    return conclude(JobState::failed, how);
+  if (is_excused_loss(job, spec(job))) {
+    --job.attempts;
+    job.retry_at = std::max(job.retry_at, now + options_.first_backoff);
+  } else if (is_eviction(attempt.cause)) {
     --job.attempts;
     job.overran = job.overran || attempt.cause == AttemptCause::overran;
     job.retry_at = attempt.cause == AttemptCause::not_started ? now + options_.first_backoff : 0;
@@ -263,22 +280,6 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
                                   attempt.failed_node.empty() ? attempt.nodes.front() : attempt.failed_node});
   make_ready(job, now);
   admit(submissions_.at(job.submission));
-}
-
-void JobTable::add_usage(JobUsage& usage, const JobSpec& spec, Time duration) {
-  double seconds = static_cast<double>(duration) / 1000 * spec.nodes;
-  usage.user = spec.user;
-  usage.queue = spec.queue;
-  ++usage.attempts;
-  usage.cpu_seconds += seconds * spec.resources.amount("cpu");
-  usage.gpu_seconds += seconds * spec.resources.amount("gpu");
-}
-
-void JobTable::account(const JobSpec& spec, Time duration) {
-  std::uint64_t next = usage_.empty() ? 1 : usage_.rbegin()->first + 1;
-  std::uint64_t id = usage_ids_.try_emplace({spec.user, spec.queue}, next).first->second;
-  add_usage(usage_[id], spec, duration);
-  save(JobRecordKind::usage, {id});
 }
 
 }  // namespace troupe::gcs

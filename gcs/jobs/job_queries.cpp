@@ -15,6 +15,13 @@ bool contains_ignoring_case(const std::string& text, const std::string& part) {
   return std::search(text.begin(), text.end(), part.begin(), part.end(), is_same) != text.end();
 }
 
+std::string time_until(Time then, Time now) {
+  Time seconds = (std::max<Time>(then - now, 0) + 999) / 1000;
+  return text::format_duration(static_cast<double>(seconds));
+}
+
+}  // namespace
+
 bool matches_filter(const BatchJob& job, const JobSpec& spec, const JobFilter& filter) {
   auto has = [](const auto& all, const auto& one) {
     return std::find(all.begin(), all.end(), one) != all.end();
@@ -33,13 +40,6 @@ bool matches_filter(const BatchJob& job, const JobSpec& spec, const JobFilter& f
          contains_ignoring_case(fmt::format("{}\n{}\n{}\n{}", job.id.value, spec.name, spec.user, spec.queue),
                                 filter.words);
 }
-
-std::string time_until(Time then, Time now) {
-  Time seconds = (std::max<Time>(then - now, 0) + 999) / 1000;
-  return text::format_duration(static_cast<double>(seconds));
-}
-
-}  // namespace
 
 const BatchJob* JobTable::job(JobId id) const {
   auto found = jobs_.find(id);
@@ -76,7 +76,7 @@ Result<std::vector<const BatchJob*>> JobTable::select(const JobFilter& filter) c
     for (auto job = jobs_.lower_bound(first); job != jobs_.end() && job->first <= last; ++job)
       if (matches_filter(job->second, spec(job->second), filter)) selected.push_back(&job->second);
   };
-  if (filter.ids.empty()) add_range({}, {UINT64_MAX});
+  if (filter.ids.empty() && !filter.selects_nothing) add_range({}, {UINT64_MAX});
   JobId covered;
   for (JobId id : std::set(filter.ids.begin(), filter.ids.end())) {
     if (!knows(id))
@@ -99,28 +99,19 @@ JobReason JobTable::obstacle(const BatchJob& job, Time now) const {
   if (job.state != JobState::waiting || job.gang) return {};
   if (job.held)
     return {WaitReason::held, fmt::format("held; release it with `troupe job release {}`", job.id.value)};
+  if (spec(job).begin > now) return {WaitReason::begin_time, "begins in " + time_until(spec(job).begin, now)};
   if (job.retry_at > now) return {WaitReason::retry_delay, "retrying in " + time_until(job.retry_at, now)};
   const Group& group = submissions_.at(job.submission);
-  if (!group.dependencies.empty())
-    return {WaitReason::dependency,
-            fmt::format("waiting for job {} to succeed", group.dependencies.begin()->value)};
+  if (!group.dependencies.empty()) {
+    JobId first = *group.dependencies.begin();
+    const char* verb = !accepts_end(spec(job), first, false) ? "succeed"
+                       : accepts_end(spec(job), first, true) ? "finish"
+                                                             : "fail";
+    return {WaitReason::dependency, fmt::format("waiting for job {} to {}", first.value, verb)};
+  }
   if (group.record.spec.array_limit == 0) return {WaitReason::retry_delay, "about to be retried"};
   return {WaitReason::array_limit,
           fmt::format("its array runs at most {} jobs at once", group.record.spec.array_limit)};
-}
-
-std::vector<JobUsage> JobTable::usage(Time now) const {
-  std::map<std::pair<std::string, std::string>, JobUsage> totals;
-  for (const auto& [key, id] : usage_ids_) totals[key] = usage_.at(id);
-  for (JobId id : running_) {
-    const BatchJob& job = jobs_.at(id);
-    add_usage(totals[{spec(job).user, spec(job).queue}], spec(job),
-              std::max<Time>(now - job.history.back().started, 0));
-  }
-  std::vector<JobUsage> all;
-  all.reserve(totals.size());
-  for (auto& [key, total] : totals) all.push_back(std::move(total));
-  return all;
 }
 
 std::string JobTable::check() const {
@@ -131,7 +122,7 @@ std::string JobTable::check() const {
     if (job.is_running() == job.places.empty()) return broken("has the wrong tasks for its state");
     if (job.gang && (job.held || job.is_finished())) return broken("must not have a gang");
     bool is_ready = submissions_.at(job.submission).ready.contains(id);
-    bool backs_off = wakes_.contains({job.retry_at, id});
+    bool backs_off = wakes_.contains({std::max(job.retry_at, spec(job).begin), id});
     if (job.state == JobState::waiting && !job.gang && !job.held && !is_ready && !backs_off)
       return broken("waits for nothing");
     counts[job.submission].first += job.is_finished() ? 0 : 1;

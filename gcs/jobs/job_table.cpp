@@ -6,6 +6,20 @@
 #include <algorithm>
 
 namespace troupe::gcs {
+namespace {
+
+std::vector<JobId> all_dependencies(const JobSpec& spec) {
+  std::vector<JobId> all = spec.after;
+  all.insert(all.end(), spec.after_any.begin(), spec.after_any.end());
+  all.insert(all.end(), spec.after_failure.begin(), spec.after_failure.end());
+  return all;
+}
+
+}  // namespace
+
+bool JobTable::accepts_end(const JobSpec& spec, JobId dependency, bool has_succeeded) {
+  return std::ranges::count(has_succeeded ? spec.after_failure : spec.after, dependency) == 0;
+}
 
 JobTable::Group& JobTable::add(BatchJob job) {
   Group& group = submissions_.at(job.submission);
@@ -33,9 +47,11 @@ void JobTable::activate(const std::vector<JobId>& groups, Time now) {
   for (JobId id : groups) {
     Group& group = submissions_.at(id);
     if (group.unfinished == 0) continue;
-    for (JobId dependency : group.record.spec.after) {
-      // A dependency that was forgotten has succeeded, or these jobs would have failed with it.
-      if (!knows(dependency) || has_succeeded(dependency) == true) continue;
+    for (JobId dependency : all_dependencies(group.record.spec)) {
+      // A dependency that was forgotten has ended as required, or these jobs would have finished with it.
+      if (!knows(dependency)) continue;
+      std::optional<bool> success = has_succeeded(dependency);
+      if (success && accepts_end(group.record.spec, dependency, *success)) continue;
       if (group.dependencies.insert(dependency).second) dependents_.emplace(dependency, id);
       if (is_finished(dependency)) unresolved_.push_back(dependency);
     }
@@ -51,10 +67,7 @@ void JobTable::restore(StoredJobs stored, Time reconnect_by, Time now) {
     JobId id = record.id;
     submissions_[id].record = std::move(record);
   }
-  for (auto& [id, usage] : stored.usage) {
-    usage_ids_[{usage.user, usage.queue}] = id;
-    usage_[id] = std::move(usage);
-  }
+  for (auto& [id, usage] : stored.usage) usage_[id] = std::move(usage);
   std::sort(stored.jobs.begin(), stored.jobs.end(),
             [](const BatchJob& a, const BatchJob& b) { return a.finish_order < b.finish_order; });
   for (BatchJob& job : stored.jobs) {
@@ -75,7 +88,7 @@ void JobTable::restore(StoredJobs stored, Time reconnect_by, Time now) {
 }
 
 Result<void> JobTable::check_capacity(const JobSpec& spec, std::size_t count) const {
-  for (JobId dependency : spec.after) {
+  for (JobId dependency : all_dependencies(spec)) {
     if (!knows(dependency))
       return Error(ErrorKind::not_found,
                    fmt::format("after: job {} not found; see `troupe job list`", dependency.value));
@@ -119,7 +132,7 @@ void JobTable::import(std::vector<LegacyJob> jobs, Time now) {
       legacy.job.finish_order = ++last_finish_order_;
       legacy.spec.environment.clear();
     }
-    if (legacy.job.ran > 0) account(legacy.spec, legacy.job.ran);
+    if (legacy.job.ran > 0) add_undated_usage(legacy.spec, legacy.job.ran);
     tails_.append({id, legacy.job.starts, 0, 0}, legacy.output.size(), legacy.output);
     submissions_[id].record = {id, std::move(legacy.spec), 0};
     add(std::move(legacy.job));
@@ -132,10 +145,24 @@ void JobTable::import(std::vector<LegacyJob> jobs, Time now) {
   activate(groups, now);
 }
 
+void JobTable::add_undated_usage(const JobSpec& spec, Time duration) {
+  auto total = std::ranges::find_if(usage_, [&](const auto& entry) {
+    return entry.second.user == spec.user && entry.second.queue == spec.queue;
+  });
+  if (total == usage_.end())
+    total = usage_.emplace(usage_.empty() ? 1 : usage_.rbegin()->first + 1, JobUsage{spec.user, spec.queue})
+                .first;
+  double seconds = static_cast<double>(duration) / 1000;
+  ++total->second.attempts;
+  total->second.cpu_seconds += seconds * spec.total("cpu");
+  total->second.gpu_seconds += seconds * spec.total("gpu");
+  save(JobRecordKind::usage, {total->first});
+}
+
 void JobTable::make_ready(BatchJob& job, Time now) {
   if (job.held || job.gang) return;
-  if (job.retry_at > now) {
-    wakes_.emplace(job.retry_at, job.id);
+  if (Time at = std::max(job.retry_at, spec(job).begin); at > now) {
+    wakes_.emplace(at, job.id);
     return;
   }
   Group& group = submissions_.at(job.submission);
@@ -158,7 +185,8 @@ void JobTable::withdraw(BatchJob& job) {
   Group& group = submissions_.at(job.submission);
   group.ready.erase(job.id);
   if (!job.gang && !job.is_running()) return;
-  if (job.gang) effects_.emplace_back(ReleaseGang{std::exchange(job.gang, {})});
+  Time ended = job.is_running() ? job.history.back().ended : 0;
+  if (job.gang) effects_.emplace_back(ReleaseGang{std::exchange(job.gang, {}), ended});
   --group.admitted;
 }
 
@@ -177,13 +205,40 @@ bool JobTable::set_held(JobId id, bool held, Time now) {
   return true;
 }
 
-bool JobTable::stop(JobId id, const std::string& user, Time now) {
-  return cancel(id, user.empty() ? "on request" : "by " + user, false, now);
+void JobTable::hold_back(JobId id, const std::string& why, Time now) {
+  if (set_held(id, true, now)) jobs_.at(id).note = why;
 }
 
-bool JobTable::kill(JobId id, const std::string& reason, Time now) { return cancel(id, reason, true, now); }
+void JobTable::update(JobId submission, JobSpec spec) {
+  JobSpec& current = submissions_.at(submission).record.spec;
+  bool has_new_limit = spec.time_limit != current.time_limit;
+  current = std::move(spec);
+  save(JobRecordKind::submission, submission);
+  for (auto id = running_.lower_bound(submission); has_new_limit && id != running_.end(); ++id) {
+    const BatchJob& job = jobs_.at(*id);
+    if (job.submission != submission) break;
+    for (std::uint32_t rank = 0; rank < job.places.size(); ++rank)
+      if (!job.places[rank].is_over()) effects_.emplace_back(LimitTask{job.places[rank].node, job.key(rank)});
+  }
+}
 
-bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
+bool JobTable::requeue(JobId id, const std::string& user, Time now) {
+  const BatchJob& job = jobs_.at(id);
+  if (job.state != JobState::running || spec(job).interactive) return false;
+  end_attempt(id, AttemptCause::requeued, user.empty() ? "requeued on request" : "requeued by " + user,
+              spec(job).grace, now);
+  return true;
+}
+
+bool JobTable::stop(JobId id, const std::string& user, Time now, Time max_grace) {
+  return cancel(id, user.empty() ? "on request" : "by " + user, false, max_grace, now);
+}
+
+bool JobTable::kill(JobId id, const std::string& reason, Time now) {
+  return cancel(id, reason, true, INT64_MAX, now);
+}
+
+bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time max_grace, Time now) {
   auto found = jobs_.find(id);
   if (found == jobs_.end() || found->second.is_finished()) return false;
   BatchJob& job = found->second;
@@ -195,7 +250,10 @@ bool JobTable::cancel(JobId id, const std::string& note, bool kills, Time now) {
     job.state = JobState::stopping;
     job.was_killed = kills;
     job.note = note;
-    end_attempt(id, kills ? AttemptCause::killed : AttemptCause::stopped, "", spec(job).grace, now);
+    end_attempt(id, kills ? AttemptCause::killed : AttemptCause::stopped, "",
+                std::min(spec(job).grace, max_grace), now);
+  } else if (max_grace < INT64_MAX) {
+    end_attempt(id, AttemptCause::stopped, "", max_grace, now);
   }
   return true;
 }
@@ -236,15 +294,19 @@ void JobTable::resolve_dependencies(Time now) {
     while (auto entry = dependents_.extract(dependency)) {
       auto group = submissions_.find(entry.mapped());
       if (group == submissions_.end()) continue;
-      if (has_succeeded(dependency) == true) {
+      bool success = has_succeeded(dependency) == true;
+      if (accepts_end(group->second.record.spec, dependency, success)) {
         group->second.dependencies.erase(dependency);
         admit(group->second);
         continue;
       }
       JobId last{group->first.value + group->second.record.array_size};
-      std::string note = fmt::format("job {}, which it depends on, did not succeed", dependency.value);
+      std::string note = success
+                             ? fmt::format("it was to run only if job {} failed", dependency.value)
+                             : fmt::format("job {}, which it depends on, did not succeed", dependency.value);
       for (auto job = jobs_.lower_bound(group->first); job != jobs_.end() && job->first <= last; ++job)
-        if (job->second.state == JobState::waiting) finish(job->second, JobState::failed, note, now);
+        if (job->second.state == JobState::waiting)
+          finish(job->second, success ? JobState::stopped : JobState::failed, note, now);
     }
   }
   for (std::size_t count = finished_.size(); count > options_.max_finished; --count) forget_oldest();

@@ -34,6 +34,7 @@ struct ReserveGang {
 };
 struct ReleaseGang {
   GangId gang;
+  Time ended = 0;  // Of the attempt that has held it, or 0.
 };
 struct RunTask {
   NodeId node;
@@ -44,6 +45,10 @@ struct StopTask {
   TaskKey task;
   Time grace = 0;
 };
+struct LimitTask {  // Gives a task the current time limit of its job.
+  NodeId node;
+  TaskKey task;
+};
 struct DropUpload {
   std::string name;
   std::string owner;
@@ -53,9 +58,10 @@ struct JobUpdate {
   JobId job;
   bool restarts = false, failed = false;
   std::string cause, node;
+  bool is_unknown = false;  // Instead, a node has a task of which the head has no record.
 };
-using JobEffect =
-    std::variant<SaveJobRecord, ReserveGang, ReleaseGang, RunTask, StopTask, DropUpload, JobUpdate>;
+using JobEffect = std::variant<SaveJobRecord, ReserveGang, ReleaseGang, RunTask, StopTask, LimitTask,
+                               DropUpload, JobUpdate>;
 
 struct StoredJobs {
   std::vector<Submission> submissions;
@@ -74,6 +80,7 @@ class JobTable {
   struct PlacedOn {
     NodeId id;
     std::string name;
+    bool changes_tasks = false;
   };
 
   explicit JobTable(Options options) : options_(options) {}
@@ -87,10 +94,14 @@ class JobTable {
   void submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held, Time now);
   void import(std::vector<LegacyJob> jobs, Time now);
   // These return whether the job was in a state that allows the change.
-  bool stop(JobId id, const std::string& user, Time now);
+  bool stop(JobId id, const std::string& user, Time now, Time max_grace = INT64_MAX);
+  bool requeue(JobId id, const std::string& user, Time now);
   bool kill(JobId id, const std::string& reason, Time now);
   bool set_held(JobId id, bool held, Time now);
-  void clear();  // Forgets every job.
+  void hold_back(JobId id, const std::string& why,
+                 Time now);                     // Holds a waiting job on the head's own account.
+  void update(JobId submission, JobSpec spec);  // The owner brings the gangs of its jobs up to date.
+  void clear();                                 // Forgets every job.
   void tick(Time now);
   std::optional<Time> wake_at() const;
 
@@ -114,17 +125,18 @@ class JobTable {
   const JobSpec& spec(const BatchJob& job) const { return submissions_.at(job.submission).record.spec; }
   bool knows(JobId id) const { return jobs_.contains(id) || submissions_.contains(id); }
   bool is_finished(JobId id) const;  // It is true for an unknown ID.
+  std::size_t count_unfinished(JobId submission) const { return submissions_.at(submission).unfinished; }
   bool expects(const TaskKey& task) const;
   // Returns the jobs in the order of their IDs. Fails with not_found if the filter has an unknown ID.
   Result<std::vector<const BatchJob*>> select(const JobFilter& filter) const;
   // Returns why a job that has no gang is waiting, or which node a running job is missing.
   JobReason obstacle(const BatchJob& job, Time now) const;
-  std::vector<JobUsage> usage(Time now) const;  // It includes the running attempts.
   const std::map<JobId, BatchJob>& jobs() const { return jobs_; }
   const std::set<JobId>& running() const { return running_; }
   const std::deque<JobId>& finished() const { return finished_; }
   const std::set<JobId>& followed() const { return followed_; }  // The running jobs that have a `runner`.
-  const std::map<std::uint64_t, JobUsage>& stored_usage() const { return usage_; }
+  // The totals of releases before 0.4. UsageLedger has all later usage.
+  const std::map<std::uint64_t, JobUsage>& undated_usage() const { return usage_; }
   const LogTails& tails() const { return tails_; }
   const Options& options() const { return options_; }
   std::string check() const;  // Returns the invariant that is broken, or an empty string.
@@ -147,9 +159,10 @@ class JobTable {
   void make_ready(BatchJob& job, Time now);
   void admit(Group& group);
   void withdraw(BatchJob& job);
-  bool cancel(JobId id, const std::string& note, bool kills, Time now);
+  bool cancel(JobId id, const std::string& note, bool kills, Time max_grace, Time now);
   void finish(BatchJob& job, JobState state, std::string note, Time now);
   void resolve_dependencies(Time now);
+  static bool accepts_end(const JobSpec& spec, JobId dependency, bool has_succeeded);
   void forget_oldest();
   std::optional<bool> has_succeeded(JobId id) const;
   void save(JobRecordKind kind, JobId id) { effects_.emplace_back(SaveJobRecord{kind, id.value}); }
@@ -161,8 +174,7 @@ class JobTable {
   void wait_for_node(BatchJob& job, TaskPlace& place, Time until);
   void conclude_if_over(BatchJob& job, Time ended, Time now);
   void retry_or_finish(BatchJob& job, Time now);
-  void account(const JobSpec& spec, Time duration);
-  static void add_usage(JobUsage& usage, const JobSpec& spec, Time duration);
+  void add_undated_usage(const JobSpec& spec, Time duration);
 
   Options options_;
   std::map<JobId, Group> submissions_;
@@ -175,7 +187,6 @@ class JobTable {
   std::set<std::pair<Time, JobId>> wakes_;  // An entry may be outdated.
   LogTails tails_;
   std::map<std::uint64_t, JobUsage> usage_;
-  std::map<std::pair<std::string, std::string>, std::uint64_t> usage_ids_;  // By user and queue.
   std::vector<JobEffect> effects_;
 };
 

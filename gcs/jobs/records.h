@@ -81,7 +81,8 @@ struct BatchJob {
   std::vector<TaskPlace> places;
   std::uint16_t port = 0;
   bool backfilled = false;
-  Time grace = 0;  // The grace period of an attempt that is being stopped.
+  bool takes_changes = false;  // Its supervisors accept signals and new time limits.
+  Time grace = 0;              // The grace period of an attempt that is being stopped.
   ActorId runner;  // If it is set, this actor of release 0.2 runs the attempt instead of a node agent.
   std::uint32_t runner_incarnation = 0;
 
@@ -106,7 +107,7 @@ struct JobReason {
 struct JobUsage {
   std::string user, queue;
   std::uint64_t attempts = 0;
-  double cpu_seconds = 0, gpu_seconds = 0;
+  double cpu_seconds = 0, gpu_seconds = 0, cost = 0;
 };
 
 // A job must match every field that is set.
@@ -115,6 +116,16 @@ struct JobFilter {
   std::vector<JobState> states = {};
   std::string user = {}, queue = {}, name = {}, node = {}, words = {};
   std::optional<std::string> owner = {};  // Only the head sets it.
+  bool selects_nothing = false;           // Its IDs were all those of programs.
+};
+
+bool matches_filter(const BatchJob& job, const JobSpec& spec,
+                    const JobFilter& filter);  // It ignores the IDs.
+
+struct SpecUpdate {
+  std::optional<Time> time_limit = {};
+  std::optional<std::int32_t> priority = {};
+  std::optional<std::string> queue = {};
 };
 
 // Each attempt reserves a gang whose ID has the top bit set, which no process's gangs have.

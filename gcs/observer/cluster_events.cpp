@@ -1,10 +1,12 @@
 // Derives the observer's events from the control store's changes.
 #include <fmt/core.h>
+#include <nlohmann/json.hpp>
 
 #include <algorithm>
 
 #include "core/base/log.h"
 #include "core/os/process.h"
+#include "core/text/strings.h"
 #include "gcs/jobs/command_text.h"
 #include "gcs/observer/observer.h"
 
@@ -25,16 +27,23 @@ std::string title_of(const ActorRecord& actor) {
          (actor.spec->name.empty() ? "" : " " + actor.spec->name.substr(0, kMaxTextBytes)) + ")";
 }
 
-}  // namespace
-
-std::string user_of(const ControlStore& core, JobId id) {
-  if (const BatchJob* job = core.batch().job(id)) return core.batch().spec(*job).user;
-  const JobRecord* job = core.job(id);
-  if (job == nullptr) return {};
-  if (!job->info.owner.empty()) return job->info.owner;
-  std::string user = variable_of(job->info, "TROUPE_USER");
-  return user.empty() ? variable_of(job->info, "USER") : user;
+// Chat services such as Slack show `text`, and interpret these three characters in it.
+std::string webhook_body(const ClusterEvent& event, const std::string& why) {
+  std::string summary;
+  for (char c : event.who + " " + event.what + why)
+    summary += c == '&' ? "&amp;" : c == '<' ? "&lt;" : c == '>' ? "&gt;" : std::string(1, c);
+  return text::dump_json(nlohmann::json{{"format", 1},
+                                        {"text", summary},
+                                        {"time", event.time / 1000},
+                                        {"kind", event.kind},
+                                        {"failed", event.failed},
+                                        {"job", event.job},
+                                        {"node", event.node},
+                                        {"user", event.user},
+                                        {"causes", event.causes}});
 }
+
+}  // namespace
 
 std::string command_of(const ControlStore& core, JobId id) {
   if (const BatchJob* job = core.batch().job(id))
@@ -46,14 +55,15 @@ std::string command_of(const ControlStore& core, JobId id) {
   return command_text(words);
 }
 
-void Observer::record_event(ClusterEvent event) {
-  event.user = user_of(core_, {event.job});
+void Observer::record_event(ClusterEvent event, bool calls_webhook) {
+  event.user = core_.user_of({event.job});
   if (const std::string* owner = core_.owner_of({event.job})) event.owner = *owner;
   event.command = command_of(core_, {event.job});
   for (std::string& cause : event.causes) cause.resize(std::min(cause.size(), kMaxTextBytes));
   std::string line = events_.add(event),
               why = event.causes.empty() ? "" : ": " + event.causes[0].substr(0, event.causes[0].find('\n'));
   file_.add(line);
+  if (webhook_ && calls_webhook) webhook_->post(webhook_body(event, why));
   if (!line.empty() && (event.failed || event.kind != "actor" || event.what == "restarts"))
     log(Level::info, event.who + " " + event.what + why +
                          (event.command.empty() ? "" : " [" + event.user + ": " + event.command + "]"));
@@ -72,7 +82,7 @@ void Observer::check_faults(const NodeRecord& node, SeenNode& seen, Time now) {
     if (std::any_of(seen.faults.begin(), seen.faults.end(), is_same)) continue;
     count("troupe_node_faults_total", "Faults that took a node or a GPU out of service.",
           {{"cause", fault.cause}});
-    record_event({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name});
+    record_event({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name}, true);
   }
   std::set<std::int32_t> reported;
   for (const NodeFault& fault : node.faults) reported.insert(fault.gpu);
@@ -104,7 +114,8 @@ void Observer::check_changes(NodeId id, Time now) {
                 failed ? "is lost" : "has left",
                 failed,
                 {node->reason},
-                node->info.name});
+                node->info.name},
+               failed);
 }
 
 void Observer::check_changes(JobId id, Time now) {
@@ -122,7 +133,8 @@ void Observer::check_changes(JobId id, Time now) {
                   failed,
                   {job->reason},
                   "",
-                  id.value});
+                  id.value},
+                 !job->queue.empty() && !job->info.batch_job);
   }
 }
 
@@ -172,8 +184,12 @@ void Observer::applied(const Actions& actions, const std::vector<IncarnationOver
   for (const Action& action : actions) {
     const auto* update = std::get_if<JobUpdate>(&action.what);
     if (update == nullptr) continue;
-    if (update->failed) count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
-    const char* what = update->restarts ? "restarts" : update->failed ? "has failed" : "has ended";
+    if (update->failed && !update->is_unknown)
+      count("troupe_job_failures_total", "Attempts of batch jobs that failed.");
+    const char* what = update->is_unknown ? "is unknown"
+                       : update->restarts ? "restarts"
+                       : update->failed   ? "has failed"
+                                          : "has ended";
     record_event({now,
                   "job",
                   "job " + to_string(update->job),
@@ -181,7 +197,8 @@ void Observer::applied(const Actions& actions, const std::vector<IncarnationOver
                   update->failed,
                   {update->cause},
                   update->node,
-                  update->job.value});
+                  update->job.value},
+                 !update->restarts);
   }
   if (recorded_.empty() && now >= record_until_) return;
   each(Table::actors, [&](std::uint64_t id) {

@@ -9,14 +9,6 @@ namespace {
 
 constexpr Time kCostRetention = 3'600'000;  // After a batch job has finished.
 
-// Returns the share of the dominant resource.
-double part_of(const Resources& wanted, const Resources& total) {
-  double out = 0;
-  for (const auto& [name, units] : wanted.all())
-    if (total.units(name) > 0) out = std::max(out, wanted.amount(name) / total.amount(name));
-  return out;
-}
-
 }  // namespace
 
 void Observer::add_costs(Time passed) {
@@ -25,27 +17,9 @@ void Observer::add_costs(Time passed) {
     bool is_recent = batch != nullptr && (!batch->is_finished() || ticked_ - batch->ended < kCostRetention);
     return core_.job(one.first) == nullptr && !is_recent;
   });
-  std::map<std::string, std::pair<const Resources*, double>> priced;  // Each node's total cost, by name.
-  for (const auto& [id, seen] : nodes_) {
-    const NodeRecord* node = core_.node(id);
-    if (seen.price <= 0 || node == nullptr) continue;
-    double whole = seen.price * static_cast<double>(passed) / 3'600'000;
-    priced[node->info.name] = {&node->info.resources, whole};
-    for (ProcessId one : node->processes) {
-      const ProcessRecord* process = core_.process(one);
-      const ActorRecord* actor = process != nullptr && !process->light ? process->hosted.first() : nullptr;
-      if (actor != nullptr && actor->bundle == kAnyBundle)
-        costs_[actor->job] += whole * part_of(actor->spec->resources, node->info.resources);
-    }
-  }
-  if (priced.empty()) return;
-  for (const auto& [id, gang] : core_.gangs()) {
-    if (gang.phase == GangPhase::waiting) continue;
-    std::vector<std::string> places = core_.state_of(gang).nodes;
-    for (std::size_t i = 0; i < places.size(); ++i)
-      if (auto node = priced.find(places[i]); node != priced.end())
-        costs_[gang.job] +=
-            node->second.second * part_of(gang.spec->demand.bundles.at(i), *node->second.first);
+  for (const auto& [holder, allocation] : core_.allocations()) {
+    if (allocation.terms.price > 0)
+      costs_[allocation.job] += allocation.terms.price * static_cast<double>(passed) / 3'600'000;
   }
 }
 
@@ -92,7 +66,8 @@ std::string Observer::metrics(Time now, bool is_store_ready) const {
     add("troupe_job_cost_total", "Cost of a job's reservations, based on node prices.", cost,
         {{"job_id", to_string(job)}});
   std::map<std::string, int> causes = {{"restart_loop", 0}, {"slow_rank", 0},  {"idle_gpu", 0},
-                                       {"disk", 0},         {"slow_store", 0}, {"out_of_service", 0}};
+                                       {"disk", 0},         {"slow_store", 0}, {"out_of_service", 0},
+                                       {"node_down", 0},    {"webhook", 0}};
   for (const auto& [cause, words] : alarms(now)) ++causes[cause];
   for (const auto& [cause, number] : causes)
     add("troupe_alarms", "Active alerts by cause; `troupe status` shows their messages.", number,

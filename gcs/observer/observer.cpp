@@ -1,5 +1,7 @@
 #include "gcs/observer/observer.h"
 
+#include <fmt/core.h>
+
 #include <cmath>
 
 #include "core/telemetry/notes.h"
@@ -14,10 +16,12 @@ constexpr Time kLastSlices = 5'000;  // Slices may arrive this long after a job'
 
 }  // namespace
 
-Observer::Observer(const ControlStore& core, const std::string& events_file, Time now)
+Observer::Observer(const ControlStore& core, const std::string& events_file, Time now,
+                   std::shared_ptr<Webhook> webhook)
     : core_(core),
       file_(events_file, events_),
       boards_(static_cast<std::uint64_t>(now) * 1000),
+      webhook_(std::move(webhook)),
       ticked_(now) {
   for (const auto& [id, node] : core.nodes())
     if (node.phase != NodePhase::dead) nodes_[id].faults = node.faults;
@@ -69,7 +73,6 @@ Time Observer::report(NodeId from, telemetry::Report update, Time now) {
   const NodeRecord* node = core_.node(from);
   if (seen == nodes_.end() || node == nullptr) return 0;
   seen->second.leaves |= update.last;
-  seen->second.price = update.price;
   for (const auto& sample : update.samples) {
     if (sample.name == "troupe_gpu_busy_ratio")
       seen->second.busy_gpus[sample.labels] = std::isfinite(sample.value) ? sample.value : 0;
@@ -119,6 +122,15 @@ std::multimap<std::string, std::string> Observer::alarms(Time now, const Visibil
       out.emplace("out_of_service", fault.describe(node->info.name) + "; `troupe drain " + node->info.name +
                                         " --undo` returns it");
   }
+  for (const auto& [id, node] : core_.nodes()) {
+    if (node.is_down && !node.drain && core_.latest_node(node.info.name) == id)
+      out.emplace("node_down",
+                  fmt::format("node {0} is down: {1}; `troupe drain {0}` keeps it for repairs, and "
+                              "`troupe kill node:{0}` forgets it",
+                              node.info.name, node.reason));
+  }
+  if (std::string problem = webhook_ ? webhook_->problem() : ""; !problem.empty())
+    out.emplace("webhook", problem);
   for (const auto& [id, loop] : looping_) {
     const ActorRecord* actor = core_.actor(id);
     if (actor != nullptr && visibility.shows({actor->spec->user, actor->job.value}))

@@ -1,7 +1,8 @@
 // The head's monitoring data: metrics, events, notes, alerts, the timeline and costs. It only reads the
 // control store. Its data is not in the store, and no decision of the head depends on it.
 //
-// Owner: HeadState. Thread: the control thread. It is pure, except for the head's log and the event file.
+// Owner: HeadState. Thread: the control thread. It is pure, except for the head's log, the event file
+// and the webhook.
 #pragma once
 
 #include <map>
@@ -13,17 +14,18 @@
 #include "gcs/observer/event_file.h"
 #include "gcs/observer/status_store.h"
 #include "gcs/observer/timeline.h"
+#include "gcs/observer/webhook.h"
 
 namespace troupe::gcs {
 
-// These describe a batch job or the job of a driver. They return an empty string for an unknown ID.
-std::string user_of(const ControlStore& core, JobId id);  // "ada@login1"
+// Describes a batch job or the job of a driver. It returns an empty string for an unknown ID.
 std::string command_of(const ControlStore& core, JobId id);
 
 class Observer {
  public:
   // `core` must be restored, and must outlive this object.
-  Observer(const ControlStore& core, const std::string& events_file, Time now);
+  Observer(const ControlStore& core, const std::string& events_file, Time now,
+           std::shared_ptr<Webhook> webhook = {});
 
   // cluster_events.cpp. Call applied() with the results of each event of the control store.
   void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);
@@ -49,7 +51,6 @@ class Observer {
 
  private:
   struct SeenNode {
-    double price = 0;
     bool leaves = false;
     std::unordered_map<std::uint64_t, telemetry::Use> uses;
     std::map<std::string, double> busy_gpus;  // By the labels of their metric.
@@ -68,7 +69,7 @@ class Observer {
   void check_changes(NodeId id, Time now);
   void check_changes(JobId id, Time now);
   void ended(const IncarnationOver& over, Time now);
-  void record_event(ClusterEvent event);
+  void record_event(ClusterEvent event, bool calls_webhook = false);
   bool is_recorded(JobId job, Time now) const { return now < record_until_ || recorded_.contains(job); }
   void add_costs(Time passed);  // cluster_metrics.cpp
 
@@ -78,6 +79,7 @@ class Observer {
   EventFile file_;
   StatusStore boards_;
   Timeline timeline_;
+  std::shared_ptr<Webhook> webhook_;  // It may be null.
   std::map<NodeId, SeenNode> nodes_;  // The live nodes.
   std::set<JobId> running_, recorded_;
   std::set<std::uint64_t> due_[2];  // The nodes and the jobs that changed in this second.

@@ -35,6 +35,7 @@ GpuHolders find_gpu_holders(const ControlStore& core) {
 const char* state_of_node(const ControlStore& core, const NodeRecord& node) {
   if (node.phase == NodePhase::awaited) return "reconnecting";
   if (core.accepts_work(node)) return "ready";
+  if (node.info.is_unchecked) return "checking";
   return node.faults.empty() ? "draining" : "out of service";
 }
 
@@ -86,7 +87,7 @@ std::string Observer::overview(Time now) const {
       for (JobId job : holders[{id, gpu}]) {
         jobs.push_back(job.value);
         if (!owners.contains(to_string(job)))
-          owners[to_string(job)] = {{"name", name_of_job(core_, job)}, {"user", user_of(core_, job)}};
+          owners[to_string(job)] = {{"name", name_of_job(core_, job)}, {"user", core_.user_of(job)}};
       }
       gpus.emplace_back(json::object())["jobs"] = std::move(jobs);
     }

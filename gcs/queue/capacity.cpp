@@ -46,7 +46,8 @@ void Capacity::changed(std::size_t host) {
 }
 
 std::optional<std::vector<NodeId>> Capacity::plan_often(const Shape& shape) {
-  if (shape.bundles.size() != 1 || !shape.excluded.empty() || !shape.topology.required.empty())
+  if (shape.bundles.size() != 1 || !shape.excluded.empty() || !shape.topology.required.empty() ||
+      shape.strategy == Strategy::spread)
     return plan(shape);
   if (keys_.empty()) {
     for (std::size_t i = 0; i < hosts_.size(); ++i) keys_.push_back(tight(i));

@@ -43,12 +43,15 @@ struct Queue {
   Resources limit;                          // Includes the descendants. Omitted resources are unlimited.
   bool borrows = true;                      // It may exceed its quota while resources are free.
   std::vector<std::string> forbidden = {};  // The resources whose limit is 0.
-  // These apply to batch jobs. With 0, the parent's value applies.
+  // With 0, the parent's value applies.
   Time default_time_limit = 0;
   Time max_time_limit = 0;
   // These apply to users who are not administrators (gcs/access/queue_access.h).
   std::optional<std::vector<std::string>> members = {};
   std::int32_t max_priority = 0;
+  // With 0, the parent's value applies.
+  Time max_grace_period = 0;
+  double default_memory_per_cpu = 0;
 };
 
 struct QueueTree {

@@ -178,7 +178,7 @@ class InOrder {
   }
 
   bool preempt_for(Gang& gang, const Capacity& capacity) {
-    if (state_.policy != Policy::fair || searches_ == kMaxSearches) return false;
+    if (state_.policy != Policy::fair || !state_.may_preempt || searches_ == kMaxSearches) return false;
     auto candidates = possible_victims(gang);
     if (candidates.empty() || (!state_.leaving.empty() && capacity_after_preemptions().plan(*gang.shape)))
       return false;

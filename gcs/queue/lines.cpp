@@ -18,6 +18,17 @@ void Lines::remove(const Gang& gang) {
   --queue.waiting;
 }
 
+std::vector<const Gang*> Lines::heads(const std::function<bool(GangId)>& counts) const {
+  std::vector<const Gang*> all;
+  for (const Waiting& queue : queues_) {
+    for (const auto& [key, line] : queue.lines) {
+      auto first = std::ranges::find_if(line, [&](const auto& entry) { return counts(entry.first.id); });
+      if (first != line.end()) all.push_back(first->second);
+    }
+  }
+  return all;
+}
+
 void Lines::begin() {
   for (Waiting& queue : queues_) {
     queue.users.clear();

@@ -4,6 +4,7 @@
 // priorities, the user with the smallest share of the queue is next.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <vector>
 
@@ -17,6 +18,8 @@ class Lines {
   void resize(std::size_t queues) { queues_.assign(queues, {}); }
   void add(Gang& gang);
   void remove(const Gang& gang);
+  // Returns the first gang of each line that `counts` accepts.
+  std::vector<const Gang*> heads(const std::function<bool(GangId)>& counts) const;
   std::size_t waiting(std::size_t queue) const { return queues_[queue].waiting; }
 
   // Starts a round, which visits each gang at most once. No gang may be added or removed during a round.

@@ -32,8 +32,11 @@ Result<void> check_queues(const QueueTree& tree) {
       if (!seen.insert(above).second) return wrong(queue.name, "it is its own ancestor");
     }
     if (queue.parent == kDefaultQueue) return wrong(queue.name, "the default queue cannot have child queues");
-    if (queue.default_time_limit < 0 || queue.max_time_limit < 0)
+    if (queue.default_time_limit < 0 || queue.max_time_limit < 0 || queue.max_grace_period < 0)
       return wrong(queue.name, "its time limits must not be negative");
+    if (!std::isfinite(queue.default_memory_per_cpu) || queue.default_memory_per_cpu < 0)
+      return wrong(queue.name, fmt::format("default_memory_per_cpu must be finite and >= 0, got {}",
+                                           queue.default_memory_per_cpu));
     if (queue.max_time_limit > 0 && queue.default_time_limit > queue.max_time_limit)
       return wrong(queue.name, "default_time_limit exceeds max_time_limit");
     for (const std::string& name : queue.forbidden) {

@@ -219,6 +219,8 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
     state.decide_in_order(hosts, now, out);
 }
 
+void Scheduler::allow_preemption(bool is_allowed) { state_->may_preempt = is_allowed; }
+
 std::optional<Time> Scheduler::wake_at() const {
   Time at = state_->wake_at.value_or(kNever);
   auto overdue = state_->estimates.lower_bound({state_->now + 1, {}});

@@ -10,6 +10,7 @@
 // Owner: the control store, or a simulation. Thread: the owner's. Errors: none; preconditions are noted.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -69,6 +70,20 @@ struct QueueView {
   double share = 0;  // Its dominant share of the cluster, from 0 to 1.
 };
 
+// Resources that work in a queue holds or waits for.
+struct QueueShare {
+  const std::string& queue;
+  const Resources& amount;
+};
+
+// Says which of two queues is entitled to resources that one holds and the other waits for.
+enum class Precedence : std::uint8_t {
+  waiting,
+  running,
+  balanced,  // Neither a quota nor the weights call for a change.
+  same_queue
+};
+
 class Scheduler {
  public:
   explicit Scheduler(Policy policy = Policy::fair);
@@ -99,6 +114,7 @@ class Scheduler {
   // Call it after every batch of changes, and before placing actors outside of gangs. `hosts` are the open
   // nodes in their current state, sorted by ID. A gang in `out.start` keeps waiting until started().
   void decide(const std::vector<Host>& hosts, Time now, Decisions& out);
+  void allow_preemption(bool is_allowed);  // For the policy `fair`. It is allowed by default.
   // Returns when to call decide() again if no event occurs.
   std::optional<Time> wake_at() const;
 
@@ -111,6 +127,17 @@ class Scheduler {
   WaitReason wait_reason(GangId gang) const;
   std::vector<QueueView> queues() const;  // Parents precede their children.
   std::string check() const;              // Returns the broken invariant, or an empty string.
+
+  // claims.cpp
+  struct LineHead {
+    GangId gang;
+    const std::vector<NodeId>* excluded;  // It is valid until the next change.
+  };
+  // Returns, of each set of waiting gangs that are alike, the first that `counts` accepts. It omits those
+  // that the open nodes could never hold.
+  std::vector<LineHead> line_heads(const std::function<bool(GangId)>& counts) const;
+  Precedence precedence(const QueueShare& waiting, const QueueShare& running) const;
+  bool is_at_limit(const QueueShare& waiting) const;
 
   struct State;  // Internal to gcs/queue.
 

@@ -35,6 +35,7 @@ struct Scheduler::State {
   void preempt(Gang& victim, GangId in_favor_of, Time now, Decisions& out);
 
   Policy policy;
+  bool may_preempt = true;
   TopologyLevels levels;
   TopologyLevels levels_in_use;   // It is empty if no open node has a label of any level.
   std::uint64_t levels_seen = 0;  // The cluster that `levels_in_use` describes.

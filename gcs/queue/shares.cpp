@@ -139,16 +139,31 @@ bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) co
   return false;
 }
 
-bool Shares::within_quota(std::size_t queue, const Amounts& need) const {
+bool Shares::fits_quota(std::size_t queue, const Amounts& amounts, bool is_added) const {
   const Node& node = nodes_[queue];
   bool named = false;
-  for (std::size_t i = 0; i < need.size(); ++i) {
+  for (std::size_t i = 0; i < amounts.size(); ++i) {
     double quota = at(node.quota, i);
-    if (need[i] <= 0 || quota <= 0) continue;
-    if (at(node.used, i) + need[i] > quota + kShareEpsilon) return false;
+    if (amounts[i] <= 0 || quota <= 0) continue;
+    if (at(node.used, i) + (is_added ? amounts[i] : 0) > quota + kShareEpsilon) return false;
     named = true;
   }
   return named;
+}
+
+bool Shares::within_quota(std::size_t queue, const Amounts& need) const {
+  return fits_quota(queue, need, true);
+}
+
+bool Shares::is_guaranteed(std::size_t queue, const Amounts& held) const {
+  return fits_quota(queue, held, false);
+}
+
+std::size_t Shares::common_ancestor(std::size_t one, std::size_t other) const {
+  for (; one != 0; one = parent(one))
+    for (std::size_t above = other; above != 0; above = parent(above))
+      if (above == one) return one;
+  return 0;
 }
 
 bool Shares::borrows(std::size_t queue, const Amounts& less) const {

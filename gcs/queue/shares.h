@@ -43,8 +43,11 @@ class Shares {
 
   // Checks the limits of the queue and its ancestors. With `alone`, it ignores the current usage.
   bool beyond_limit(std::size_t queue, const Amounts& need, bool alone = false) const;
-  bool within_quota(std::size_t queue, const Amounts& need) const;  // After adding `need`.
-  bool borrows(std::size_t queue, const Amounts& less) const;       // It exceeds its quota without `less`.
+  bool within_quota(std::size_t queue, const Amounts& need) const;   // After adding `need`.
+  bool borrows(std::size_t queue, const Amounts& less) const;        // It exceeds its quota without `less`.
+  bool is_guaranteed(std::size_t queue, const Amounts& held) const;  // Its quota covers what it now holds.
+  std::size_t common_ancestor(std::size_t one, std::size_t other) const;  // It may be either, or the root.
+  double dominant(const Amounts& used) const;
   // Returns the queue whose candidate is next, or size(). A queue without a candidate has a null entry.
   std::size_t next(const std::vector<const Gang*>& candidates) const;
   double share(std::size_t queue) const { return dominant(nodes_[queue].used); }  // Its current share.
@@ -71,7 +74,7 @@ class Shares {
     const Gang* gang;
   };
   void add_to(Amounts& sum, const Resources& more);
-  double dominant(const Amounts& used) const;
+  bool fits_quota(std::size_t queue, const Amounts& amounts, bool is_added) const;
   void weigh(Node& node);
   double dominant_with_past(const Amounts& used, const Amounts& past) const;
   void change_use(const Gang& gang, double sign);

@@ -5,7 +5,7 @@ namespace troupe::gcs {
 const char* to_string(StoreTable table) {
   constexpr const char* kNames[] = {"nodes",     "jobs",        "actors",     "counters",    "gangs",
                                     "instances", "submissions", "batch_jobs", "job_outputs", "job_usage",
-                                    "users",     "quarantine",  "journals"};
+                                    "usage",     "users",       "quarantine", "journals"};
   return kNames[static_cast<std::size_t>(table)];
 }
 

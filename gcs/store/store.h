@@ -29,11 +29,12 @@ enum class StoreTable : std::uint8_t {
   batch_jobs,
   job_outputs,
   job_usage,
+  usage,
   users,
   quarantine,
   journals
 };
-inline constexpr std::size_t kStoreTables = 12;
+inline constexpr std::size_t kStoreTables = 13;
 const char* to_string(StoreTable table);
 
 struct Write {

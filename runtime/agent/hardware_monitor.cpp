@@ -57,7 +57,7 @@ void HardwareMonitor::run(Shared& shared, unsigned gpus, const std::string& dire
   constexpr std::size_t kMaxUntaken = 10'000;
   constexpr std::chrono::milliseconds kCheckInterval{1000}, kXidInterval{100};
   GpuChecks checks(gpus);
-  int full_disk_checks = 0;
+  int full_disk_checks = kFullDiskChecks - 1;  // A node that starts with a full disk takes no work at all.
   for (std::chrono::steady_clock::time_point next_check;;) {
     std::vector<DetectedFault> faults = checks.take_xid_errors();
     if (faults.empty() && std::chrono::steady_clock::now() >= next_check) {

@@ -41,6 +41,8 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   to.setAddress(options.tcp_host.c_str());
   to.setExpiresUnixMs(options.expires_unix_ms);
   to.setSupportsUsers(true);
+  to.setChangesTasks(true);
+  to.setPrice(options.price);
   to.setIsolationProblem(options.isolation_problem.c_str());
   if (!options.gpus.distances.empty())
     to.setGpuDistances({options.gpus.distances.data(), options.gpus.distances.size()});
@@ -139,6 +141,9 @@ Result<void> NodeAgent::start_tasks() {
   node_tasks::TaskHost::Options host{
       options.tcp_host,          options.token, options.resources.units("gpu") > 0,
       [this] { return name(); }, options.head,  state_->users_directory()};
+  host.on_start_failure = [this](const std::string& reason) {
+    if (health_) health_->report_start_failure(reason);
+  };
   state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host)));
   return {};
 }
@@ -152,10 +157,13 @@ kj::Promise<void> NodeAgent::join(kj::Own<RpcConnection> connection) {
   if (state_->options().reports && !health_)
     health_ = std::make_unique<NodeHealth>(loop_, state_->options(),
                                            [this] { return head_for_reports(membership_, connection_); });
-  return enter(kj::mv(connection)).then([this] {
-    loop_.spawn("heartbeat", beat());
-    start_reports();
-  });
+  auto join = [this, connection = kj::mv(connection)]() mutable {
+    return enter(kj::mv(connection)).then([this] {
+      loop_.spawn("heartbeat", beat());
+      start_reports();
+    });
+  };
+  return health_ ? health_->await_first_checks().then(kj::mv(join)) : join();
 }
 
 void NodeAgent::start_reports() {
@@ -186,6 +194,7 @@ kj::Promise<void> NodeAgent::enter(kj::Own<RpcConnection> connection) {
     request.getInfo().setObjectsPort(objects_->port());
     request.getInfo().setUsersObjectsPath((state_->users_sockets() + "/objects").c_str());
   }
+  if (health_) request.getInfo().setIsUnchecked(health_->begin_join());
   request.setWas(state_->node());
   auto jobs = state_->job_ids();
   auto list = request.initJobs(static_cast<unsigned>(jobs.size()));
@@ -326,6 +335,10 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
   if (finishing_) return;
   std::uint64_t search = ++search_;  // what an earlier one still brings is of no interest
   std::weak_ptr<int> alive = alive_;
+  // Running jobs continue for as long as the head is away, so the timeout counts from the end of the last
+  // one.
+  if (state_->tasks() != nullptr && state_->tasks()->has_running())
+    until = loop_.timer().now() + std::max(state_->options().head_patience, 2 * kRetry);
   if (loop_.timer().now() >= until) {
     return finish(kj_exception(Error(why.kind, fmt::format("{}, and reconnecting timed out", why.message))),
                   "the head is unreachable");

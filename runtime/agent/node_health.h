@@ -19,6 +19,13 @@ class NodeHealth {
   NodeHealth(Executor& loop, const NodeAgent::Options& options,
              std::function<telemetry::Reporter::Head()> head);
 
+  // Resolves when the first checks have run, or after a short time. A healthy node then joins ready for work.
+  kj::Promise<void> await_first_checks();
+  // Returns whether the head must keep the node closed until a report says that it was checked.
+  bool begin_join();
+  // Closes the node for a while. The head gets this before any later message of the node.
+  void report_start_failure(const std::string& reason);
+
  private:
   struct CommandRun {
     std::atomic<bool> is_done{false};
@@ -30,6 +37,8 @@ class NodeHealth {
   void poll_hardware(kj::Duration interval);
   void poll_command();
   void add(DetectedFault fault);
+  bool has_passed_checks() const;
+  kj::Promise<void> await_checks_until(kj::TimePoint end);
   kj::Promise<void> report();
 
   Executor& loop_;
@@ -40,10 +49,14 @@ class NodeHealth {
   kj::Duration hardware_silence_ = 0 * kj::SECONDS;
   std::shared_ptr<CommandRun> command_;
   kj::TimePoint next_command_;
-  bool has_command_failed_ = false;  // In its previous run.
+  bool has_command_failed_ = false;     // In its previous run.
+  bool has_command_concluded_ = false;  // It has passed once, or has become a fault.
+  bool is_reported_unchecked_ = false;
+  // When the fault of a failed start ends. An earlier agent with this name may have left one.
+  std::optional<kj::TimePoint> start_failure_ends_;
   std::map<FaultKey, DetectedFault> unreported_;
   bool may_have_disk_fault_ = true;  // The head remembers the faults of an earlier agent with this name.
-  kj::Promise<void> running_{nullptr};
+  kj::Promise<void> running_{nullptr}, sending_{nullptr};
 };
 
 }  // namespace troupe

@@ -122,6 +122,17 @@ kj::Promise<void> AgentServant::stopTask(StopTaskContext context) {
   });
 }
 
+kj::Promise<void> AgentServant::changeTask(ChangeTaskContext context) {
+  return locked(state_)->in_order(head_, [this, context]() mutable {
+    auto params = context.getParams();
+    auto id = node_tasks::TaskId::read(params.getKey());
+    if (params.getTimeLimitMs() >= 0)
+      tasks_of(state_).request(id, node_tasks::kLimitRequest, params.getTimeLimitMs());
+    if (params.getSignal() != 0) tasks_of(state_).request(id, node_tasks::kSignalRequest, params.getSignal());
+    return kj::Promise<void>(kj::READY_NOW);
+  });
+}
+
 kj::Promise<void> AgentServant::readTaskLog(ReadTaskLogContext context) {
   node_tasks::allow_cancellation(context);
   // A queued command outlives a canceled call, so it must not use the context.

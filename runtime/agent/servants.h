@@ -30,6 +30,7 @@ class AgentServant final : public wire::TaskAgent::Server {
   kj::Promise<void> flushOutput(FlushOutputContext context) override;
   kj::Promise<void> runTask(RunTaskContext context) override;
   kj::Promise<void> stopTask(StopTaskContext context) override;
+  kj::Promise<void> changeTask(ChangeTaskContext context) override;
   kj::Promise<void> readTaskLog(ReadTaskLogContext context) override;
   kj::Promise<void> execInTask(ExecInTaskContext context) override;
 

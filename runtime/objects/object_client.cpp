@@ -13,6 +13,9 @@
 #include "runtime/objects/losses.h"
 #include "runtime/objects/object_session.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 namespace troupe {
 namespace {
 
@@ -153,15 +156,16 @@ void ObjectHandle::mark_lost(std::shared_ptr<const Error> why) {
 Ref<ObjectHandle> ObjectClient::find(const ObjectId& id) {
   std::lock_guard lock(mutex_);
   auto at = objects_.find(id);
-  if (at == objects_.end() || !at->second->try_retain()) return nullptr;
-  return Ref<ObjectHandle>::adopt(at->second);
+  if (at == objects_.end() || !at->second.handle->try_retain()) return nullptr;
+  return Ref<ObjectHandle>::adopt(at->second.handle);
 }
 
 void ObjectClient::declare_lost(ObjectHandle& object, const Error& why) {
   {
     std::lock_guard lock(mutex_);
     auto at = objects_.find(object.id_);
-    if (at != objects_.end() && at->second == &object) objects_.erase(at);  // one that comes anew is another
+    if (at != objects_.end() && at->second.handle == &object)
+      objects_.erase(at);  // one that comes anew is another
   }
   object.mark_lost(std::make_shared<const Error>(why));
 }
@@ -193,7 +197,7 @@ void ObjectClient::retire(ObjectHandle& object) {
   {
     std::lock_guard lock(mutex_);
     auto at = objects_.find(object.id_);
-    if (at != objects_.end() && at->second == &object) objects_.erase(at);
+    if (at != objects_.end() && at->second.handle == &object) objects_.erase(at);
   }
   if (session) push(*session, {Op::drop, object.id_});
   delete &object;
@@ -265,14 +269,24 @@ Ref<ObjectHandle> ObjectSpace::seal(std::uint64_t size, std::shared_ptr<const vo
   return made;
 }
 
+// Reading all of a large object would take as long as writing it.
+static std::uint32_t sample_bytes(const std::byte* bytes, std::uint64_t size) {
+  constexpr std::uint64_t kSamples = 8, kSampleSize = 32;
+  std::uint64_t length = std::min(size, kSampleSize), hash = size;
+  for (std::uint64_t i = 0; i < kSamples && bytes != nullptr; ++i)
+    hash = XXH3_64bits_withSeed(bytes + (size - length) * i / (kSamples - 1), length, hash);
+  return static_cast<std::uint32_t>(hash) | 1;
+}
+
 void ObjectClient::seal(ObjectHandle& object, std::shared_ptr<const void> keep) {
   ObjectSession& session = *object.session_;
   session.table->seal(object.slot_, object.id_, object.size_);
   object.holding_ = ObjectHandle::Holding::counted;
   object.claimed_ = true;
+  std::uint32_t fingerprint = sample_bytes(session.table->writable_at(object.blank_.offset), object.size_);
   {
     std::lock_guard lock(mutex_);
-    objects_[object.id_] = &object;
+    objects_[object.id_] = {&object, fingerprint};
   }
   Op op{keep ? Op::watched : Op::created, object.id_, {}, object.slot_, object.size_};
   if (keep) {
@@ -425,11 +439,18 @@ std::byte* ObjectClient::writable(const ObjectHandle& pinned) {
 
 // ---- references in messages ----
 
+std::uint32_t ObjectClient::fingerprint_of(const ObjectHandle& object) const {
+  std::lock_guard lock(mutex_);
+  auto found = objects_.find(object.id());
+  return found == objects_.end() ? 0 : found->second.fingerprint;
+}
+
 ObjectClient::Traveller ObjectClient::send(ObjectHandle& object, std::uint64_t channel) {
   if (object.unsealed()) seal(object);
   Traveller out;
   out.id = object.id_;
   out.size = object.size_;
+  out.fingerprint = fingerprint_of(object);
   std::lock_guard lock(object.mutex_);
   out.slot = object.slot_;
   if (!object.session_) return out;
@@ -444,7 +465,8 @@ Ref<ObjectHandle> ObjectClient::receive(const Traveller& from) {
   ObjectHandle* found = nullptr;
   {
     std::lock_guard lock(mutex_);
-    auto& known = objects_[from.id];
+    auto& [known, fingerprint] = objects_[from.id];
+    if (from.fingerprint != 0) fingerprint = from.fingerprint;
     if (known != nullptr && known->try_retain())
       found = known;
     else

@@ -92,7 +92,10 @@ class ObjectClient {
     Transit transit;
     std::uint32_t slot = 0;
     std::uint64_t size = 0;
+    std::uint32_t fingerprint = 0;
   };
+  // Returns a hash of samples of the object's bytes, or 0 if it is unknown.
+  std::uint32_t fingerprint_of(const ObjectHandle& object) const;
   std::uint64_t new_channel() { return channels_.fetch_add(1, std::memory_order_relaxed) + 1; }
   Traveller send(ObjectHandle& object, std::uint64_t channel);  // seals it if need be
   void tell_now();  // the store, of what was sent: other nodes will ask it
@@ -166,7 +169,11 @@ class ObjectClient {
   ControlLoop* loop_ = nullptr;
   std::shared_ptr<ObjectSession> session_;
   std::shared_ptr<const Error> trouble_;  // of the last attempt to attach
-  std::unordered_map<ObjectId, ObjectHandle*> objects_;
+  struct Known {
+    ObjectHandle* handle = nullptr;
+    std::uint32_t fingerprint = 0;
+  };
+  std::unordered_map<ObjectId, Known> objects_;
   // The control thread's.
   Outside outside_;
   bool attaching_ = false;

@@ -210,8 +210,9 @@ void ObjectClient::ended(const std::shared_ptr<ObjectSession>& session) {
     }
     wanted_ = false;
     for (auto at = objects_.begin(); at != objects_.end();) {
-      bool theirs = at->second->session_ == session;
-      if (theirs && at->second->try_retain()) all.push_back(Ref<ObjectHandle>::adopt(at->second));
+      bool theirs = at->second.handle->session_ == session;
+      if (theirs && at->second.handle->try_retain())
+        all.push_back(Ref<ObjectHandle>::adopt(at->second.handle));
       at = theirs ? objects_.erase(at) : std::next(at);
     }
   }

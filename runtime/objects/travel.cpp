@@ -21,7 +21,7 @@ struct Block {
   std::uint64_t node, number, size, from_node, from_process, channel, count, offset;
   std::uint32_t cluster, slot;
   Kind kind;
-  std::uint32_t zero;
+  std::uint32_t fingerprint;  // Releases before 0.4 write 0.
 };
 
 bool read_block(std::span<const std::byte> bytes, std::vector<Block>& out, std::size_t& size) {
@@ -57,6 +57,7 @@ Block block_of(const ObjectClient::Traveller& one, Kind kind = Kind::object) {
   block.count = one.transit.number;
   block.cluster = one.id.cluster;
   block.slot = one.slot;
+  block.fingerprint = one.fingerprint;
   return block;
 }
 
@@ -64,7 +65,8 @@ ObjectClient::Traveller traveller(const Block& block) {
   return {{block.cluster, {block.node}, block.number},
           {{block.from_node}, block.from_process, block.channel, block.count},
           block.slot,
-          block.size};
+          block.size,
+          block.fingerprint};
 }
 
 Ref<ObjectHandle> receive(const Block& block) { return ObjectClient::get().receive(traveller(block)); }

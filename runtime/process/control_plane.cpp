@@ -323,10 +323,16 @@ void ControlPlane::lend_cpus(ActorId actor, bool on) {
   session_.request(lend, [](const Error&) {});
 }
 
-void ControlPlane::should_give_way(Answer<bool> answer) {
-  auto ask = [answer](wire::Session::Client& session) {
-    return session.giveWayRequest().send().then(
-        [answer](capnp::Response<wire::Session::GiveWayResults> result) { answer(result.getWanted()); });
+void ControlPlane::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {
+  auto ask = [worker, with_gang, answer](wire::Session::Client& session) {
+    auto request = session.giveWayRequest();
+    request.setActor(worker.value);
+    request.setWithGang(with_gang);
+    return request.send().then([answer](capnp::Response<wire::Session::GiveWayResults> result) {
+      WantedWorkers wanted{result.getWanted(), {}};
+      for (std::uint64_t actor : result.getActors()) wanted.actors.push_back({actor});
+      answer(std::move(wanted));
+    });
   };
   session_.request(ask, answer);
 }

@@ -11,6 +11,7 @@
 #include "runtime/call/class_table.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/route.h"
+#include "runtime/objects/losses.h"
 #include "runtime/process/own_program.h"
 #include "runtime/process/worker_servant.h"
 
@@ -82,6 +83,7 @@ void Participant::identify(JobId job, ProcessId process) {
 ControlPlane::Hooks Participant::hooks() {
   ControlPlane::Hooks hooks;
   hooks.node_lost = [this](NodeId lost) {
+    note_lost_node(lost);
     if (host_ != nullptr) host_->node_lost(lost);
     for (auto& lane : lanes_) {
       if (!lane->started()) continue;  // it knows of no actor
@@ -222,8 +224,10 @@ void Participant::lend_cpus(ActorId actor, bool on) {
   post([this, actor, on] { plane_->lend_cpus(actor, on); });
 }
 
-void Participant::should_give_way(Answer<bool> answer) {
-  post([this, answer = std::move(answer)] { plane_->should_give_way(answer); });
+void Participant::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {
+  post([this, worker, with_gang, answer = std::move(answer)] {
+    plane_->should_give_way(worker, with_gang, answer);
+  });
 }
 
 void Participant::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,

@@ -48,7 +48,7 @@ class Participant final : public Directory {
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
   void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   void lend_cpus(ActorId actor, bool on);
-  void should_give_way(Answer<bool> answer);
+  void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   GangId create_gang(GangRequest request, Answer<GangUpdate> answer);
   void await_gang(GangId gang, std::optional<std::uint32_t> after, Answer<GangUpdate> answer);

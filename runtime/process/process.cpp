@@ -514,7 +514,9 @@ void Process::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
   impl_->participant.kill(actor, no_restart, std::move(answer));
 }
 void Process::lend_cpus(ActorId actor, bool on) { impl_->participant.lend_cpus(actor, on); }
-void Process::should_give_way(Answer<bool> answer) { impl_->participant.should_give_way(std::move(answer)); }
+void Process::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {
+  impl_->participant.should_give_way(worker, with_gang, std::move(answer));
+}
 void Process::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
                         Answer<bool> answer) {
   impl_->participant.take_over(actor, consent, timeout, std::move(answer));

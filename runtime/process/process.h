@@ -57,6 +57,12 @@ struct NodeSummary {
   bool draining = false;
 };
 
+// The workers whose reservations other work should get.
+struct WantedWorkers {
+  bool has_any = false;
+  std::vector<ActorId> actors;  // Heads before 0.4 list none.
+};
+
 // What the answer to a question is stored in; runs on the control thread.
 template <class T>
 using Answer = std::function<void(Result<T>)>;
@@ -107,8 +113,8 @@ class Process {
   void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   // An actor of this process waits, and its CPUs may be others' meanwhile; or no longer.
   void lend_cpus(ActorId actor, bool on);
-  // Whether another program waits that has fewer actors than this one.
-  void should_give_way(Answer<bool> answer);
+  // As Session.giveWay (core/protocol/cluster.capnp).
+  void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   // Numbers the gang and asks for it in the background. Its state comes when it is durable.
   GangId create_gang(GangRequest request, Answer<GangUpdate> answer);

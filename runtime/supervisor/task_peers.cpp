@@ -31,6 +31,8 @@ std::vector<TaskPeers::StopRequest> TaskPeers::read_requests() {
     std::int64_t number = 0;
     if (!(line >> verb >> number)) continue;
     if (verb == kStopRequest || verb == kShutdownRequest) stops.push_back({verb == kShutdownRequest, number});
+    if (verb == kLimitRequest) time_limit_ms_ = number;
+    if (verb == kSignalRequest) signals_.push_back(static_cast<int>(number));
     if (verb == kDetachRequest) std::erase(attached_, static_cast<pid_t>(number));
     if (verb != kAttachRequest) continue;
     attached_.push_back(static_cast<pid_t>(number));

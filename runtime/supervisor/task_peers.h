@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "runtime/agent/tasks/launch.h"
@@ -28,6 +29,9 @@ class TaskPeers {
 
   int descriptor() const { return control_; }  // It is readable when there are requests.
   std::vector<StopRequest> read_requests();
+  // These return the other requests that read_requests() has found since their last call.
+  std::optional<std::int64_t> take_time_limit() { return std::exchange(time_limit_ms_, std::nullopt); }
+  std::vector<int> take_signals() { return std::exchange(signals_, {}); }
 
   // Returns the reason if the task must stop because it has no agent. It checks at most once a second.
   std::optional<std::string> check_agent();
@@ -44,6 +48,8 @@ class TaskPeers {
   std::string directory_;
   std::chrono::milliseconds agent_timeout_;
   int control_;
+  std::optional<std::int64_t> time_limit_ms_;
+  std::vector<int> signals_;
   std::string unread_;
   Clock::time_point agent_checked_ = Clock::now();
   Clock::time_point agent_seen_ = Clock::now();

@@ -134,6 +134,12 @@ void TaskSupervisor::handle_requests() {
       stop_processes(request.grace_ms);
     }
   }
+  launch_.time_limit_ms = peers_.take_time_limit().value_or(launch_.time_limit_ms);
+  for (int signal : peers_.take_signals()) {
+    if (running_.empty())
+      output_.note(fmt::format("signal {} was dropped, because no command is running", signal));
+    for (const auto& process : running_) ::kill(process.first, signal);
+  }
 }
 
 void TaskSupervisor::check_limits() {

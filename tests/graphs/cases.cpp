@@ -30,6 +30,20 @@ std::vector<std::pair<int, Text>> by_node() {
   return {{first, make(1, 'a')}, {3 - first, make(1, 'b')}};
 }
 
+std::vector<Text> swapped_by_node() {
+  bool is_swapped = troupe::context().node_name() == "n3";
+  return {make(100, is_swapped ? 'b' : 'a'), make(100, is_swapped ? 'a' : 'b')};
+}
+
+char read_through_thread(const Text& own, const std::vector<std::size_t>& size) {
+  auto pinned = own.get();
+  char letter = 0;
+  std::thread([&] {
+    letter = submit<&advance>(on("n1"), make(size.front(), 'a')).get().get()->back();
+  }).join();
+  return letter;
+}
+
 void read_until_released(const Text& text) {
   auto pinned = text.get();
   await_mark("released");
@@ -147,6 +161,21 @@ void admission() {
   troupe::when_all(std::move(readers)).get();
 }
 
+// Without the release of its admission, the inner task would start only after a stall of 30 s.
+void indirect_nesting() {
+  auto options = on("n1").retries(0).deadline(std::chrono::seconds(25));
+  check(submit<&read_through_thread>(options, make(3 * kMegabyte, 'x'), std::vector{3 * kMegabyte}).get() ==
+            'b',
+        "a task that waits lets others be admitted");
+}
+
+void replaced_node() {
+  Text text = submit<&make>(on_spot(), kMegabyte, 'a').get();
+  lose_nodes();
+  check(submit<&advance>(on_spot(), text).get().get()->back() == 'b',
+        "tasks wait for the replacement of their only node");
+}
+
 void copy_elsewhere() {
   auto maker = holder_on("n1");
   auto reader = holder_on("n2");
@@ -172,12 +201,15 @@ void long_chain() {
   for (int i = 0; i < kSteps; ++i) state = submit<&advance>(on_spot(), state).get();
   std::vector<Text> irregular = submit<&by_process>(on_spot()).get();
   auto reordered = submit<&by_node>(on_spot()).get();
+  std::vector<Text> swapped = submit<&swapped_by_node>(on_spot()).get();
   Text argument = submit<&make>(on_spot(), std::size_t{1}, 'c').get();
   lose_nodes();
   check(state.get()->back() == static_cast<char>(kSteps), "the whole chain is recomputed");
   std::string why = failure_of([&] { irregular[0].get(); }).message;
   check(why.find("bytes instead of") != std::string::npos, why);
   why = failure_of([&] { reordered[0].second.get(); }).message;
+  check(why.find("in another order") != std::string::npos, why);
+  why = failure_of([&] { swapped[0].get(); }).message;
   check(why.find("in another order") != std::string::npos, why);
   auto holder = troupe::spawn<Holder>(troupe::ActorOptions(), std::vector{argument});
   check(holder.call<&Holder::letter>().get() == 'c', "a constructor gets a recomputed argument");
@@ -194,6 +226,8 @@ int main(int argc, char** argv) {
                    {"stream_window", stream_window},
                    {"bundles", bundles},
                    {"admission", admission},
+                   {"indirect_nesting", indirect_nesting},
+                   {"replaced_node", replaced_node},
                    {"copy_elsewhere", copy_elsewhere},
                    {"drained", drained},
                    {"long_chain", long_chain}});

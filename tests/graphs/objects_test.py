@@ -47,6 +47,19 @@ class Objects(GraphCase):
         (self.work / "released").touch()
         self.finish(program)
 
+    def test_a_task_that_waits_gives_up_its_admission(self):
+        self.finish(self.start_case("indirect_nesting"))
+
+    def test_tasks_wait_for_a_node_to_be_replaced(self):
+        program = self.start_case("replaced_node")
+        wait_until((self.work / "ready").exists)
+        self.kill_node("n1")
+        self.kill_node("n2")
+        (self.work / "lost").touch()
+        wait_until(lambda: "can ever fit" in program.output() or program.poll() is not None)
+        self.add_node()
+        self.finish(program)
+
     def test_a_copy_replaces_a_lost_original(self):
         self.run_with_loss("copy_elsewhere", lambda: self.kill_node("n1"))
 

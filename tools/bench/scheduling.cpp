@@ -4,8 +4,10 @@
 #include <deque>
 #include <map>
 #include <random>
+#include <stdexcept>
 
 #include "core/base/labels.h"
+#include "gcs/jobs/usage_ledger.h"
 #include "gcs/queue/scheduler.h"
 #include "tools/bench/harness.h"
 
@@ -140,6 +142,23 @@ double gang_ms(bool requires_block) {
   return times[98];
 }
 
+// The jobs of 200 users in 5 queues end evenly over 35 days, and the report cuts through those at both ends.
+double usage_report_ms() {
+  constexpr std::int64_t kFinished = 1'000'000, kDayMs = 86'400'000, kRunMs = 3'600'000;
+  gcs::UsageLedger ledger;
+  for (std::int64_t i = 0; i < kFinished; ++i) {
+    gcs::Time start = i * 35 * kDayMs / kFinished;
+    gcs::JobUsage usage{
+        "user" + std::to_string(i % 200), "queue" + std::to_string(i / 200 % 5), 1, 3600, 3600, 1};
+    ledger.add({start, start + kRunMs, std::move(usage)});
+  }
+  double begin = cpu_seconds();
+  gcs::UsageReport report = ledger.report({2 * kDayMs, 33 * kDayMs}, {});
+  double seconds = cpu_seconds() - begin;
+  if (report.rows.size() != 1000) throw std::runtime_error("the report lacks rows");
+  return seconds * 1000;
+}
+
 }  // namespace
 
 std::vector<Case> scheduling_cases() {
@@ -158,6 +177,11 @@ std::vector<Case> scheduling_cases() {
            .unit = "ms",
            .what = "the same within one block of 16 racks",
            .value = [] { return gang_ms(true); },
+           .cluster = false},
+          {.name = "job_usage",
+           .unit = "ms",
+           .what = "the head's time for a month's usage report over 1,000,000 finished jobs",
+           .value = usage_report_ms,
            .cluster = false}};
 }
 

@@ -80,7 +80,9 @@ std::string job_table(const std::vector<jobs::BatchJob>& jobs) {
                name_of(job.state), nodes_cell(jobs::current_nodes(job)),
                job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)),
                show_age(job.submitted_ms / 1000), or_dash(spec.user), spec.queue,
-               fmt::format("{:g}", spec.total("gpu")), or_dash(job.reason)});
+               fmt::format("{:g}", spec.total("gpu")),
+               job.is_program && job.reason.empty() ? text::one_line(text::quoted_command(spec.command), 60)
+                                                    : or_dash(job.reason)});
   }
   return table.text();
 }
@@ -90,7 +92,7 @@ ordered_json job_summary_json(const jobs::BatchJob& job) {
   std::vector<std::string> nodes = jobs::current_nodes(job);
   ordered_json out = ordered_json::object();
   // Growing the object would copy its entries, which dominates the time of a long list.
-  constexpr std::size_t kKeys = 22;
+  constexpr std::size_t kKeys = 24;
   out.get_ref<ordered_json::object_t&>().reserve(kKeys);
   out["job"] = job.id;
   out["name"] = spec.name;
@@ -115,6 +117,7 @@ ordered_json job_summary_json(const jobs::BatchJob& job) {
   out["array_index"] = null_unless(job.is_in_array(), job.array_index);
   out["time_limit"] = ordered_json(seconds_or_null(spec.time_limit));
   out["estimate"] = ordered_json(seconds_or_null(spec.estimate));
+  out["kind"] = job.is_program ? "program" : "batch";
   return out;
 }
 

@@ -69,11 +69,13 @@ std::string show_queues(wire::Admin::QueuesResults::Reader from, std::size_t wai
   for (auto gang : from.getGangs()) {
     if (gang.getState().getPhase() != wire::GangPhase::WAITING || gang.getRemoved()) continue;
     auto spec = gang.getSpec();
-    if (spec.getName().startsWith("job ")) ++gangs_of_jobs;
+    bool is_of_job = spec.getGang() >> 63 != 0;  // See gang_of_attempt().
+    if (is_of_job) ++gangs_of_jobs;
     if (++gangs > max_rows) continue;
-    waiting.add({to_string(ActorId{spec.getGang()}), spec.getName().size() == 0 ? "-" : spec.getName().cStr(),
-                 spec.getQueue().cStr(), std::to_string(spec.getPriority()),
-                 show_age(gang.getSubmittedUnix()), gang.getState().getWaiting().cStr()});
+    waiting.add({is_of_job ? std::to_string(gang.getJob()) : to_string(ActorId{spec.getGang()}),
+                 spec.getName().size() == 0 ? "-" : spec.getName().cStr(), spec.getQueue().cStr(),
+                 std::to_string(spec.getPriority()), show_age(gang.getSubmittedUnix()),
+                 gang.getState().getWaiting().cStr()});
   }
   std::string out = queues.text() + show_queue_access(from) + (gangs > 0 ? "\n" + waiting.text() : "");
   std::size_t shown = std::min(gangs, max_rows);

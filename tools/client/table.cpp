@@ -57,14 +57,7 @@ std::string show_amounts(capnp::List<wire::Amount>::Reader amounts) {
   return out;
 }
 
-std::string show_amounts(const Resources& amounts) {
-  std::string out;
-  for (const auto& [name, units] : amounts.all()) {
-    if (!out.empty()) out += ", ";
-    out += is_label(name) ? name : name + " " + show(name, units);
-  }
-  return out;
-}
+std::string show_amounts(const Resources& amounts) { return amounts.empty() ? "" : amounts.describe(); }
 
 std::string show_free(capnp::List<wire::Amount>::Reader free, capnp::List<wire::Amount>::Reader total) {
   std::string out;

@@ -31,6 +31,10 @@ json to_json(capnp::List<wire::Amount>::Reader list) {
   return out;
 }
 
+unsigned actors_of_node(wire::NodeView::Reader node) {
+  return node.getHostedActors() < 0 ? node.getActors() : static_cast<unsigned>(node.getHostedActors());
+}
+
 json queue_bounds(wire::Queue::Reader queue) {
   json limit = to_json(queue.getLimit());
   for (auto name : queue.getForbidden()) limit[name.cStr()] = 0;
@@ -41,7 +45,10 @@ json queue_bounds(wire::Queue::Reader queue) {
           {"max_priority", queue.getMaxPriority()},
           {"limit", std::move(limit)},
           {"default_time_limit", seconds_or_null(queue.getDefaultTimeLimitMs())},
-          {"max_time_limit", seconds_or_null(queue.getMaxTimeLimitMs())}};
+          {"max_time_limit", seconds_or_null(queue.getMaxTimeLimitMs())},
+          {"max_grace_period", seconds_or_null(queue.getMaxGracePeriodMs())},
+          {"default_memory_per_cpu",
+           queue.getDefaultMemoryPerCpu() > 0 ? json(queue.getDefaultMemoryPerCpu()) : json()}};
 }
 
 json seconds_or_null(std::int64_t milliseconds) {
@@ -91,7 +98,7 @@ json to_json(wire::NodeView::Reader node) {
           {"pid", node.getPid()},
           {"total", to_json(node.getTotal())},
           {"free", to_json(node.getFree())},
-          {"actors", node.getActors()},
+          {"actors", actors_of_node(node)},
           {"joined", node.getJoinedUnix()},
           {"reason", node.getReason().cStr()},
           {"schedulable", node.getAlive() && !node.getClosed()},

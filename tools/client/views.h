@@ -31,4 +31,6 @@ nlohmann::json list_to_json(List list) {
 // Prints it; text that is not UTF-8 is mended, never an error.
 void print_json(const nlohmann::json& value);
 
+unsigned actors_of_node(wire::NodeView::Reader node);
+
 }  // namespace troupe::tools

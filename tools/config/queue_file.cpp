@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "actors/jobs/request.h"
 #include "core/auth/claim.h"
 #include "core/base/labels.h"
 
@@ -63,6 +64,10 @@ std::vector<std::string> read_forbidden(const Section& queue, const Resources& l
 void read_time_limits(const Section& section, gcs::Queue& queue) {
   queue.default_time_limit = section.time_limit_ms("default_time_limit");
   queue.max_time_limit = section.time_limit_ms("max_time_limit");
+  queue.max_grace_period = section.time_limit_ms("max_grace_period");
+  if (section.has("max_grace_period") && queue.max_grace_period == 0)
+    section.fail("max_grace_period must be > 0, got " + section.text("max_grace_period"),
+                 section.node("max_grace_period"));
   if (queue.max_time_limit > 0 && queue.default_time_limit > queue.max_time_limit)
     section.fail(fmt::format("default_time_limit must not exceed max_time_limit ({}), got {}",
                              section.text("max_time_limit"), section.text("default_time_limit")),
@@ -108,12 +113,16 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
     if (settings.kind == settings::YamlNode::Kind::null) continue;
     Section section(settings, above.file(), "queue " + name.text);
     section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "members",
-                    "max_priority", "queues"});
+                    "max_priority", "max_grace_period", "default_memory_per_cpu", "queues"});
     queue.weight = section.number("weight", 1);
     queue.quota = read_bounds(section, "quota");
     queue.limit = read_bounds(section, "limit");
     queue.forbidden = read_forbidden(section, queue.limit);
     read_time_limits(section, queue);
+    queue.default_memory_per_cpu = section.bytes("default_memory_per_cpu");
+    if (jobs::memory_lacks_unit(queue.default_memory_per_cpu))
+      section.fail(jobs::describe_missing_unit("default_memory_per_cpu", queue.default_memory_per_cpu),
+                   section.node("default_memory_per_cpu"));
     read_access(section, queue, tree);
     queue.borrows = section.boolean("borrows", true);
     add_queues(section, name.text, tree);

@@ -21,6 +21,8 @@ namespace {
 
 constexpr std::size_t kMaxLineageDepth = 10'000;
 constexpr std::uint64_t kMaxLineageBytes = 128 << 20;
+constexpr const char* kOtherOrder =
+    ": its call is not deterministic, because it returned its results in another order";
 
 void warn_about_lineage(const std::string& limit) {
   static std::atomic<bool> has_warned = false;
@@ -171,6 +173,7 @@ void Lineage::adopt(std::size_t index, const Ref<ObjectHandle>& object, std::uin
   Output& output = outputs_[index];
   output.id = object->id();
   output.size = object->size();
+  output.fingerprint = ObjectClient::get().fingerprint_of(*object);
   auto origin = std::make_shared<Origin>(shared_from_this(), index);
   if (object->serial() >= first_serial && object->set_listener(origin)) output.origin = origin;
 }
@@ -295,8 +298,7 @@ Result<void> Lineage::check_results(const ResultObjects& repeated) const {
   const ObjectId& id = outputs_.front().id;
   // Other differences are allowed, because a result may also have a time or the name of a node.
   if (repeated.checksum != checksum_ && repeated.checksum_in_any_order == checksum_in_any_order_)
-    return not_recomputed(
-        id, ": its call is not deterministic, because it returned its results in another order");
+    return not_recomputed(id, kOtherOrder);
   if (results.size() != outputs_.size()) {
     return not_recomputed(
         id, fmt::format(": its call returned {} references instead of {}", results.size(), outputs_.size()));
@@ -307,6 +309,26 @@ Result<void> Lineage::check_results(const ResultObjects& repeated) const {
         id, fmt::format(": its call is not deterministic, because result {} has {} bytes instead of {}", i,
                         results[i]->size(), outputs_[i].size));
   }
+  return results.size() > 1 ? check_contents(results) : Result<void>();
+}
+
+// Other contents are no proof of another result, because they may differ only in padding or in a time.
+Result<void> Lineage::check_contents(const ObjectList& results) const {
+  std::vector<std::uint32_t> before, now;
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    before.push_back(outputs_[i].fingerprint);
+    now.push_back(ObjectClient::get().fingerprint_of(*results[i]));
+    if (before.back() == 0 || now.back() == 0) return {};
+  }
+  if (before == now) return {};
+  std::ranges::sort(before);
+  std::ranges::sort(now);
+  if (before == now) return not_recomputed(outputs_.front().id, kOtherOrder);
+  log(Level::warning,
+      fmt::format(
+          "the call that had returned object {} was repeated, and the contents of its {} results have "
+          "changed; unless it is deterministic, results of its two runs do not fit together",
+          to_string(outputs_.front().id), results.size()));
   return {};
 }
 

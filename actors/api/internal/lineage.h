@@ -45,6 +45,7 @@ class Lineage : public std::enable_shared_from_this<Lineage> {
   struct Output {
     ObjectId id;
     std::uint64_t size = 0;
+    std::uint32_t fingerprint = 0;
     std::weak_ptr<Origin> origin;  // It expires with the last reference.
   };
 
@@ -58,6 +59,7 @@ class Lineage : public std::enable_shared_from_this<Lineage> {
   void call(const std::shared_ptr<Attempt>& attempt);
   void called(const Attempt& attempt, Result<ResultObjects> repeated);
   Result<void> check_results(const ResultObjects& repeated) const;
+  Result<void> check_contents(const ObjectList& results) const;
   void finish(const Result<ObjectList>& results);
 
   const LineageRequest request_;

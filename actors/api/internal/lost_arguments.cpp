@@ -7,6 +7,7 @@
 
 #include "actors/api/internal/lineage.h"
 #include "actors/api/internal/one_shot_timer.h"
+#include "core/base/clock.h"
 #include "runtime/objects/losses.h"
 #include "troupe/detail/call_turn.h"
 #include "troupe/handle.h"
@@ -30,7 +31,11 @@ struct DelayedCall {
 
 bool is_recomputable_loss(const Ref<ObjectHandle>& object) {
   Ref<ObjectHandle> current = current_object(object);
-  return current->lost() && Lineage::has_lineage(*current);
+  return (current->lost() || is_loss_undecided(current->id().node)) && Lineage::has_lineage(*current);
+}
+
+bool may_yet_be_lost(const Ref<ObjectHandle>& object) {
+  return is_recomputable_loss(object) && !current_object(object)->lost();
 }
 
 }  // namespace
@@ -63,6 +68,14 @@ void use_current_objects(Attachments& attachments) {
 }
 
 void recompute_lost(const ObjectList& objects, std::function<void(Result<void>)> then) {
+  constexpr std::int64_t kPollNs = 20'000'000;
+  if (std::ranges::any_of(objects, may_yet_be_lost)) {
+    return default_lane().post_function([objects, then = std::move(then)] {
+      start_timer(
+          *Lane::current(), steady_ns() + kPollNs, [objects, then] { recompute_lost(objects, then); },
+          Runs::during_methods, [then](const Error& stopped) { then(stopped); });
+    });
+  }
   struct Progress {
     std::atomic<std::size_t> left = 1;
     std::atomic<bool> has_failed = false;

@@ -13,6 +13,7 @@ class ActorRef;
 
 ObjectList objects_in_arguments(CallSource& arguments);  // Throws what encoding them throws.
 bool tells_of_loss(const Error& why);                    // The error or one of its causes is object_lost.
+// It is also true while the stores look for a copy of an object whose node was just lost.
 bool has_recomputable_loss(const ObjectList& objects);
 
 void use_current_objects(Attachments& attachments);  // Replaces those that have been recomputed.

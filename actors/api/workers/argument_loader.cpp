@@ -1,6 +1,7 @@
 #include "actors/api/workers/argument_loader.h"
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "actors/api/workers/function_worker.h"
@@ -12,6 +13,8 @@ namespace troupe::detail {
 namespace {
 
 constexpr std::uint64_t kBytesWorthAdmission = 1 << 20;
+
+std::atomic<std::uint64_t> running_ticket{0};  // It is 0 while no admitted function runs.
 
 ObjectList distinct_objects_of(const Invocation& function) {
   ObjectCollector collector;
@@ -44,13 +47,14 @@ void ArgumentLoader::load(Invocation& function) {
   // Arguments that exceed the store can only be meant for other functions, or to be read one by one.
   if (bytes > client.capacity().memory) return;
   auto loaded = Ref<FutureState<void>>::adopt(new FutureState<void>(function.cell->lane()));
+  std::uint64_t ticket = 0;
   {
     Inside inside;
     // Many short functions often share one large argument, and a request would take longer than they do.
     bool is_cheap = ids == std::exchange(previous_, ids) || bytes < kBytesWorthAdmission;
     auto is_here = [&](const Ref<ObjectHandle>& object) { return client.try_open(*object).has_value(); };
     if (is_cheap && std::ranges::all_of(objects, is_here)) return;
-    tickets_[&function] =
+    ticket = tickets_[&function] =
         client.prepare_task(name_of_function(function.method), std::move(objects), [loaded] {
           run_on(loaded->lane(), [loaded] {
             if (loaded->done()) return;
@@ -61,10 +65,20 @@ void ArgumentLoader::load(Invocation& function) {
   }
   KeepResources keep;
   Future<void>(loaded).get();
+  running_ticket = ticket;
+}
+
+void ArgumentLoader::release_while_waiting() {
+  if (running_ticket.load(std::memory_order_relaxed) == 0) return;
+  if (std::uint64_t ticket = running_ticket.exchange(0)) ObjectClient::get().give_up(ticket);
 }
 
 void ArgumentLoader::release(const Invocation* function) {
-  if (auto ticket = tickets_.extract(function)) ObjectClient::get().give_up(ticket.mapped());
+  auto ticket = tickets_.extract(function);
+  if (!ticket) return;
+  std::uint64_t running = ticket.mapped();
+  running_ticket.compare_exchange_strong(running, 0);
+  ObjectClient::get().give_up(ticket.mapped());
 }
 
 }  // namespace troupe::detail

@@ -22,6 +22,9 @@ class ArgumentLoader {
   // It is called in place of the function's own code, and blocks. Throws if the function is canceled.
   void load(Invocation& function);
   void release(const Invocation* function);  // Ends its admission, if it has one. Requires the lane's lock.
+  // Ends the admission of this process's latest function, which waits and may need other work to be admitted.
+  // Any thread may call it.
+  static void release_while_waiting();
 
  private:
   std::unordered_map<const Invocation*, std::uint64_t> tickets_;

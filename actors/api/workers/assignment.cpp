@@ -167,15 +167,6 @@ std::size_t Assignment::to_request(std::int64_t now) const {
   return 1;
 }
 
-PlanMember* Assignment::retire() {
-  PlanMember* one = idle_.empty() ? nullptr : idle_.front();
-  for (std::size_t i = 0; i < busy_.size() && one == nullptr; ++i) {
-    if (!busy_[i]->leaving) one = busy_[i];
-  }
-  if (one != nullptr) one->leaving = true;
-  return one;
-}
-
 PlanMember* Assignment::to_release(std::int64_t now, bool others_wait) const {
   if (rules_.fixed || idle_.empty()) return nullptr;
   if (!others_wait && now - idle_.front()->last < rules_.rest) return nullptr;

@@ -83,8 +83,6 @@ class Assignment {
   bool has_requests_for_any_node() const { return asked_ > node_capacity_.requests(); }
   // Returns a member that has been idle for too long, or any idle member if `others_wait`, or null.
   PlanMember* to_release(std::int64_t now, bool others_wait = false) const;
-  // Marks a member as leaving to free its resources, and prefers an idle one. Returns null if there is none.
-  PlanMember* retire();
   bool has_requests() const { return asked_ > 0; }
   bool has_unneeded_requests() const { return asked_ > 0 && first_ == nullptr && !rules_.fixed; }
 

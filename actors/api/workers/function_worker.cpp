@@ -8,6 +8,7 @@
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/one_shot_timer.h"
 #include "actors/api/internal/reservation.h"
+#include "actors/api/workers/boundaries.h"
 #include "actors/api/workers/function_pools.h"
 #include "actors/api/workers/lending.h"
 #include "core/base/clock.h"
@@ -27,6 +28,7 @@ constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
 constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
 constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
 constexpr std::int64_t kTrimHeapAfter = 50 * kMillisecond;
+constexpr std::int64_t kBoundaryInterval = 2'000 * kMillisecond;
 constexpr int kMaxStandInDepth = 3;
 
 using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
@@ -198,8 +200,21 @@ std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
   bool has_leftovers =
       submitted_.empty() && (pools_->has_functions() || (live_actors_ > 0 && holds_only_cpus()));
   bool is_about_to_start = call.running;
-  if (!has_leftovers && (submitted_.empty() || !is_about_to_start)) return std::nullopt;
-  return WorkerPool::refusal();
+  if (has_leftovers || (is_about_to_start && (!submitted_.empty() || gives_way())))
+    return WorkerPool::refusal();
+  return std::nullopt;
+}
+
+// The first function always runs, so that a new worker makes progress.
+bool FunctionWorker::gives_way() {
+  std::int64_t now = steady_ns();
+  bool is_first = std::exchange(started_at_, now) == 0;
+  if (is_first) reported_at_ = now;
+  if (now - reported_at_ >= kBoundaryInterval && !resources_.empty()) {
+    report_boundary(id(), false);
+    reported_at_ = now;
+  }
+  return !is_first && must_give_way();
 }
 
 void FunctionWorker::on_start(const Invocation& call) {
@@ -207,7 +222,6 @@ void FunctionWorker::on_start(const Invocation& call) {
   if (was_idle && call.method < function_count()) set_lending(false);
   if (!is_submitted_function(call)) return;
   submitted_.push_back(&call);
-  started_at_ = steady_ns();
   update_local_slots();
 }
 
@@ -274,7 +288,10 @@ void FunctionWorker::on_wait(bool begins, bool has_timeout) {
   if (has_timeout) timed_waits_ += change;
   has_new_waits_ = true;
   update_local_slots();
-  if (!begins) set_lending(false);
+  if (begins)
+    ArgumentLoader::release_while_waiting();
+  else
+    set_lending(false);
   if (waiting_ > 0) check_wait_later(kLendAfter);
 }
 
@@ -371,6 +388,7 @@ bool is_in_function() { return FunctionWorker::of(current().cell) != nullptr; }
 
 bool wait_outside_actors(CallState& state, std::int64_t limit) {
   if (KeepResources::is_active()) return state.lane().wait(state, limit);
+  ArgumentLoader::release_while_waiting();
   ActorId worker = process_worker.load(std::memory_order_relaxed);
   if (!worker)
     return in_process_workers > 0 ? wait_with_extra_cpu(state, limit) : state.lane().wait(state, limit);

@@ -66,6 +66,7 @@ class FunctionWorker final : private CallGate {
   std::optional<Error> refusal_of(const Invocation& call) override;
   void on_start(const Invocation& call) override;
   void on_finish(const Invocation* call) override;
+  bool gives_way();  // Call it before each submitted function.
   bool is_submitted_function(const Invocation& call) const;
   bool runs_function() const;
   bool holds_only_cpus() const;
@@ -94,7 +95,8 @@ class FunctionWorker final : private CallGate {
       submitted_;  // The running functions that are not this worker's own children.
   std::unordered_map<const Invocation*, std::vector<Ref<CallState>>> children_;  // By running function.
   ArgumentLoader argument_loader_;
-  std::int64_t started_at_ = 0;  // When the last of submitted_ started.
+  std::int64_t started_at_ = 0;   // When the last of submitted_ started.
+  std::int64_t reported_at_ = 0;  // When the head was last told of a boundary.
   int waiting_ = 0;
   int timed_waits_ = 0;
   bool has_new_waits_ = false;  // A wait has begun or finished since the last check was scheduled.

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <unordered_set>
 
 #include "actors/api/internal/lost_arguments.h"
 #include "actors/api/internal/one_shot_timer.h"
@@ -140,15 +141,27 @@ void WorkerPool::take_turns() {
   std::int64_t now = steady_ns();
   if (plan_.waiting() == 0 || now - turned_ < kCheckIntervalNs || !Process::running()) return;
   turned_ = now;
-  Process::get().should_give_way([weak = weak_from_this(), &lane = lane_](Result<bool> wanted) {
-    if (!wanted || !*wanted) return;
-    lane.post_function([weak] {
-      auto self = weak.lock();
-      if (!self || self->closed_) return;
-      PlanMember* one = self->plan_.retire();
-      if (one != nullptr && one->pieces == 0) self->retire(static_cast<PoolWorker&>(*one));
+  auto answer = [weak = weak_from_this(), &lane = lane_](Result<WantedWorkers> wanted) {
+    if (!wanted || !wanted->has_any) return;
+    lane.post_function([weak, actors = std::move(wanted->actors)] {
+      if (auto self = weak.lock(); self && !self->closed_) self->give_way(actors);
     });
-  });
+  };
+  Process::get().should_give_way({}, false, std::move(answer));
+}
+
+// One member leaves at a time, and an idle one first. Heads before 0.4 do not say which members are wanted.
+void WorkerPool::give_way(const std::vector<ActorId>& wanted) {
+  std::unordered_set<ActorId> ids(wanted.begin(), wanted.end());
+  PoolWorker* chosen = nullptr;
+  for (const auto& [id, member] : members_) {
+    if (member->is_removed || member->is_stand_in || member->leaving || member->asked != 0) continue;
+    if ((ids.empty() || ids.contains(id)) && (chosen == nullptr || member->pieces < chosen->pieces))
+      chosen = member.get();
+  }
+  if (chosen == nullptr) return;
+  chosen->leaving = true;
+  if (chosen->pieces == 0) retire(*chosen);
 }
 
 void WorkerPool::lend(int change) {

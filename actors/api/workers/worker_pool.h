@@ -144,6 +144,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void update_pool_size();
   void schedule_check();
   void take_turns();
+  void give_way(const std::vector<ActorId>& wanted);
 
   Lane& lane_;
   Assignment plan_;
@@ -162,9 +163,11 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   bool awaits_own_thread_ = false;    // may_send() has scheduled work().
   std::shared_ptr<WorkerPool> held_;  // Keeps this object alive while calls are in flight.
   int strikes_ = 0;
-  std::int64_t request_at_ = 0;  // The earliest time for the next request.
-  std::int64_t needed_ = 0;      // When the pool last needed all of its pending members.
-  std::int64_t turned_ = 0;      // When the pool last checked whether another program is waiting.
+  bool has_had_member_ = false;
+  std::int64_t infeasible_since_ = 0;  // Since when no node could hold a member, or 0.
+  std::int64_t request_at_ = 0;        // The earliest time for the next request.
+  std::int64_t needed_ = 0;            // When the pool last needed all of its pending members.
+  std::int64_t turned_ = 0;            // When the pool last checked whether another program is waiting.
   bool closed_ = false, has_scheduled_check_ = false;
 };
 

@@ -18,6 +18,7 @@ constexpr std::int64_t kUnneededNs =
     1'000'000'000;                                // A pending member is dropped after this long without work.
 constexpr std::int64_t kStuckNs = 5'000'000'000;  // A canceled or timed-out call may run this much longer.
 constexpr std::int64_t kNodeWaitNs = 2'000'000'000;  // Pieces wait this long for a member beside their input.
+constexpr std::int64_t kReplacementWaitNs = 30'000'000'000;
 
 const Error& cause_if_infeasible(const Error& error) {
   return error.cause && error.cause->kind == ErrorKind::infeasible ? *error.cause : error;
@@ -113,6 +114,8 @@ void WorkerPool::handle_ping_reply(PoolWorker& member, const Error* failure) {
     member.last = steady_ns();
     if (!member.is_stand_in) {
       strikes_ = 0;
+      has_had_member_ = true;
+      infeasible_since_ = 0;
       if (!rules_.fixed) note_node(member, true);
       plan_.joined(member, member.last);
     }
@@ -133,6 +136,12 @@ void WorkerPool::suspend_until_responsive(PoolWorker& member) {
 
 // Handles a member that failed to start. The next is requested after a backoff, unless none can ever start.
 void WorkerPool::strike(const Error& why) {
+  // A cluster that has held a member may only be replacing a lost node.
+  if (why.kind == ErrorKind::infeasible && has_had_member_ && !rules_.fixed && !lane_.stopping()) {
+    if (infeasible_since_ == 0) infeasible_since_ = steady_ns();
+    request_at_ = steady_ns() + kMaxStrikes * kStrikeNs;
+    if (steady_ns() - infeasible_since_ < kReplacementWaitNs) return;
+  }
   request_at_ = steady_ns() + std::min(strikes_, kMaxStrikes) * kStrikeNs;
   ++strikes_;
   bool enough =

@@ -13,6 +13,7 @@
 #include "actors/sweep/trial/program_trial.h"
 #include "core/base/backoff.h"
 #include "troupe/context.h"
+#include "troupe/detail/give_way.h"
 #include "troupe/detail/keep_resources.h"
 #include "troupe/detail/time_slice.h"
 #include "troupe/errors.h"
@@ -91,6 +92,7 @@ void run_trials(const Handle<SweepController>& controller, std::uint32_t worker,
   if (ProgramCopy::is_needed(directory, plan)) copies.emplace(controller, worker, directory, plan);
   auto end = began + kTurn + kTurnsForACopy * (std::chrono::steady_clock::now() - began);
   Link link(controller, worker, plan.pbt || plan.stopping.kind != Stopping::Kind::none);
+  (void)troupe::detail::should_give_way();  // A new worker runs at least one trial.
   for (Assignment trial = link.next(); trial.trial != 0; trial = link.next()) {
     wait_for_earlier_attempts(plan, controller, trial);
     telemetry::Span running("trial", "sweep");
@@ -101,7 +103,7 @@ void run_trials(const Handle<SweepController>& controller, std::uint32_t worker,
     else
       run(plan, directory, trial, link);
     if (must_end() || link.directive().kind == Directive::Kind::interrupt ||
-        std::chrono::steady_clock::now() > end)
+        std::chrono::steady_clock::now() > end || troupe::detail::should_give_way())
       return link.close();
   }
 }

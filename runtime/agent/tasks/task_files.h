@@ -64,6 +64,8 @@ Result<TaskResult> read_result(const std::string& directory);
 // A request is a line "VERB NUMBER" in the control FIFO. Supervisors ignore unknown verbs.
 inline constexpr std::string_view kStopRequest = "stop";          // The grace period in milliseconds.
 inline constexpr std::string_view kShutdownRequest = "shutdown";  // An upper bound for the grace period.
+inline constexpr std::string_view kLimitRequest = "limit";        // The time limit in milliseconds, or 0.
+inline constexpr std::string_view kSignalRequest = "signal";      // A signal for the command.
 inline constexpr std::string_view kAttachRequest = "attach";      // The PID of the command's supervisor.
 inline constexpr std::string_view kDetachRequest = "detach";      // The same PID.
 

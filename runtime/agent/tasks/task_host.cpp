@@ -14,6 +14,7 @@
 #include "core/os/network_interface.h"
 #include "core/os/port.h"
 #include "runtime/agent/gpu_devices.h"
+#include "runtime/agent/health_checks.h"
 #include "runtime/agent/machine.h"
 #include "runtime/agent/tasks/attached_process.h"
 #include "runtime/agent/tasks/launch_plan.h"
@@ -86,27 +87,36 @@ void TaskHost::run(wire::Task::Reader task) {
   TaskDescription description{.id = id, .grace_ms = task.getSpec().getGraceMs(), .gpus = gpu_slots(task)};
   TaskResult result{wire::AttemptCause::NOT_STARTED, -1, "the node was shutting down"};
   if (!is_closed_) {
-    auto started = start(task, description);
+    auto node = settings_for(task, 0);
+    auto started = node ? start(task, description, *node) : node.error();
     if (started) return;
-    result = {
-        wire::AttemptCause::EXITED, kCannotRunStatus,
-        fmt::format("could not be started on node {}: {}", options_.node_name(), started.error().message)};
-    log(Level::warning, fmt::format("job {} {}", id.job, result.message));
+    if (node) {
+      result.message = started.error().message;
+      options_.on_start_failure(result.message);
+    } else {
+      result = {
+          wire::AttemptCause::EXITED, kCannotRunStatus,
+          fmt::format("could not be started on node {}: {}", options_.node_name(), node.error().message)};
+      (void)::mkdir(directory.c_str(), 0700);
+    }
+    log(Level::warning, fmt::format("job {} did not start: {}", id.job, result.message));
     (void)write_result(directory, result);
   }
   reporter_.add(id, directory, 0);
   reporter_.ended(id, std::move(result));
 }
 
-Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& description) {
+Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& description, NodeSettings node) {
   std::string directory = store_->directory_of(description.id);
+  if (auto full = find_full_disk(directory.substr(0, directory.rfind('/'))))
+    return Error(ErrorKind::resource_exhausted, *full);
   if (::mkdir(directory.c_str(), 0700) != 0)
     return system_error(errno, "cannot create directory " + directory);
   UniqueFd port_lock;
   if (task.getSpec().getLaunch() != wire::JobLaunch::ONCE && task.getMasterPort() == 0) {
     auto claim = claim_free_port();
     if (!claim) return claim.error();
-    description.port = claim->number;
+    node.master_port = description.port = claim->number;
     port_lock = std::move(claim->lock);
   }
   if (auto written = write_description(directory, description); !written) return written;
@@ -118,15 +128,13 @@ Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& descripti
   UniqueFd control = open_control(directory);
   if (!control) return system_error(errno, "cannot open " + fifo);
   if (port_lock) descriptors.push_back(std::move(port_lock));
-  auto node = settings_for(task, description.port);
-  if (!node) return node.error();
-  if (description.gpus.size() > 1 && node->devices.value_or("").find("MIG-") != std::string::npos)
+  if (description.gpus.size() > 1 && node.devices.value_or("").find("MIG-") != std::string::npos)
     log(Level::warning,
         fmt::format("job {} holds several GPUs including a MIG instance, and CUDA may expose only "
                     "that instance to each process; request one GPU per job",
                     description.id.job));
-  Launch launch = plan_task(task, *node, directory);
-  adapt_to_node(launch, *node);
+  Launch launch = plan_task(task, node, directory);
+  adapt_to_node(launch, node);
   if (auto started = starter_.start(launch, std::move(descriptors)); !started) return started;
   watch(std::move(description), std::move(control));
   return {};
@@ -196,10 +204,12 @@ void TaskHost::ended(const TaskId& id, TaskResult result) {
   check_shutdown();
 }
 
-void TaskHost::stop(const TaskId& id, std::int64_t grace_ms) {
+void TaskHost::stop(const TaskId& id, std::int64_t grace_ms) { request(id, kStopRequest, grace_ms); }
+
+void TaskHost::request(const TaskId& id, std::string_view verb, std::int64_t number) {
   auto task = running_.find(id);
   if (task == running_.end() || !task->second.control.is_open()) return;
-  send_request(task->second.control.native_handle(), kStopRequest, grace_ms);
+  send_request(task->second.control.native_handle(), verb, number);
 }
 
 kj::Promise<Result<LogChunk>> TaskHost::read_log(const TaskId& id, std::uint64_t position,

@@ -2,7 +2,8 @@
 // that does not depend on the agent: destroying this object leaves the tasks running, and the next agent that
 // opens the directory adopts them.
 //
-// Owner: AgentState. Thread: the control thread. A task that cannot be started is reported as failed.
+// Owner: AgentState. Thread: the control thread. A task that cannot be started is reported as failed if its
+// owner is the reason, and otherwise as not started.
 #pragma once
 
 #include <asio/posix/stream_descriptor.hpp>
@@ -31,6 +32,8 @@ class TaskHost {
     std::function<std::string()> node_name;
     std::function<std::string()> head;  // Returns the head's current address. It may be null.
     std::string users_directory;
+    // It is called if the node, and not the job, is the reason why a task could not start.
+    std::function<void(const std::string& reason)> on_start_failure = [](const std::string&) {};
   };
 
   // Adopts the tasks in the store. The process ignores SIGPIPE from now on.
@@ -39,10 +42,13 @@ class TaskHost {
 
   void run(wire::Task::Reader task);
   void stop(const TaskId& id, std::int64_t grace_ms);
+  // Sends a request to the supervisor (task_files.h). It has no effect on a task that is not running.
+  void request(const TaskId& id, std::string_view verb, std::int64_t number);
   // Both fail with not_found.
   kj::Promise<Result<LogChunk>> read_log(const TaskId& id, std::uint64_t position, std::uint32_t last_lines);
   Result<wire::AttachedProcess::Client> exec(wire::Task::Reader task, wire::ExecRequest::Reader request);
 
+  bool has_running() const { return !running_.empty(); }
   TaskReporter& reporter() { return reporter_; }
   // Returns the job of each GPU slot that a running task holds.
   std::map<unsigned, std::uint64_t> gpu_holders() const;
@@ -65,7 +71,7 @@ class TaskHost {
   };
 
   Result<NodeSettings> settings_for(wire::Task::Reader task, std::uint16_t reserved_port) const;
-  Result<void> start(wire::Task::Reader task, TaskDescription& description);
+  Result<void> start(wire::Task::Reader task, TaskDescription& description, NodeSettings node);
   void adopt(const TaskId& id);
   void watch(TaskDescription description, UniqueFd control);
   void await_supervisor(const TaskId& id);

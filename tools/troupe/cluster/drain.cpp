@@ -19,6 +19,7 @@ namespace {
 struct DrainOptions {
   std::optional<std::string> head;
   std::string node;
+  std::string reason;
   std::optional<std::chrono::milliseconds> in;
   bool undo = false;
 };
@@ -74,12 +75,14 @@ std::optional<std::string> move_objects(HeadClient& client, const std::string& n
 }
 
 int drain(const DrainOptions& options) {
+  if (options.undo && !options.reason.empty()) throw UsageError("--reason cannot be combined with --undo");
   std::int64_t notice = options.in ? options.in->count() : -1;
   HeadClient client(options.head);
   auto request = client.admin().drainRequest();
   request.setNode(options.node);
   request.setOn(!options.undo);
   request.setNoticeMs(notice);
+  request.setReason(options.reason);
   client.wait(request.send());
   const char* node = options.node.c_str();
   if (options.undo || notice < 0) {
@@ -123,9 +126,11 @@ Run add_drain(App& app) {
                {"--in", "DURATION",
                 "deadline for evicting the node's actors and jobs, which restart on other nodes if they can",
                 "no eviction"});
+  add_value(app, options->reason, {"--reason", "TEXT", "reason, which the list of nodes shows", "none"});
   app.add_flag("--undo", options->undo,
                "schedule new work on the node again, and return it and its GPUs to service");
-  set_help(app, {.examples = {"troupe drain gpu-3 --in 30s", "troupe drain gpu-3 --undo"}});
+  set_help(app,
+           {.examples = {"troupe drain gpu-3 --in 30s --reason 'new fan'", "troupe drain gpu-3 --undo"}});
   add_head_option(app, options->head);
   return [options] { return drain(*options); };
 }

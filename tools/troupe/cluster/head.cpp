@@ -27,6 +27,7 @@
 #include "core/control/rpc.h"
 #include "gcs/head/head_server.h"
 #include "gcs/head/vacate.h"
+#include "gcs/observer/webhook.h"
 #include "gcs/store/redis_lease.h"
 #include "gcs/store/redis_process.h"
 #include "gcs/store/redis_store.h"
@@ -58,6 +59,7 @@ struct Options {
   std::optional<std::chrono::milliseconds> grace;
   std::optional<std::chrono::milliseconds> heartbeat_timeout;
   std::optional<std::chrono::milliseconds> job_node_timeout;
+  std::string webhook;
   std::string autoscale;  // a file
   bool standby = false;
   int lifeline = -1;
@@ -235,6 +237,11 @@ int head(Options options) {
   if (!server_options.is_temporary)
     server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
   server_options.events = state + "/events.jsonl";
+  if (!options.webhook.empty()) {
+    auto webhook = gcs::Webhook::create(options.webhook);
+    if (!webhook) throw UsageError("--webhook: " + webhook.error().message);
+    server_options.webhook = std::move(*webhook);
+  }
   server_options.audit_log = state + "/audit.jsonl";
   server_options.token = token;
   server_options.requires_tls = is_tls_required();
@@ -319,6 +326,9 @@ Run add_head(App& app) {
                 "in milliseconds",
                 "1s"},
                {.min = 100ms, .max = 1h, .plain_number_unit = 1ms});
+  add_value(
+      app, options->webhook,
+      {"--webhook", "URL", "address that gets a JSON POST request when a job ends or a node fails", "none"});
   add_duration(app, options->job_node_timeout,
                {"--job-node-timeout", "DURATION",
                 "time for which a running job waits for the agent of a lost node to come back", "5min"},

@@ -376,12 +376,12 @@ Run add_node(App& app) {
       {.min = 1s, .max = 1'000'000s});
   add_value(app, options->state,
             {"--state", "DIR", "directory for logs and sockets", "a new directory in $TROUPE_HOME/nodes"});
-  add_duration(
-      app, options->head_patience,
-      {"--head-timeout,--head-patience", "DURATION",
-       "time without a head after which the node exits; with 0, it exits as soon as it loses the head",
-       "10min"},
-      {.max = 1'000'000'000s, .plain_number_unit = 1s});
+  add_duration(app, options->head_patience,
+               {"--head-timeout,--head-patience", "DURATION",
+                "time without a head and without running jobs after which the node exits; with 0, it exits "
+                "as soon as it loses the head",
+                "10min"},
+               {.max = 1'000'000'000s, .plain_number_unit = 1s});
   add_duration(
       app, options->notice,
       {"--grace-period,--notice", "DURATION",

@@ -3,73 +3,40 @@
 
 #include <memory>
 
-#include "actors/jobs/array_spec.h"
 #include "actors/jobs/queries.h"
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
-#include "tools/troupe/cli/help.h"
-#include "tools/troupe/cli/options.h"
 #include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/selection.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
 namespace {
 
-// Replaces 17_[2-3] with 17_2 and 17_3.
-std::vector<std::string> expand_index_ranges(const std::vector<std::string>& words) {
-  std::vector<std::string> expanded;
-  for (const std::string& word : words) {
-    std::size_t open = word.find("_[");
-    if (open == std::string::npos || !word.ends_with(']')) {
-      expanded.push_back(word);
-      continue;
-    }
-    Result<jobs::ArraySpec> array = jobs::parse_array_spec(word.substr(open + 2, word.size() - open - 3));
-    if (!array) throw UsageError("JOB: " + array.error().message);
-    for (std::uint32_t index : array->indexes)
-      expanded.push_back(fmt::format("{}_{}", word.substr(0, open), index));
-  }
-  return expanded;
-}
-
-struct ControlOptions {
-  std::optional<std::string> head;
-  std::vector<std::string> jobs;
-  jobs::JobFilter filter;
-  bool all = false;
-
-  bool has_filter() const { return !filter.name.empty() || !filter.user.empty() || !filter.queue.empty(); }
-};
-
-int run_stop(jobs::JobSession& session, const jobs::JobFilter& filter, bool is_by_number) {
-  jobs::JobIds stopped = session.retry([&](HeadClient& client) { return jobs::stop_jobs(client, filter); });
+int run_stop(jobs::JobSession& session, const jobs::JobFilter& filter, bool is_by_number, bool forces) {
+  auto max_grace = forces ? std::optional(std::chrono::milliseconds(0)) : std::nullopt;
+  jobs::StoppedWork work =
+      session.retry([&](HeadClient& client) { return jobs::stop_work(client, filter, max_grace); });
+  for (std::uint64_t program : work.programs)
+    fmt::print(stderr, "job {} stopped, with its actors\n", program);
+  jobs::JobIds& stopped = work.jobs;
   if (is_by_number) {
     stopped = filter.ids;
+    std::erase_if(stopped, [&](std::uint64_t id) { return std::ranges::binary_search(work.programs, id); });
   } else {
     // An earlier request may have begun to stop other matches.
     jobs::JobFilter stopping = filter;
     stopping.states = {JobState::stopping};
+    if (!filter.ids.empty() && !work.programs.empty()) stopping.ids = stopped;
     for (const jobs::BatchJob& job :
          session.retry([&](HeadClient& client) { return jobs::list_batch_jobs(client, stopping); }))
       stopped.push_back(job.id);
     std::ranges::sort(stopped);
     stopped.erase(std::unique(stopped.begin(), stopped.end()), stopped.end());
   }
-  if (stopped.empty()) {
-    std::fputs("no unfinished jobs match\n", stderr);
-  } else {
-    wait_for_jobs(session, stopped, Expected::stop);
-  }
+  if (!stopped.empty()) wait_for_jobs(session, stopped, Expected::stop);
+  if (stopped.empty() && work.programs.empty()) std::fputs("no unfinished jobs match\n", stderr);
   return kOk;
-}
-
-void print_changed(const jobs::JobIds& changed, const char* verb) {
-  if (changed.size() == 1) {
-    fmt::print("job {} {}\n", changed.front(), verb);
-  } else {
-    fmt::print("{} jobs {}\n", changed.size(), verb);
-  }
-  std::fflush(stdout);
 }
 
 // Naming a job that cannot be held is an error, because the user expects that it will not run.
@@ -91,46 +58,31 @@ int run_hold(jobs::JobSession& session, const jobs::JobFilter& filter, bool is_b
   return kOk;
 }
 
-int run_release(jobs::JobSession& session, const jobs::JobFilter& filter, bool /*is_by_number*/) {
-  print_changed(jobs::release_jobs(session.client(), filter), "released");
-  return kOk;
-}
-
-Run add_control(App& app, int (*action)(jobs::JobSession&, const jobs::JobFilter&, bool)) {
-  auto options = std::make_shared<ControlOptions>();
-  app.add_option("JOB", options->jobs, "job or array numbers");
-  add_head_option(app, options->head);
-  // An unset shell variable must not widen the selection.
-  auto not_empty = [](const std::string& value) -> std::string {
-    return value.empty() ? "expected a name, got an empty value" : "";
-  };
-  add_value(app, options->filter.name, {"--name", "NAME", "select jobs by name", "any name"})
-      ->check(not_empty);
-  add_value(app, options->filter.user,
-            {"--user", "USER", "select jobs by user, as NAME or NAME@HOST", "any user"})
-      ->check(not_empty);
-  add_value(app, options->filter.queue, {"--queue", "NAME", "select jobs by queue", "any queue"})
-      ->check(not_empty);
-  app.add_flag("--all", options->all,
-               "select all your unfinished jobs; for administrators, those of all users");
-  std::string path = command_path(app);
-  set_help(app, {.notes = {"A job must match all of JOB, --name, --user and --queue that are given."},
-                 .examples = {path + " 7 8 9", path + " --user ada --name train"}});
-  return [options, action] {
-    if (options->jobs.empty() && !options->has_filter() && !options->all)
-      throw UsageError("JOB is required, unless --name, --user, --queue or --all selects the jobs");
-    std::vector<jobs::JobName> names = jobs::parse_job_names(expand_index_ranges(options->jobs));
-    jobs::JobSession session(options->head);
-    jobs::JobFilter filter = options->filter;
-    filter.ids = session.retry([&](HeadClient& client) { return jobs::resolve_jobs(client, names); });
-    return action(session, filter, !names.empty() && !options->has_filter());
-  };
-}
-
 }  // namespace
 
-Run add_job_stop(App& app) { return add_control(app, run_stop); }
-Run add_job_hold(App& app) { return add_control(app, run_hold); }
-Run add_job_release(App& app) { return add_control(app, run_release); }
+Run add_job_stop(App& app) {
+  auto forces = std::make_shared<bool>(false);
+  auto selection = add_job_selection(app, {"7 8 9", "--user ada --name train", "7 --force"});
+  app.add_flag("--force", *forces, "kill the processes at once, even if their grace period has begun");
+  return [selection, forces] {
+    SelectedJobs selected(*selection);
+    return run_stop(selected.session, selected.filter, selected.is_by_number, *forces);
+  };
+}
+
+Run add_job_hold(App& app) {
+  return [selection = add_job_selection(app, {"7 8 9", "--user ada --name train"})] {
+    SelectedJobs selected(*selection);
+    return run_hold(selected.session, selected.filter, selected.is_by_number);
+  };
+}
+
+Run add_job_release(App& app) {
+  return [selection = add_job_selection(app, {"7 8 9", "--user ada --name train"})] {
+    SelectedJobs selected(*selection);
+    print_changed(jobs::release_jobs(selected.session.client(), selected.filter), "released");
+    return kOk;
+  };
+}
 
 }  // namespace troupe::tools

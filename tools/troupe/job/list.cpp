@@ -7,6 +7,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/job/commands.h"
+#include "tools/troupe/job/period.h"
 
 namespace troupe::tools {
 namespace {
@@ -16,13 +17,16 @@ struct ListOptions {
   std::vector<std::string> jobs;
   std::vector<std::string> states;
   jobs::JobFilter filter;
+  PeriodOptions period;
   bool active = false;
   bool json = false;
 };
 
 int run_list(const ListOptions& options) {
   std::vector<jobs::JobName> names = jobs::parse_job_names(options.jobs);
+  Period period = read_period(options.period);
   jobs::JobFilter filter = options.filter;
+  filter.with_programs = true;
   for (JobState state : jobs::kJobStates) {
     bool is_named = std::ranges::find(options.states, name_of(state)) != options.states.end();
     if (is_named || (options.active && state < JobState::succeeded)) filter.states.push_back(state);
@@ -30,6 +34,9 @@ int run_list(const ListOptions& options) {
   HeadClient client(options.head);
   filter.ids = jobs::resolve_jobs(client, names);
   std::vector<jobs::BatchJob> jobs = jobs::list_batch_jobs(client, filter);
+  std::erase_if(jobs, [&](const jobs::BatchJob& job) {
+    return job.submitted_ms >= period.until || (job.has_finished() && job.ended_ms < period.since);
+  });
   std::string out;
   if (options.json) {
     for (const jobs::BatchJob& job : jobs) out += json_line(job_summary_json(job));
@@ -56,8 +63,10 @@ Run add_job_list(App& app) {
   add_value(app, options->filter.queue, {"--queue", "NAME", "queue filter", "all queues"});
   add_value(app, options->filter.name, {"--name", "NAME", "job name filter", "all names"});
   add_value(app, options->filter.node, {"--node", "NAME", "node filter", "all nodes"});
+  add_period_options(app, options->period);
   app.add_flag("--json", options->json, "print one JSON object per job");
-  set_help(app, {.examples = {"troupe job list", "troupe job list --active --user ada",
+  set_help(app, {.notes = {"A period selects the jobs that were waiting or running at some time in it."},
+                 .examples = {"troupe job list", "troupe job list --active --user ada",
                               "troupe job list --state failed --json"}});
   return [options] { return run_list(*options); };
 }

@@ -50,7 +50,7 @@ void list_nodes(HeadClient& client, const Options& options) {
   for (auto node : answer.getNodes()) {
     if (!options.wants(node)) continue;
     table.add({std::to_string(node.getNode()), node.getName().cStr(), node.getAlive() ? "alive" : "gone",
-               std::to_string(node.getPid()), std::to_string(node.getActors()),
+               std::to_string(node.getPid()), std::to_string(actors_of_node(node)),
                show_free(node.getFree(), node.getTotal()),
                node.getAlive() ? show_age(node.getJoinedUnix()) : "-", node.getReason().cStr()});
   }

@@ -40,8 +40,8 @@ int status(const Options& options) {
   for (auto node : cluster.getNodes()) {
     alive += node.getAlive();
     if (!node.getAlive() && gone-- > kMostGone) continue;
-    nodes.add({node.getName().cStr(), node.getAlive() ? "alive" : "gone", std::to_string(node.getActors()),
-               show_free(node.getFree(), node.getTotal()),
+    nodes.add({node.getName().cStr(), node.getAlive() ? "alive" : "gone",
+               std::to_string(actors_of_node(node)), show_free(node.getFree(), node.getTotal()),
                node.getAlive() ? show_age(node.getJoinedUnix()) : "-", node.getReason().cStr()});
   }
   std::printf("head %s, process %d, up %s, store %s\n", cluster.getAddress().cStr(), cluster.getHeadPid(),

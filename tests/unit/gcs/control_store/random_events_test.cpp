@@ -61,7 +61,9 @@ class History {
               0u);
     ASSERT_LE(core_->actors().size(), 20u);
     ASSERT_LE(core_->jobs().size(), 3u);
-    ASSERT_LE(core_->nodes().size(), 3u);
+    ASSERT_LE(
+        std::ranges::count_if(core_->nodes(), [](const auto& one) { return !one.second.awaits_repair(); }),
+        3);
     ASSERT_LE(disk_.actors(), 20u);
     ASSERT_EQ(core_->placement().waiting(), 0u);
     for (const auto& [id, gang] : core_->gangs()) ASSERT_TRUE(gang.spec->detached) << "a gang is left over";

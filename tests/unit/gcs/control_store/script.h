@@ -172,7 +172,11 @@ inline std::string run(ControlStore& core, const std::string& text) {
     Actions out;
     core.begin_turn(++turn);
     core.apply(parse(line.substr(2), ++request), now, out);
-    for (const Action& action : out) transcript += "  " + print(action) + "\n";
+    for (const Action& action : out) {
+      // PolicySimulation checks the ledger.
+      const auto* change = std::get_if<Persist>(&action.what);
+      if (change == nullptr || change->table != Table::usage) transcript += "  " + print(action) + "\n";
+    }
     if (std::string bad = core.check(); !bad.empty()) transcript += "  BROKEN: " + bad + "\n";
   }
   return transcript;

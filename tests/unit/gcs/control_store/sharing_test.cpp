@@ -103,10 +103,10 @@ TEST(JobFairness, AJobYieldsToAJobWithFewerResources) {
 > spawn 1: 1.1 cpu=1; 1.2 cpu=1; 1.3 cpu=1; 1.4 cpu=1
 > open_job late
 )");
-  EXPECT_FALSE(core.should_give_way({1})) << "nobody else waits";
+  EXPECT_TRUE(core.wanted_workers({1}).empty()) << "nobody else waits";
   script::run(core, "> spawn 5: 5.1 cpu=1\n");
-  EXPECT_TRUE(core.should_give_way({1}));
-  EXPECT_FALSE(core.should_give_way({2}));
+  EXPECT_EQ(core.wanted_workers({1}).size(), 3U);
+  EXPECT_TRUE(core.wanted_workers({5}).empty());
   script::run(core, R"(> kill 1.1
 > destroyed 1 1.1#1
 > kill 1.4
@@ -114,7 +114,7 @@ TEST(JobFairness, AJobYieldsToAJobWithFewerResources) {
 > spawn 5: 5.2 cpu=1
 )");
   EXPECT_EQ(core.actor(parse_actor_id("5.1"))->phase, ActorPhase::starting);
-  EXPECT_FALSE(core.should_give_way({1})) << "two and one is fair";
+  EXPECT_TRUE(core.wanted_workers({1}).empty()) << "two and one is fair";
 }
 
 // Otherwise, the node would try to reconnect to its head forever.

@@ -23,7 +23,7 @@ class NodeFaults : public ::testing::Test {
     JobId job = cluster.submit(spec);
     ASSERT_EQ(node_of(job), "bad");
     drain("good", false);
-    drain("bad", true);
+    cluster.apply(NodeDrain{1, "bad", true, -1, false});
     cluster.exit("bad", job, 1);
     cluster.advance(600'000);
     ASSERT_EQ(node_of(job), "good");

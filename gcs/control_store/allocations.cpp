@@ -1,0 +1,172 @@
+// Every reservation passes through here, whatever holds it: it is accounted, and ends at its queue's time
+// limit (docs/design/policy.md).
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "core/os/process.h"
+#include "core/text/units.h"
+#include "gcs/control_store/control_store.h"
+
+namespace troupe::gcs {
+namespace {
+
+constexpr Time kActorGracePeriod = 10'000;
+constexpr Time kRenewalInterval = 2'000;  // Workers report their boundaries at most this often.
+constexpr std::size_t kMaxUserBytes = 1000;
+
+// Returns the share of the dominant resource.
+double part_of_node(const Resources& wanted, const Resources& total) {
+  double part = 0;
+  for (const auto& [name, units] : wanted.all())
+    if (total.units(name) > 0) part = std::max(part, wanted.amount(name) / total.amount(name));
+  return part;
+}
+
+UsageInterval usage_until(const Allocation& allocation, Time end) {
+  const AllocationTerms& terms = allocation.terms;
+  end = std::max(end, terms.since);
+  double seconds = static_cast<double>(end - terms.since) / 1000;
+  return {terms.since,
+          end,
+          {terms.user, allocation.queue, 1, seconds * allocation.total.amount("cpu"),
+           seconds * allocation.total.amount("gpu"), seconds / 3600 * terms.price}};
+}
+
+}  // namespace
+
+std::string ControlStore::user_of(JobId id) const {
+  if (const BatchJob* found = batch_.job(id)) return batch_.spec(*found).user;
+  const JobRecord* found = job(id);
+  if (found == nullptr) return {};
+  if (!found->info.owner.empty()) return found->info.owner;
+  std::string user = find_variable(found->info.environment, "TROUPE_USER").value_or("");
+  if (user.empty()) user = find_variable(found->info.environment, "USER").value_or("");
+  return user.substr(0, kMaxUserBytes);
+}
+
+QueueBounds ControlStore::bounds_of(const std::string& queue) const {
+  return queues_ ? gcs::bounds_of(*queues_, queue) : QueueBounds();
+}
+
+const Allocation* ControlStore::allocation(std::uint64_t holder) const {
+  auto found = allocations_.find(holder);
+  return found == allocations_.end() ? nullptr : &found->second;
+}
+
+double ControlStore::price_of(const Resources& bundle, NodeId id) const {
+  const NodeRecord* there = node(id);
+  if (there == nullptr || there->info.price <= 0) return 0;
+  return there->info.price * part_of_node(bundle, there->info.resources);
+}
+
+void ControlStore::open_allocation(const ActorRecord& record, std::optional<AllocationTerms> stored) {
+  const Resources& resources = record.spec->resources;
+  if (resources.empty()) return;
+  JobRecord& job = jobs_.at(record.job);
+  ++job.holders;
+  job.queue = queue_of(*record.spec);
+  if (record.bundle != kAnyBundle) return;
+  AllocationTerms terms = stored
+                              ? std::move(*stored)
+                              : AllocationTerms{user_of(record.job), now_, price_of(resources, record.node)};
+  open_allocation(record.spec->actor.value,
+                  {record.job, queue_of(*record.spec), resources, std::move(terms)});
+}
+
+void ControlStore::open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored) {
+  const Demand& demand = record.spec->demand;
+  const BatchJob* job = batch_job_of(demand.id);
+  Time since = job != nullptr && job->is_running() ? job->history.back().started : now_;
+  Allocation allocation{record.job, demand.queue, {}, {user_of(record.job), since}};
+  const std::vector<Part>& parts = *placement_.bundles().parts(demand.id);
+  for (std::size_t i = 0; i < parts.size(); ++i) {
+    allocation.total.add(demand.bundles[i]);
+    allocation.terms.price += price_of(demand.bundles[i], parts[i].node);
+  }
+  if (stored) allocation.terms = std::move(*stored);
+  if (job_of_gang(demand.id)) ++running_batch_jobs_[{allocation.terms.user, demand.queue}];
+  open_allocation(demand.id.value, std::move(allocation));
+}
+
+// Renewals are not stored, so the time limit of a worker starts again with the head.
+void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) {
+  allocation.limit_from = allocation.terms.is_renewed ? now_ : std::min(allocation.terms.since, now_);
+  set_deadline(holder, allocations_[holder] = std::move(allocation));
+}
+
+void ControlStore::close_allocation(const ActorRecord& record, Actions& out) {
+  if (record.spec->resources.empty()) return;
+  --jobs_.at(record.job).holders;
+  close_allocation(record.spec->actor.value, now_, out);
+}
+
+void ControlStore::close_allocation(std::uint64_t holder, Time ended, Actions& out) {
+  auto entry = allocations_.extract(holder);
+  if (!entry) return;
+  const Allocation& allocation = entry.mapped();
+  time_limits_.erase({allocation.deadline, holder});
+  if (job_of_gang({holder})) --running_batch_jobs_[{allocation.terms.user, allocation.queue}];
+  for (std::uint64_t page : ledger_.add(usage_until(allocation, ended))) persist(Table::usage, page, out);
+}
+
+// The supervisor of a batch job enforces its limit, also while the head is away. A worker gets no warning,
+// because it would take that for a preemption and repeat its work.
+void ControlStore::set_deadline(std::uint64_t holder, Allocation& allocation) {
+  time_limits_.erase({std::exchange(allocation.deadline, 0), holder});
+  if (!queues_ || job_of_gang({holder})) return;
+  QueueBounds bounds = bounds_of(allocation.queue);
+  if (bounds.max_time_limit == 0) return;
+  allocation.deadline = allocation.limit_from + bounds.max_time_limit + kRenewalInterval;
+  if (allocation.terms.is_renewed) allocation.deadline += bounds.bounded_grace(kActorGracePeriod);
+  time_limits_.emplace(allocation.deadline, holder);
+}
+
+void ControlStore::enforce_time_limits(Actions& out) {
+  while (!time_limits_.empty() && time_limits_.begin()->first <= now_) {
+    std::uint64_t holder = time_limits_.extract(time_limits_.begin()).value().second;
+    const Allocation& allocation = allocations_.at(holder);
+    QueueBounds bounds = bounds_of(allocation.queue);
+    Eviction eviction(
+        fmt::format("it reached {}, the max_time_limit of queue {}",
+                    text::format_limit(std::chrono::milliseconds(bounds.max_time_limit)), bounds.time_queue),
+        std::make_shared<Error>(ErrorKind::deadline_exceeded, "the time limit was exceeded"));
+    auto gang = gangs_.find({holder});
+    Time grace = gang != gangs_.end() ? gang->second.spec->demand.notice : kActorGracePeriod;
+    if (allocation.terms.is_renewed) grace = 0;
+    if (gang != gangs_.end())
+      warn_gang(gang->second, bounds.bounded_grace(grace), std::move(eviction), out);
+    else
+      warn_actor(actors_.at({holder}), bounds.bounded_grace(grace), std::move(eviction), out);
+  }
+}
+
+// Keeping a reservation that nobody else wants is equivalent to returning it and being granted it again.
+void ControlStore::on(Renew& e, Actions& out) {
+  const ActorRecord* record = actor(e.actor);
+  if (record == nullptr || record->process != e.session) return;
+  bool is_in_gang = record->bundle != kAnyBundle;
+  auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
+  if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
+  auto& [holder, allocation] = *found;
+  if (!std::exchange(allocation.terms.is_renewed, true))
+    persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
+  if (allocation.deadline != 0 && allocation.deadline <= now_) return;
+  if (allocation.deadline != 0 && should_give_way(e.actor, e.with_gang)) return;
+  allocation.limit_from = now_;
+  set_deadline(holder, allocation);
+}
+
+UsageReport ControlStore::usage(UsagePeriod period, Time now) const {
+  std::vector<UsageInterval> open;
+  open.reserve(allocations_.size());
+  for (const auto& entry : allocations_) open.push_back(usage_until(entry.second, now));
+  bool has_all_time = period.since == 0 && period.until > now;
+  for (const auto& entry : batch_.undated_usage())
+    if (has_all_time) open.push_back({0, 1, entry.second});
+  UsageReport report = ledger_.report(period, open);
+  report.omits_undated = !has_all_time && !batch_.undated_usage().empty();
+  return report;
+}
+
+}  // namespace troupe::gcs
