@@ -29,6 +29,9 @@ std::string_view first_character(std::string_view text) {
 }  // namespace
 
 std::size_t display_width(std::string_view text) {
+  unsigned char bits = 0;
+  for (char byte : text) bits |= static_cast<unsigned char>(byte);
+  if (bits < 0x80) return text.size();
   std::size_t width = 0;
   for (; !text.empty(); text.remove_prefix(first_character(text).size()))
     width += width_of_character(first_character(text));

@@ -113,7 +113,9 @@ void ControlStore::carry_out(ReserveGang& effect, Actions& out) {
   GangRecord& record = gangs_[effect.gang];
   record.spec = gang_spec_of(effect.gang, batch_.spec(*job), job->overran);
   record.job = job->id;
-  record.submitted = job->submitted;
+  auto requeued = std::ranges::find(job->history.rbegin(), job->history.rend(), AttemptCause::requeued,
+                                    &JobAttempt::cause);
+  record.submitted = requeued != job->history.rend() ? requeued->ended : job->submitted;
   record.infeasible = true;  // It has not been judged yet.
   placement_.add_gang(effect.gang, record.spec->demand.bundles);
   judge_new(record, out);
@@ -173,8 +175,11 @@ void ControlStore::start_batch_job(const Start& start) {
 void ControlStore::evict_batch_job(GangId gang, AttemptCause cause, const std::string& why, Time notice) {
   const BatchJob* job = batch_job_of(gang);
   if (job == nullptr) return;
-  Time grace =
-      cause == AttemptCause::drained ? notice - std::min(kTimeToReport, notice / 2) : batch_.spec(*job).grace;
+  const JobSpec& spec = batch_.spec(*job);
+  Time grace = cause == AttemptCause::drained ? notice - std::min(kTimeToReport, notice / 2) : spec.grace;
+  if (spec.time_limit > 0 && job->is_running())
+    grace =
+        std::min(grace, std::max<Time>(job->history.back().started + spec.time_limit - now_, 0) + spec.grace);
   batch_.end_attempt(job->id, cause, why, grace, now_);
 }
 

@@ -44,7 +44,8 @@ std::optional<Time> ControlStore::wake_at() const {
   if (!time_limits_.empty()) sooner(time_limits_.begin()->first);
   if (!drained_.empty()) sooner(drained_.begin()->first);
   if (std::optional<Time> due = batch_.wake_at()) sooner(*due);
-  if (std::optional<Time> due = scheduler_.wake_at(); due && (!gangs_.empty() || alone_ != 0)) sooner(*due);
+  if (std::optional<Time> due = scheduler_.wake_at(); due && (!gangs_.empty() || alone_ != 0))
+    sooner(std::max(*due, scheduling_resumes_));
   return at;
 }
 

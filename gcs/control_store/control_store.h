@@ -438,6 +438,7 @@ class ControlStore {
   UsageLedger ledger_;
   Time oldest_record_ = 0;  // When the oldest node or batch job that this head has loaded came, or 0.
   bool is_older_than_nodes_ = false;
+  Time scheduling_resumes_ = 0;  // Until then, no gang starts while nodes are awaited.
 };
 
 }  // namespace troupe::gcs

@@ -40,8 +40,16 @@ void ControlStore::submit(ActorRecord& record) {
     demand.notice = of->spec->demand.notice;
   }
   demand.submitted = now_;
+  const Resources wanted = demand.bundles.front();
   scheduler_.submit(std::move(demand), now_);
-  scheduler_.exclude({record.spec->actor.value}, excluded_nodes(record));
+  std::vector<NodeId> excluded = excluded_nodes(record);
+  auto is_alternative = [&](const Host& host) {
+    return host.slots->fits(wanted) &&
+           std::ranges::count(record.avoided, host.id) + std::ranges::count(excluded, host.id) == 0;
+  };
+  if (!record.avoided.empty() && std::ranges::any_of(placement_.hosts(), is_alternative))
+    excluded.insert(excluded.end(), record.avoided.begin(), record.avoided.end());
+  scheduler_.exclude({record.spec->actor.value}, std::move(excluded));
   record.queued = true;
   ++alone_;
   settled_changes_ = ~std::uint64_t{0};

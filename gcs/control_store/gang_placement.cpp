@@ -112,10 +112,12 @@ void ControlStore::settle_gangs(Actions& out) {
   if (std::exchange(nodes_changed_, false)) judge_gangs(out);
   std::optional<Time> due = scheduler_.wake_at();
   if (settled_changes_ == placement_.changes() && !(due && *due <= now_)) return;
-  // A node that has not reconnected since the head restarted may have room.
-  scheduler_.allow_preemption(deadlines_.empty() || std::ranges::none_of(nodes_, [](const auto& entry) {
-                                return entry.second.phase == NodePhase::awaited;
-                              }));
+  // A node that has not reconnected since the head restarted may have room, or may already run a waiting job.
+  bool awaits_nodes = !deadlines_.empty() && std::ranges::any_of(nodes_, [](const auto& entry) {
+    return entry.second.phase == NodePhase::awaited;
+  });
+  if (awaits_nodes && now_ < scheduling_resumes_) return;
+  scheduler_.allow_preemption(!awaits_nodes);
   Decisions decisions;
   scheduler_.decide(placement_.hosts(), now_, decisions);
   for (const Start& start : decisions.start)
@@ -218,8 +220,13 @@ void ControlStore::gang_left(GangId id, Actions& out) {
     leaving_.erase({record.leave_by, id});
     placement_.leave_gang(id);
     scheduler_.yielded(id, now_);
+    if (record.eviction.cause) {  // After its time limit, it goes to the end of the queue.
+      record.submitted = now_;
+      record.infeasible = true;
+      scheduler_.ended(id, now_);
+    }
     record.phase = GangPhase::waiting;
-    nodes_changed_ = true;  // It may have become infeasible.
+    reconsider_gangs();  // It may have become infeasible.
   } else {
     return;
   }

@@ -62,6 +62,8 @@ Result<JobSpec> ControlStore::updated_spec(const std::vector<const BatchJob*>& j
   spec.time_limit = update.time_limit.value_or(spec.time_limit);
   spec.priority = update.priority.value_or(spec.priority);
   spec.queue = update.queue.value_or(spec.queue);
+  if (!update.time_limit && !update.queue)
+    return spec;  // The job keeps the bounds under which it was admitted.
   if (auto accepted = admit_job(spec, {}); !accepted)
     return Error(accepted.error().kind,
                  fmt::format("job {}: {}", submission.value, accepted.error().message));
@@ -76,7 +78,13 @@ Result<JobSpec> ControlStore::updated_spec(const std::vector<const BatchJob*>& j
           fmt::format("the time limit of job {} cannot change, because an earlier release has started it",
                       job->id.value));
     // It has overtaken other jobs on the strength of its old limit, so it gives way to them after that.
-    if (job->backfilled && spec.estimate == 0) spec.estimate = before.time_limit;
+    if (!job->backfilled || spec.time_limit == before.time_limit) continue;
+    if (job->overran)
+      return refuse_change(
+          fmt::format("the time limit of job {} cannot change, because it was backfilled after it had "
+                      "exceeded its estimate",
+                      job->id.value));
+    spec.estimate = before.duration();
   }
   return spec;
 }

@@ -12,7 +12,10 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
   std::map<JobId, ProgramView> views;
   auto view_of = [&](JobId id) -> ProgramView* {
     const JobRecord* record = job(id);
-    if (record != nullptr && !batch_.is_finished(record->info.batch_job)) return nullptr;
+    const BatchJob* host = record != nullptr ? batch_.job(record->info.batch_job) : nullptr;
+    if (host != nullptr && host->is_running() && !record->ended &&
+        batch_.spec(*host).owner == record->info.owner)
+      return nullptr;
     auto [at, is_new] = views.try_emplace(id);
     ProgramView& view = at->second;
     if (!is_new) return &view;

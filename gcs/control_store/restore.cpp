@@ -7,6 +7,8 @@
 
 namespace troupe::gcs {
 
+constexpr Time kRejoinTime = 2'000;  // Healthy agents find a new head well within this time.
+
 struct ControlStore::Restored {
   struct Lost {
     ActorId actor;
@@ -78,6 +80,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     next_[1] = limits_[1] = std::max(limits_[1], stored.id.value + stored.array_size + 1);
   for (BatchJob& job : snapshot.batch.jobs) {
     note_age(job.submitted);
+    if (job.state == JobState::waiting) deadlines_.insert(scheduling_resumes_ = now + kRejoinTime);
     for (const StoredGang& stored : job.runner ? snapshot.gangs : std::vector<StoredGang>())
       if (stored.spec->name == legacy_runner_name(job.id)) job.gang = stored.spec->demand.id;
   }

@@ -17,8 +17,9 @@ constexpr Time kUnknownTaskGrace = 10'000;
 // A task from before the oldest record belongs to an earlier cluster that has used the node's directory.
 bool ControlStore::is_newer_than_records(const TaskKey& task) const {
   const BatchJob* job = batch_.job(task.job);
-  return oldest_record_ != 0 && task.started >= oldest_record_ &&
-         (job == nullptr || task.attempt > job->starts);
+  if (oldest_record_ == 0 || task.started < oldest_record_) return false;
+  return job == nullptr || task.attempt > job->starts ||
+         (task.attempt == job->starts && task.started != job->history.back().started);
 }
 
 void ControlStore::reconcile_unexpected_task(NodeId id, const TaskKey& task, Actions& out) {

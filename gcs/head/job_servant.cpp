@@ -119,10 +119,9 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
     if (!programs) return kj_exception(programs.error());
     if (params.getAfterId() == 0) list_programs(*programs, context.getResults());
   }
+  filter.after_id = {params.getAfterId()};
   auto selected = core.select_batch_jobs(filter);
   if (!selected) return kj_exception(selected.error());
-  std::erase_if(*selected,
-                [after = params.getAfterId()](const BatchJob* job) { return job->id.value <= after; });
   if (params.getNewestFirst()) std::reverse(selected->begin(), selected->end());
   auto page = std::span(*selected).subspan(std::min<std::size_t>(params.getSkip(), selected->size()));
   std::size_t limit = std::min(page.size(), kMaxListedJobs);
@@ -139,9 +138,15 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   Time now = head().now();
   auto jobs = results.initJobs(count);
   std::set<const Submission*> readable;  // A share may name one job of an array.
+  JobReason reason;
+  JobId alike;  // `reason` holds for the jobs of this array that merely wait in line.
   for (unsigned i = 0; i < count; ++i) {
-    write_view(jobs[i], *page[i], params.getDetails(), now);
-    JobReason reason = core.reason_of(*page[i], now);
+    const BatchJob& job = *page[i];
+    write_view(jobs[i], job, params.getDetails(), now);
+    bool is_in_line =
+        job.starts == 0 && job.note.empty() && job.gang && !core.scheduler().has_own_reason(job.gang);
+    if (!is_in_line || alike != job.submission) reason = core.reason_of(job, now);
+    alike = is_in_line ? job.submission : JobId{};
     jobs[i].setReason(text(reason.text));
     jobs[i].setWaitReason(static_cast<wire::WaitReason>(reason.wait));
     if (may(Access::read, page[i]->id))

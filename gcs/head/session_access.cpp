@@ -29,7 +29,9 @@ Cause SessionServant::admit_actor(ActorSpec& spec) const {
   } catch (const kj::Exception& refusal) {
     return std::make_shared<Error>(error_of(refusal));
   }
-  if (auto completed = core.bounds_of(spec.queue).complete(spec.resources); !completed)
+  // The actors of a batch job use the memory that the job has requested.
+  if (auto completed = gang == nullptr ? core.bounds_of(spec.queue).complete(spec.resources) : Result<void>();
+      !completed)
     return std::make_shared<Error>(completed.error());
   auto fits = core.scheduler().check_demand({.bundles = {spec.resources}, .queue = spec.queue});
   return fits ? nullptr : std::make_shared<Error>(fits.error());

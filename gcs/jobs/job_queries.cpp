@@ -73,6 +73,8 @@ bool JobTable::expects(const TaskKey& task) const {
 Result<std::vector<const BatchJob*>> JobTable::select(const JobFilter& filter) const {
   std::vector<const BatchJob*> selected;
   auto add_range = [&](JobId first, JobId last) {
+    if (filter.after_id.value == UINT64_MAX) return;
+    first = std::max(first, JobId{filter.after_id.value + 1});
     for (auto job = jobs_.lower_bound(first); job != jobs_.end() && job->first <= last; ++job)
       if (matches_filter(job->second, spec(job->second), filter)) selected.push_back(&job->second);
   };

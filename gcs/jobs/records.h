@@ -116,6 +116,7 @@ struct JobFilter {
   std::vector<JobState> states = {};
   std::string user = {}, queue = {}, name = {}, node = {}, words = {};
   std::optional<std::string> owner = {};  // Only the head sets it.
+  JobId after_id = {};                    // Only batch jobs with greater IDs match.
   bool selects_nothing = false;           // Its IDs were all those of programs.
 };
 

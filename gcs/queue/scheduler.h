@@ -125,8 +125,9 @@ class Scheduler {
   // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
   std::string reason(GangId gang, const std::string& first_name = {}) const;
   WaitReason wait_reason(GangId gang) const;
-  std::vector<QueueView> queues() const;  // Parents precede their children.
-  std::string check() const;              // Returns the broken invariant, or an empty string.
+  bool has_own_reason(GangId gang) const;  // Otherwise, it waits for the same reason as all gangs like it.
+  std::vector<QueueView> queues() const;   // Parents precede their children.
+  std::string check() const;               // Returns the broken invariant, or an empty string.
 
   // claims.cpp
   struct LineHead {

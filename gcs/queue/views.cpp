@@ -68,6 +68,11 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
 
 GangId Scheduler::first() const { return state_->first; }
 
+bool Scheduler::has_own_reason(GangId id) const {
+  const Gang* gang = state_->find(id);
+  return gang != nullptr && gang->why_round == state_->round;
+}
+
 WaitReason Scheduler::wait_reason(GangId id) const {
   const Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return WaitReason::none;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <utility>
 
 #include "core/base/labels.h"
 #include "core/text/strings.h"
@@ -73,16 +74,27 @@ std::string summarize_states(const std::vector<jobs::BatchJob>& jobs) {
 
 std::string job_table(const std::vector<jobs::BatchJob>& jobs) {
   Table table({"JOB", "NAME", "STATE", "NODE", "TIME", "SUBMITTED", "USER", "QUEUE", "GPUS", "NOTE"});
+  constexpr std::size_t kColumns = 10;
+  const JobSpec* previous = nullptr;
+  std::string age, gpus;
   for (const jobs::BatchJob& job : jobs) {
     const JobSpec& spec = *job.spec;
-    table.add({std::to_string(job.id),
-               job.is_in_array() ? fmt::format("{}[{}]", spec.name, job.array_index) : spec.name,
-               name_of(job.state), nodes_cell(jobs::current_nodes(job)),
-               job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)),
-               show_age(job.submitted_ms / 1000), or_dash(spec.user), spec.queue,
-               fmt::format("{:g}", spec.total("gpu")),
-               job.is_program && job.reason.empty() ? text::one_line(text::quoted_command(spec.command), 60)
-                                                    : or_dash(job.reason)});
+    std::vector<std::string> row;
+    row.reserve(kColumns);
+    row.push_back(std::to_string(job.id));
+    row.push_back(job.is_in_array() ? spec.name + '[' + std::to_string(job.array_index) + ']' : spec.name);
+    row.emplace_back(name_of(job.state));
+    row.push_back(job.history.empty() ? "-" : nodes_cell(jobs::current_nodes(job)));
+    row.push_back(job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)));
+    if (std::exchange(previous, &spec) != &spec) {  // The jobs of an array share these.
+      age = show_age(job.submitted_ms / 1000);
+      gpus = fmt::format("{:g}", spec.total("gpu"));
+    }
+    row.insert(row.end(), {age, or_dash(spec.user), spec.queue, gpus});
+    row.push_back(job.is_program && job.reason.empty()
+                      ? text::one_line(text::quoted_command(spec.command), 60)
+                      : or_dash(job.reason));
+    table.add(std::move(row));
   }
   return table.text();
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
+#include <numeric>
 
 #include "core/base/labels.h"
 #include "core/base/resources.h"
@@ -35,14 +36,17 @@ std::string Table::text() const {
     for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], text::display_width(row[i]));
   }
   std::string out;
+  constexpr std::size_t kMaxReservedRow = 200;  // The last column is not padded, and may have one long cell.
+  out.reserve(rows_.size() *
+              std::min(std::accumulate(widths.begin(), widths.end(), 2 * widths.size()), kMaxReservedRow));
   for (const auto& row : rows_) {
-    std::string line;
+    std::size_t start = out.size();
     for (std::size_t i = 0; i < row.size(); ++i) {
-      line += row[i];
-      line.append(widths[i] - text::display_width(row[i]) + 2, ' ');
+      out += row[i];
+      if (i + 1 < row.size()) out.append(widths[i] - text::display_width(row[i]) + 2, ' ');
     }
-    line.erase(line.find_last_not_of(' ') + 1);
-    out += line + "\n";
+    while (out.size() > start && out.back() == ' ') out.pop_back();
+    out += '\n';
   }
   return out;
 }

@@ -21,7 +21,7 @@ std::atomic<std::int64_t> last_boundary_at{0};
 }  // namespace
 
 // While the head is away, the one unanswered question keeps further ones from piling up.
-void report_boundary(ActorId worker, bool with_gang) {
+void report_boundary(ActorId worker, bool with_gang, bool waits) {
   if (!Process::running() || Process::get().program() || is_asking_at_boundary.exchange(true)) return;
   auto answered = std::make_shared<std::promise<void>>();
   std::future<void> answer = answered->get_future();
@@ -30,7 +30,7 @@ void report_boundary(ActorId worker, bool with_gang) {
     is_asking_at_boundary = false;
     answered->set_value();
   });
-  (void)answer.wait_for(kBoundaryAnswerWait);
+  if (waits) (void)answer.wait_for(kBoundaryAnswerWait);
 }
 
 bool must_give_way() { return is_reservation_wanted.load(std::memory_order_relaxed); }
@@ -38,7 +38,7 @@ bool must_give_way() { return is_reservation_wanted.load(std::memory_order_relax
 bool should_give_way() {
   if (std::int64_t now = steady_ns(); !must_give_way() && now - last_boundary_at >= kBoundaryIntervalNs) {
     last_boundary_at = now;
-    report_boundary(context().id(), !is_in_function());
+    report_boundary(context().id(), !is_in_function(), true);
   }
   return must_give_way();
 }

@@ -8,7 +8,7 @@
 
 namespace troupe::detail {
 
-void report_boundary(ActorId worker, bool with_gang);  // It waits briefly for the answer.
-bool must_give_way();                                  // Returns whether an answer has said so.
+void report_boundary(ActorId worker, bool with_gang, bool waits);  // It never waits long for the answer.
+bool must_give_way();                                              // Returns whether an answer has said so.
 
 }  // namespace troupe::detail

@@ -208,10 +208,12 @@ std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
 // The first function always runs, so that a new worker makes progress.
 bool FunctionWorker::gives_way() {
   std::int64_t now = steady_ns();
-  bool is_first = std::exchange(started_at_, now) == 0;
+  std::int64_t previous_start = std::exchange(started_at_, now);
+  bool is_first = previous_start == 0;
   if (is_first) reported_at_ = now;
   if (now - reported_at_ >= kBoundaryInterval && !resources_.empty()) {
-    report_boundary(id(), false);
+    // Short functions continue meanwhile, because one more of them delays nobody.
+    report_boundary(id(), false, now - previous_start >= kSlowPollInterval);
     reported_at_ = now;
   }
   return !is_first && must_give_way();
