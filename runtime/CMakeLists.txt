@@ -4,7 +4,10 @@ if(TROUPE_HAS_CUDA)
 else()
   list(FILTER sources EXCLUDE REGEX "(group|device)/cuda/(nccl|cuda)_[a-z]*\\.cpp$")
 endif()
-troupe_library(troupe_runtime SOURCES ${sources} DEPENDS troupe_core PRIVATE dw dl gloo)
+troupe_embed_python(PYTHON_FILES supervisor/python)
+configure_file(supervisor/requirements_module.cpp.in requirements_module.cpp @ONLY)
+troupe_library(troupe_runtime SOURCES ${sources} ${CMAKE_CURRENT_BINARY_DIR}/requirements_module.cpp
+               DEPENDS troupe_core PRIVATE dw dl gloo)
 # Otherwise each forked worker would look up the same symbols again.
 target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
 # Loops over elements are worth it.
@@ -26,4 +29,5 @@ troupe_batch(troupe_runtime worker LIGHT FILES worker/* process/store_journal.cp
 troupe_batch(troupe_runtime process LIGHT FILES process/*)
 troupe_batch(troupe_runtime tasks LIGHT FILES agent/tasks/* agent/program_* agent/stage_* agent/job.cpp)
 troupe_batch(troupe_runtime supervisor LIGHT FILES supervisor/* EXCEPT supervisor/submitter.cpp)  # Job clients link that.
+troupe_batch(troupe_runtime slurm LIGHT FILES slurm/*)
 troupe_batch(troupe_runtime agent LIGHT FILES agent/*)

@@ -89,6 +89,26 @@ Job& Job::after(JobNumber job) {
   return *this;
 }
 
+Job& Job::after_any(JobNumber job) {
+  request_.after_any.push_back(std::to_string(job));
+  return *this;
+}
+
+Job& Job::after_failure(JobNumber job) {
+  request_.after_failure.push_back(std::to_string(job));
+  return *this;
+}
+
+Job& Job::begin(std::chrono::system_clock::time_point time) {
+  auto seconds = std::chrono::ceil<std::chrono::seconds>(time.time_since_epoch()).count();
+  return set(request_.begin, fmt::format("@{}", std::max<std::int64_t>(seconds, 0)));
+}
+
+Job& Job::exclude(std::string nodes) {
+  request_.excluded_nodes.push_back(std::move(nodes));
+  return *this;
+}
+
 Status::Status(BatchJob job) : job_(std::make_shared<const BatchJob>(std::move(job))) {}
 JobNumber Status::id() const { return job_->id; }
 const std::string& Status::name() const { return job_->spec->name; }
@@ -116,7 +136,7 @@ std::optional<int> Status::exit_status() const {
 Client::Client(const std::string& head) : head_(head.empty() ? std::nullopt : std::optional(head)) {}
 
 JobNumber Client::submit(const Job& job) const {
-  PreparedJob prepared = prepare_job(job.request_);
+  PreparedJob prepared = prepare_job(job.request_, head_);
   return with_session(head_, [&](JobSession& session) { return submit_job(session, prepared).id; });
 }
 

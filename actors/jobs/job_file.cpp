@@ -8,9 +8,9 @@
 #include <filesystem>
 
 #include "actors/jobs/array_spec.h"
+#include "actors/jobs/begin_time.h"
 #include "actors/jobs/queries.h"
-#include "actors/jobs/script.h"
-#include "actors/jobs/slurm_hints.h"
+#include "actors/jobs/sbatch.h"
 #include "actors/support/settings/section.h"
 
 namespace troupe::jobs {
@@ -23,7 +23,11 @@ using settings::YamlNode;
 std::vector<std::string> read_command(const Section& all) {
   const YamlNode& command = all.node("command");
   if (command.kind == YamlNode::Kind::scalar) {
-    std::fputs(sbatch_note(command.text, all.file()).c_str(), stderr);
+    if (has_directives(command.text))
+      all.fail(
+          "command must not contain #SBATCH lines; use the keys of this file, or submit the script itself",
+          command);
+    warn_about_slurm_use(command.text, all.file());
     return shell_command(command.text);
   }
   std::vector<std::string> words;
@@ -70,12 +74,24 @@ std::string read_array(const Section& all) {
   return indexes;
 }
 
-std::vector<std::string> read_dependencies(const Section& all) {
-  std::vector<std::string> jobs = all.texts("after");
+std::vector<std::string> read_dependencies(const Section& all, const char* key) {
+  std::vector<std::string> jobs = all.texts(key);
   for (const std::string& job : jobs)
     if (!try_parse_job_name(job))
-      all.fail(fmt::format("after: expected a job number, got \"{}\"", job), all.node("after"));
+      all.fail(fmt::format("{}: expected a job number, got \"{}\"", key, job), all.node(key));
   return jobs;
+}
+
+std::string read_begin(const Section& all) {
+  std::string begin = all.text("begin");
+  if (auto parsed = parse_begin_time(begin, 0); !begin.empty() && !parsed)
+    all.fail("begin: " + parsed.error().message, all.node("begin"));
+  return begin;
+}
+
+// A path in the file is relative to the file's directory.
+std::string beside_job_file(const fs::path& file, const std::string& path) {
+  return (fs::absolute(file).parent_path() / path).lexically_normal().string();
 }
 
 std::vector<std::string> read_custom_resources(const Section& all) {
@@ -110,11 +126,40 @@ void check_job_keys(const Section& all) {
     if (key != "folder" && key.starts_with('f') && !settings::suggestion(key, {"folder"}).empty())
       all.fail(fmt::format("unknown key {} in the file; did you mean workdir?", key), pair.first);
   }
-  all.expect({"command",     "workdir",          "upload_workdir",  "env",          "name",     "cpus",
-              "gpus",        "memory",           "resources",       "nodes",        "launch",   "node",
-              "labels",      "retries",          "queue",           "priority",     "estimate", "time_limit",
-              "preemptible", "grace_period",     "output",          "error",        "array",    "after",
-              "hold",        "require_topology", "prefer_topology", "topology_wait"},
+  all.expect({"command",
+              "workdir",
+              "upload_workdir",
+              "env",
+              "name",
+              "cpus",
+              "gpus",
+              "memory",
+              "resources",
+              "nodes",
+              "launch",
+              "node",
+              "labels",
+              "retries",
+              "queue",
+              "priority",
+              "estimate",
+              "time_limit",
+              "preemptible",
+              "grace_period",
+              "output",
+              "error",
+              "array",
+              "after",
+              "hold",
+              "require_topology",
+              "prefer_topology",
+              "topology_wait",
+              "after_any",
+              "after_failure",
+              "begin",
+              "exclude",
+              "pip",
+              "image"},
              {"folder", "ship", "time", "notice"});
 }
 
@@ -123,7 +168,7 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   JobRequest request;
   request.command = read_command(all);
   std::string workdir = all.text(all.key("workdir", "folder"), ".");
-  request.workdir = (fs::absolute(path).parent_path() / workdir).lexically_normal().string();
+  request.workdir = beside_job_file(path, workdir);
   request.uploads = all.boolean(all.key("upload_workdir", "ship"), false);
   request.environment = read_environment(all);
   request.name = all.text("name", path.stem().string());
@@ -150,7 +195,15 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   request.output = all.text("output");
   request.error = all.text("error");
   request.array = read_array(all);
-  request.after = read_dependencies(all);
+  request.after = read_dependencies(all, "after");
+  request.after_any = read_dependencies(all, "after_any");
+  request.after_failure = read_dependencies(all, "after_failure");
+  request.begin = read_begin(all);
+  request.excluded_nodes = all.texts("exclude");
+  if (all.has("pip")) request.requirements = beside_job_file(path, all.text("pip"));
+  request.image = all.text("image");
+  for (const char* key : kNumberKeys)
+    if (all.has(key)) request.explicit_numbers.emplace_back(key);
   request.hold = all.boolean("hold", false);
   return request;
 }

@@ -41,7 +41,8 @@ LogChunk read_log_chunk(HeadClient& client, const TaskName& task, std::uint64_t 
   auto from = response.getChunk();
   LogChunk chunk{.start = std::max(position, from.getStart()),
                  .size = from.getSize(),
-                 .is_from_head = from.getIsFromHead()};
+                 .is_from_head = from.getIsFromHead(),
+                 .write_error = from.getWriteError()};
   chunk.end = chunk.start;
   std::uint64_t overlap = chunk.start - from.getStart();
   for (auto piece : from.getPieces()) {

@@ -25,6 +25,7 @@ struct LogChunk {
   std::uint64_t end = 0;  // The position after the last piece.
   std::uint64_t size = 0;
   bool is_from_head = false;
+  int write_error = 0;
   std::vector<Piece> pieces;
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <system_error>
 
 #include "core/text/strings.h"
 
@@ -11,6 +12,13 @@ namespace {
 
 // A longer line is passed on in parts, between which the lines of other nodes can appear.
 constexpr std::size_t kMaxPartialLine = std::size_t{16} << 20;
+
+std::string describe_gap(const LogChunk& next) {
+  if (next.is_from_head) return "is unavailable or has deleted the log, and the head keeps only its end";
+  if (next.write_error != 0)
+    return "could not write the whole log to its disk: " + std::generic_category().message(next.write_error);
+  return "keeps only the beginning and the end of a long log; --output FILE keeps everything";
+}
 
 }  // namespace
 
@@ -122,8 +130,7 @@ bool JobLogReader::read_task(HeadClient& client, const Source& source) {
     if (available > cursor.position) {
       if (source.can_wait && (chunk.is_from_head || (is_empty && chunk.start == cursor.position)))
         return false;
-      skip_to(source, cursor, is_empty && chunk.start > cursor.position ? chunk.start : available,
-              chunk.is_from_head);
+      skip_to(source, cursor, is_empty && chunk.start > cursor.position ? chunk.start : available, chunk);
     }
     if (chunk.is_from_head && !is_empty && selection_.is_verbatim)
       sink_.note(
@@ -178,14 +185,12 @@ void JobLogReader::emit(const Source& source, bool is_error, std::string_view by
   sink_.write(is_error, bytes);
 }
 
-void JobLogReader::skip_to(const Source& source, Cursor& cursor, std::uint64_t position, bool is_from_head) {
+void JobLogReader::skip_to(const Source& source, Cursor& cursor, std::uint64_t position,
+                           const LogChunk& next) {
   flush(source, cursor);
-  sink_.note(fmt::format(
-      "the output of job {1} (attempt {2}) is missing {0} here, because node {3} {4}",
-      text::count_of(position - cursor.position, "byte", "bytes"), source.task.job, source.task.attempt,
-      source.node,
-      is_from_head ? "is unavailable or has deleted the log, and the head keeps only its end"
-                   : "keeps only the beginning and the end of a long log; --output FILE keeps everything"));
+  sink_.note(fmt::format("the output of job {1} (attempt {2}) is missing {0} here, because node {3} {4}",
+                         text::count_of(position - cursor.position, "byte", "bytes"), source.task.job,
+                         source.task.attempt, source.node, describe_gap(next)));
   missing_bytes_ += position - cursor.position;
   cursor.position = position;
 }

@@ -74,7 +74,7 @@ class JobLogReader {
   void add_piece(const Source& source, Cursor& cursor, const LogChunk::Piece& piece);
   void flush(const Source& source, Cursor& cursor);
   void emit(const Source& source, bool is_error, std::string_view bytes);
-  void skip_to(const Source& source, Cursor& cursor, std::uint64_t position, bool is_from_head);
+  void skip_to(const Source& source, Cursor& cursor, std::uint64_t position, const LogChunk& next);
 
   LogSelection selection_;
   LogSink sink_;

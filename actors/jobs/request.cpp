@@ -7,9 +7,10 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "actors/jobs/begin_time.h"
 #include "actors/jobs/environment.h"
-#include "actors/jobs/slurm_hints.h"
 #include "core/base/labels.h"
+#include "runtime/slurm/hostlist.h"
 
 namespace troupe::jobs {
 namespace {
@@ -77,8 +78,16 @@ void reserve_all(JobSpec& spec, const JobRequest& request) {
   require_label(spec, name_label(request.node));
 }
 
+// Returns the length of the file name pattern at the start of `text` (a %), or 0 if it is unsupported.
+std::size_t output_pattern_length(std::string_view text) {
+  bool is_padded = text.size() > 1 && text[1] >= '0' && text[1] <= '9';
+  std::size_t last = is_padded ? 2 : 1;
+  return text.find_first_of(is_padded ? "jAan" : "jAanNxu%", last) == last ? last + 1 : 0;
+}
+
 // Expands %x and %u, and leaves the other patterns to the node.
-std::string output_pattern(const char* option, const std::string& path, const JobSpec& spec, bool is_array) {
+std::string output_pattern(const char* option, const std::string& path, const JobSpec& spec, bool is_array,
+                           SharedOutput shared) {
   if (path.empty() || path == "/dev/null") return path;
   std::string pattern;
   bool differs_by_job = false;
@@ -103,10 +112,50 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
       pattern += path.substr(start, length);
     }
   }
-  if (is_array && !differs_by_job)
+  if (is_array && !differs_by_job && shared == SharedOutput::refuse)
     throw InvalidOption(
         fmt::format("{}: the file name of an array must contain %j or %a, got \"{}\"", option, path));
+  if (is_array && !differs_by_job)
+    fmt::print(stderr, "warning: {}: the array's jobs overwrite each other's output in {}; add %a\n", option,
+               path);
   return (std::filesystem::path(escape_percent(spec.workdir)) / pattern).string();
+}
+
+// The node reads the file when the job starts, because it may refer to others.
+std::string requirements_path(const JobRequest& request, const std::string& workdir) {
+  namespace fs = std::filesystem;
+  if (request.requirements.empty()) return "";
+  fs::path file = fs::absolute(request.requirements).lexically_normal();
+  std::error_code ignored;
+  if (!fs::is_regular_file(file, ignored))
+    throw InvalidOption(fmt::format("--pip: expected a requirements file, got \"{}\", which is not a file",
+                                    request.requirements));
+  if (!request.uploads) return file;
+  fs::path relative = file.lexically_relative(workdir);
+  if (*relative.begin() == "..")
+    throw InvalidOption(fmt::format("--pip: expected a file in the uploaded directory {}, got \"{}\"",
+                                    workdir, request.requirements));
+  return relative;
+}
+
+// Apptainer also takes a file or a directory, which the node finds in the job's working directory.
+std::string image_name(const JobRequest& request) {
+  const std::string& image = request.image;
+  if (image.starts_with('-') || image.find_first_of(std::string_view(" \n\0", 3)) != std::string::npos)
+    throw InvalidOption(
+        fmt::format("--image: expected an image such as python:3.12 or train.sif, got \"{}\"", image));
+  bool is_file =
+      image.find("://") == std::string::npos && (image.ends_with(".sif") || image.starts_with('.'));
+  std::error_code ignored;
+  if (!is_file || request.uploads || !std::filesystem::exists(image, ignored)) return image;
+  return std::filesystem::absolute(image).lexically_normal();
+}
+
+std::int64_t begin_time(const JobRequest& request) {
+  if (request.begin.empty()) return 0;
+  Result<std::int64_t> time = parse_begin_time(request.begin, std::time(nullptr));
+  if (!time) throw InvalidOption("--begin: " + time.error().message);
+  return *time;
 }
 
 JobLaunch launch_mode(const std::string& name) {
@@ -126,27 +175,46 @@ std::string escape_percent(const std::string& text) {
   return escaped;
 }
 
-JobSpec make_job_spec(const JobRequest& request) {
+std::string absolute_workdir(const JobRequest& request) {
+  return std::filesystem::absolute(request.workdir.empty() ? "." : request.workdir).lexically_normal();
+}
+
+std::vector<std::string> expand_excluded_nodes(const std::vector<std::string>& lists) {
+  std::vector<std::string> all;
+  for (const std::string& list : lists) {
+    auto names = slurm::expand_hostlist(list);
+    if (!names) throw InvalidOption("--exclude: " + names.error().message);
+    all.insert(all.end(), names->begin(), names->end());
+  }
+  return all;
+}
+
+JobSpec make_job_spec(const JobRequest& request, SharedOutput shared) {
   namespace fs = std::filesystem;
-  JobSpec spec{
-      .name = request.name,
-      .command = request.command,
-      .workdir = fs::absolute(request.workdir.empty() ? "." : request.workdir).lexically_normal().string(),
-      .nodes = request.nodes,
-      .launch = launch_mode(request.launch),
-      .queue = request.queue,
-      .priority = request.priority,
-      .retries = request.retries,
-      .preemptible = request.preemptible};
+  JobSpec spec{.name = request.name,
+               .command = request.command,
+               .workdir = absolute_workdir(request),
+               .nodes = request.nodes,
+               .launch = launch_mode(request.launch),
+               .queue = request.queue,
+               .priority = request.priority,
+               .retries = request.retries,
+               .preemptible = request.preemptible};
   spec.topology = {request.required_topology, request.preferred_topology,
                    request.topology_wait ? request.topology_wait->count() : 0};
   if (request.estimate) spec.estimate = request.estimate->count();
   if (request.time_limit) spec.time_limit = request.time_limit->count();
   if (request.grace_period) spec.grace = request.grace_period->count();
+  spec.begin = begin_time(request);
+  spec.excluded_nodes = expand_excluded_nodes(request.excluded_nodes);
+  if (std::ranges::count(spec.excluded_nodes, request.node) > 0)
+    throw InvalidOption(fmt::format("--exclude must not contain {}, which is the job's node", request.node));
+  spec.requirements = requirements_path(request, spec.workdir);
+  spec.image = image_name(request);
   inherit_environment(spec, explicit_variables(request.environment));
   reserve_all(spec, request);
-  spec.output = output_pattern("--output", request.output, spec, !request.array.empty());
-  spec.error = output_pattern("--error", request.error, spec, !request.array.empty());
+  spec.output = output_pattern("--output", request.output, spec, !request.array.empty(), shared);
+  spec.error = output_pattern("--error", request.error, spec, !request.array.empty(), shared);
   if (std::error_code ignored; request.uploads && !fs::is_directory(spec.workdir, ignored))
     throw_failure(ErrorKind::not_found,
                   fmt::format("cannot upload the working directory {}: no such directory", spec.workdir));

@@ -13,9 +13,20 @@ namespace troupe::jobs {
 
 using detail::JobRequest;
 
+// The settings that can be in JobRequest::explicit_numbers.
+inline constexpr const char* kNumberKeys[] = {"cpus", "gpus", "memory", "nodes", "priority"};
+
+// What happens if the jobs of an array would write the same output file.
+enum class SharedOutput : std::uint8_t { refuse, warn };
+
 // Validates the request and prints warnings. The caller sets the dependencies, the array limit and the
 // upload.
-JobSpec make_job_spec(const JobRequest& request);
+JobSpec make_job_spec(const JobRequest& request, SharedOutput shared = SharedOutput::refuse);
+
+std::string absolute_workdir(const JobRequest& request);
+
+// Returns the names in lists such as "n[1-3],m".
+std::vector<std::string> expand_excluded_nodes(const std::vector<std::string>& lists);
 
 // Restricts the job to nodes that have the label.
 void require_label(JobSpec& spec, const std::string& label);

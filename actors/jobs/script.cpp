@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "actors/jobs/errors.h"
-#include "actors/jobs/slurm_hints.h"
+#include "actors/jobs/sbatch_directives.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
 
@@ -33,13 +33,23 @@ bool is_shell(const std::string& program) {
   return name == "bash" || name == "sh" || name == "dash" || name == "zsh";
 }
 
+// These flags take no value, and leave the next word to be a script.
+bool is_shell_flag(const std::string& word) {
+  return word == "--login" ||
+         (word.starts_with('-') && word.find_first_not_of("elvux", 1) == std::string::npos);
+}
+
 // Returns why a shell or the kernel would misread the script, or an empty string.
 std::string describe_windows_format(const std::string& script, const std::string& file) {
   if (script.starts_with(kByteOrderMark))
     return fmt::format("{} starts with a byte order mark, which a shell cannot read; remove it with dos2unix",
                        file);
-  std::size_t end = script.find('\n');
-  if (end == std::string::npos || end == 0 || script[end - 1] != '\r') return "";
+  std::string_view first_line = std::string_view(script).substr(0, script.find('\n'));
+  if (first_line.starts_with('#') && first_line.find('\r') < first_line.size() - 1)
+    return fmt::format("{} has CR line endings, but a shell needs LF; convert it with mac2unix", file);
+  // Like sbatch, this refuses a Slurm script in which only some lines have them.
+  if (!first_line.ends_with('\r') && (script.find("\r\n") == std::string::npos || !has_directives(script)))
+    return "";
   return fmt::format("{} has CRLF line endings, but a shell needs LF; convert it with dos2unix", file);
 }
 
@@ -77,13 +87,16 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
   const std::filesystem::path directory(workdir);
   const std::string program = command.front();
   if (command.size() > 1 && is_shell(program)) {
-    std::filesystem::path file = directory / command[1];
+    std::size_t word = 1;
+    while (word + 1 < command.size() && is_shell_flag(command[word])) ++word;
+    std::filesystem::path file = directory / command[word];
     std::optional<std::string> script = read_beginning(file);
     if (!script) return {command};
-    if (std::string problem = describe_windows_format(*script, command[1]); !problem.empty())
-      fmt::print(stderr, "warning: {}\n", problem);
-    std::fputs(sbatch_note(*script, command[1]).c_str(), stderr);
-    return {command, file, *script};
+    std::string problem = describe_windows_format(*script, command[word]);
+    if (!problem.empty() && script->find("#SBATCH") != std::string::npos)
+      throw_failure(ErrorKind::invalid_argument, problem);
+    if (!problem.empty()) fmt::print(stderr, "warning: {}\n", problem);
+    return {command, file, *script, word};
   }
   bool has_directory = program.find('/') != std::string::npos;
   std::filesystem::path file = directory / program;
@@ -92,9 +105,12 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
     if (std::error_code ignored; script && !std::filesystem::equivalent(file, *found, ignored))
       fmt::print(stderr, "note: the job runs {0}; to run the file in the working directory, write ./{1}\n",
                  *found, program);
-    return {command};
+    script = read_beginning(*found);
+    if (!script || !has_directives(*script)) return {command};
+    file = command.front() = *found;
+  } else if (script && !has_directory) {
+    command.front() = "./" + program;
   }
-  if (script && !has_directory) command.front() = "./" + program;
   // Like sbatch, this accepts a script in the current directory together with another working directory.
   if (std::error_code ignored; !script && std::filesystem::is_directory(directory, ignored)) {
     file = std::filesystem::absolute(program).lexically_normal();
@@ -106,21 +122,23 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
     if (script) command.front() = file;
     bool sets_path = std::ranges::any_of(request.environment,
                                          [](const std::string& entry) { return entry.starts_with("PATH="); });
-    if (!script && (has_directory || !sets_path) && !std::filesystem::exists(directory / program, ignored))
+    bool has_own_programs = !request.image.empty() || !request.requirements.empty();
+    if (!script && !has_own_programs && (has_directory || !sets_path) &&
+        !std::filesystem::exists(directory / program, ignored))
       fmt::print(stderr, "warning: {} was not found on this machine; the job fails unless its node has it\n",
                  program);
   }
-  if (!script || script->find('\0') != std::string::npos) return {command};
-  std::fputs(sbatch_note(*script, program).c_str(), stderr);
+  if (!script || (script->find('\0') != std::string::npos && !has_directives(*script))) return {command};
   std::string problem = describe_windows_format(*script, program);
-  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0)
+  if (problem.empty() && script->starts_with("#!") && ::access(file.c_str(), X_OK) == 0 &&
+      !has_directives(*script))
     return {command, file, *script};
   if (script->starts_with(kByteOrderMark)) script->erase(0, kByteOrderMark.size());
   std::vector<std::string> interpreter = interpreter_of(*script, program);
   if (!problem.empty() && std::ranges::any_of(interpreter, is_shell))
     throw_failure(ErrorKind::invalid_argument, problem);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
-  return {command, file, *script};
+  return {command, file, *script, interpreter.size()};
 }
 
 }  // namespace troupe::jobs

@@ -18,12 +18,13 @@ struct ResolvedCommand {
   std::vector<std::string> words;
   std::string script_path = {};  // It is empty unless the command runs a script that sbatch would copy.
   std::string script = {};       // The beginning of that file.
+  std::size_t script_word = 0;   // The index of the file in `words`.
 };
 
 // If the program is not in PATH but is a file in `workdir`, or else in the current directory, the result runs
-// that file, with an interpreter if it needs one. Prints a note if the script has #SBATCH lines, and a
-// warning if the program is not found. Throws InvalidArgument for a shell script with CRLF line endings or a
-// byte order mark, and for a script that an upload would leave out.
+// that file, with an interpreter if it needs one or has #SBATCH directives. Prints a warning if the program
+// is not found. Throws InvalidArgument for a shell script with Windows line endings or a byte order mark, and
+// for a script that an upload would leave out.
 ResolvedCommand resolve_script(const JobRequest& request, const std::string& workdir);
 
 }  // namespace troupe::jobs

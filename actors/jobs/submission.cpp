@@ -9,24 +9,49 @@
 
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/launcher_hints.h"
-#include "actors/jobs/script.h"
+#include "actors/jobs/sbatch.h"
 #include "actors/support/directories/tree.h"
 #include "core/auth/random.h"
 #include "core/blobs/cluster_blobs.h"
+#include "core/cluster/wire.h"
 #include "core/text/strings.h"
 #include "runtime/supervisor/submitter.h"
 
 namespace troupe::jobs {
 namespace {
 
-void prepare_command(const JobRequest& request, JobSpec& spec) {
-  ResolvedCommand command = resolve_script(request, spec.workdir);
-  spec.command = command.words;
+std::vector<ClusterNode> look_up_nodes(const std::optional<std::string>& head) {
+  std::vector<ClusterNode> nodes;
+  try {
+    HeadClient client(head);
+    auto response = client.wait(client.admin().nodesRequest().send());
+    for (auto node : response.getNodes())
+      if (node.getAlive()) nodes.push_back({node.getName().cStr(), read_resources(node.getTotal())});
+  } catch (const HeadFailed& failure) {
+    throw_failure(failure.error());
+  }
+  return nodes;
+}
+
+JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>& head) {
+  ResolvedCommand command = resolve_script(request, absolute_workdir(request));
+  warn_about_slurm_use(command.script, command.words.at(command.script_word));
+  JobSpec spec;
+  if (has_directives(command.script)) {
+    spec = make_sbatch_spec(request, command, [&] { return look_up_nodes(head); });
+    if (spec.is_slurm_script) return spec;
+  } else {
+    if (request.name.empty())
+      request.name = std::filesystem::path(request.command.front()).filename().string();
+    spec = make_job_spec(request);
+    spec.command = command.words;
+  }
   std::string text = fmt::to_string(fmt::join(command.words, " ")) + "\n";
   if (!command.script_path.ends_with(".py")) text += command.script;
   std::fputs(launcher_warning(text, request).c_str(), stderr);
-  if (command.script_path.empty() || request.uploads) return;
+  if (command.script_path.empty() || request.uploads) return spec;
   if (auto entry = node_tasks::script_entry(command.script_path)) spec.environment.push_back(*entry);
+  return spec;
 }
 
 void remove_upload(const JobSpec& spec, const std::optional<std::string>& head) {
@@ -68,16 +93,18 @@ Submitted send_job(HeadClient& client, const PreparedJob& job) {
 
 }  // namespace
 
-PreparedJob prepare_job(JobRequest request) {
+PreparedJob prepare_job(JobRequest request, const std::optional<std::string>& head) {
   if (request.command.empty() || request.command.front().empty())
     throw InvalidOption("command: expected a program, got nothing");
   auto has_nul = [](const std::string& text) { return text.find('\0') != std::string::npos; };
   if (std::ranges::any_of(request.command, has_nul) || std::ranges::any_of(request.environment, has_nul))
     throw InvalidOption("the command and the environment must not contain a NUL character");
-  if (request.name.empty()) request.name = std::filesystem::path(request.command.front()).filename().string();
-  PreparedJob job{make_job_spec(request), request.uploads, request.hold,
-                  parse_job_names(request.after, "--after")};
-  prepare_command(request, job.spec);
+  PreparedJob job{make_command_spec(request, head),
+                  request.uploads,
+                  request.hold,
+                  parse_job_names(request.after, "--after"),
+                  parse_job_names(request.after_any, "--after-any"),
+                  parse_job_names(request.after_failure, "--after-failure")};
   if (!request.array.empty()) {
     Result<ArraySpec> array = parse_array_spec(request.array);
     if (!array) throw InvalidOption("--array: " + array.error().message);
@@ -94,6 +121,9 @@ PreparedJob prepare_job(JobRequest request) {
 
 Submitted submit_job(JobSession& session, PreparedJob job) {
   for (std::uint64_t id : resolve_jobs(session.client(), job.after)) job.spec.after.push_back({id});
+  for (std::uint64_t id : resolve_jobs(session.client(), job.after_any)) job.spec.after_any.push_back({id});
+  for (std::uint64_t id : resolve_jobs(session.client(), job.after_failure))
+    job.spec.after_failure.push_back({id});
   if (job.uploads) upload_workdir(job.spec, session.head());
   try {
     return send_job(session.client(), job);

@@ -12,7 +12,7 @@ struct PreparedJob {
   JobSpec spec;
   bool uploads = false;
   bool held = false;
-  std::vector<JobName> after = {};
+  std::vector<JobName> after = {}, after_any = {}, after_failure = {};
   std::vector<std::uint32_t> array_indexes = {};  // It is empty for a single job.
 };
 
@@ -21,8 +21,9 @@ struct Submitted {
   std::string reason;  // Why the first job has to wait, if it does.
 };
 
-// Does everything that needs no head: it checks the request, resolves its script and prints notes.
-PreparedJob prepare_job(JobRequest request);
+// Checks the request, resolves its script and prints notes. It connects to the head only for #SBATCH
+// directives whose meaning depends on the cluster's nodes.
+PreparedJob prepare_job(JobRequest request, const std::optional<std::string>& head);
 
 // This is not repeated after an outage, because the head may have accepted the job. If the head refuses the
 // job, its upload is removed.

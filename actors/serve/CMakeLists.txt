@@ -1,7 +1,7 @@
 # Serving: a library on the public headers alone, used by the command and by programs that push and serve models.
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 # The library embeds the Python runner.
-troupe_embed_python(PYTHON_FILES)
+troupe_embed_python(PYTHON_FILES python ${troupe_SOURCE_DIR}/runtime/supervisor/python)
 configure_file(process/python_files.cpp.in python_files.cpp @ONLY)
 troupe_public_library(serve ${sources} ${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp)
 target_include_directories(troupe_serve SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${SIMDJSON_INCLUDE})

@@ -36,22 +36,27 @@ class Job {
   Job& workdir(std::string directory) { return set(request_.workdir, std::move(directory)); }
   Job& upload_workdir(bool uploads = true) { return set(request_.uploads, uploads); }
   Job& env(const std::string& name, const std::string& value);
+  Job& pip(std::string requirements_file) { return set(request_.requirements, std::move(requirements_file)); }
+  Job& image(std::string name) { return set(request_.image, std::move(name)); }
 
   // The resources are those of each of the job's nodes.
-  Job& cpus(double amount) { return set(request_.cpus, amount); }
-  Job& gpus(double amount) { return set(request_.gpus, amount); }
-  Job& memory(std::uint64_t bytes) { return set(request_.memory, static_cast<double>(bytes)); }
+  Job& cpus(double amount) { return set_number("cpus", request_.cpus, amount); }
+  Job& gpus(double amount) { return set_number("gpus", request_.gpus, amount); }
+  Job& memory(std::uint64_t bytes) {
+    return set_number("memory", request_.memory, static_cast<double>(bytes));
+  }
   Job& resource(const std::string& name, double amount);
-  Job& nodes(std::uint32_t count) { return set(request_.nodes, count); }
+  Job& nodes(std::uint32_t count) { return set_number("nodes", request_.nodes, count); }
   Job& launch(JobLaunch mode);
   Job& node(std::string name) { return set(request_.node, std::move(name)); }
+  Job& exclude(std::string nodes);  // Such as "n1" or "n[1-3],m".
   Job& label(const std::string& key, const std::string& value);
   Job& require_topology(std::string level) { return set(request_.required_topology, std::move(level)); }
   Job& prefer_topology(std::string level) { return set(request_.preferred_topology, std::move(level)); }
   Job& topology_wait(std::chrono::milliseconds time) { return set(request_.topology_wait, time); }
 
   Job& queue(std::string name) { return set(request_.queue, std::move(name)); }
-  Job& priority(std::int32_t priority) { return set(request_.priority, priority); }
+  Job& priority(std::int32_t priority) { return set_number("priority", request_.priority, priority); }
   Job& estimate(std::chrono::milliseconds time) { return set(request_.estimate, time); }
   Job& time_limit(std::chrono::milliseconds time);
   Job& grace_period(std::chrono::milliseconds time) { return set(request_.grace_period, time); }
@@ -61,6 +66,9 @@ class Job {
   Job& error(std::string pattern) { return set(request_.error, std::move(pattern)); }
   Job& array(std::string indexes);  // Such as "0-99%8".
   Job& after(JobNumber job);
+  Job& after_any(JobNumber job);
+  Job& after_failure(JobNumber job);
+  Job& begin(std::chrono::system_clock::time_point time);
   Job& hold(bool is_held = true) { return set(request_.hold, is_held); }
 
  private:
@@ -69,6 +77,11 @@ class Job {
   Job& set(Field& field, Value value) {
     field = std::move(value);
     return *this;
+  }
+  template <class Number>
+  Job& set_number(const char* key, Number& field, Number value) {
+    request_.explicit_numbers.emplace_back(key);
+    return set(field, value);
   }
 
   detail::JobRequest request_;

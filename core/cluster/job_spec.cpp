@@ -68,7 +68,10 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
                .interactive = from.getInteractive(),
                .topology = read_topology(from.getTopology()),
                .owner = string_from(from.getOwner()),
-               .begin = from.getBeginUnixMs()};
+               .begin = from.getBeginUnixMs(),
+               .is_slurm_script = from.getIsSlurmScript(),
+               .requirements = bytes_of(from.getRequirements()),
+               .image = bytes_of(from.getImage())};
   for (auto word : from.getCommand()) spec.command.push_back(bytes_of(word));
   for (auto entry : from.getEnvironment()) spec.environment.push_back(bytes_of(entry));
   for (std::uint64_t id : from.getAfter()) spec.after.push_back({id});
@@ -107,6 +110,9 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
     auto names = to.initExcludedNodes(from.excluded_nodes.size());
     for (unsigned i = 0; i < names.size(); ++i) names.set(i, from.excluded_nodes[i]);
   }
+  to.setIsSlurmScript(from.is_slurm_script);
+  if (!from.requirements.empty()) to.setRequirements(data_of(from.requirements));
+  if (!from.image.empty()) to.setImage(data_of(from.image));
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
   if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);

@@ -43,6 +43,8 @@ struct JobSpec {
   std::vector<JobId> after_any = {}, after_failure = {};
   std::int64_t begin = 0;
   std::vector<std::string> excluded_nodes = {};
+  bool is_slurm_script = false;
+  std::string requirements = {}, image = {};
 
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.

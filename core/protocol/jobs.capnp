@@ -45,6 +45,9 @@ struct JobSpec {
   afterFailure @25 :List(UInt64);     # Jobs or arrays that must finish first, and not succeed.
   beginUnixMs @26 :Int64;             # It does not start before this time.
   excludedNodes @27 :List(Text);      # It does not run on nodes with these names.
+  isSlurmScript @28 :Bool;            # Only rank 0 runs the command, and the other tasks hold their nodes for its steps.
+  requirements @29 :Data;             # A requirements file of pip: absolute, or relative to an uploaded directory.
+  image @30 :Data;                    # The container image in which the command runs.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
@@ -123,6 +126,7 @@ struct LogChunk {
   pieces @1 :List(Piece);      # Contiguous, and about 1 MiB at most.
   size @2 :UInt64;             # The number of bytes that the task is known to have written.
   isFromHead @3 :Bool;         # The node is unavailable or has deleted the log, so this is the tail that the head keeps.
+  writeError @4 :Int32;        # The errno with which the node has failed to write a part of the log, or 0.
 }
 
 struct ExecRequest {
@@ -176,6 +180,7 @@ struct Task {
   agentTimeoutMs @8 :Int64;    # The supervisor stops the command after this time without a node agent.
   appendsOutput @9 :Bool;      # An earlier attempt has started this rank, so its output files are not truncated.
   owner @10 :Cluster.Owner;
+  nodeNames @11 :List(Text);   # Of all ranks, for a Slurm script.
 }
 
 struct TaskStatus {

@@ -23,6 +23,11 @@ void write_task(wire::Task::Builder to, const HeadState& head, const TaskKey& ta
   to.setMasterPort(job.port);
   to.setAgentTimeoutMs(core.batch().options().node_timeout);
   to.setAppendsOutput(job.has_started_before(task.rank));
+  if (core.batch().spec(job).is_slurm_script) {
+    const std::vector<std::string>& nodes = job.history.back().nodes;
+    auto names = to.initNodeNames(nodes.size());
+    for (unsigned i = 0; i < names.size(); ++i) names.set(i, text(nodes[i]));
+  }
   if (!core.batch().spec(job).owner.empty()) head.access().write_owner(to.initOwner(), job.id);
 }
 

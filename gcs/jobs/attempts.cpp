@@ -104,6 +104,13 @@ void JobTable::report(const TaskStatus& status, Time now) {
     attempt.last_lines += fmt::format("Node {} also failed before it was asked to stop: {}\n{}", node,
                                       status.message, status.last_lines);
   }
+  if (has_succeeded && spec(job).is_slurm_script && attempt.cause == AttemptCause::none) {
+    // The other tasks only hold their nodes for the script's steps.
+    attempt.cause = AttemptCause::exited;
+    attempt.status = 0;
+    attempt.message = status.message;
+    stop_tasks(job, spec(job).grace, now);
+  }
   // The report comes late if the head or the agent was away.
   bool knows_end = attempt.tasks == 1 && status.duration > 0;
   conclude_if_over(job, knows_end ? std::min(now, attempt.started + status.duration) : now, now);

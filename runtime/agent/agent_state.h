@@ -86,6 +86,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   const auto& workers() const { return workers_; }  // by process
   bool drop_chosen_name();
 
+  CpuSlots& cpu_slots() { return cpus_; }
   void set_tasks(std::unique_ptr<node_tasks::TaskHost> tasks);
   node_tasks::TaskHost* tasks() const { return tasks_.get(); }  // Null if the node runs no batch jobs.
   std::vector<pid_t> surviving_processes() const;               // The children that outlive the agent.

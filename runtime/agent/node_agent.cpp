@@ -139,7 +139,8 @@ Result<void> NodeAgent::start_tasks() {
   node_tasks::TaskHost::Options host{
       options.tcp_host,          options.token, options.resources.units("gpu") > 0,
       [this] { return name(); }, options.head,  state_->users_directory()};
-  state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host)));
+  state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host),
+                                                           state_->cpu_slots(), options.gpus));
   return {};
 }
 

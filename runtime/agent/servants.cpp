@@ -31,6 +31,7 @@ node_tasks::TaskHost& tasks_of(const std::weak_ptr<AgentState>& weak) {
 void write_log_chunk(wire::LogChunk::Builder to, const node_tasks::LogChunk& from) {
   to.setStart(from.start);
   to.setSize(from.size);
+  to.setWriteError(from.write_error);
   auto pieces = to.initPieces(static_cast<unsigned>(from.pieces.size()));
   for (unsigned i = 0; i < pieces.size(); ++i) {
     const std::string& bytes = from.pieces[i].bytes;

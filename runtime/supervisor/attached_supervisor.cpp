@@ -16,6 +16,7 @@
 #include "runtime/agent/tasks/task_files.h"
 #include "runtime/supervisor/job_command.h"
 #include "runtime/supervisor/job_directories.h"
+#include "runtime/supervisor/slurm_directory.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -67,6 +68,7 @@ class AttachedSupervisor {
       return system_error(errno, "cannot set the controlling terminal");
     if (auto confined = confine_task(launch_); !confined) return confined;
     for (const std::string& text : directories_.prepare(launch_)) note(text);
+    if (auto prepared = prepare_slurm_directory(launch_); !prepared) return prepared;
     auto program = locate_command(launch_);
     if (!program) return program.error();
     auto pid = start_job_process(launch_, *program, 0, {});

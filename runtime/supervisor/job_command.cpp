@@ -7,10 +7,12 @@
 #include <cerrno>
 #include <cstdlib>
 
+#include "core/os/affinity.h"
 #include "core/os/job_cgroup.h"
 #include "core/os/process.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/supervisor/job_environment.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -34,6 +36,20 @@ class RaisedOomScore {
   bool is_raised_ = false;
 };
 
+// The processes that start in its scope inherit the job's CPUs, while the supervisor keeps those of the node.
+class JobAffinity {
+ public:
+  explicit JobAffinity(const std::vector<int>& cpus) : is_set_(!cpus.empty() && run_on_cpus(cpus)) {}
+  ~JobAffinity() {
+    if (is_set_) run_on_cpus(before_);
+  }
+  JobAffinity(const JobAffinity&) = delete;
+
+ private:
+  std::vector<int> before_ = own_cpus();
+  bool is_set_;
+};
+
 bool is_script_without_interpreter(const Launch& launch, const std::string& program, const Error& error) {
   if (error.error_number != ENOEXEC) return false;
   FileAccessAs as_owner(launch.account);
@@ -54,7 +70,7 @@ Result<void> confine_task(const Launch& launch) {
       .apply({cpus, true, static_cast<std::uint64_t>(launch.memory_limit), launch.denied_devices});
 }
 
-Result<std::string> locate_command(const Launch& launch) {
+Result<std::string> locate_command(Launch& launch) {
   if (launch.command.empty()) return Error(ErrorKind::invalid_argument, "the command is empty");
   std::string workdir = launch.tree.empty() ? launch.workdir : launch.tree_parent + kWorkDirectory;
   FileAccessAs as_owner(launch.account);
@@ -73,6 +89,9 @@ Result<std::string> locate_command(const Launch& launch) {
     ::setenv("PATH", path->c_str(), 1);
   else
     ::unsetenv("PATH");
+  auto wrapped = wrap_command(launch, workdir);
+  if (!wrapped) return wrapped.error();
+  launch.command = std::move(*wrapped);
   const std::string& name = launch.command.front();
   bool is_relative = name.find('/') != std::string::npos && name.front() != '/';
   return find_program(is_relative ? workdir + "/" + name : name);
@@ -95,6 +114,7 @@ Result<pid_t> start_job_process(const Launch& launch, const std::string& program
     if (launch.account) give_stream_to(*launch.account, from);
   }
   RaisedOomScore score;
+  JobAffinity affinity(launch.cpus);
   auto pid = spawn_process(options);
   if (pid || !is_script_without_interpreter(launch, program, pid.error())) return pid;
   options.executable = "/bin/sh";

@@ -15,8 +15,9 @@ namespace troupe::node_tasks {
 // Creates the task's cgroups, if it has any.
 Result<void> confine_task(const Launch& launch);
 
-// Enters the working directory, and returns the path of the program that a shell would run there.
-Result<std::string> locate_command(const Launch& launch);
+// Enters the working directory, wraps the command for --pip and --image, and returns the path of the program
+// that a shell would run there.
+Result<std::string> locate_command(Launch& launch);
 
 // Starts the process with this index in `launch.processes`. `streams` maps descriptors of the supervisor to
 // those of the process. The process is killed if the supervisor exits.

@@ -41,6 +41,8 @@ class TaskOutput {
   // Writes a line of Troupe's own to standard error.
   void note(const std::string& text);
 
+  LogWriter& log() { return log_; }
+
   // Returns the reason why an output file is incomplete.
   const std::optional<std::string>& failure() const { return failure_; }
   // Returns the failure_excerpt() of the process.

@@ -9,6 +9,8 @@
 #include "core/os/process.h"
 #include "core/text/units.h"
 #include "runtime/supervisor/job_command.h"
+#include "runtime/supervisor/job_environment.h"
+#include "runtime/supervisor/slurm_directory.h"
 #include "runtime/supervisor/submitter.h"
 
 namespace troupe::node_tasks {
@@ -32,6 +34,7 @@ Milliseconds bounded_ms(std::int64_t count) {
 
 void TaskSupervisor::run() {
   reserve_result(launch_.directory);
+  output_.log().reserve_tail();
   handle_process_events();
   handle_requests();
   if (!is_decided()) prepare();
@@ -41,6 +44,7 @@ void TaskSupervisor::run() {
     handle_process_events();
     handle_requests();
     check_limits();
+    check_limit_signal();
     check_session();
     check_leftovers();
   }
@@ -49,6 +53,7 @@ void TaskSupervisor::run() {
 
 void TaskSupervisor::prepare() {
   if (auto opened = output_.open_files(launch_); !opened) return fail(opened.error().message, 1);
+  if (!launch_.refusal.empty()) return fail(launch_.refusal, 1);
   for (const std::string& note : directories_.prepare(launch_)) output_.note(note);
   auto check_as_owner = [this] {
     FileAccessAs as_owner(launch_.account);
@@ -58,6 +63,8 @@ void TaskSupervisor::prepare() {
   if (!launch_.cgroup.empty()) cgroup_.emplace(launch_.cgroup);
   if (auto confined = confine_task(launch_); !confined)
     return fail(confined.error().message, kCannotRunStatus);
+  if (auto prepared = prepare_slurm_directory(launch_); !prepared)
+    return fail(prepared.error().message, kCannotRunStatus);
   if (launch_.tree.empty()) return start_command();
   if (auto started = fetch_.start(launch_); !started) return fail(started.error().message, kCannotRunStatus);
   has_children_ = true;
@@ -65,6 +72,7 @@ void TaskSupervisor::prepare() {
 
 void TaskSupervisor::start_command() {
   has_started_ = true;
+  if (launch_.only_holds_node) return;
   if (launch_.is_interactive) {
     attach_deadline_ = Clock::now() + kAttachTimeout;
     return;
@@ -169,6 +177,15 @@ void TaskSupervisor::check_limits() {
   }
 }
 
+void TaskSupervisor::check_limit_signal() {
+  if (!launch_.slurm || launch_.time_limit_ms == 0 || running_.empty() || is_decided()) return;
+  slurm::LimitSignal& signal = launch_.slurm->signal;
+  // The script needs a moment to install its handler, even if its time limit is shorter than the lead.
+  Milliseconds due = std::max(bounded_ms(launch_.time_limit_ms) - bounded_ms(signal.lead_ms), kIdleInterval);
+  if (signal.number != 0 && Clock::now() - started_ >= due)
+    send_limit_signal(std::exchange(signal, {}), running_.begin()->first);
+}
+
 void TaskSupervisor::check_cgroup_memory() {
   if (is_decided() || launch_.memory_limit == 0 || !cgroup_ || !cgroup_->ran_out_of_memory()) return;
   decide(
@@ -224,9 +241,11 @@ void TaskSupervisor::stop_processes(std::int64_t grace_ms) {
 }
 
 void TaskSupervisor::clean_up() {
+  if (kill_time_ || peers_.was_attached()) remove_containers(launch_);
   if (cgroup_) cgroup_->remove();
-  if (launch_.tree.empty()) return;
+  if (launch_.tree.empty() && !launch_.slurm) return;
   FileAccessAs as_owner(launch_.account);
+  remove_tree(launch_.tree_parent + kSlurmDirectory);
   remove_tree(launch_.tree_parent + kWorkDirectory);
   remove_tree(launch_.tree_parent + kPartialWorkDirectory);
   if (!launch_.owner_directory.empty()) ::rmdir(launch_.tree_parent.c_str());
@@ -245,12 +264,14 @@ void TaskSupervisor::finish() {
     }
     if (has_failed && launch_.keeps_last_lines) result_.last_lines = output_.last_lines(exit_->process);
   }
-  if (result_.message.empty()) result_.message = "was stopped while no command was running";
+  if (result_.message.empty() && !launch_.only_holds_node)
+    result_.message = "was stopped while no command was running";
   if (const auto& failure = output_.failure(); failure && *failure != result_.message) {
     output_.note(*failure);
     if (result_.cause == Cause::EXITED && result_.status == 0) result_ = {Cause::EXITED, 1, *failure};
   }
   result_.duration_ms = std::chrono::duration_cast<Milliseconds>(Clock::now() - started_).count();
+  output_.log().close();
   clean_up();
   (void)write_result(launch_.directory, result_);  // Without a result, the agent reports the task as lost.
 }

@@ -43,6 +43,7 @@ class TaskSupervisor {
   void handle_exit(const ChildExit& exit);
   void handle_requests();
   void check_limits();
+  void check_limit_signal();
   void check_cgroup_memory();
   void clean_up();
   void check_session();

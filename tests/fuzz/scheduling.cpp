@@ -5,15 +5,18 @@
 
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
-#include "actors/jobs/slurm_hints.h"
+#include "actors/jobs/slurm_layout.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "core/text/encoding.h"
+#include "core/text/strings.h"
 #include "gcs/queue/trace.h"
+#include "runtime/slurm/hostlist.h"
 #include "tests/fuzz/file_readers.h"
 #include "tools/config/fleet_file.h"
 #include "tools/config/queue_file.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/slurm/step_plan.h"
 
 namespace troupe::fuzz {
 namespace {
@@ -25,11 +28,34 @@ void read_job(const std::string& file, const std::string&) {
   require(std::isfinite(request.gpus) && request.gpus >= 0, "gpus is finite and >= 0");
 }
 
-void read_script(const std::string& file, const std::string& content) {
-  jobs::sbatch_note(content, file);
-  std::string_view rest = content;
-  for (std::size_t at = 0; (at = rest.find('%')) != std::string_view::npos; rest.remove_prefix(at + 1))
-    require(jobs::output_pattern_length(rest.substr(at)) <= rest.size() - at, "a pattern is within its text");
+void read_script(const std::string&, const std::string& content) {
+  jobs::SbatchDirectives directives = jobs::parse_directives(content);
+  for (const jobs::FilePatternPart& part : jobs::split_file_pattern(directives.output))
+    require(part.text.empty() != (part.letter == 0), "a part of a file name is text or a pattern");
+  auto no_nodes = [] { return std::vector<jobs::ClusterNode>(); };
+  jobs::lay_out_tasks(directives.resources, no_nodes, directives.request);
+  require(directives.request.nodes >= 1 && directives.request.cpus >= 1, "a script has a node and a CPU");
+}
+
+void read_step(const std::string&, const std::string& content) {
+  const tools::Allocation allocation{{"n1", "n2", "n3"}, {4, 4, 3}, 2};
+  tools::StepRequest request = tools::read_step_request(text::split(content, ' '), {});
+  tools::complete_step_request(allocation, request);
+  auto plan = tools::plan_step(allocation, request, tools::all_slots(allocation));
+  require(plan && plan->size() == request.nodes, "an accepted step fits an idle job");
+  std::size_t tasks = 0;
+  for (const tools::StepNode& node : *plan) {
+    require(!node.tasks.empty() && node.slots.gpus.size() <= allocation.gpus,
+            "a node has tasks, and the job's GPUs");
+    tasks += node.tasks.size();
+  }
+  require(tasks == request.tasks, "every task has a node");
+}
+
+void read_hostlist(const std::string&, const std::string& content) {
+  std::vector<std::string> names = checked(slurm::expand_hostlist(content));
+  auto again = slurm::expand_hostlist(slurm::compress_hostlist(names));
+  require(again && *again == names, "compression keeps the names and their order");
 }
 
 void read_array(const std::string&, const std::string& content) {
@@ -60,8 +86,10 @@ void read_trace(const std::string& file, const std::string&) {
   for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");
 }
 
-constexpr std::array<FileReader, 7> kSchedulingReaders = {{{'j', read_job},
+constexpr std::array<FileReader, 9> kSchedulingReaders = {{{'j', read_job},
                                                            {'s', read_script},
+                                                           {'r', read_step},
+                                                           {'h', read_hostlist},
                                                            {'a', read_array},
                                                            {'q', read_queues},
                                                            {'c', read_simulated_cluster},
@@ -103,6 +131,12 @@ topology_wait: 5m
 #SBATCH -o "%x-%4a.out" --array=1-9:2 --dependency=afterok:7:8 -c4 # comment
 srun train
 )"),
+      file_input('s', R"(#SBATCH -n 12 --ntasks-per-node=4 --gpus-per-task=1 --mem-per-cpu=2G -J 'a b' --nice
+#SBATCH --begin=now+1hour --signal=B:USR1@90 --export=ALL,A=1 -x n[1-3] --switches=1@5 -C zone=a -Hb 2027-03-01T08:00
+)"),
+      file_input('r', "-N2 -n4 -c2 --exact --gpus-per-task=1 -w n[1-2] -m cyclic -lK -o %j-%3t train"),
+      file_input('r', "--ntasks-per-node 2 -r1 -O --gres=gpu:1 -x n2 --export=NONE -i 0 -- train"),
+      file_input('h', "a[08-10,3]-b[1-2],c,n9,n10"),
       file_input('a', "0-99:3%8"),
       file_input('a', "1,3,5-7"),
       file_input('q', R"(half_life: 1d

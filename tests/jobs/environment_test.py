@@ -123,19 +123,8 @@ class Environment(SharedClusterCase):
         number = self.cluster.submit(self.write("job.yaml", "command: 'true'\nresources: {tpu: 1}\n"))
         self.assertIn("tpu", self.cluster.job(number)["note"])
 
-    def test_sbatch_directives_get_a_note_with_their_equivalents(self):
-        script = self.write("train.sh", "#!/bin/sh\n#SBATCH --time=01:00:00\n#SBATCH --gres=gpu:2\necho trained\n")
-        (self.cluster.work / script).chmod(0o755)
-        done = self.cluster.run("job", "submit", "--wait", "--", f"./{script}")
-        self.assertEqual(done.stdout, b"trained\n")
-        for word in (b"#SBATCH", b"--time-limit", b"--gpus"):
-            self.assertIn(word, done.stderr)
-
-    def test_sbatch_notes_explain_where_troupe_differs(self):
-        script = self.write("array.sh", "#SBATCH -o %t.out\n#SBATCH --dependency=afterany:1\necho $SLURM_ARRAY_TASK_ID\n")
-        text = self.cluster.text("job", "submit", "--wait", script)
-        for expected in ("use --output FILE", "only for success", "does not copy", "TROUPE_ARRAY_INDEX"):
-            self.assertIn(expected, text)
+    def test_a_script_that_needs_slurm_but_has_no_directive_gets_a_warning(self):
+        self.assertIn("#SBATCH --ntasks=1", self.cluster.text("job", "submit", self.write("array.sh", "echo $SLURM_ARRAY_TASK_ID\n")))
 
     def test_a_shell_script_saved_on_windows_is_refused(self):
         cases = ((b"#!/bin/bash\r\nset -e\r\n", "CRLF"), (b"echo > out\r\n", "CRLF"), (b"\xef\xbb\xbf#!/usr/bin/env sh\n", "byte order mark"))

@@ -28,6 +28,7 @@
 #include "tools/troupe/command.h"
 #include "tools/troupe/doctor/cluster_checks.h"
 #include "tools/troupe/observe/commands.h"
+#include "tools/troupe/slurm/commands.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -171,6 +172,7 @@ void let_workers_begin_anywhere() {
 }  // namespace troupe::tools
 
 int main(int argc, char** argv) {
+  if (auto status = troupe::tools::run_slurm_command({argv, argv + argc})) return *status;
   std::string_view command = argc > 1 ? argv[1] : "";
   if (command == troupe::node_tasks::kSuperviseArgument)
     return troupe::node_tasks::serve_supervisor_requests();

@@ -39,6 +39,12 @@ struct JobRequest {
   bool hold = false;
   std::string required_topology = {}, preferred_topology = {};
   std::optional<std::chrono::milliseconds> topology_wait = {};
+  std::vector<std::string> after_any = {}, after_failure = {};
+  std::string begin = {};
+  std::vector<std::string> excluded_nodes = {};  // Each is a name, or a list such as "n[1-3],m".
+  std::string requirements = {}, image = {};
+  // Those of "cpus", "gpus", "memory", "nodes" and "priority" that were set, and so override #SBATCH lines.
+  std::vector<std::string> explicit_numbers = {};
 };
 
 }  // namespace troupe::jobs::detail

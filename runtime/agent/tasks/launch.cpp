@@ -32,6 +32,9 @@ struct LaunchEncoder {
     field(account->gid);
     field(account->groups);
   }
+  void field(const std::optional<slurm::SubmittedScript>& script) {
+    field(script ? std::vector{to_entry(*script)} : std::vector<std::string>());
+  }
 };
 
 struct LaunchDecoder {
@@ -62,6 +65,11 @@ struct LaunchDecoder {
     field(account->gid);
     field(account->groups);
   }
+  void field(std::optional<slurm::SubmittedScript>& script) {
+    std::vector<std::string> entries;
+    field(entries);
+    script = slurm::take_submitted_script(entries);
+  }
 };
 
 template <class Coder, class L>
@@ -72,6 +80,8 @@ void code_launch(Coder& coder, L& launch) {
   fields(launch.command, launch.environment, launch.processes, launch.first_rank, launch.keeps_last_lines);
   fields(launch.workdir, launch.tree, launch.tree_parent, launch.output_file, launch.error_file,
          launch.appends);
+  fields(launch.cpus, launch.has_gpus, launch.requirements, launch.image);
+  fields(launch.slurm, launch.only_holds_node, launch.refusal);
   fields(launch.grace_ms, launch.time_limit_ms, launch.agent_timeout_ms, launch.memory_limit);
   fields(launch.is_interactive, launch.is_attached, launch.has_terminal);
 }

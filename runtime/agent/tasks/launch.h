@@ -9,6 +9,7 @@
 #include "core/base/error.h"
 #include "core/os/account.h"
 #include "core/os/fd.h"
+#include "runtime/slurm/submitted_script.h"
 
 namespace troupe::node_tasks {
 
@@ -42,6 +43,13 @@ struct Launch {
   std::string workdir;
   std::string tree;
   std::string tree_parent;  // It gets kWorkDirectory, the copy of the tree.
+  std::vector<int> cpus;    // The command's affinity, or empty.
+  bool has_gpus = false;
+  std::string requirements;
+  std::string image;
+  std::optional<slurm::SubmittedScript> slurm;
+  bool only_holds_node = false;  // It runs no command, and waits for the steps of a Slurm script.
+  std::string refusal;           // If it is set, the task fails for this reason instead of starting.
 
   std::string output_file;
   std::string error_file;

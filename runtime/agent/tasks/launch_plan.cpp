@@ -6,8 +6,43 @@
 
 #include "core/os/process.h"
 #include "runtime/agent/tasks/task_id.h"
+#include "runtime/slurm/hostlist.h"
 
 namespace troupe::node_tasks {
+namespace {
+
+// Returns why this attempt would go against a directive, or an empty string.
+std::string check_directives(wire::Task::Reader task, const slurm::SubmittedScript& script) {
+  if (script.forbids_requeue && task.getAppendsOutput())
+    return "was not started again, because its script has the directive --no-requeue";
+  auto required = slurm::expand_hostlist(script.required_nodes);
+  if (!required || required->empty()) return "";
+  for (auto name : task.getNodeNames()) {
+    if (std::ranges::count(*required, name.cStr()) == 0)
+      return fmt::format("was placed on node {}, which is not in its --nodelist; submit it again",
+                         name.cStr());
+  }
+  return "";
+}
+
+void plan_slurm_script(wire::Task::Reader task, Launch& launch) {
+  launch.slurm = slurm::take_submitted_script(launch.environment);
+  if (!launch.slurm || launch.slurm->word >= launch.command.size()) {
+    launch.slurm.reset();
+    launch.refusal = "has no copy of its script that this node can read; upgrade the node";
+    return;
+  }
+  launch.appends = launch.appends || launch.slurm->appends_output;
+  launch.only_holds_node = task.getKey().getRank() > 0;
+  if (!launch.only_holds_node) {
+    launch.refusal = check_directives(task, *launch.slurm);
+    return;
+  }
+  launch.output_file.clear();
+  launch.error_file.clear();
+}
+
+}  // namespace
 
 std::string output_file_name(std::string_view pattern, const OutputNameFields& fields) {
   if (pattern.empty() || pattern == "/dev/null") return std::string(pattern);
@@ -73,6 +108,10 @@ Launch plan_task(wire::Task::Reader task, const NodeSettings& node, const std::s
   launch.memory_limit = bundle_resources(spec).units("memory") / Resources::kOne;
   launch.is_interactive = spec.getInteractive();
   launch.tree_parent = directory;
+  launch.has_gpus = task.getGpus().size() > 0;
+  launch.requirements = bytes_of(spec.getRequirements());
+  launch.image = bytes_of(spec.getImage());
+  if (spec.getIsSlurmScript()) plan_slurm_script(task, launch);
   if (!node.owner) return launch;
   TaskId id = TaskId::read(key);
   launch.owner_directory = node.owner->directory;

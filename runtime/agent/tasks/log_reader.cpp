@@ -26,16 +26,17 @@ struct Segment {
   std::uint64_t end() const { return start + bytes.size(); }
 };
 
-Result<std::vector<std::uint64_t>> list_segments(const std::string& directory) {
+// Returns the numbers that follow the prefix in the names of the directory's files, in ascending order.
+Result<std::vector<std::uint64_t>> list_numbers(const std::string& directory, std::string_view prefix) {
   std::vector<std::uint64_t> starts;
   std::error_code error;
   for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
        at.increment(error)) {
     std::string name = at->path().filename().string();
-    if (!name.starts_with(kSegmentPrefix)) continue;
+    if (!name.starts_with(prefix)) continue;
     std::uint64_t start = 0;
     const char* last = name.data() + name.size();
-    auto parsed = std::from_chars(name.data() + kSegmentPrefix.size(), last, start);
+    auto parsed = std::from_chars(name.data() + prefix.size(), last, start);
     if (parsed.ec == std::errc{} && parsed.ptr == last) starts.push_back(start);
   }
   if (error == std::errc::no_such_file_or_directory)
@@ -43,6 +44,10 @@ Result<std::vector<std::uint64_t>> list_segments(const std::string& directory) {
   if (error) return system_error(error.value(), fmt::format("cannot read directory {}", directory));
   std::sort(starts.begin(), starts.end());
   return starts;
+}
+
+Result<std::vector<std::uint64_t>> list_segments(const std::string& directory) {
+  return list_numbers(directory, kSegmentPrefix);
 }
 
 // A segment that was deleted in the meantime is empty. A partly written frame yields the bytes that it has.
@@ -124,6 +129,8 @@ Result<LogChunk> read_log(const std::string& directory, std::uint64_t position, 
     position = std::max(position, *start);
   }
   LogChunk chunk{.start = std::max(position, log->size()), .size = log->size()};
+  if (auto errors = list_numbers(directory, kWriteErrorPrefix); errors && !errors->empty())
+    chunk.write_error = static_cast<int>(errors->front());
   for (std::size_t index = log->index_of(position); index < log->count(); ++index) {
     auto segment = log->segment(index);
     if (!segment) return segment.error();

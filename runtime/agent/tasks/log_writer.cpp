@@ -1,27 +1,80 @@
 #include <fcntl.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdio>
 
 #include "runtime/agent/tasks/task_files.h"
 #include "runtime/agent/tasks/task_log.h"
 
 namespace troupe::node_tasks {
+namespace {
+
+constexpr std::size_t kReservedTailBytes = std::size_t{16} << 10;
+constexpr const char* kReservedTailFile = "/log-reserve";
+
+std::string log_frame(bool is_error, std::string_view bytes) {
+  std::string frame(1, is_error ? '\2' : '\1');
+  for (unsigned shift = 0; shift < 32; shift += 8) frame += static_cast<char>(bytes.size() >> shift);
+  return frame.append(bytes);
+}
+
+}  // namespace
 
 void LogWriter::append(bool is_error, std::string_view bytes) {
   while (!bytes.empty()) {
     if (!file_ || in_file_ >= limits_.segment_bytes) open_segment();
     std::string_view part = bytes.substr(0, limits_.segment_bytes - in_file_);
     bytes.remove_prefix(part.size());
-    std::string frame(1, is_error ? '\2' : '\1');
-    for (unsigned shift = 0; shift < 32; shift += 8) frame += static_cast<char>(part.size() >> shift);
-    frame += part;
     size_ += part.size();
-    if (file_ && write_fully(file_.get(), frame))
+    if (file_ && write_fully(file_.get(), log_frame(is_error, part))) {
       in_file_ += part.size();
-    else
+      tail_.clear();
+      tail_bytes_ = 0;
+    } else {
+      keep_unwritten(is_error, part, errno);
       mark_gap();
+    }
   }
+}
+
+void LogWriter::keep_unwritten(bool is_error, std::string_view bytes, int error_number) {
+  if (!has_recorded_error_) {
+    std::string path = directory_ + "/" + std::string(kWriteErrorPrefix) + std::to_string(error_number);
+    has_recorded_error_ =
+        static_cast<bool>(UniqueFd(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)));
+  }
+  tail_.push_back({is_error, std::string(bytes)});
+  tail_bytes_ += kFrameHeaderBytes + bytes.size();
+  while (tail_bytes_ > kReservedTailBytes) {
+    std::string& oldest = tail_.front().bytes;
+    std::size_t excess = std::min(tail_bytes_ - kReservedTailBytes, oldest.size());
+    oldest.erase(0, excess);
+    tail_bytes_ -= excess;
+    if (!oldest.empty()) continue;
+    tail_.pop_front();
+    tail_bytes_ -= kFrameHeaderBytes;
+  }
+}
+
+void LogWriter::reserve_tail() {
+  UniqueFd file(::open((directory_ + kReservedTailFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  if (file) write_fully(file.get(), std::string(kReservedTailBytes, '\0'));
+}
+
+void LogWriter::close() {
+  std::string path = directory_ + kReservedTailFile;
+  std::string frames;
+  std::uint64_t start = size_;
+  for (const Unwritten& piece : tail_) {
+    frames += log_frame(piece.is_error, piece.bytes);
+    start -= piece.bytes.size();
+  }
+  // Overwriting the file needs no new block. Readers stop at the zeros that follow the frames.
+  UniqueFd file(frames.empty() ? -1 : ::open(path.c_str(), O_WRONLY | O_CLOEXEC));
+  if (!file || !write_fully(file.get(), frames) ||
+      ::rename(path.c_str(), segment_path(directory_, start).c_str()) != 0)
+    ::unlink(path.c_str());
 }
 
 void LogWriter::open_segment() {

@@ -64,6 +64,7 @@ void clean_up_lost_task(const TaskId& id, const std::string& directory, const st
   if (::geteuid() == 0) JobCgroup(id.cgroup()).remove();
   remove_tree(directory + kWorkDirectory);
   remove_tree(directory + kPartialWorkDirectory);
+  remove_tree(directory + kSlurmDirectory);
   remove_upload_of_user(id, users_directory);
   (void)write_result(directory, result);  // Without it, the next agent comes to the same conclusion.
 }

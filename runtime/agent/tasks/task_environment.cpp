@@ -9,6 +9,7 @@
 #include "core/os/process.h"
 #include "core/os/torchrun.h"
 #include "runtime/agent/tasks/task_id.h"
+#include "runtime/slurm/hostlist.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -60,12 +61,38 @@ void add_launch_variables(wire::Task::Reader task, const NodeSettings& node, std
     to[fmt::format("PET_{}", name)] = to[name];
 }
 
+// The client has set those that are known at submission.
+void add_slurm_variables(wire::Task::Reader task, const NodeSettings& node,
+                         const std::vector<std::string>& submitted, Variables& to) {
+  for (const std::string& entry : submitted) {
+    std::size_t equals = entry.find('=');
+    if (entry.starts_with("SLURM_")) to[entry.substr(0, equals)] = entry.substr(equals + 1);
+  }
+  std::vector<std::string> names;
+  for (auto name : task.getNodeNames()) names.emplace_back(name.cStr());
+  to["SLURM_JOB_ID"] = to["SLURM_JOBID"] = std::to_string(task.getKey().getJob());
+  to["SLURM_JOB_NODELIST"] = to["SLURM_NODELIST"] = slurm::compress_hostlist(names);
+  to["SLURM_JOB_PARTITION"] = task.getSpec().getQueue().cStr();
+  to["SLURMD_NODENAME"] = node.name;
+  to["SLURM_NODEID"] = std::to_string(task.getKey().getRank());
+  to["SLURM_LAUNCH_NODE_IPADDR"] = task.getMasterAddress().cStr();
+  to["SLURM_PROCID"] = to["SLURM_LOCALID"] = to["SLURM_GTIDS"] = "0";
+  // The commands of a real Slurm must not mistake this job for one of theirs with the same ID.
+  to["SLURM_CONF"] = "/dev/null";
+  if (task.getGpus().size() > 0) to["SLURM_JOB_GPUS"] = node.devices.value_or("");
+  if (std::uint32_t attempt = task.getKey().getAttempt(); attempt > 1)
+    to["SLURM_RESTART_COUNT"] = std::to_string(attempt - 1);
+  if (task.getArrayIndex() < 0) return;
+  to["SLURM_ARRAY_JOB_ID"] = std::to_string(task.getArrayJob());
+  to["SLURM_ARRAY_TASK_ID"] = std::to_string(task.getArrayIndex());
+}
+
 }  // namespace
 
 TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& node) {
   auto spec = task.getSpec();
   Resources bundle = bundle_resources(spec);
-  bool is_launched = spec.getLaunch() != wire::JobLaunch::ONCE;
+  bool is_launched = spec.getLaunch() != wire::JobLaunch::ONCE && !spec.getIsSlurmScript();
   bool has_ranks = spec.getLaunch() == wire::JobLaunch::GPU;
   std::int64_t per_node = is_launched ? std::max<std::int64_t>(1, bundle.units("gpu") / Resources::kOne) : 1;
 
@@ -74,11 +101,12 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
   Variables own;
   add_job_variables(task, node, own);
   if (is_launched) add_launch_variables(task, node, per_node, own);
+  if (spec.getIsSlurmScript()) add_slurm_variables(task, node, out.shared, own);
   auto set_default = [&](const char* name, const std::string& value) {
     if (!find_variable(out.shared, name)) own[name] = value;
   };
   // With --launch node, the launcher starts one process for each GPU, and they share the CPUs too.
-  if (std::int64_t cpus = bundle.units("cpu") / Resources::kOne; cpus >= 1)
+  if (std::int64_t cpus = bundle.units("cpu") / Resources::kOne; cpus >= 1 && !spec.getIsSlurmScript())
     set_default("OMP_NUM_THREADS", std::to_string(std::max<std::int64_t>(1, cpus / per_node)));
   if (std::string timeout = torchrun_timeout(std::chrono::milliseconds(spec.getGraceMs())); !timeout.empty())
     set_default(kTorchrunTimeoutVariable, timeout);

@@ -9,6 +9,7 @@
 #include <filesystem>
 #include <sstream>
 
+#include "core/os/affinity.h"
 #include "core/text/utf8.h"
 
 namespace troupe::node_tasks {
@@ -43,6 +44,9 @@ Result<void> write_description(const std::string& directory, const TaskDescripti
   std::string content = fmt::format("{}\n{} {} {}\n", kDescriptionFormat, description.id.name(),
                                     description.port, description.grace_ms);
   for (unsigned slot : description.gpus) content += fmt::format("{}\n", slot);
+  // Earlier releases stop reading at this line.
+  if (!description.cpus.empty())
+    content += fmt::format("cpus {} {}\n", description.cpu_share, cpu_list(description.cpus));
   return overwrite_file(directory + "/description", content);
 }
 
@@ -59,6 +63,9 @@ std::optional<TaskDescription> read_description(const std::string& directory) {
   if (!in || format != kDescriptionFormat || !id) return std::nullopt;
   description.id = *id;
   for (unsigned slot = 0; in >> slot;) description.gpus.push_back(slot);
+  in.clear();
+  if (std::string cpus; in >> name >> description.cpu_share >> cpus && name == "cpus")
+    description.cpus = parse_cpu_list(cpus);
   return description;
 }
 

@@ -6,6 +6,7 @@
 //   ROOT/TASK/control         A FIFO that the supervisor reads for as long as it runs.
 //   ROOT/TASK/log.OFFSET      The output (task_log.h).
 //   ROOT/TASK/work            The copy of an uploaded working directory.
+//   ROOT/TASK/slurm           The files of a Slurm script (runtime/supervisor/slurm_directory.h).
 //   ROOT/TASK/attached        Each attached command holds a shared lock on it.
 //   ROOT/TASK/result          It appears when all processes of the task have exited.
 //   ROOT/TASK/acknowledged    A head has stored the result.
@@ -31,6 +32,7 @@ inline constexpr const char* kLockFile = "/lock";
 inline constexpr const char* kControlFile = "/control";
 inline constexpr const char* kWorkDirectory = "/work";
 inline constexpr const char* kPartialWorkDirectory = "/work.new";
+inline constexpr const char* kSlurmDirectory = "/slurm";
 inline constexpr const char* kAttachedFile = "/attached";
 inline constexpr const char* kAcknowledgedFile = "/acknowledged";
 
@@ -39,6 +41,8 @@ struct TaskDescription {
   std::uint16_t port = 0;  // The port that this node has reserved, or 0.
   std::int64_t grace_ms = 0;
   std::vector<unsigned> gpus;
+  std::vector<int> cpus = {};
+  std::int64_t cpu_share = 0;  // Of each of them, as in CpuSlots.
 };
 
 Result<void> write_description(const std::string& directory, const TaskDescription& description);

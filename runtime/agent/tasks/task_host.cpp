@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
+#include <sched.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -38,9 +39,12 @@ void adapt_to_node(Launch& launch, const NodeSettings& node) {
 
 }  // namespace
 
-TaskHost::TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options options)
+TaskHost::TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options options, CpuSlots& cpus,
+                   const GpuTopology& gpus)
     : loop_(loop),
       options_(std::move(options)),
+      cpus_(cpus),
+      gpus_(gpus),
       network_interface_(interface_of_host(options_.host)),
       store_(std::move(store)),
       reporter_(loop, background_, [this](const TaskId& id) { store_->retire(id); }),
@@ -109,6 +113,7 @@ Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& descripti
     description.port = claim->number;
     port_lock = std::move(claim->lock);
   }
+  choose_cpus(task, description);
   if (auto written = write_description(directory, description); !written) return written;
   std::string fifo = directory + kControlFile;
   if (::mkfifo(fifo.c_str(), 0600) != 0) return system_error(errno, "cannot create the FIFO " + fifo);
@@ -127,9 +132,22 @@ Result<void> TaskHost::start(wire::Task::Reader task, TaskDescription& descripti
                     description.id.job));
   Launch launch = plan_task(task, *node, directory);
   adapt_to_node(launch, *node);
+  launch.cpus = description.cpus;
   if (auto started = starter_.start(launch, std::move(descriptors)); !started) return started;
   watch(std::move(description), std::move(control));
   return {};
+}
+
+// The CPUs count as used only from watch() on.
+void TaskHost::choose_cpus(wire::Task::Reader task, TaskDescription& description) {
+  std::int64_t units = bundle_resources(task.getSpec()).units("cpu");
+  std::vector<int> near = gpus_.cpus_near(description.gpus);
+  // This keeps the agents of one machine from all beginning with its first CPU.
+  if (near.empty()) near = {::sched_getcpu()};
+  description.cpu_share = std::min(units, Resources::kOne);
+  auto count = static_cast<std::size_t>((units + Resources::kOne - 1) / Resources::kOne);
+  description.cpus = cpus_.take(count, near, description.cpu_share);
+  cpus_.give_back(description.cpus, description.cpu_share);
 }
 
 void TaskHost::adopt(const TaskId& id) {
@@ -148,6 +166,7 @@ void TaskHost::adopt(const TaskId& id) {
 
 void TaskHost::watch(TaskDescription description, UniqueFd control) {
   TaskId id = description.id;
+  cpus_.adopt(description.cpus, description.cpu_share);
   reporter_.add(id, store_->directory_of(id), description.port);
   auto added =
       running_.emplace(id, Running{std::move(description), asio::posix::stream_descriptor(loop_.io())});
@@ -191,6 +210,8 @@ void TaskHost::supervisor_exited(const TaskId& id) {
 }
 
 void TaskHost::ended(const TaskId& id, TaskResult result) {
+  const TaskDescription& description = running_.at(id).description;
+  cpus_.give_back(description.cpus, description.cpu_share);
   running_.erase(id);
   reporter_.ended(id, std::move(result));
   check_shutdown();
@@ -220,6 +241,7 @@ Result<wire::AttachedProcess::Client> TaskHost::exec(wire::Task::Reader task,
   if (!node) return node.error();
   Launch launch = plan_attached_command(task, request, *node, store_->directory_of(id));
   adapt_to_node(launch, *node);
+  launch.cpus = found->second.description.cpus;
   return start_attached_process(loop_.io(), starter_, launch, request);
 }
 

@@ -15,6 +15,8 @@
 
 #include "core/auth/token.h"
 #include "core/control/loop.h"
+#include "runtime/agent/cpu_slots.h"
+#include "runtime/agent/gpu_topology.h"
 #include "runtime/agent/tasks/supervisor_starter.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_reporter.h"
@@ -33,8 +35,10 @@ class TaskHost {
     std::string users_directory;
   };
 
-  // Adopts the tasks in the store. The process ignores SIGPIPE from now on.
-  TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options options);
+  // Adopts the tasks in the store. The process ignores SIGPIPE from now on. `cpus` and `gpus` must outlive
+  // this object.
+  TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options options, CpuSlots& cpus,
+           const GpuTopology& gpus);
   TaskHost(const TaskHost&) = delete;
 
   void run(wire::Task::Reader task);
@@ -71,12 +75,15 @@ class TaskHost {
   void await_supervisor(const TaskId& id);
   void supervisor_exited(const TaskId& id);
   void ended(const TaskId& id, TaskResult result);
+  void choose_cpus(wire::Task::Reader task, TaskDescription& description);
   void request_shutdown(std::chrono::milliseconds max_grace);
   void check_shutdown();
   kj::Promise<void> tick();
 
   ControlLoop& loop_;
   Options options_;
+  CpuSlots& cpus_;
+  const GpuTopology& gpus_;
   std::string network_interface_;
   std::unique_ptr<TaskStore> store_;
   Background background_;

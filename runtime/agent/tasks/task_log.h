@@ -2,7 +2,8 @@
 //
 // A position counts the bytes of both streams. The log consists of segment files "log.POSITION", named by
 // their first byte. A segment is a sequence of frames: the stream (1 or 2), a 32-bit little-endian length,
-// and the bytes. Positions that no segment covers were deleted or could not be written.
+// and the bytes. Positions that no segment covers were deleted or could not be written. An empty file
+// "log-error.ERRNO", which needs no data block, records the latter.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +19,7 @@
 namespace troupe::node_tasks {
 
 inline constexpr std::string_view kSegmentPrefix = "log.";
+inline constexpr std::string_view kWriteErrorPrefix = "log-error.";
 inline constexpr std::size_t kFrameHeaderBytes = 5;
 
 inline std::string segment_path(const std::string& directory, std::uint64_t position) {
@@ -37,8 +39,17 @@ class LogWriter {
       : directory_(std::move(directory)), limits_(limits) {}
 
   void append(bool is_error, std::string_view bytes);
+  // Allocates the space in which close() keeps the end of the log if the disk is full.
+  void reserve_tail();
+  void close();
 
  private:
+  struct Unwritten {
+    bool is_error = false;
+    std::string bytes;
+  };
+
+  void keep_unwritten(bool is_error, std::string_view bytes, int error_number);
   void open_segment();
   void mark_gap();
 
@@ -48,6 +59,9 @@ class LogWriter {
   UniqueFd file_;              // The last segment.
   std::uint64_t in_file_ = 0;  // The payload of its complete frames.
   std::uint64_t size_ = 0;
+  std::deque<Unwritten> tail_;  // The latest bytes, if they could not be written.
+  std::size_t tail_bytes_ = 0;  // The size of their frames.
+  bool has_recorded_error_ = false;
 };
 
 // The functions below are thread-safe, block on the file system, and may run while the log is written. They
@@ -61,6 +75,7 @@ struct LogChunk {
   std::uint64_t start = 0;
   std::vector<Piece> pieces;  // Contiguous, and at most 1 MiB.
   std::uint64_t size = 0;
+  int write_error = 0;  // The errno with which a part of the log was lost, or 0.
 };
 
 // Reads from the first available byte at or after `position`. If `last_lines` is not 0, it skips everything

@@ -4,7 +4,7 @@
 
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
-#include "actors/jobs/slurm_hints.h"
+#include "actors/jobs/sbatch_directives.h"
 #include "actors/support/settings/section.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
@@ -16,10 +16,9 @@ namespace {
 std::string without_value(const std::string& word) { return word.substr(0, word.find('=')); }
 
 std::string unknown_option_hint(const App& app, const std::string& name) {
-  std::string equivalent = jobs::slurm_equivalent(name.starts_with("--") ? name : name.substr(0, 2), "");
-  bool applies = app.has_option(equivalent.substr(0, equivalent.find(' ')));
-  if (!equivalent.empty() && (applies || app.get_name() == "submit"))
-    return "; the equivalent of this Slurm option is " + equivalent;
+  if (app.get_name() == "submit" && jobs::is_sbatch_option(name))
+    return "; put this option of sbatch into an #SBATCH line of the script, or see `troupe job submit "
+           "--help`";
   // If the closest name is an undocumented alias, the closest documented one is unrelated.
   std::string hint = similar_option(app, name);
   return hint == settings::suggestion(name, app.option_names()) ? hint : "";
@@ -48,12 +47,18 @@ void add_allocation_options(App& app, RequestOptions& options) {
   add_repeated(
       app, request.environment,
       {"--env", "NAME=VALUE", "environment variable for the command; NAME alone passes its current value"});
+  add_value(app, request.requirements,
+            {"--pip", "FILE",
+             "requirements file, which is installed in a virtual environment that each node caches", "none"});
+  add_value(app, request.image,
+            {"--image", "IMAGE", "container image to run in, through Podman or Apptainer", "none"});
   add_amount(app, request.cpus, {"--cpus", "N", "number of CPUs to reserve"});
   add_amount(app, request.gpus, {"--gpus", "N", "number of GPUs to reserve; 0.5 shares a GPU"});
   add_value(app, options.memory,
             {"--memory,--mem", "SIZE", "memory reservation and limit, such as 2GiB", "none"});
   add_repeated(app, request.resources, {"--resource", "NAME=AMOUNT", "custom resource to reserve"});
   add_value(app, request.node, {"--node", "NAME", "node to run on", "any node"});
+  add_repeated(app, request.excluded_nodes, {"--exclude", "NODES", "nodes to avoid, such as a,b or n[1-4]"});
   add_repeated(app, request.labels, {"--label", "KEY=VALUE", "required node label"});
   add_integer(app, request.nodes,
               {"-N,--nodes", "N",
@@ -117,6 +122,12 @@ void add_batch_options(App& app, jobs::JobRequest& request) {
         return parsed ? "" : parsed.error().message;
       });
   add_repeated(app, request.after, {"--after", "JOB", "job or array that must succeed first"});
+  add_repeated(app, request.after_any,
+               {"--after-any", "JOB", "job or array that must finish first, in any state"});
+  add_repeated(app, request.after_failure,
+               {"--after-failure", "JOB", "job or array that must finish first without succeeding"});
+  add_value(app, request.begin,
+            {"--begin", "TIME", "earliest start, such as now+2h, 16:00 or 2027-03-01T08:00", "now"});
   app.add_flag("--hold", request.hold, "do not start the job until `troupe job release`");
 }
 
@@ -138,6 +149,8 @@ jobs::JobRequest parsed_request(const App& app, const RequestOptions& options) {
   if (!options.memory.empty()) {
     request.memory = static_cast<double>(parse_size_option("--memory", options.memory));
   }
+  for (const char* key : jobs::kNumberKeys)
+    if (app.count(fmt::format("--{}", key)) > 0) request.explicit_numbers.emplace_back(key);
   if (app.count("--require-topology") > 0 && request.required_topology.empty())
     throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
   for (const char* option : {"--time-limit", "--estimate"}) {
@@ -183,8 +196,16 @@ void merge_job_file(const App& app, jobs::JobRequest& request) {
   take("--error", &jobs::JobRequest::error);
   take("--array", &jobs::JobRequest::array);
   take("--after", &jobs::JobRequest::after);
+  take("--after-any", &jobs::JobRequest::after_any);
+  take("--after-failure", &jobs::JobRequest::after_failure);
+  take("--begin", &jobs::JobRequest::begin);
+  take("--exclude", &jobs::JobRequest::excluded_nodes);
+  take("--pip", &jobs::JobRequest::requirements);
+  take("--image", &jobs::JobRequest::image);
   take("--hold", &jobs::JobRequest::hold);
   request.command = file.command;
+  request.explicit_numbers.insert(request.explicit_numbers.end(), file.explicit_numbers.begin(),
+                                  file.explicit_numbers.end());
   request.uploads |= file.uploads;
   request.environment.insert(request.environment.begin(), file.environment.begin(), file.environment.end());
   request.resources.insert(request.resources.begin(), file.resources.begin(), file.resources.end());

@@ -52,13 +52,15 @@ void announce(std::FILE* stream, const jobs::Submitted& submitted, const jobs::P
   if (job.held) {
     fmt::print(stderr, "job {0} is held; `troupe job release {0}` allows it to start\n", id);
   } else if (!submitted.reason.empty()) {
-    fmt::print(stderr, "job {} is waiting{}: {}\n", id, job.after.empty() ? " for resources" : "",
+    bool is_ready =
+        job.after.empty() && job.after_any.empty() && job.after_failure.empty() && job.spec.begin == 0;
+    fmt::print(stderr, "job {} is waiting{}: {}\n", id, is_ready ? " for resources" : "",
                one_line(submitted.reason, std::string::npos));
   }
 }
 
 int run_submit(const App& app, const SubmitOptions& options) {
-  jobs::PreparedJob job = jobs::prepare_job(request_to_submit(app, options));
+  jobs::PreparedJob job = jobs::prepare_job(request_to_submit(app, options), options.head);
   jobs::JobSession session(options.head);
   jobs::Submitted submitted = jobs::submit_job(session, job);
   if (options.json) {
@@ -77,18 +79,20 @@ int run_submit(const App& app, const SubmitOptions& options) {
 Run add_job_submit(App& app) {
   auto options = std::make_shared<SubmitOptions>();
   app.prefix_command();
-  set_help(app,
-           {.arguments = "COMMAND...",
-            .notes = {"COMMAND is a program or a script with its arguments, or a job file (.yaml or .yml).",
-                      "Options must come before COMMAND. They override the values in a job file.",
-                      "In FILE, %j is the job, %x its name, %u its user, %A the array, %a the array index, "
-                      "%n the node's rank, %N the node's name, and %% a percent sign.",
-                      "Each job of an array finds its index in TROUPE_ARRAY_INDEX."},
-            .examples = {"troupe job submit --gpus 1 --memory 8GiB -- python3 train.py --epochs 10",
-                         "troupe job submit --nodes 2 --gpus 8 --launch node -- torchrun train.py",
-                         "troupe job submit --array 0-99%8 --output shard-%a.log -- ./process",
-                         "troupe job submit --upload-workdir --time-limit 1h30m -- ./train",
-                         "troupe job submit --wait --env LR=0.1 train.yaml"}});
+  set_help(
+      app,
+      {.arguments = "COMMAND...",
+       .notes =
+           {"COMMAND is a program or a script with its arguments, or a job file (.yaml or .yml).",
+            "Options must come before COMMAND. They override a job file, and the #SBATCH lines of a script.",
+            "In FILE, %j is the job, %x its name, %u its user, %A the array, %a the array index, "
+            "%n the node's rank, %N the node's name, and %% a percent sign.",
+            "Each job of an array finds its index in TROUPE_ARRAY_INDEX."},
+       .examples = {"troupe job submit --gpus 1 --memory 8GiB -- python3 train.py --epochs 10",
+                    "troupe job submit --nodes 2 --gpus 8 --launch node -- torchrun train.py",
+                    "troupe job submit --array 0-99%8 --output shard-%a.log -- ./process",
+                    "troupe job submit --upload-workdir --time-limit 1h30m -- ./train",
+                    "troupe job submit --wait --env LR=0.1 train.yaml"}});
   add_head_option(app, options->head);
   add_allocation_options(app, options->job);
   add_batch_options(app, options->job.request);

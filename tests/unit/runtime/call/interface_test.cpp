@@ -43,6 +43,12 @@ TEST(MethodMap, InterfaceListsRoundTrip) {
   EXPECT_FALSE(decode_interfaces(std::as_bytes(std::span(text)).first(text.size() - 3)));
 }
 
+TEST(CpuSlots, PrefersFreeCpusToAdjacentOnes) {
+  CpuSlots slots({0, 1, 2, 3});
+  slots.adopt({1, 3, 64}, Resources::kOne);
+  EXPECT_EQ(slots.take(2), (std::vector{0, 2}));
+}
+
 TEST(CpuSlots, AssignsAdjacentLeastUsedCpus) {
   CpuSlots slots({0, 1, 2, 3, 8, 9});
   EXPECT_EQ(slots.take(2), (std::vector{0, 1}));

@@ -1,0 +1,141 @@
+"""A cached virtual environment for a requirements file, for batch jobs and served models. Uses only the standard library.
+
+As a program, it takes the file, the cache directory, the name of the container image or "", and a command to run in the environment.
+"""
+
+from __future__ import annotations
+
+import codecs
+import fcntl
+import hashlib
+import importlib.util
+import os
+import pathlib
+import platform
+import re
+import shutil
+import signal
+import site
+import subprocess
+import sys
+import sysconfig
+import venv
+from typing import Any, NoReturn
+
+# It is part of the cache key, so a change of the layout does not reuse old environments.
+LAYOUT_VERSION = 1
+CANNOT_RUN_STATUS = 127
+
+
+class InstallationFailed(Exception):
+    """pip has failed, and has printed the reason."""
+
+
+def read_requirements(file: pathlib.Path) -> list[str]:
+    """Returns the lines without comments. PowerShell saves the output of `pip freeze` as UTF-16."""
+    data = file.read_bytes()
+    encoding = "utf-16" if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)) else "utf-8-sig"
+    lines = (re.sub(r"(^|\s)#.*", "", line).strip() for line in data.decode(encoding, "replace").splitlines())
+    return [line for line in lines if line]
+
+
+def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -> None:
+    """Hashes a requirements file and the files that it refers to, such as wheels and included files."""
+    if file.resolve() in seen:
+        return
+    seen.add(file.resolve())
+    for line in read_requirements(file):
+        digest.update(line.encode() + b"\n")
+        option, value = "", line
+        if match := re.fullmatch(r"(--[a-z-]+|-[a-z])[ =]*(.*)", line):
+            option, value = match.groups()
+        if option in ("-r", "--requirement", "-c", "--constraint") and (file.parent / value).is_file():
+            add_requirements(digest, file.parent / value, seen)
+            continue
+        relative = re.split(r"[\s;\[]", value.rpartition("file:")[2])[0]
+        if os.path.isabs(relative) and os.path.isfile(relative):
+            digest.update(hashlib.sha256(pathlib.Path(relative).read_bytes()).digest())
+        paths = [base / relative for base in (pathlib.Path(), file.parent) if relative and not os.path.isabs(relative)]
+        found = next((path for path in paths if os.path.exists(path)), None)
+        if found is None:
+            continue
+        if option in ("-e", "--editable"):
+            sys.exit(f"{file}: the environment outlives this directory, so `{line}` cannot be installed; remove {option}")
+        if found.is_dir() and not option and "/" not in value and not value.startswith("."):
+            continue  # The name of a package on PyPI.
+        for path in sorted(found.rglob("*")) if found.is_dir() else [found]:
+            if path.is_file() and not any(part in (".troupe", "__pycache__") for part in path.parts):
+                digest.update(str(path).encode() + hashlib.sha256(path.read_bytes()).digest())
+
+
+def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str]) -> None:
+    shutil.rmtree(directory, ignore_errors=True)
+    venv.create(directory, symlinks=True)
+    python = str(directory / "bin" / "python")
+    # The option system_site_packages would skip the packages of an interpreter that is itself a virtual environment.
+    inherited = [site.getusersitepackages()] * bool(site.ENABLE_USER_SITE) + site.getsitepackages()
+    packages = directory / "lib" / f"python{sysconfig.get_python_version()}" / "site-packages"
+    (packages / "troupe_inherited.pth").write_text("".join(f"import site; site.addsitedir({path!r})\n" for path in inherited))
+    # The standard input and output belong to the command that runs afterward.
+    streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": sys.stderr}
+    if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
+        sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install python3-pip")
+    command = [python, "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-user", "--quiet"]
+    if subprocess.call([*command, *extras, "--requirement", str(requirements)], **streams) != 0:
+        raise InstallationFailed
+
+
+def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extras: list[str]) -> pathlib.Path:
+    """Returns the environment's directory. Processes that start at the same time wait for one installation.
+
+    `variant` separates environments that the interpreter and the file do not tell apart. Raises InstallationFailed and OSError."""
+    digest = hashlib.sha256(f"{LAYOUT_VERSION} {sys.prefix} {sys.version} {platform.machine()} {variant} {extras}\n".encode())
+    add_requirements(digest, requirements, set())
+    directory = cache / digest.hexdigest()[:16]
+    complete = directory / "complete"
+    if complete.exists():
+        return directory
+    cache.mkdir(parents=True, exist_ok=True)
+    with directory.with_suffix(".lock").open("w") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            print(f"waiting for another process to install {requirements}", file=sys.stderr, flush=True)
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        if complete.exists():
+            return directory
+        print(f"installing {requirements} in {directory}", file=sys.stderr, flush=True)
+        try:
+            create(directory, requirements, extras)
+            complete.touch()
+        finally:
+            if not complete.exists():
+                shutil.rmtree(directory, ignore_errors=True)
+    return directory
+
+
+def activate(directory: pathlib.Path) -> None:
+    os.environ["VIRTUAL_ENV"] = str(directory)
+    os.environ["PATH"] = f"{directory / 'bin'}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
+
+
+def run_job(requirements: str, cache: str, image: str, *command: str) -> NoReturn:
+    try:
+        directory = prepare(pathlib.Path(requirements), pathlib.Path(cache), image, [])
+    except InstallationFailed:
+        sys.exit(f"troupe: --pip: pip cannot install {requirements}")
+    except OSError as error:
+        sys.exit(f"troupe: --pip: cannot create an environment for {requirements}: {error}")
+    activate(directory)
+    os.environ["TROUPE_PIP_ENVIRONMENT"] = str(directory)
+    for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, which the command would inherit.
+        signal.signal(number, signal.SIG_DFL)
+    try:
+        os.execvp(command[0], command)
+    except OSError as error:
+        print(f"troupe: cannot run {command[0]}: {error.strerror}", file=sys.stderr)
+        sys.exit(CANNOT_RUN_STATUS)
+
+
+if __name__ == "__main__":
+    run_job(*sys.argv[1:])

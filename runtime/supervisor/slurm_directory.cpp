@@ -1,0 +1,70 @@
+#include "runtime/supervisor/slurm_directory.h"
+
+#include <fmt/core.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <filesystem>
+
+#include "core/os/process.h"
+#include "runtime/agent/tasks/task_files.h"
+
+namespace troupe::node_tasks {
+namespace {
+
+// After an upgrade, this is the path of the new executable.
+std::string installed_executable() {
+  constexpr std::string_view kReplaced = " (deleted)";
+  std::string path = own_executable();
+  return path.ends_with(kReplaced) ? path.substr(0, path.size() - kReplaced.size()) : path;
+}
+
+}  // namespace
+
+Result<void> prepare_slurm_directory(Launch& launch) {
+  if (!launch.slurm) return {};
+  const std::string executable = installed_executable();
+  const std::string directory = launch.tree_parent + kSlurmDirectory;
+  FileAccessAs as_owner(launch.account);
+  std::error_code error;
+  std::filesystem::create_directories(directory + "/bin", error);
+  if (error) return system_error(error.value(), "cannot create the directory " + directory);
+  std::string own_variables = find_variable(launch.environment, "TROUPE_JOB_VARIABLES").value_or("");
+  for (const char* name : {"srun", "scontrol"}) {
+    std::string link = fmt::format("{}/bin/{}", directory, name);
+    if (::symlink(executable.c_str(), link.c_str()) != 0 && errno != EEXIST)
+      return system_error(errno, "cannot create the link " + link);
+    // A login shell resets PATH, but Bash keeps exported functions.
+    std::string function = fmt::format("BASH_FUNC_{}%%", name);
+    replace_variable(launch.environment, function,
+                     fmt::format("() {{ \"${}/bin/{}\" \"$@\"; }}", slurm::kDirectoryVariable, name));
+    own_variables += "," + function;
+  }
+  replace_variable(launch.environment, slurm::kDirectoryVariable, directory);
+  replace_variable(launch.environment, "TROUPE_JOB_VARIABLES",
+                   own_variables + "," + slurm::kDirectoryVariable);
+  replace_variable(launch.environment, "PATH",
+                   directory + "/bin:" +
+                       find_variable(launch.environment, "PATH").value_or("/usr/local/bin:/usr/bin:/bin"));
+  if (!launch.tree.empty())
+    replace_variable(launch.environment, "SLURM_SUBMIT_DIR", launch.tree_parent + kWorkDirectory);
+  if (launch.is_attached || launch.only_holds_node) return {};
+  std::string& script = launch.command.at(launch.slurm->word);
+  script = directory + "/slurm_script";
+  return replace_file(script, launch.slurm->text, {.mode = 0700, .syncs = false});
+}
+
+void send_limit_signal(const slurm::LimitSignal& signal, pid_t script) {
+  if (signal.is_for_script) {
+    ::kill(script, signal.number);
+    return;
+  }
+  // Each srun passes on the signal that is the value of this one.
+  for (pid_t pid : list_descendants({::getpid()})) {
+    if (auto name = read_file(fmt::format("/proc/{}/comm", pid)); name && *name == "srun\n")
+      ::sigqueue(pid, SIGURG, {.sival_int = signal.number});
+  }
+}
+
+}  // namespace troupe::node_tasks

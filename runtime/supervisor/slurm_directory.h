@@ -1,0 +1,18 @@
+// The files that a task of a Slurm script has on its node: the copy of the script, and the commands `srun`
+// and `scontrol`, which are links to this executable.
+//
+// Thread: a supervisor's only thread. The functions block on the file system.
+#pragma once
+
+#include "runtime/agent/tasks/launch.h"
+
+namespace troupe::node_tasks {
+
+// Creates the files, and makes the launch's command and environment use them. The supervisors of a task and
+// of its attached commands may call it at the same time. It does nothing for other jobs.
+Result<void> prepare_slurm_directory(Launch& launch);
+
+// Sends the signal of the directive --signal. `script` is the script's process.
+void send_limit_signal(const slurm::LimitSignal& signal, pid_t script);
+
+}  // namespace troupe::node_tasks
