@@ -142,7 +142,7 @@ class Steps(SlurmCase):
         self.assertEqual((sorted(self.cluster.lines("signaled")), len(self.cluster.lines("finished"))), (["0", "1"], 2))
 
     def test_the_signal_before_the_time_limit_reaches_the_tasks(self):
-        number = self.cluster.submit(self.write("-N 2 -t 10 --signal=USR1@596", self.TRAPPING.format("USR1")))
+        number = self.cluster.submit(self.write("-N 2 -t 10 --signal=USR1@594", self.TRAPPING.format("USR1")))
         self.assertCountEqual(self.cluster.wait_for_lines("signaled", 2), ["0", "1"])
         self.cluster.go()
         self.cluster.wait_for_state(number, "succeeded")

@@ -66,6 +66,13 @@ class Accounts(MultiUserCase):
             self.assertEqual(result.owner(), "alice")
             result.unlink()
 
+    def test_the_steps_and_packages_of_a_slurm_script_belong_to_the_owner(self):
+        for name in ("b", "c"):  # srun is a link to the agent's executable.
+            self.add_node(name, "--label", "programs=public", PATH=f"{self.troupe.parent}:{self.env['PATH']}")
+        script = "#SBATCH -N 2 -C public -o out\nsrun sh -c 'echo $SLURMD_NODENAME $(stat -c %U $VIRTUAL_ENV) $(id -un)'\n"
+        self.shell("alice", f"printf %s {shlex.quote(script)} > job.sh; : > none.txt; troupe job submit --wait --pip none.txt job.sh")
+        self.assertLessEqual({"b alice alice", "c alice alice"}, set((self.homes["alice"] / "out").read_text().splitlines()))
+
     def test_uploads_and_output_files_belong_to_the_owner(self):
         self.shell("alice", "mkdir project; echo uploaded > project/data")
         self.assertIn("uploaded", self.in_job("alice", "cat data; touch new", "--upload-workdir --workdir project"))
