@@ -1,8 +1,10 @@
 #include <fcntl.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <tuple>
 
 #include "runtime/agent/tasks/task_files.h"
 #include "runtime/agent/tasks/task_log.h"
@@ -10,7 +12,7 @@
 namespace troupe::node_tasks {
 namespace {
 
-constexpr std::size_t kReservedTailBytes = std::size_t{16} << 10;
+constexpr std::size_t kStreamTailBytes = std::size_t{16} << 10;
 constexpr const char* kReservedTailFile = "/log-reserve";
 
 std::string log_frame(bool is_error, std::string_view bytes) {
@@ -29,8 +31,8 @@ void LogWriter::append(bool is_error, std::string_view bytes) {
     size_ += part.size();
     if (file_ && write_fully(file_.get(), log_frame(is_error, part))) {
       in_file_ += part.size();
-      tail_.clear();
-      tail_bytes_ = 0;
+      file_bytes_ += kFrameHeaderBytes + part.size();
+      tails_ = {};
     } else {
       keep_unwritten(is_error, part, errno);
       mark_gap();
@@ -44,31 +46,27 @@ void LogWriter::keep_unwritten(bool is_error, std::string_view bytes, int error_
     has_recorded_error_ =
         static_cast<bool>(UniqueFd(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)));
   }
-  tail_.push_back({is_error, std::string(bytes)});
-  tail_bytes_ += kFrameHeaderBytes + bytes.size();
-  while (tail_bytes_ > kReservedTailBytes) {
-    std::string& oldest = tail_.front().bytes;
-    std::size_t excess = std::min(tail_bytes_ - kReservedTailBytes, oldest.size());
-    oldest.erase(0, excess);
-    tail_bytes_ -= excess;
-    if (!oldest.empty()) continue;
-    tail_.pop_front();
-    tail_bytes_ -= kFrameHeaderBytes;
-  }
+  // The tail replaces the part of the frame that was written.
+  if (file_) std::ignore = ::ftruncate(file_.get(), static_cast<off_t>(file_bytes_));
+  std::string& tail = tails_[is_error ? 1 : 0];
+  tail += bytes;
+  tail.erase(0, tail.size() - std::min(tail.size(), kStreamTailBytes));
 }
 
 void LogWriter::reserve_tail() {
   UniqueFd file(::open((directory_ + kReservedTailFile).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
-  if (file) write_fully(file.get(), std::string(kReservedTailBytes, '\0'));
+  if (file)
+    write_fully(file.get(), std::string(tails_.size() * (kFrameHeaderBytes + kStreamTailBytes), '\0'));
 }
 
 void LogWriter::close() {
   std::string path = directory_ + kReservedTailFile;
   std::string frames;
   std::uint64_t start = size_;
-  for (const Unwritten& piece : tail_) {
-    frames += log_frame(piece.is_error, piece.bytes);
-    start -= piece.bytes.size();
+  for (bool is_error : {false, true}) {
+    const std::string& tail = tails_[is_error ? 1 : 0];
+    if (!tail.empty()) frames += log_frame(is_error, tail);
+    start -= tail.size();
   }
   // Overwriting the file needs no new block. Readers stop at the zeros that follow the frames.
   UniqueFd file(frames.empty() ? -1 : ::open(path.c_str(), O_WRONLY | O_CLOEXEC));
@@ -82,7 +80,7 @@ void LogWriter::open_segment() {
     ::unlink(segment_path(directory_, segments_[1]).c_str());
     segments_.erase(segments_.begin() + 1);
   }
-  in_file_ = 0;
+  in_file_ = file_bytes_ = 0;
   file_.reset(
       ::open(segment_path(directory_, size_).c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600));
   if (file_) segments_.push_back(size_);

@@ -6,6 +6,7 @@
 // "log-error.ERRNO", which needs no data block, records the latter.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <string>
@@ -44,11 +45,6 @@ class LogWriter {
   void close();
 
  private:
-  struct Unwritten {
-    bool is_error = false;
-    std::string bytes;
-  };
-
   void keep_unwritten(bool is_error, std::string_view bytes, int error_number);
   void open_segment();
   void mark_gap();
@@ -56,11 +52,13 @@ class LogWriter {
   std::string directory_;
   LogLimits limits_;
   std::deque<std::uint64_t> segments_;
-  UniqueFd file_;              // The last segment.
-  std::uint64_t in_file_ = 0;  // The payload of its complete frames.
+  UniqueFd file_;                 // The last segment.
+  std::uint64_t in_file_ = 0;     // The payload of its complete frames.
+  std::uint64_t file_bytes_ = 0;  // The size of those frames.
   std::uint64_t size_ = 0;
-  std::deque<Unwritten> tail_;  // The latest bytes, if they could not be written.
-  std::size_t tail_bytes_ = 0;  // The size of their frames.
+  // The latest bytes of each stream, if they could not be written. Buffered output that follows a traceback
+  // must not displace it.
+  std::array<std::string, 2> tails_;
   bool has_recorded_error_ = false;
 };
 
