@@ -144,7 +144,8 @@ Result<void> NodeAgent::start_tasks() {
   host.on_start_failure = [this](const std::string& reason) {
     if (health_) health_->report_start_failure(reason);
   };
-  state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host)));
+  state_->set_tasks(std::make_unique<node_tasks::TaskHost>(*control_, std::move(*store), std::move(host),
+                                                           state_->cpu_slots(), options.gpus));
   return {};
 }
 
