@@ -57,7 +57,7 @@ troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
   TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Nodes OpenaiApi
-        PythonModels Queue Recovery Replicas Results Timeouts Updates Warmup)
+        Placement PythonModels Queue Recovery Replicas Results Timeouts Updates Warmup)
 troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits
@@ -130,6 +130,7 @@ set_target_properties(fake_nvml PROPERTIES OUTPUT_NAME nvidia-ml SUFFIX .so.1
                       LIBRARY_OUTPUT_DIRECTORY ${troupe_BINARY_DIR}/bin/fake_nvml)
 troupe_script_tests(Dashboard dashboard ON_CLUSTER LABELS dashboard NEEDS digits fake_nvml sweep_digits watched
                     TESTS Browser Events Http Metrics Timeline)
+troupe_script_tests(Dashboard dashboard LABELS dashboard NEEDS fake_nvml TESTS Visitors)
 troupe_test_needs(Dashboard.Browser health_probe)
 troupe_test_needs(Dashboard.Http hello)
 troupe_test_needs(Dashboard.Metrics snippet_metrics)
@@ -143,6 +144,8 @@ troupe_script_tests(Jobs jobs LABELS jobs TESTS Agents Chaos Commands Environmen
 troupe_gtest_program(test_job_client FILES jobs/client_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Client LABELS jobs NEEDS troupe test_job_client
             COMMAND troupe run --local --cpus 2 $<TARGET_FILE:test_job_client>)
+troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Sessions Use)
+troupe_test_needs(Jobs.Use fake_nvml)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
 troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos)
 troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
@@ -165,6 +168,7 @@ foreach(build 1 2 3)
   target_compile_definitions(bank_${build} PRIVATE BUILD=${build})
 endforeach()
 troupe_script_tests(Operations operations LABELS operations TESTS DurableHistories DurableState NEEDS bank_1 bank_2 bank_3)
+troupe_script_tests(Operations operations LABELS operations TESTS Backup NEEDS bank_1)
 troupe_test_needs(Operations.Heads hello watched)
 troupe_test_needs(Operations.Nodes fake_nvml hello watched)
 

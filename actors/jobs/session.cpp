@@ -50,6 +50,8 @@ void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
   for (Backoff backoff = kReconnectBackoff; Clock::now() < deadline;) {
     if (deadline_ && Clock::now() >= *deadline_)
       throw_failure(ErrorKind::deadline_exceeded, "the head was still unreachable at the timeout: " + reason);
+    if (is_interrupted_ && is_interrupted_())
+      throw_failure(ErrorKind::cancelled, "interrupted while the head was unreachable: " + reason);
     std::this_thread::sleep_for(backoff.next());
     try {
       connect();

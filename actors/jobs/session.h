@@ -46,6 +46,9 @@ class JobSession {
     }
   }
 
+  // While `is_interrupted` returns true, retry() throws Cancelled instead of reconnecting.
+  void give_up_when(std::function<bool()> is_interrupted) { is_interrupted_ = std::move(is_interrupted); }
+
   // Returns whether the head came back so recently that its nodes may not have rejoined yet.
   bool has_just_reconnected() const;
 
@@ -59,6 +62,7 @@ class JobSession {
   std::optional<ClusterLocation> cluster_;
   std::unique_ptr<HeadClient> client_;
   std::optional<Clock::time_point> reconnected_at_, deadline_;
+  std::function<bool()> is_interrupted_;
 };
 
 // `ids` are jobs or arrays. Returns whether all have finished within the timeout.

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "core/blobs/blob_snapshot.h"
 #include "core/blobs/hash.h"
 #include "core/blobs/names.h"
 #include "core/config/home.h"
@@ -43,13 +43,6 @@ Result<std::string> read_name(const std::string& path) {
   if (!text && text.error().kind != ErrorKind::not_found) return text;
   std::string blob = text ? text->substr(0, text->find('\n')) : "";
   return is_hash(blob) ? blob : "";
-}
-
-UniqueFd lock(const std::string& directory) {
-  UniqueFd file(::open((directory + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  while (file && ::flock(file.get(), LOCK_EX) != 0 && errno == EINTR) {
-  }
-  return file;
 }
 
 }  // namespace
@@ -145,7 +138,7 @@ Result<void> BlobDirectory::bind(const std::string& name, const std::string& blo
                                  const std::vector<std::string>& needed) const {
   auto name_path = path_of_name(name);
   if (!name_path) return name_path.error();
-  UniqueFd locked = lock(path_);
+  UniqueFd locked = lock_blob_directory(path_);
   if (before) {
     auto now = read_name(*name_path);
     if (!now) return now.error();
@@ -166,14 +159,14 @@ Result<void> BlobDirectory::bind_ahead(const std::string& name, const std::vecto
   if (!name_path) return name_path.error();
   std::string text;
   for (const std::string& one : blobs) (text += text.empty() ? "" : "\n") += one;
-  UniqueFd locked = lock(path_);
+  UniqueFd locked = lock_blob_directory(path_);
   return write_name(path_, *name_path, text);
 }
 
 Result<void> BlobDirectory::unbind(const std::string& name) const {
   auto name_path = path_of_name(name);
   if (!name_path) return name_path.error();
-  UniqueFd locked = lock(path_);
+  UniqueFd locked = lock_blob_directory(path_);
   if (::unlink(name_path->c_str()) != 0)
     return Error(ErrorKind::not_found, fmt::format("{} not found", name));
   return {};
@@ -223,7 +216,7 @@ Result<std::set<std::string>> BlobDirectory::needed() const {
 
 Result<std::uint64_t> BlobDirectory::collect(const std::vector<std::string>& at_once) const {
   using namespace std::chrono_literals;
-  UniqueFd locked = lock(path_);
+  UniqueFd locked = lock_blob_directory(path_);
   auto kept = needed();
   if (!kept) return kept.error();  // Any blob may still be referenced.
   std::set<std::string> now(at_once.begin(), at_once.end());

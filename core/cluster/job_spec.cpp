@@ -124,10 +124,11 @@ JobAttempt read_attempt(wire::Attempt::Reader from) {
                      .failed_node = string_from(from.getFailedNode()),
                      .last_lines = bytes_of(from.getLastLines())};
   for (auto node : from.getNodes()) attempt.nodes.push_back(string_from(node));
+  if (from.hasUse()) attempt.use = read_attempt_use(from.getUse());
   return attempt;
 }
 
-void write_attempt(wire::Attempt::Builder to, const JobAttempt& from) {
+void write_attempt(wire::Attempt::Builder to, const JobAttempt& from, bool has_use) {
   to.setNumber(from.number);
   auto nodes = to.initNodes(from.nodes.size());
   for (unsigned i = 0; i < nodes.size(); ++i) nodes.set(i, from.nodes[i]);
@@ -139,6 +140,7 @@ void write_attempt(wire::Attempt::Builder to, const JobAttempt& from) {
   to.setMessage(from.message);
   if (!from.failed_node.empty()) to.setFailedNode(from.failed_node);
   if (!from.last_lines.empty()) to.setLastLines(data_of(from.last_lines));
+  if (has_use && !from.use.tasks.empty()) write_attempt_use(to.initUse(), from.use);
 }
 
 }  // namespace troupe

@@ -13,6 +13,7 @@
 #include "core/base/ids.h"
 #include "core/base/resources.h"
 #include "core/cluster/job_states.h"
+#include "core/cluster/job_use.h"
 #include "core/cluster/topology_request.h"
 #include "core/protocol/jobs.capnp.h"
 
@@ -59,6 +60,7 @@ struct JobAttempt {
   AttemptCause cause = AttemptCause::none;  // The head sets it as soon as the attempt begins to end.
   std::int32_t status = kNoStatus;
   std::string message, failed_node, last_lines;
+  AttemptUse use = {};
 
   // The other ranks are sent only after rank 0 has started.
   bool never_started(std::uint32_t rank) const {
@@ -71,7 +73,7 @@ struct JobAttempt {
 JobSpec read_job_spec(wire::JobSpec::Reader from);
 void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from);
 JobAttempt read_attempt(wire::Attempt::Reader from);
-void write_attempt(wire::Attempt::Builder to, const JobAttempt& from);
+void write_attempt(wire::Attempt::Builder to, const JobAttempt& from, bool has_use);
 
 inline std::string bytes_of(capnp::Data::Reader data) { return {data.asChars().begin(), data.size()}; }
 inline capnp::Data::Reader data_of(std::string_view bytes) {

@@ -70,6 +70,30 @@ enum AttemptCause {
   overran @10;     # It was backfilled, exceeded its estimate, and gave way.
 }
 
+struct TaskUse {
+  # What the processes of a task have used. Memory is counted as for the memory limit.
+  elapsedMs @0 :Int64;         # Since the task's start, or 0 if there is no measurement.
+  cpuMs @1 :Int64;
+  cpus @2 :Float32;            # The average since the previous measurement.
+  memory @3 :UInt64;
+  peakMemory @4 :UInt64;
+  gpuBusy @5 :Float32 = -1;    # The recent average of its GPUs, from 0 to 1, or -1 if that is unknown.
+  gpuMemory @6 :UInt64;        # Of its fullest GPU.
+}
+
+struct AttemptUse {
+  struct Sample {
+    # It averages the readings of an interval. CPUs are the sum of all tasks, and memory is the maximum of one.
+    seconds @0 :UInt32; cpus @1 :Float32; memoryMib @2 :UInt32; gpuBusy @3 :Float32; readings @4 :UInt32;
+  }
+  tasks @0 :List(TaskUse);     # The latest report of each rank.
+  gpuBusyMs @1 :Float64;       # These two are sums over the tasks. Their ratio is the GPUs' utilization.
+  gpuMeasuredMs @2 :Int64;
+  peakGpuMemory @3 :UInt64;
+  samples @4 :List(Sample);
+  sampleSeconds @5 :UInt32 = 1;  # The interval. It doubles when there are too many samples.
+}
+
 struct Attempt {
   number @0 :UInt32;           # From 1.
   nodes @1 :List(Text);        # Of each bundle.
@@ -81,6 +105,7 @@ struct Attempt {
   message @7 :Text;            # For example, "exited with status 3".
   failedNode @8 :Text;         # The node of the first failure.
   lastLines @9 :Data;          # Of the process that failed first, for --launch.
+  use @10 :AttemptUse;         # Views have it only with details.
 }
 
 struct BatchJob {
@@ -131,16 +156,25 @@ struct ExecRequest {
   rows @2 :UInt16;
   columns @3 :UInt16;
   term @4 :Text;               # The value of TERM.
+  session @5 :Text;            # A random ID. With it, the command outlives a lost connection for some time.
+  resumes @6 :Bool;            # The session must exist. Its job may have ended.
+  port @7 :UInt16;             # If it is set, the streams are those of a connection to this port, and no command runs.
 }
 
 interface AttachedProcess {
-  # A command in the allocation of a running job. It is terminated when this capability is dropped or the task ends.
-  write @0 (bytes :Data) -> ();  # cancellable
-  # One call may be in flight. It returns when the process's input has taken the bytes.
+  # A command in the allocation of a running job. It is terminated when the task ends, and when this capability is
+  # dropped and no client resumes its session.
+  write @0 (bytes :Data, position :UInt64) -> ();  # cancellable
+  # One call may be in flight. It returns when the process's input has taken the bytes. In a session, `position` counts
+  # the bytes before these, so that a call can be repeated.
   closeInput @1 () -> ();
   resize @2 (rows :UInt16, columns :UInt16) -> ();
-  read @3 () -> (bytes :Data, isError :Bool, status :Int32 = -1);  # cancellable
-  # One call may be in flight. It waits for output. After the last output, it returns the exit status.
+  read @3 (received :UInt64) -> (bytes :Data, isError :Bool, status :Int32 = -1);  # cancellable
+  # One call may be in flight. It waits for output. After the last output, it returns the exit status. In a session,
+  # `received` counts the results that have arrived, and a lost result is sent again.
+  keepAlive @4 () -> ();
+  # A client calls it once a second, so that the node can tell a closed connection from an outage.
+  terminate @5 () -> ();
 }
 
 interface JobsAdmin extends(Telemetry.ObserverAdmin) {
@@ -188,6 +222,7 @@ struct TaskStatus {
   durationMs @6 :Int64;
   logSize @7 :UInt64;
   logTail @8 :Data;            # At most 64 KiB that end at logSize. It may omit bytes that this head has acknowledged.
+  use @9 :TaskUse;
 }
 
 interface TaskAgent extends(Cluster.Agent) {

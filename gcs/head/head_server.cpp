@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "gcs/head/head_state.h"
+#include "gcs/head/restored_state.h"
 #include "gcs/head/servants.h"
 
 namespace troupe::gcs {
@@ -28,6 +29,7 @@ kj::Promise<void> HeadServer::start() {
     if (state_->access().users().count_active() > 0 && !state_->options().requires_tls)
       log(Level::warning,
           "the cluster has users, and its connections are not encrypted; start the head with --tls");
+    return adopt_restored_state(*state_);
   });
 }
 

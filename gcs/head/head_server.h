@@ -15,11 +15,13 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "core/auth/handshake.h"
 #include "core/cluster/vacancy.h"
 #include "core/protocol/cluster.capnp.h"
+#include "gcs/backup/restore_record.h"
 #include "gcs/control_store/control_store.h"
 #include "gcs/store/store.h"
 
@@ -27,6 +29,7 @@ namespace troupe::gcs {
 
 class Damage;
 class HeadState;
+struct BackupSources;
 struct FleetOptions;
 
 class HeadServer {
@@ -54,9 +57,11 @@ class HeadServer {
     // migrated.
     std::function<Result<std::vector<LegacyJob>>(const std::vector<Entry>&)> read_legacy_jobs = {};
     std::optional<Token> token = {};  // The cluster token. Without it, the head cannot have users.
-    bool requires_tls = false;        // Nodes must then present a certificate.
-    bool is_temporary = false;        // The cluster ends with the program that has started it.
-    std::string audit_log = {};       // A path, or empty.
+    std::shared_ptr<const BackupSources> backup_sources = {};  // Without them, it makes no backups.
+    std::optional<RestoreRecord> restored = {};
+    bool requires_tls = false;   // Nodes must then present a certificate.
+    bool is_temporary = false;   // The cluster ends with the program that has started it.
+    std::string audit_log = {};  // A path, or empty.
     // See request_vacate(). It is null if the nodes have no object stores.
     std::function<kj::Promise<Vacancy>(const NodeInfo& node, bool despite_holders)> vacate = {};
   };

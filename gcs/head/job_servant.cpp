@@ -62,6 +62,25 @@ void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t p
     to.initPieces(1)[0].setBytes(data_of(std::string_view(tail.bytes).substr(start - first)));
 }
 
+// The node keeps the last output and the exit status of a command, even after its job has ended.
+template <class Context>
+kj::Promise<void> resume_session(HeadState& head, const BatchJob& job, Context context) {
+  std::uint32_t rank = context.getParams().getRank();
+  if (job.history.empty() || rank >= job.history.back().tasks)
+    refuse_call(ErrorKind::not_found, fmt::format("job {} has no such session", job.id.value));
+  const std::string& name = job.history.back().nodes[rank];
+  NodeId id = head.core().node_named(name);
+  NodeOutbox* node = head.node(id);
+  if (node == nullptr)
+    refuse_call(id || job.is_running() ? ErrorKind::unavailable : ErrorKind::not_found,
+                fmt::format("node {} is unreachable", name));
+  auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
+  write(request.initTask().initKey(), job.key(rank));
+  request.setRequest(context.getParams().getRequest());
+  return request.send().then(
+      [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); });
+}
+
 }  // namespace
 
 template <class Context>
@@ -225,6 +244,7 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
   const BatchJob& job = find_batch_job(head().core().batch(), {params.getJob()});
   require(Access::own, job.id);
   std::uint32_t rank = params.getRank();
+  if (params.getRequest().getResumes()) return resume_session(head(), job, context);
   if (!job.is_running() || job.runner)
     refuse_call(ErrorKind::invalid_argument,
                 job.runner
@@ -237,7 +257,7 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
                     job.places.size(), rank));
   NodeOutbox* node = head().node(job.places[rank].node);
   if (node == nullptr || job.places[rank].is_over())
-    refuse_call(ErrorKind::invalid_argument,
+    refuse_call(node == nullptr ? ErrorKind::unavailable : ErrorKind::invalid_argument,
                 fmt::format("node {} {}", job.history.back().nodes[rank],
                             node == nullptr ? "is unreachable" : "has finished its part of the job"));
   auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
@@ -245,7 +265,10 @@ kj::Promise<void> AdminServant::execInJob(ExecInJobContext context) {
   std::vector<std::string> command;
   for (auto word : params.getRequest().getCommand())
     command.emplace_back(word.asChars().begin(), word.size());
-  audit("exec", "job " + to_string(job.id), command_text(command));
+  if (std::uint16_t port = params.getRequest().getPort(); port != 0)
+    audit("forward", "job " + to_string(job.id), fmt::format("port {}", port));
+  else
+    audit("exec", "job " + to_string(job.id), command_text(command));
   request.setRequest(params.getRequest());
   return request.send().then(
       [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); });

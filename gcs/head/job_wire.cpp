@@ -25,7 +25,7 @@ std::vector<JobId> ids_of(capnp::List<std::uint64_t>::Reader from) {
   return all;
 }
 
-void write_job(wire::BatchJob::Builder to, const BatchJob& from, std::size_t attempts) {
+void write_job(wire::BatchJob::Builder to, const BatchJob& from, bool has_details) {
   to.setJob(from.id.value);
   to.setSubmission(from.submission.value);
   to.setArrayIndex(from.array_index);
@@ -38,9 +38,9 @@ void write_job(wire::BatchJob::Builder to, const BatchJob& from, std::size_t att
   to.setBeganUnixMs(from.began);
   to.setEndedUnixMs(from.ended);
   to.setRunMs(from.ran);
-  auto latest = std::span(from.history).last(std::min(attempts, from.history.size()));
+  auto latest = std::span(from.history).last(has_details || from.history.empty() ? from.history.size() : 1);
   auto history = to.initHistory(latest.size());
-  for (unsigned i = 0; i < history.size(); ++i) write_attempt(history[i], latest[i]);
+  for (unsigned i = 0; i < history.size(); ++i) write_attempt(history[i], latest[i], has_details);
 }
 
 }  // namespace
@@ -65,7 +65,8 @@ TaskStatus read(wire::TaskStatus::Reader from) {
           from.getPort(),
           from.getDurationMs(),
           from.getLogSize(),
-          bytes_of(from.getLogTail())};
+          bytes_of(from.getLogTail()),
+          read_task_use(from.getUse())};
 }
 
 JobSpec read(wire::JobSpec::Reader from) {
@@ -140,7 +141,7 @@ void hide_details(wire::BatchJob::Builder job) {
 }
 
 void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_details, Time now) {
-  write_job(to, from, has_details ? from.history.size() : 1);
+  write_job(to, from, has_details);
   if (!from.is_running()) return;
   to.setRunMs(from.ran + std::max<Time>(now - from.history.back().started, 0));
   auto history = to.getHistory();
@@ -148,7 +149,7 @@ void write_view(wire::BatchJob::Builder to, const BatchJob& from, bool has_detai
 }
 
 void write(wire::BatchJobRecord::Builder to, const BatchJob& from) {
-  write_job(to.initJob(), from, from.history.size());
+  write_job(to.initJob(), from, true);
   to.getJob().setReason(text(from.note));
   auto places = to.initPlaces(from.places.size());
   for (unsigned i = 0; i < places.size(); ++i) {

@@ -5,8 +5,8 @@
 
 #include <map>
 
+#include "core/protocol/backup.capnp.h"
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/users.capnp.h"
 
 namespace troupe::gcs {
 namespace {
@@ -55,6 +55,9 @@ PermissionRules list_permission_rules() {
   allow(Audience::administrators,
         {"shutdown", "leave", "drain", "vacate", "setQueues", "addUser", "updateUser", "revokeUser"});
   allow(Audience::cluster, {"actAs"});
+
+  served = capnp::Schema::from<wire::BackupAdmin>();
+  allow(Audience::cluster, {"backup"});  // A backup contains the cluster token.
   return rules;
 }
 

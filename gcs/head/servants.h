@@ -9,8 +9,8 @@
 
 #include <memory>
 
+#include "core/protocol/backup.capnp.h"
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/users.capnp.h"
 #include "gcs/head/servant.h"
 
 namespace troupe::gcs {
@@ -117,7 +117,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   std::uint64_t generation_;
 };
 
-class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
+class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
  public:
   AdminServant(std::weak_ptr<HeadState> head, std::string claim)
       : Guarded(std::move(head), std::move(claim)) {}
@@ -174,6 +174,8 @@ class AdminServant final : public Guarded<wire::UsersAdmin::Server> {
   kj::Promise<void> auditLog(AuditLogContext context) override;
   kj::Promise<void> recordAction(RecordActionContext context) override;
   kj::Promise<void> actAs(ActAsContext context) override;
+  // backup_servant.cpp
+  kj::Promise<void> backup(BackupContext context) override;
 
  private:
   const ActorRecord& find_actor(const std::string& target, Access needed, bool may_have_ended = false) const;

@@ -1,9 +1,8 @@
 #include "gcs/head/views.h"
+#include "core/text/local_time.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
-
-#include <ctime>
 
 #include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
@@ -20,15 +19,6 @@ constexpr std::size_t kMostWarnings = 20;
 std::int64_t away_since(const HeadState& head) {
   auto away = head.store().away();
   return away ? (head.now() - away->count()) / 1000 : 0;
-}
-
-std::string clock_text(std::int64_t unix_seconds) {
-  std::time_t at = unix_seconds;
-  std::tm parts{};
-  localtime_r(&at, &parts);
-  char text[32];
-  std::strftime(text, sizeof text, "%F %T", &parts);
-  return text;
 }
 
 // Nodes with the same problem share a line.
@@ -57,8 +47,10 @@ std::vector<std::string> warnings_of(const HeadState& head, const Visibility& vi
     all.push_back(
         fmt::format("the store has been unavailable since {}; calls and listings still work, but spawns and "
                     "kills are blocked",
-                    clock_text(since)));
+                    troupe::text::format_local_time(since)));
   }
+  if (const auto& record = head.options().restored; record && record->is_recent(head.now()))
+    all.push_back(fmt::format("the head was restored from {}; {}", record->backup_name(), record->warning()));
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
   std::size_t infeasible = 0;
   for (const auto& [id, record] : head.core().actors()) {

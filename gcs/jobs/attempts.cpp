@@ -69,6 +69,7 @@ void JobTable::report(const TaskStatus& status, Time now) {
   TaskPlace& place = job.places[status.key.rank];
   tails_.append(status.key, status.log_size, status.log_tail);
   bool has_ended = status.cause != AttemptCause::none;
+  if (attempt.use.add(status.key.rank, status.use, has_ended)) save(JobRecordKind::job, job.id);
   bool has_succeeded = status.cause == AttemptCause::exited && status.status == 0;
   if (has_ended || place.state != TaskState::started) save(JobRecordKind::job, job.id);
   place.state = !has_ended ? TaskState::started : has_succeeded ? TaskState::succeeded : TaskState::ended;

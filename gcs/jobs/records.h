@@ -40,6 +40,7 @@ struct TaskStatus {
   Time duration = 0;
   std::uint64_t log_size = 0;
   std::string log_tail = {};
+  TaskUse use = {};
 };
 
 // The store has these numbers.

@@ -16,7 +16,7 @@ namespace troupe::gcs {
 
 struct ClusterEvent {
   std::int64_t time = 0;  // Unix milliseconds
-  std::string kind;       // job, actor, node
+  std::string kind;       // job, actor, node, head
   std::string who, what;  // "actor 3.1 (Trainer)", "restarts"
   bool failed = false;
   std::vector<std::string> causes;  // Each is caused by the next.

@@ -28,6 +28,7 @@ class Observer {
   // cluster_events.cpp. Call applied() with the results of each event of the control store.
   void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);
   void alive(ActorId actor, Time now);
+  void record_event(ClusterEvent event);
 
   // observer.cpp. Both return for how long the sender should record a timeline.
   Time report(ProcessId from, const Author& author, telemetry::Report update, Time now);
@@ -68,7 +69,6 @@ class Observer {
   void check_changes(NodeId id, Time now);
   void check_changes(JobId id, Time now);
   void ended(const IncarnationOver& over, Time now);
-  void record_event(ClusterEvent event);
   bool is_recorded(JobId job, Time now) const { return now < record_until_ || recorded_.contains(job); }
   void add_costs(Time passed);  // cluster_metrics.cpp
 

@@ -91,8 +91,8 @@ std::string why_it_ended(const std::string& directory) {
     if (!has("FATAL AOF") && (mark == line.npos || !(has("append only file") || has("AOF") || has("RDB"))))
       continue;
     return fmt::format(
-        "it cannot read the head's records (see {}/redis.log). Restore that directory from a backup; or copy "
-        "it and truncate the log at the corruption with `redis-check-aof --fix "
+        "it cannot read the head's records (see {}/redis.log). Run `troupe restore --force`; or copy "
+        "that directory and truncate the log at the corruption with `redis-check-aof --fix "
         "{}/appendonlydir/appendonly.aof.manifest`; or remove it to start an empty cluster",
         directory, directory);
   }

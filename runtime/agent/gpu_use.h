@@ -1,6 +1,7 @@
 // Reads a GPU's utilization through NVML, which is loaded on first use. Thread: any that may block.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <optional>
 
@@ -13,5 +14,8 @@ struct GpuUse {
 
 // Returns nothing without NVML, or if NVML does not report on the slot, as for a MIG instance.
 std::optional<GpuUse> gpu_use(unsigned slot);
+// Returns the latest result of gpu_use(), unless it is older than `since` or out of date. It never waits for
+// NVML, which can hang when a GPU fails.
+std::optional<GpuUse> recent_gpu_use(unsigned slot, std::chrono::steady_clock::time_point since);
 
 }  // namespace troupe

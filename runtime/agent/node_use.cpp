@@ -7,8 +7,8 @@
 #include <cmath>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
+#include "core/os/cpu_use.h"
 #include "core/os/memory_use.h"
 #include "core/telemetry/notes.h"
 #include "core/telemetry/text.h"
@@ -16,19 +16,6 @@
 
 namespace troupe {
 namespace {
-
-// Includes the process's children, also those that have exited: fields 14 to 17 of proc_pid_stat(5).
-double processor_seconds(pid_t process) {
-  double ticks = 0;
-  for (pid_t one : process_tree(process)) {
-    std::string line, word;
-    std::getline(std::ifstream("/proc/" + std::to_string(one) + "/stat"), line);
-    std::istringstream in(line.substr(line.rfind(')') + 1));
-    for (int field = 3; field <= 17 && in >> word; ++field)
-      ticks += field >= 14 ? std::atof(word.c_str()) : 0;
-  }
-  return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
-}
 
 // Returns the busy ticks and the total ticks.
 std::pair<double, double> machine_ticks() {
@@ -104,7 +91,7 @@ std::vector<telemetry::Use> NodeUse::sample(const NodeSnapshot& snapshot) {
   std::vector<telemetry::Use> out;
   auto before = std::exchange(seconds_, {});
   for (const auto& [process, pid] : snapshot.workers) {
-    double seconds = seconds_[process] = processor_seconds(pid);
+    double seconds = seconds_[process] = cpu_seconds_of(process_tree(pid));
     out.push_back({process, std::max(seconds - before[process], 0.0) / passed.count(), private_memory(pid)});
   }
   auto [busy, ticks] = machine_ticks();

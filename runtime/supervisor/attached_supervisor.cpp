@@ -16,6 +16,7 @@
 #include "runtime/agent/tasks/task_files.h"
 #include "runtime/supervisor/job_command.h"
 #include "runtime/supervisor/job_directories.h"
+#include "runtime/supervisor/use_meter.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -33,11 +34,18 @@ class AttachedSupervisor {
       while (has_children_) step();
     else
       note(started.error().message);
-    if (control_) send_request(control_.get(), kDetachRequest, ::getpid());
+    if (control_) detach();
     return status_.value_or(kCannotRunStatus);
   }
 
  private:
+  void detach() const {
+    if (!was_ended_ && !(is_abandoned_ && pid_ == 0))
+      send_request(control_.get(), kExitedRequest, ::getpid());
+    send_request(control_.get(), kDetachRequest, ::getpid());
+    send_request(control_.get(), kCpuRequest, reaped_cpu_ms());
+  }
+
   // The note is dropped if the stream is full, because it may have no reader that is making progress.
   void note(const std::string& text) const {
     pollfd wait{STDERR_FILENO, POLLOUT, 0};
@@ -91,6 +99,8 @@ class AttachedSupervisor {
     wait_for_events();
     ProcessEvents events = watcher_.take_events();
     has_children_ = events.has_children;
+    // The command may already have exited because its terminal or its input was closed.
+    if (!status_ && (events.is_terminated || is_abandoned_)) was_ended_ = true;
     for (const ChildExit& exit : events.exits) {
       if (exit.pid == pid_ && !status_) status_ = shell_status(exit.wait_status);
     }
@@ -116,6 +126,7 @@ class AttachedSupervisor {
   bool has_task_ended_ = false;
   bool has_grace_expired_ = false;  // The task's supervisor exits at the end of the grace period.
   bool is_abandoned_ = false;
+  bool was_ended_ = false;  // The command did not exit by itself.
   std::optional<int> status_;
   std::optional<std::chrono::steady_clock::time_point> kill_time_;
 };

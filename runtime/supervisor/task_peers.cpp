@@ -32,7 +32,10 @@ std::vector<TaskPeers::StopRequest> TaskPeers::read_requests() {
     if (!(line >> verb >> number)) continue;
     if (verb == kStopRequest || verb == kShutdownRequest) stops.push_back({verb == kShutdownRequest, number});
     if (verb == kDetachRequest) std::erase(attached_, static_cast<pid_t>(number));
+    if (verb == kExitedRequest && number == session_) has_session_exited_ = true;
+    if (verb == kCpuRequest) detached_cpu_ms_ += number;
     if (verb != kAttachRequest) continue;
+    if (session_ == 0) session_ = static_cast<pid_t>(number);
     attached_.push_back(static_cast<pid_t>(number));
     if (!attached_file_)
       attached_file_.reset(::open((directory_ + kAttachedFile).c_str(), O_RDWR | O_CLOEXEC));

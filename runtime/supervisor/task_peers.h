@@ -33,6 +33,9 @@ class TaskPeers {
   std::optional<std::string> check_agent();
 
   bool was_attached() const { return static_cast<bool>(attached_file_); }
+  // Returns whether the first attached command, which is that of an interactive job, has exited by itself.
+  bool has_session_exited() const { return has_session_exited_; }
+  std::int64_t detached_cpu_ms() const { return detached_cpu_ms_; }
   // Returns the supervisors of the commands that are attached now.
   const std::vector<pid_t>& attached();
   // Terminates the attached commands, and waits for them until the deadline, or for a few seconds.
@@ -49,6 +52,9 @@ class TaskPeers {
   Clock::time_point agent_seen_ = Clock::now();
   UniqueFd attached_file_;
   std::vector<pid_t> attached_;
+  pid_t session_ = 0;
+  bool has_session_exited_ = false;
+  std::int64_t detached_cpu_ms_ = 0;
 };
 
 }  // namespace troupe::node_tasks

@@ -43,6 +43,7 @@ void TaskSupervisor::run() {
     check_limits();
     check_session();
     check_leftovers();
+    use_.update(peers_.attached(), peers_.detached_cpu_ms());
   }
   finish();
 }
@@ -182,7 +183,12 @@ void TaskSupervisor::check_cgroup_memory() {
 void TaskSupervisor::check_session() {
   if (!attach_deadline_ || is_decided()) return;
   if (peers_.was_attached()) {
-    if (peers_.attached().empty()) decide(Cause::EXITED, describe_exit(0), 0);
+    if (!peers_.attached().empty()) return;
+    handle_requests();  // A supervisor sends its last ones before it releases its lock.
+    if (peers_.has_session_exited())
+      decide(Cause::EXITED, describe_exit(0), 0);
+    else
+      decide(Cause::EXITED, "lost its interactive session before the command had exited", 128 + SIGHUP);
   } else if (Clock::now() >= *attach_deadline_) {
     fail(fmt::format("no command attached to the interactive job within {} s", kAttachTimeout.count()), 1);
   }
@@ -251,6 +257,8 @@ void TaskSupervisor::finish() {
     if (result_.cause == Cause::EXITED && result_.status == 0) result_ = {Cause::EXITED, 1, *failure};
   }
   result_.duration_ms = std::chrono::duration_cast<Milliseconds>(Clock::now() - started_).count();
+  peers_.read_requests();
+  result_.use = use_.finish(peers_.detached_cpu_ms());
   clean_up();
   (void)write_result(launch_.directory, result_);  // Without a result, the agent reports the task as lost.
 }

@@ -17,6 +17,7 @@
 #include "runtime/supervisor/job_directories.h"
 #include "runtime/supervisor/task_output.h"
 #include "runtime/supervisor/task_peers.h"
+#include "runtime/supervisor/use_meter.h"
 #include "runtime/supervisor/workdir_fetch.h"
 
 namespace troupe::node_tasks {
@@ -64,6 +65,7 @@ class TaskSupervisor {
   TaskPeers peers_;
   TaskOutput output_;
   WorkdirFetch fetch_;
+  UseMeter use_{launch_.directory};
   TaskResult result_;
   std::map<pid_t, std::size_t> running_;  // The command's processes and their indexes.
   std::optional<Exit> exit_;              // The first one that failed, or else the first one.

@@ -94,7 +94,10 @@ HEAD = {
         "AttachedProcess.closeInput": Row(OWNER),
         "AttachedProcess.resize": Row(OWNER, response=SERVED),
         "AttachedProcess.read": Row(OWNER, reveals=True),
+        "AttachedProcess.keepAlive": Row(OWNER),
+        "AttachedProcess.terminate": Row(OWNER),
     },
+    ("Head.admin", "BackupAdmin.backup"): {"BackupSource.read": Row(CLUSTER, response=SERVED)},
     ("Head.admin",): {
         "Admin.status": Row(EVERYONE),
         "Admin.nodes": Row(EVERYONE),
@@ -109,6 +112,7 @@ HEAD = {
         },
         "Admin.queues": Row(EVERYONE),
         "Admin.setQueues": Row(ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'),
+        "BackupAdmin.backup": Row(CLUSTER),
         "FleetAdmin.fleet": Row(EVERYONE),
         "FleetAdmin.dashboard": Row(EVERYONE),
         "ObserverAdmin.changes": Row(EVERYONE),
@@ -178,7 +182,8 @@ PAGES = {
     "/api/events": Row(EVERYONE),
     "/api/job": Row(EVERYONE, "id={job}", reveals=True),
     "/api/logs": Row(OWNER, "target=job:{job}", reveals=True),
-    **{f"/api/{name}": Row(EVERYONE) for name in "notes overview cluster actors ends nodes autoscaler workflows jobs queues gangs".split()},
+    "/api/trial_log": Row(EVERYONE, "directory=absent&trial=1"),
+    **{f"/api/{name}": Row(EVERYONE) for name in "notes overview cluster actors ends nodes autoscaler workflows jobs queues gangs users audit usage job_use".split()},
 }
 ACTIONS = {
     "/api/hold/job": Row(OWNER, "{job}"),

@@ -12,8 +12,8 @@
 #include "core/control/kj_error.h"
 #include "core/control/release_wire.h"
 #include "core/control/rpc.h"
+#include "core/protocol/backup.capnp.h"
 #include "core/protocol/blobs.capnp.h"
-#include "core/protocol/users.capnp.h"
 
 namespace troupe::test {
 namespace {
@@ -38,10 +38,10 @@ capnp::InterfaceSchema find_interface(const std::string& name) {
 
 capnp::InterfaceSchema interface_named(const std::string& name) {
   using namespace wire;
-  return find_interface<Admin, Agent, AttachedProcess, BlobStore, Door, FleetAdmin, Head, JobClient,
-                        JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectStore, Observed, ObserverAdmin,
-                        OtherStore, Session, StateSource, TaskAgent, TaskMembership, Upload, UsersAdmin,
-                        Worker, WorkersAgent>(name);
+  return find_interface<Admin, Agent, AttachedProcess, BackupAdmin, BackupSource, BlobStore, Door, FleetAdmin,
+                        Head, JobClient, JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectStore, Observed,
+                        ObserverAdmin, OtherStore, Session, StateSource, TaskAgent, TaskMembership, Upload,
+                        UsersAdmin, Worker, WorkersAgent>(name);
 }
 
 void complete_parameters(capnp::DynamicStruct::Builder parameters) {

@@ -10,6 +10,7 @@
 #include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/client/table.h"
+#include "tools/client/use_views.h"
 #include "tools/client/views.h"
 
 namespace troupe::tools {
@@ -35,7 +36,7 @@ std::string nodes_cell(const std::vector<std::string>& nodes) {
   return or_dash(fmt::to_string(fmt::join(nodes, ",")));
 }
 
-ordered_json attempt_json(const JobAttempt& attempt) {
+ordered_json attempt_json(const JobAttempt& attempt, const JobSpec& spec) {
   return {{"attempt", attempt.number},
           {"nodes", jobs::distinct_nodes(attempt.nodes)},
           {"started", attempt.started / 1000},
@@ -44,7 +45,8 @@ ordered_json attempt_json(const JobAttempt& attempt) {
           {"status", null_unless(attempt.status >= 0, attempt.status)},
           {"message", attempt.message},
           {"node", attempt.failed_node},
-          {"last_lines", attempt.last_lines}};
+          {"last_lines", attempt.last_lines},
+          {"use", use_json(attempt, spec)}};
 }
 
 }  // namespace
@@ -130,7 +132,7 @@ ordered_json job_details_json(const jobs::BatchJob& job) {
     }
   }
   ordered_json history = ordered_json::array();
-  for (const JobAttempt& attempt : job.history) history.push_back(attempt_json(attempt));
+  for (const JobAttempt& attempt : job.history) history.push_back(attempt_json(attempt, spec));
   ordered_json out = job_summary_json(job);
   out["run_time"] = run_seconds(job);
   out["workdir"] = spec.workdir;
@@ -146,6 +148,7 @@ ordered_json job_details_json(const jobs::BatchJob& job) {
   out["output"] = spec.output;
   out["error"] = spec.error;
   out["after"] = dependencies_of(spec);
+  out["use"] = history.empty() ? ordered_json() : history.back()["use"];
   out["history"] = std::move(history);
   return out;
 }

@@ -46,6 +46,8 @@ ProgramArguments& program_arguments();
 std::string similar_option(const App& app, const std::string& wrong);
 
 Run add_head(App& app);
+Run add_backup(App& app);
+Run add_restore(App& app);
 Run add_dashboard(App& app);
 Run add_node(App& app);
 Run add_run(App& app);

@@ -59,7 +59,7 @@ const Command kLearningCommands[] = {
 const Command kMonitoringCommands[] = {
     {"status", "show the state of the cluster", add_status},
     {"list", "list nodes, actors, jobs or objects", add_list},
-    {"top", "show the live resource usage of nodes and actors", add_top},
+    {"top", "show the live resource usage of nodes, batch jobs and actors", add_top},
     {"logs", "show the output of an actor or a job", add_logs},
     {"events", "show exits, failures and restarts with their causes", add_events},
     {"memory", "show the object store usage of each node", add_memory},
@@ -70,6 +70,8 @@ const Command kMonitoringCommands[] = {
 const Command kAdministrationCommands[] = {
     {"user", "manage users and their tokens, and share jobs", add_user},
     {"audit", "show who submitted, stopped, deployed or changed what", add_audit},
+    {"backup", "write the state of a running cluster to a file", add_backup},
+    {"restore", "restore the head's state from a backup", add_restore},
     {"doctor", "check the GPU, system and network setup of a machine or cluster", add_doctor},
     {"simulate", "replay a job trace under different scheduling policies", add_simulate},
 };

@@ -12,16 +12,12 @@
 
 #include "core/control/kj_error.h"
 #include "core/os/child_process.h"
-#include "runtime/agent/tasks/cancellation.h"
 #include "runtime/agent/tasks/task_files.h"
 
 namespace troupe::node_tasks {
 namespace {
 
-using Descriptor = asio::posix::stream_descriptor;
-
-// One side of a command's standard input, output and error.
-using StandardStreams = std::array<UniqueFd, 3>;
+using StandardStreams = AttachedCommand::StandardStreams;
 
 UniqueFd duplicate(const UniqueFd& file) { return UniqueFd(::fcntl(file.get(), F_DUPFD_CLOEXEC, 0)); }
 
@@ -53,133 +49,97 @@ bool open_terminal(StandardStreams& ours, StandardStreams& theirs) {
   return ours[1] && theirs[1] && theirs[2];
 }
 
-// It can also resolve early, so the caller tries its operation again. An earlier wait is canceled.
-kj::Promise<void> when_ready(Descriptor& descriptor, Descriptor::wait_type type) {
-  if (!descriptor.is_open()) return kj::NEVER_DONE;
-  descriptor.cancel();
-  auto ready = kj::newPromiseAndFulfiller<void>();
-  auto fulfiller = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(ready.fulfiller));
-  descriptor.async_wait(type, [weak = std::weak_ptr(fulfiller)](const std::error_code&) {
-    if (auto waiting = weak.lock()) (*waiting)->fulfill();
-  });
-  return ready.promise.attach(std::move(fulfiller));
+void adopt_stream(asio::posix::stream_descriptor& descriptor, UniqueFd file) {
+  if (!file) return;
+  descriptor.assign(file.release());
+  descriptor.non_blocking(true);
 }
-
-class AttachedServant final : public wire::AttachedProcess::Server {
- public:
-  AttachedServant(asio::io_context& io, UniqueFd supervisor, StandardStreams streams, bool is_terminal)
-      : supervisor_(io), input_(io), outputs_{Descriptor(io), Descriptor(io)}, is_terminal_(is_terminal) {
-    adopt(supervisor_, std::move(supervisor));
-    adopt(input_, std::move(streams[0]));
-    adopt(outputs_[0], std::move(streams[1]));
-    adopt(outputs_[1], std::move(streams[2]));
-  }
-
-  kj::Promise<void> write(WriteContext context) override {
-    allow_cancellation(context);
-    auto bytes = context.getParams().getBytes();
-    if (bytes.size() > 0) is_at_line_start_ = bytes.back() == '\n';
-    return write_input({bytes.asChars().begin(), bytes.size()});
-  }
-
-  kj::Promise<void> closeInput(CloseInputContext) override {
-    // On a terminal, the first Ctrl-D only submits an unfinished line.
-    if (is_terminal_) return write_input(is_at_line_start_ ? "\4" : "\4\4");
-    input_.close();
-    return kj::READY_NOW;
-  }
-
-  kj::Promise<void> resize(ResizeContext context) override {
-    auto size = context.getParams();
-    if (is_terminal_) set_window_size(input_.native_handle(), size.getRows(), size.getColumns());
-    return kj::READY_NOW;
-  }
-
-  kj::Promise<void> read(ReadContext context) override {
-    allow_cancellation(context);
-    if (is_reading_) return kj_exception(Error(ErrorKind::invalid_argument, "another read is in flight"));
-    is_reading_ = true;
-    return read_output(context).attach(kj::defer([this] { is_reading_ = false; }));
-  }
-
- private:
-  static void adopt(Descriptor& descriptor, UniqueFd file) {
-    if (!file) return;
-    descriptor.assign(file.release());
-    descriptor.non_blocking(true);
-  }
-
-  // Input that the command no longer accepts is discarded, as in a shell pipeline.
-  kj::Promise<void> write_input(std::string_view bytes) {
-    while (!bytes.empty() && input_.is_open()) {
-      ssize_t count = ::write(input_.native_handle(), bytes.data(), bytes.size());
-      if (count > 0) {
-        bytes.remove_prefix(static_cast<std::size_t>(count));
-        continue;
-      }
-      if (errno != EAGAIN || is_hung_up(input_.native_handle())) break;
-      if (is_writing_) return kj_exception(Error(ErrorKind::invalid_argument, "another write is in flight"));
-      is_writing_ = true;
-      return when_ready(input_, Descriptor::wait_write)
-          .attach(kj::defer([this] { is_writing_ = false; }))
-          .then([this, bytes] { return write_input(bytes); });
-    }
-    return kj::READY_NOW;
-  }
-
-  // The supervisor sends the status after all processes have exited, so no output can follow it.
-  kj::Promise<void> read_output(ReadContext context) {
-    read_status();
-    for (std::size_t tried = 0; tried < outputs_.size(); ++tried) {
-      std::size_t stream = std::exchange(next_stream_, 1 - next_stream_);
-      if (!outputs_[stream].is_open()) continue;
-      kj::byte buffer[1 << 16];
-      ssize_t count = ::read(outputs_[stream].native_handle(), buffer, sizeof buffer);
-      if (count > 0) {
-        context.getResults().setBytes(capnp::Data::Reader(buffer, static_cast<std::size_t>(count)));
-        context.getResults().setIsError(stream == 1);
-        return kj::READY_NOW;
-      }
-      if (count == 0 || errno != EAGAIN) outputs_[stream].close();
-    }
-    if (status_) {
-      context.getResults().setStatus(*status_);
-      return kj::READY_NOW;
-    }
-    if (!supervisor_.is_open())
-      return kj_exception(Error(ErrorKind::unavailable, "the command's supervisor exited unexpectedly"));
-    next_stream_ = 0;
-    return when_ready(supervisor_, Descriptor::wait_read)
-        .exclusiveJoin(when_ready(outputs_[0], Descriptor::wait_read))
-        .exclusiveJoin(when_ready(outputs_[1], Descriptor::wait_read))
-        .then([this, context] { return read_output(context); });
-  }
-
-  void read_status() {
-    if (!supervisor_.is_open()) return;
-    std::int32_t status = 0;
-    ssize_t count = ::read(supervisor_.native_handle(), &status, sizeof status);
-    if (count < 0 && errno == EAGAIN) return;
-    if (count == sizeof status) status_ = status;
-    supervisor_.close();
-  }
-
-  Descriptor supervisor_;  // Closing it terminates the command.
-  Descriptor input_;
-  std::array<Descriptor, 2> outputs_;
-  bool is_terminal_;
-  bool is_at_line_start_ = true;
-  bool is_reading_ = false;
-  bool is_writing_ = false;
-  std::size_t next_stream_ = 0;  // The streams take turns, so that neither can starve the other.
-  std::optional<std::int32_t> status_;
-};
 
 }  // namespace
 
-Result<wire::AttachedProcess::Client> start_attached_process(asio::io_context& io, SupervisorStarter& starter,
-                                                             const Launch& launch,
-                                                             wire::ExecRequest::Reader request) {
+AttachedCommand::AttachedCommand(asio::io_context& io, UniqueFd supervisor, StandardStreams streams,
+                                 bool is_terminal)
+    : input_(io), outputs_{Descriptor(io), Descriptor(io)}, supervisor_(io), is_terminal_(is_terminal) {
+  adopt_stream(supervisor_, std::move(supervisor));
+  adopt_stream(input_, std::move(streams[0]));
+  adopt_stream(outputs_[0], std::move(streams[1]));
+  adopt_stream(outputs_[1], std::move(streams[2]));
+}
+
+kj::Promise<void> AttachedCommand::write(std::string_view bytes) {
+  if (is_writing_) return kj_exception(Error(ErrorKind::invalid_argument, "another write is in flight"));
+  if (!bytes.empty()) is_at_line_start_ = bytes.back() == '\n';
+  while (!bytes.empty() && input_.is_open()) {
+    ssize_t count = ::write(input_.native_handle(), bytes.data(), bytes.size());
+    if (count > 0) {
+      bytes.remove_prefix(static_cast<std::size_t>(count));
+      input_bytes_ += static_cast<std::size_t>(count);
+      continue;
+    }
+    if (errno != EAGAIN || is_hung_up(input_.native_handle())) break;
+    is_writing_ = true;
+    return when_ready(input_, Descriptor::wait_write)
+        .attach(kj::defer([this] { is_writing_ = false; }))
+        .then([this, bytes] { return write(bytes); });
+  }
+  input_bytes_ += bytes.size();
+  return kj::READY_NOW;
+}
+
+kj::Promise<void> AttachedCommand::close_input() {
+  if (!is_terminal_) input_.close();
+  if (!is_terminal_ || is_input_closed_) return kj::READY_NOW;
+  // On a terminal, the first Ctrl-D only submits an unfinished line.
+  return write(is_at_line_start_ ? "\4" : "\4\4").then([this] { is_input_closed_ = true; });
+}
+
+void AttachedCommand::resize(std::uint16_t rows, std::uint16_t columns) {
+  if (is_terminal_) set_window_size(input_.native_handle(), rows, columns);
+}
+
+// The supervisor sends the status after all processes have exited, so no output can follow it.
+kj::Promise<void> AttachedCommand::read() {
+  if (is_reading_) return kj_exception(Error(ErrorKind::invalid_argument, "another read is in flight"));
+  read_status();
+  for (std::size_t tried = 0; tried < outputs_.size(); ++tried) {
+    std::size_t stream = std::exchange(next_stream_, 1 - next_stream_);
+    if (!outputs_[stream].is_open()) continue;
+    char buffer[1 << 16];
+    ssize_t count = ::read(outputs_[stream].native_handle(), buffer, sizeof buffer);
+    if (count > 0) {
+      output_ = {output_.number + 1, std::string(buffer, static_cast<std::size_t>(count)), stream == 1};
+      return kj::READY_NOW;
+    }
+    if (count == 0 || errno != EAGAIN) outputs_[stream].close();
+  }
+  if (status_) {
+    output_ = {.number = output_.number + 1, .status = *status_};
+    return kj::READY_NOW;
+  }
+  if (!supervisor_.is_open())
+    return kj_exception(Error(ErrorKind::unavailable, "the command's supervisor exited unexpectedly"));
+  next_stream_ = 0;
+  is_reading_ = true;
+  return when_ready(supervisor_, Descriptor::wait_read)
+      .exclusiveJoin(when_ready(outputs_[0], Descriptor::wait_read))
+      .exclusiveJoin(when_ready(outputs_[1], Descriptor::wait_read))
+      .attach(kj::defer([this] { is_reading_ = false; }))
+      .then([this] { return read(); });
+}
+
+void AttachedCommand::read_status() {
+  if (!supervisor_.is_open()) return;
+  std::int32_t status = 0;
+  ssize_t count = ::read(supervisor_.native_handle(), &status, sizeof status);
+  if (count < 0 && errno == EAGAIN) return;
+  if (count == sizeof status) status_ = status;
+  supervisor_.close();
+}
+
+Result<std::unique_ptr<AttachedCommand>> AttachedCommand::start(asio::io_context& io,
+                                                                SupervisorStarter& starter,
+                                                                const Launch& launch,
+                                                                wire::ExecRequest::Reader request) {
   StandardStreams ours;
   StandardStreams theirs;
   if (launch.has_terminal) {
@@ -196,8 +156,7 @@ Result<wire::AttachedProcess::Client> start_attached_process(asio::io_context& i
   descriptors.emplace_back(pair[1]);
   for (UniqueFd& stream : theirs) descriptors.push_back(std::move(stream));
   if (auto started = starter.start(launch, std::move(descriptors)); !started) return started.error();
-  return wire::AttachedProcess::Client(
-      kj::heap<AttachedServant>(io, std::move(supervisor), std::move(ours), launch.has_terminal));
+  return std::make_unique<AttachedCommand>(io, std::move(supervisor), std::move(ours), launch.has_terminal);
 }
 
 }  // namespace troupe::node_tasks

@@ -7,6 +7,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <sstream>
 
 #include "core/text/utf8.h"
@@ -16,6 +17,8 @@ namespace {
 
 constexpr std::string_view kDescriptionFormat = "troupe task 1";
 constexpr std::string_view kResultFormat = "troupe task result 1";
+constexpr std::string_view kUseFormat = "use";
+constexpr int kUseVersion = 1;
 constexpr std::size_t kReservedResultBytes = 4096;
 constexpr std::size_t kMaxMessageBytes = 2048;
 
@@ -37,7 +40,29 @@ Result<void> overwrite_file(const std::string& path, std::string_view content) {
   return system_error(number, "cannot write " + path);
 }
 
+std::string format_use(const TaskUse& use) {
+  return fmt::format("{} {} {} {} {:.3f} {} {}\n", kUseFormat, kUseVersion, use.elapsed, use.cpu_time,
+                     use.cpus, use.memory, use.peak_memory);
+}
+
+TaskUse parse_use(std::istream& in) {
+  std::string format;
+  int version = 0;
+  TaskUse use;
+  in >> format >> version >> use.elapsed >> use.cpu_time >> use.cpus >> use.memory >> use.peak_memory;
+  return in && format == kUseFormat && version == kUseVersion ? use : TaskUse();
+}
+
 }  // namespace
+
+void write_use(const std::string& directory, const TaskUse& use) {
+  (void)replace_file(directory + "/use", format_use(use), {.syncs = false});
+}
+
+TaskUse read_use(const std::string& directory) {
+  std::ifstream in(directory + "/use");
+  return parse_use(in);
+}
 
 Result<void> write_description(const std::string& directory, const TaskDescription& description) {
   std::string content = fmt::format("{}\n{} {} {}\n", kDescriptionFormat, description.id.name(),
@@ -76,6 +101,7 @@ Result<void> write_result(const std::string& directory, const TaskResult& result
   std::string content = fmt::format("{}\n{} {} {} {} {}\n{}{}", kResultFormat,
                                     static_cast<unsigned>(result.cause), result.status, result.duration_ms,
                                     message.size(), result.last_lines.size(), message, result.last_lines);
+  content += format_use(result.use);  // Earlier releases ignore it.
   std::string path = directory + "/result";
   std::string fresh = path + ".new";
   if (auto written = overwrite_file(fresh, content); !written) return written;
@@ -104,7 +130,9 @@ Result<TaskResult> read_result(const std::string& directory) {
     result.last_lines.resize(lines_size);
     in.read(result.message.data(), static_cast<std::streamsize>(message_size));
     in.read(result.last_lines.data(), static_cast<std::streamsize>(lines_size));
-    if (in) return result;
+    bool is_complete = static_cast<bool>(in);
+    result.use = parse_use(in);
+    if (is_complete) return result;
   }
   return Error(ErrorKind::mismatch,
                fmt::format("{}/result is damaged or was written by a newer version of Troupe", directory));

@@ -7,6 +7,7 @@
 //   ROOT/TASK/log.OFFSET      The output (task_log.h).
 //   ROOT/TASK/work            The copy of an uploaded working directory.
 //   ROOT/TASK/attached        Each attached command holds a shared lock on it.
+//   ROOT/TASK/use             The latest measurement of its CPU time and memory.
 //   ROOT/TASK/result          It appears when all processes of the task have exited.
 //   ROOT/TASK/acknowledged    A head has stored the result.
 //
@@ -20,6 +21,7 @@
 #include <vector>
 
 #include "core/base/error.h"
+#include "core/cluster/job_use.h"
 #include "core/os/files.h"
 #include "core/os/process_tree.h"
 #include "core/protocol/jobs.capnp.h"
@@ -50,7 +52,12 @@ struct TaskResult {
   std::string message;
   std::string last_lines;
   std::int64_t duration_ms = 0;
+  TaskUse use = {};
 };
+
+// These omit the GPUs, which the agent measures. A failure only loses the measurement.
+void write_use(const std::string& directory, const TaskUse& use);
+TaskUse read_use(const std::string& directory);
 
 // Allocates the space for the result, so that write_result succeeds even if the disk fills up.
 void reserve_result(const std::string& directory);
@@ -66,6 +73,9 @@ inline constexpr std::string_view kStopRequest = "stop";          // The grace p
 inline constexpr std::string_view kShutdownRequest = "shutdown";  // An upper bound for the grace period.
 inline constexpr std::string_view kAttachRequest = "attach";      // The PID of the command's supervisor.
 inline constexpr std::string_view kDetachRequest = "detach";      // The same PID.
+inline constexpr std::string_view kExitedRequest =
+    "exited";                                           // The same PID, if the command has exited by itself.
+inline constexpr std::string_view kCpuRequest = "cpu";  // The milliseconds that a detaching command has used.
 
 // Opens the FIFO for writing, which fails with ENXIO if the supervisor has exited. The descriptor reports
 // POLLERR when the supervisor exits.

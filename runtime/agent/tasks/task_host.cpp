@@ -15,7 +15,7 @@
 #include "core/os/port.h"
 #include "runtime/agent/gpu_devices.h"
 #include "runtime/agent/machine.h"
-#include "runtime/agent/tasks/attached_process.h"
+#include "runtime/agent/tasks/forwarded_port.h"
 #include "runtime/agent/tasks/launch_plan.h"
 #include "runtime/agent/tasks/lost_task.h"
 
@@ -54,6 +54,7 @@ kj::Promise<void> TaskHost::tick() {
   return loop_.timer().afterDelay(1 * kj::SECONDS).then([this] {
     reporter_.tick();
     starter_.reap_orphans();
+    sessions_.tick();
     check_shutdown();
     return tick();
   });
@@ -148,7 +149,7 @@ void TaskHost::adopt(const TaskId& id) {
 
 void TaskHost::watch(TaskDescription description, UniqueFd control) {
   TaskId id = description.id;
-  reporter_.add(id, store_->directory_of(id), description.port);
+  reporter_.add(id, store_->directory_of(id), description.port, description.gpus);
   auto added =
       running_.emplace(id, Running{std::move(description), asio::posix::stream_descriptor(loop_.io())});
   if (!control) return supervisor_exited(id);
@@ -212,15 +213,28 @@ kj::Promise<Result<LogChunk>> TaskHost::read_log(const TaskId& id, std::uint64_t
 Result<wire::AttachedProcess::Client> TaskHost::exec(wire::Task::Reader task,
                                                      wire::ExecRequest::Reader request) {
   TaskId id = TaskId::read(task.getKey());
+  std::string session = request.getSession();
+  if (auto resumed = sessions_.resume(id.job, session, reporter_.connection())) return kj::mv(*resumed);
+  if (request.getResumes())
+    return Error(ErrorKind::not_found, fmt::format("node {} has ended the session", options_.node_name()));
   auto found = running_.find(id);
   if (found == running_.end() || !found->second.control.is_open())
     return Error(ErrorKind::not_found,
                  fmt::format("job {} is not running on node {}", id.job, options_.node_name()));
   auto node = settings_for(task, found->second.description.port);
   if (!node) return node.error();
+  if (request.getPort() != 0) {
+    auto is_running = [this, id, alive = std::weak_ptr(alive_)] {
+      return !alive.expired() && running_.contains(id);
+    };
+    return forward_port(loop_.io(), {request.getPort(), options_.host,
+                                     node->owner ? node->owner->account : std::nullopt, is_running});
+  }
   Launch launch = plan_attached_command(task, request, *node, store_->directory_of(id));
   adapt_to_node(launch, *node);
-  return start_attached_process(loop_.io(), starter_, launch, request);
+  auto command = AttachedCommand::start(loop_.io(), starter_, launch, request);
+  if (!command) return command.error();
+  return sessions_.add(id.job, session, std::move(*command), reporter_.connection());
 }
 
 std::map<unsigned, std::uint64_t> TaskHost::gpu_holders() const {

@@ -15,6 +15,7 @@
 
 #include "core/auth/token.h"
 #include "core/control/loop.h"
+#include "runtime/agent/tasks/attached_sessions.h"
 #include "runtime/agent/tasks/supervisor_starter.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_reporter.h"
@@ -82,6 +83,7 @@ class TaskHost {
   Background background_;
   TaskReporter reporter_;
   SupervisorStarter starter_;
+  AttachedSessions sessions_;
   std::map<TaskId, Running> running_;
   bool is_closed_ = false;
   bool is_detached_ = false;

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "runtime/agent/gpu_use.h"
+
 namespace troupe::node_tasks {
 namespace {
 
@@ -18,8 +20,9 @@ capnp::Data::Reader as_data(const std::string& bytes) {
 
 }  // namespace
 
-void TaskReporter::add(const TaskId& id, std::string directory, std::uint16_t port) {
-  entries_[id] = {id, std::move(directory), port};
+void TaskReporter::add(const TaskId& id, std::string directory, std::uint16_t port,
+                       std::vector<unsigned> gpus) {
+  entries_[id] = {id, std::move(directory), port, std::move(gpus)};
   if (port != 0) flush();
 }
 
@@ -43,6 +46,7 @@ void TaskReporter::connect(wire::Membership::Client membership) {
   for (auto& [id, entry] : entries_) {
     entry.stamp.reset();
     entry.log_size = 0;
+    entry.use = {};
   }
   tick();
 }
@@ -87,6 +91,22 @@ bool TaskReporter::has_urgent_update() const {
                      [](const auto& one) { return one.second.is_urgent(); });
 }
 
+TaskUse TaskReporter::latest_use(const Entry& entry) {
+  if (entry.result && entry.result->use.is_measured()) return entry.result->use;
+  TaskUse use = read_use(entry.directory);
+  double busy = 0;
+  int measured = 0;
+  for (unsigned slot : entry.gpus) {
+    std::optional<GpuUse> gpu = recent_gpu_use(slot, entry.added);
+    if (!gpu) continue;
+    busy += gpu->busy;
+    use.gpu_memory = std::max(use.gpu_memory, gpu->used);
+    ++measured;
+  }
+  if (measured > 0) use.gpu_busy = busy / measured;
+  return use;
+}
+
 // A log that cannot be read does not delay the task's result.
 TaskReporter::Report TaskReporter::collect(const std::vector<Entry>& entries) {
   Report report;
@@ -99,8 +119,10 @@ TaskReporter::Report TaskReporter::collect(const std::vector<Entry>& entries) {
     LogStamp known = entry.stamp.value_or(LogStamp());
     auto stamp = log_stamp(entry.directory);
     bool has_grown = stamp && *stamp != known;
-    if (!has_grown && entry.stamp && !entry.result) continue;
+    TaskUse use = latest_use(entry);
+    if (!has_grown && entry.stamp && !entry.result && use.elapsed == entry.use.elapsed) continue;
     Status status{entry};
+    status.entry.use = use;
     status.entry.stamp = known;
     if (has_grown) {
       if (auto tail = read_log_tail(entry.directory, entry.log_size)) {
@@ -157,6 +179,7 @@ kj::Promise<void> TaskReporter::send(Report report) {
     to.setPort(entry.port);
     to.setLogSize(entry.log_size);
     to.setLogTail(as_data(report.statuses[i].log_tail));
+    if (entry.use.is_measured()) write_task_use(to.initUse(), entry.use);
     if (!entry.result) continue;
     to.setCause(entry.result->cause);
     to.setStatus(entry.result->status);
@@ -183,6 +206,7 @@ void TaskReporter::acknowledge(const Report& report) {
     Entry& entry = entries_.at(sent.id);
     entry.stamp = sent.stamp;
     entry.log_size = sent.log_size;
+    entry.use = sent.use;
   }
   if (!report.is_complete) is_scan_due_ = true;
   wake_waiter();

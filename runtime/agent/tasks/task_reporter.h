@@ -1,10 +1,11 @@
 // Reports tasks to the head. At most one report is in flight. A task is reported at once when it has ended or
-// reserved a port, and otherwise once a second if it is new to the head or its log has grown. A failed report
-// is repeated after a second.
+// reserved a port, and otherwise once a second if it is new to the head, its log has grown or its use was
+// measured again. A failed report is repeated after a second.
 //
 // Owner: TaskHost. Thread: the control thread. Logs are read on the given background thread.
 #pragma once
 
+#include <chrono>
 #include <functional>
 #include <map>
 #include <memory>
@@ -26,7 +27,7 @@ class TaskReporter {
   TaskReporter(Executor& loop, Background& reader, std::function<void(const TaskId&)> on_acknowledged)
       : loop_(loop), reader_(reader), on_acknowledged_(std::move(on_acknowledged)) {}
 
-  void add(const TaskId& id, std::string directory, std::uint16_t port);
+  void add(const TaskId& id, std::string directory, std::uint16_t port, std::vector<unsigned> gpus = {});
   void ended(const TaskId& id, TaskResult result);
   bool has(const TaskId& id) const { return entries_.contains(id); }
   std::vector<TaskId> tasks() const;
@@ -34,6 +35,7 @@ class TaskReporter {
   // Reports everything again to this head.
   void connect(wire::Membership::Client membership);
   void disconnect();
+  std::weak_ptr<void> connection() const { return connection_; }  // It expires with the current head.
   // Notifies the head that the node starts no more tasks.
   void close();
   // Must be called once a second.
@@ -48,10 +50,13 @@ class TaskReporter {
     TaskId id;
     std::string directory;
     std::uint16_t port = 0;
+    std::vector<unsigned> gpus;
+    std::chrono::steady_clock::time_point added = std::chrono::steady_clock::now();
     std::optional<TaskResult> result;
     // What the current head has acknowledged. There is no stamp if it does not know the task.
     std::optional<LogStamp> stamp;
     std::uint64_t log_size = 0;
+    TaskUse use;
 
     bool is_urgent() const { return result || (port != 0 && !stamp); }
   };
@@ -64,6 +69,7 @@ class TaskReporter {
     bool is_complete = true;
   };
 
+  static TaskUse latest_use(const Entry& entry);
   static Report collect(const std::vector<Entry>& entries);
   bool has_urgent_update() const;
   void flush();

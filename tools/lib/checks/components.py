@@ -18,6 +18,7 @@ RULES = {
     "gcs/": "gcs sim integration operations",
     "gcs/access/": "gcs security",
     "gcs/autoscaler/": "gcs autoscaler",
+    "gcs/backup/": "gcs operations",
     "gcs/control_store/": "gcs sim integration operations health jobs shipping",
     "gcs/head/": "gcs sim integration operations jobs security shipping",
     "gcs/jobs/": "gcs sim jobs",

@@ -1,17 +1,12 @@
 // troupe head
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <poll.h>
-#include <sys/file.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <chrono>
 #include <cstdio>
-#include <cstdlib>
 #include <filesystem>
 #include <optional>
-#include <thread>
 
 #include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
@@ -37,6 +32,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/credentials.h"
+#include "tools/troupe/cluster/head_storage.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
@@ -46,14 +42,14 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr int kLockTries = 100;
 constexpr std::size_t kMostFormer = 100;  // addresses in the cluster file
 constexpr auto kRedisCheck = 1 * kj::SECONDS;
 constexpr auto kOwnershipCheck = 500 * kj::MILLISECONDS;
 constexpr auto kLastPatience = 15 * kj::SECONDS;  // with a store that does not answer
 
 struct Options {
-  std::string host = "127.0.0.1", redis, state;
+  std::string host = "127.0.0.1";
+  HeadStorage storage;
   std::uint16_t port = 0;
   std::optional<std::chrono::milliseconds> grace;
   std::optional<std::chrono::milliseconds> heartbeat_timeout;
@@ -73,22 +69,6 @@ template <class T>
 T value(Result<T> result) {
   if (!result) throw Failed(result.error());
   return std::move(*result);
-}
-
-// Two heads on one state folder would destroy it.
-UniqueFd lock_state(const std::string& state) {
-  UniqueFd lock(::open((state + "/lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
-  if (!lock) throw Failed(system_error(errno, "cannot open " + state + "/lock"));
-  // One that was killed a moment ago may not be gone yet.
-  for (int tries = 0; ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0; ++tries) {
-    if (tries == kLockTries) {
-      throw Failed(fmt::format(
-          "another head is using {}: stop it with `troupe down`, or choose another directory with --state",
-          state));
-    }
-    std::this_thread::sleep_for(std::chrono::milliseconds(20));
-  }
-  return lock;
 }
 
 // Whether somebody listens there, or may: one that does not say within a second.
@@ -193,34 +173,28 @@ int head(Options options) {
     log(Level::warning,
         "with --tls-cert, autoscaled nodes can join only if their environment sets TROUPE_TLS_CERT, "
         "TROUPE_TLS_KEY and TROUPE_TLS_CA");
-  std::string state = options.state.empty() ? folder + "/head" : options.state;
-  if (auto made = make_private_directory(state); !made) throw Failed(made.error());
-  gcs::RedisAddress address;
-  if (!options.redis.empty()) {
-    auto parsed = gcs::parse_redis_url(options.redis);
-    if (!parsed) throw UsageError(parsed.error());
-    address = *parsed;
-  }
+  std::string state = options.storage.create_state_directory();
+  std::optional<gcs::RedisAddress> external_store = options.storage.external_store();
+  gcs::RedisAddress address = external_store.value_or(gcs::RedisAddress());
   UniqueFd lock;
   if (options.standby) {
     std::printf("head: standing by\n");
     std::fflush(stdout);
     lock = wait_for_state(state, options.lifeline);
-    if (!lock || (!options.redis.empty() && !wait_for_lease(address, options.lifeline))) return kOk;
+    if (!lock || (external_store && !wait_for_lease(address, options.lifeline))) return kOk;
     log(Level::warning, "the active head is gone; taking over");
   } else {
     lock = lock_state(state);
   }
+  std::optional<gcs::RestoreRecord> restored = check_restore(state);
   use_certificates(options.certificates, token, state, {options.host, options.dashboard_host});
   Address bound;
   // Before all else, so that a port in use leaves nothing to undo.
   UniqueFd listening = value(listen_on(Address{options.host, options.port, ""}, bound));
 
   std::unique_ptr<gcs::RedisProcess> redis;
-  if (options.redis.empty()) {
-    const char* binary = std::getenv("TROUPE_REDIS_SERVER");
-    redis = value(gcs::RedisProcess::start(
-        {state + "/redis", binary != nullptr ? binary : "redis-server", std::chrono::seconds(60)}));
+  if (!external_store) {
+    redis = value(gcs::RedisProcess::start({state + "/redis", redis_program(), std::chrono::seconds(60)}));
     address = redis->address();
   }
 
@@ -234,6 +208,10 @@ int head(Options options) {
   server_options.is_temporary = options.lifeline >= 0;
   if (!server_options.is_temporary)
     server_options.cluster_key = hash_of(std::filesystem::absolute(state).string()).substr(0, 16);
+  if (restored && !restored->cluster_key.empty()) server_options.cluster_key = restored->cluster_key;
+  server_options.restored = restored;
+  server_options.backup_sources =
+      std::make_shared<gcs::BackupSources>(backup_sources(address, state, options.certificates));
   server_options.events = state + "/events.jsonl";
   server_options.audit_log = state + "/audit.jsonl";
   server_options.token = token;
@@ -245,7 +223,7 @@ int head(Options options) {
   if (dashboard) server_options.dashboard = dashboard->port();
   if (dashboard) server_options.dashboard_url = dashboard_url(options, dashboard->port());
   // On a store of its own nobody can take its place.
-  if (!options.redis.empty()) server_options.ownership_check = kOwnershipCheck;
+  if (external_store) server_options.ownership_check = kOwnershipCheck;
   server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
   server_options.core.grace = options.grace.value_or(30s).count();
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
@@ -274,6 +252,10 @@ int head(Options options) {
     auto started = server.start().then([] { return true; });
     auto ended = force.promise.then([] { return false; }).fork();
     if (!started.exclusiveJoin(ended.addBranch()).wait(loop.scope())) return kFailed;
+    if (restored && restored->stage != gcs::RestoreRecord::Stage::adopted) {
+      restored->stage = gcs::RestoreRecord::Stage::adopted;
+      if (auto written = gcs::write_restore_record(state, *restored); !written) throw Failed(written.error());
+    }
     RpcListener listener(
         loop, std::move(listening), token, [&](const PeerIdentity& peer) { return server.bootstrap(peer); },
         [&](const std::string& claim) { return server.admits(claim); });
@@ -301,9 +283,7 @@ Run add_head(App& app) {
   auto options = std::make_shared<Options>();
   add_value(app, options->host, {"--host", "HOST", "address to listen on"});
   add_integer(app, options->port, {"--port", "PORT", "port to listen on; 0 selects a free port"}, 0, 65535);
-  add_value(app, options->redis,
-            {"--redis", "URL", "external Redis server for the cluster's state", "an embedded server"});
-  add_value(app, options->state, {"--state", "DIR", "state directory", "$TROUPE_HOME/head"});
+  add_storage_options(app, options->storage);
   add_value(app, options->autoscale,
             {"--autoscale", "FILE", "YAML file with the node types for autoscaling", "no autoscaling"});
   app.add_flag(

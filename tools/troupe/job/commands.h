@@ -15,6 +15,7 @@ Run add_job_hold(App& app);
 Run add_job_release(App& app);
 Run add_job_exec(App& app);
 Run add_job_shell(App& app);
+Run add_job_forward(App& app);
 Run add_job_usage(App& app);
 
 }  // namespace troupe::tools

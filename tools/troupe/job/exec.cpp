@@ -21,10 +21,12 @@ int run_exec(const App& app, const ExecOptions& options) {
   AttachRequest request = options.request;
   request.command = command_after_options(app);
   jobs::JobName name = jobs::parse_job_names({options.job}).front();
-  HeadClient client(options.head);
+  jobs::JobSession session(options.head);
+  HeadClient& client = session.client();
   request.job = jobs::get_batch_job(client, jobs::resolve_job(client, name)).id;
   Interruption interruption;
-  return run_attached(client, request, interruption);
+  session.give_up_when([&] { return interruption.status().has_value(); });
+  return run_attached(session, request, interruption);
 }
 
 }  // namespace

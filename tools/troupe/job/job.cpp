@@ -17,6 +17,7 @@ Run add_job(App& app) {
       {"release", "allow held jobs to start", add_job_release},
       {"exec", "run a command or a shell in the allocation of a running job", add_job_exec},
       {"shell", "reserve resources and open a shell on them", add_job_shell},
+      {"forward", "forward a local port to a server in a running job", add_job_forward},
       {"usage", "show the CPU-hours and GPU-hours of each user and queue", add_job_usage},
       {"ls", "alias of `troupe job list`", add_job_list},
       {"describe", "alias of `troupe job status`", add_job_status},

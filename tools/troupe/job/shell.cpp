@@ -30,12 +30,14 @@ struct ShellOptions {
 };
 
 // Waits until the job runs, attaches the command, and returns the exit status for this process.
-int attach_when_running(HeadClient& client, const AttachRequest& request, const Interruption& interruption) {
+int attach_when_running(jobs::JobSession& session, const AttachRequest& request,
+                        const Interruption& interruption) {
   bool has_shown_reason = false;
   std::optional<std::chrono::steady_clock::time_point> deadline;
   for (;; std::this_thread::sleep_for(kStartPollInterval)) {
     if (std::optional<int> status = interruption.status()) return *status;
-    jobs::BatchJob job = jobs::get_batch_job(client, request.job);
+    jobs::BatchJob job =
+        session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, request.job); });
     if (job.has_finished())
       throw Failed(fmt::format("job {} {} before the command could start: {}", job.id, name_of(job.state),
                                one_line(job.reason, std::string::npos)));
@@ -51,9 +53,9 @@ int attach_when_running(HeadClient& client, const AttachRequest& request, const 
                  one_line(fmt::to_string(fmt::join(jobs::current_nodes(job), ", "))));
     }
     try {
-      return run_attached(client, request, interruption);
+      return run_attached(session, request, interruption);
     } catch (const HeadFailed& failure) {
-      // The node may not have started the task yet.
+      // The node may not have started the task yet, or not have rejoined a restarted head.
       bool may_pass = failure.kind() == ErrorKind::unavailable || failure.kind() == ErrorKind::not_found;
       if (!may_pass || std::chrono::steady_clock::now() > *deadline) throw;
     }
@@ -79,7 +81,8 @@ int run_shell(const App& app, const ShellOptions& options) {
   jobs::JobRequest wanted = parsed_request(app, options.job);
   bool is_on_terminal = ::isatty(STDIN_FILENO) != 0 && ::isatty(STDOUT_FILENO) != 0;
   AttachRequest request{.command = std::exchange(wanted.command, {}),
-                        .terminal = options.terminal || is_on_terminal};
+                        .terminal = options.terminal || is_on_terminal,
+                        .stops_job = true};
   if (wanted.name.empty())
     wanted.name = request.command.empty()
                       ? "shell"
@@ -87,15 +90,15 @@ int run_shell(const App& app, const ShellOptions& options) {
   jobs::PreparedJob job{jobs::make_job_spec(wanted), wanted.uploads};
   job.spec.interactive = true;
   jobs::JobSession session(options.head);
-  HeadClient& client = session.client();
   Interruption interruption;
+  session.give_up_when([&] { return interruption.status().has_value(); });
   request.job = jobs::submit_job(session, job).id;
   try {
-    int status = attach_when_running(client, request, interruption);
-    end_allocation(client, request.job, !interruption.status());
+    int status = attach_when_running(session, request, interruption);
+    end_allocation(session.client(), request.job, !interruption.status());
     return status;
   } catch (const std::exception&) {
-    end_allocation(client, request.job, false);
+    end_allocation(session.client(), request.job, false);
     throw;
   }
 }

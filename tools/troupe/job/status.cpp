@@ -2,15 +2,16 @@
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 
-#include <ctime>
 #include <memory>
 
 #include "actors/jobs/queries.h"
+#include "core/text/local_time.h"
 #include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/client/job_output.h"
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
+#include "tools/client/use_views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/wait.h"
@@ -25,12 +26,7 @@ struct StatusOptions {
 };
 
 std::string local_time(std::int64_t unix_ms) {
-  if (unix_ms == 0) return "";
-  std::time_t seconds = unix_ms / 1000;
-  std::tm parts{};
-  ::localtime_r(&seconds, &parts);
-  char buffer[32];
-  return {buffer, std::strftime(buffer, sizeof buffer, "%F %T", &parts)};
+  return unix_ms == 0 ? "" : text::format_local_time(unix_ms / 1000);
 }
 
 std::string duration_or_empty(std::int64_t milliseconds) {
@@ -94,10 +90,15 @@ std::string describe_job(const jobs::BatchJob& job) {
   if (job.status >= 0) out += field_line("Exit status", std::to_string(job.status));
   out += describe_spec(*job.spec);
   out += field_line("Nodes", fmt::to_string(fmt::join(jobs::current_nodes(job), ", ")));
-  out += field_line("jobs::Submitted", local_time(job.submitted_ms));
+  out += field_line("Submitted", local_time(job.submitted_ms));
   out += field_line("Started", local_time(job.began_ms));
   out += field_line("Ended", local_time(job.ended_ms));
   if (job.began_ms != 0) out += field_line("Run time", text::format_duration(run_seconds(job)));
+  if (!job.history.empty()) {
+    UseTexts use = describe_use(job.history.back(), *job.spec);
+    out += field_line("CPU use", use.cpu) + field_line("Memory use", use.memory) +
+           field_line("GPU use", use.gpu);
+  }
   out += field_line("Attempts", fmt::format("{} of {}", job.attempts, std::uint64_t{job.spec->retries} + 1));
   out += field_line("Restarts", std::to_string(std::max(job.starts, 1U) - 1));
   return out + describe_history(job);

@@ -3,6 +3,7 @@
 
 #include <ctime>
 
+#include "core/text/local_time.h"
 #include "tools/client/observer_queries.h"
 #include "tools/client/table.h"
 #include "tools/client/views.h"
@@ -23,10 +24,7 @@ struct EventOptions {
 
 void print_event(const nlohmann::json& event) {
   auto at = [&](const char* key) { return one_line(event.value(key, "")); };
-  std::time_t time = event.value("time", std::time_t{0}) / 1000;
-  std::tm parts{};
-  char clock[32];
-  std::strftime(clock, sizeof clock, "%F %T", ::localtime_r(&time, &parts));
+  std::string clock = text::format_local_time(event.value("time", std::int64_t{0}) / 1000);
   std::string action = at("what");
   if (action == "goes on detached") action = "continues detached";  // wording: a stored value
   std::string line =
@@ -34,7 +32,7 @@ void print_event(const nlohmann::json& event) {
   if (event["others"] != 0) line += ", and " + event["others"].dump() + " more";
   if (event["job"] != 0)
     line += "  [job " + event["job"].dump() + ", " + at("user") + ": " + at("command") + "]";
-  std::printf("%s %c %s\n", clock, event["failed"] ? '!' : ' ', line.c_str());
+  std::printf("%s %c %s\n", clock.c_str(), event["failed"] ? '!' : ' ', line.c_str());
   for (const auto& cause : event["causes"]) std::printf("%24s%s\n", "", one_line(cause, 1000).c_str());
 }
 

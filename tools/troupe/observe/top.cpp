@@ -6,6 +6,7 @@
 
 #include "tools/client/observer_queries.h"
 #include "tools/client/table.h"
+#include "tools/client/use_views.h"
 #include "tools/client/views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -20,6 +21,28 @@ struct TopOptions {
   bool once = false, json = false;
 };
 
+nlohmann::json query_batch_jobs(HeadClient& client, const gcs::Query& wanted) {
+  nlohmann::json rows = query_current_use(client, wanted.node);
+  auto& list = rows.get_ref<nlohmann::json::array_t&>();
+  std::erase_if(list, [&](const nlohmann::json& row) { return wanted.job != 0 && row["job"] != wanted.job; });
+  const char* key = wanted.sort == "-memory" ? "memory" : "cpu";
+  std::stable_sort(list.begin(), list.end(), [key](const auto& a, const auto& b) { return a[key] > b[key]; });
+  if (list.size() > wanted.limit) list.resize(wanted.limit);
+  return rows;
+}
+
+std::string draw_batch_jobs(const nlohmann::json& rows, std::size_t max_rows) {
+  if (rows.empty()) return "";
+  Table jobs({"JOB", "CPU", "RESERVED", "MEMORY", "GPU", "NODE", "USER", "NAME"});
+  for (const auto& row : rows) {
+    if (max_rows-- == 0) break;
+    jobs.add({row["job"].dump(), show_percent(row["cpu"]), show_percent(row["reserved_cpus"]),
+              show_size(row["memory"]), row["gpu"].is_null() ? "-" : show_percent(row["gpu"]), row["node"],
+              row["user"], row["name"]});
+  }
+  return jobs.text() + "\n";
+}
+
 nlohmann::json query_snapshot(HeadClient& client, const gcs::Query& wanted) {
   auto nodes = nlohmann::json::array();
   for (const auto& node : query_nodes(client))
@@ -30,10 +53,12 @@ nlohmann::json query_snapshot(HeadClient& client, const gcs::Query& wanted) {
   return {{"nodes", nodes},
           {"alive", found.getTotal()},
           {"actors", actor_rows(found.getActors())},
+          {"jobs", query_batch_jobs(client, wanted)},
           {"alarms", query_alerts(client)}};
 }
 
 std::string draw_top(const nlohmann::json& seen, std::size_t max_nodes) {
+  std::string jobs = draw_batch_jobs(seen["jobs"], max_nodes);
   std::string out = std::to_string(seen["nodes"].size()) + " nodes, " + seen["alive"].dump() + " actors\n";
   for (const auto& alert : seen["alarms"]) out += "alert: " + one_line(alert) + "\n";
   Table nodes({"NODE", "CPU", "MEMORY", "TOTAL", "ACTORS", "GPUS"}),
@@ -52,7 +77,7 @@ std::string draw_top(const nlohmann::json& seen, std::size_t max_nodes) {
                 show_size(one["memory"]) + (one["isolation"] == "light" ? " shared" : ""), one["job"].dump(),
                 one_line(one["node"]), one["restarts"].dump(), one_line(one["class"]),
                 one_line(one["name"])});
-  return out + "\n" + nodes.text() + "\n" + actors.text();
+  return out + "\n" + nodes.text() + "\n" + jobs + actors.text();
 }
 
 int show_top(TopOptions options) {
@@ -77,9 +102,11 @@ int show_top(TopOptions options) {
 Run add_top(App& app) {
   auto options = std::make_shared<TopOptions>();
   add_head_option(app, options->head);
-  limit_to(add_value(app, options->wanted.sort, {"--sort", "KEY", "sort key for actors, highest first"}),
+  limit_to(add_value(app, options->wanted.sort,
+                     {"--sort", "KEY", "sort key for batch jobs and actors, highest first"}),
            {"cpu", "memory", "restarts"});
-  add_integer(app, options->wanted.job, {"--job", "JOB", "job whose actors are shown", "all jobs"}, 0);
+  add_integer(app, options->wanted.job, {"--job", "JOB", "job that is shown, with its actors", "all jobs"},
+              0);
   add_value(app, options->wanted.node, {"--node", "NAME", "node to show", "all nodes"});
   app.add_flag("--once", options->once, "print one snapshot instead of refreshing until Ctrl-C");
   app.add_flag("--json", options->json, "print one snapshot as JSON");

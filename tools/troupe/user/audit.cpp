@@ -2,9 +2,9 @@
 #include <fmt/core.h>
 
 #include <array>
-#include <ctime>
 #include <nlohmann/json.hpp>
 
+#include "core/text/local_time.h"
 #include "gcs/access/audit_log.h"
 #include "tools/client/table.h"
 #include "tools/client/users.h"
@@ -22,14 +22,10 @@ struct AuditOptions {
 };
 
 std::vector<std::string> audit_row(const nlohmann::json& entry) {
-  std::time_t seconds = entry.value("time", std::int64_t{0}) / 1000;
-  std::tm parts{};
-  ::localtime_r(&seconds, &parts);
-  std::array<char, 32> time{};
-  std::strftime(time.data(), time.size(), "%F %T", &parts);
+  std::string time = text::format_local_time(entry.value("time", std::int64_t{0}) / 1000);
   std::string user = entry.value("user", "");
   if (auto job = entry.value("from_job", nlohmann::json()); !job.is_null()) user += " in job " + job.dump();
-  return {time.data(), user, entry.value("action", "") + (entry.value("denied", false) ? " (denied)" : ""),
+  return {time, user, entry.value("action", "") + (entry.value("denied", false) ? " (denied)" : ""),
           entry.value("target", ""), entry.value("detail", "")};
 }
 
