@@ -175,7 +175,9 @@ class Accounts(MultiUserCase):
         self.assertIn("you have no deployments", self.shell("bob", "troupe serve delete m", status=1))
         self.assertIn("permission denied", self.shell("bob", "troupe kill '~alice/troupe.serve'", status=1))
         request = {"inputs": [{"name": "x", "datatype": "FP32", "shape": [1], "data": [2]}]}
-        with urllib.request.urlopen(f"{url}/v2/models/m/infer", json.dumps(request).encode()) as response:
+        key = self.shell("alice", 'cat "${TROUPE_HOME:-$HOME/.troupe}/serve.key"').strip()
+        headers = {"Authorization": f"Bearer {key}"}
+        with urllib.request.urlopen(urllib.request.Request(f"{url}/v2/models/m/infer", json.dumps(request).encode(), headers)) as response:
             self.assertEqual(json.load(response)["outputs"][0]["data"], [42])
         self.assertIn(("alice", "deploy"), [(entry["user"], entry["action"]) for entry in self.audit_entries()])
         self.call("troupe", "user", "update", "alice", "--role", "administrator")

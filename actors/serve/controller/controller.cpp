@@ -6,8 +6,10 @@
 #include <iterator>
 #include <set>
 
+#include "actors/serve/gateway/listening.h"
 #include "actors/support/checked.h"
 #include "troupe/context.h"
+#include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
 namespace troupe::serve {
@@ -18,12 +20,19 @@ using namespace std::chrono_literals;
 const LibraryClasses<Controller> known;
 
 constexpr auto kGatewayPollInterval = 100ms;
+constexpr auto kDrainCheckInterval = 1s;
 constexpr std::uint32_t kFormat = 1;
 
 // Keys from a file can be replaced by set_keys(), but not turned on or off.
 bool differ_only_in_keys(const GatewayOptions& open, GatewayOptions wanted) {
   if (!open.keys.text.empty() && !wanted.keys.file.empty()) wanted.keys = open.keys;
+  wanted.is_movable = open.is_movable;
   return open == wanted;
+}
+
+bool can_move(const GatewayOptions& options) {
+  return options.is_movable && options.certificate.empty() &&
+         (is_loopback(options.host) || is_wildcard(options.host));
 }
 
 }  // namespace
@@ -39,6 +48,7 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
     // Gateways that are added later require the same key.
     GatewayOptions usual = gateways_.empty() ? GatewayOptions() : gateways_.begin()->second.options;
     gateways_[node] = {options.value_or(usual), ++openings_};
+    gateways_[node].options.is_movable = false;
   } else if (options && !differ_only_in_keys(found->second.options, *options)) {
     throw_invalid(
         "node {} is already serving on {}:{} with different options; omit --host, --port, "
@@ -49,6 +59,18 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
 }
 
 void Controller::close_gateway(const std::string& node) { gateways_.erase(node); }
+
+void Controller::set_movable(const std::string& node, bool is_movable) {
+  if (auto found = gateways_.find(node); found != gateways_.end())
+    found->second.options.is_movable = is_movable;
+}
+
+void Controller::move_gateway(const std::string& from, std::uint64_t number, const std::string& to) {
+  auto found = gateways_.find(from);
+  if (found == gateways_.end() || found->second.number != number || gateways_.contains(to)) return;
+  gateways_[to] = {found->second.options, ++openings_};
+  gateways_.erase(found);
+}
 
 std::uint64_t Controller::deploy(const Deployment& what) { return state_.deploy(what); }
 
@@ -136,6 +158,36 @@ void Controller::poll_gateways() {
     }
   }
   confirm_live_ones();
+  move_drained_gateways();
+}
+
+// It asks the head only while a gateway is not listening.
+void Controller::move_drained_gateways() try {
+  auto now = std::chrono::steady_clock::now();
+  if (now < next_drain_check_) return;
+  std::vector<std::string> stopped;
+  for (const auto& [node, opened] : gateways_) {
+    // Only a gateway whose handle is known can be killed after its move.
+    const Known& one = known_.at(node);
+    bool is_known = one.number == opened.number && one.gateway;
+    if (is_known && can_move(opened.options) && now - one.last_seen_listening > kDrainCheckInterval)
+      stopped.push_back(node);
+  }
+  if (stopped.empty()) return;
+  next_drain_check_ = now + kDrainCheckInterval;
+  std::vector<NodeDescription> all = nodes();
+  std::vector<NodeDescription> open = schedulable_nodes();
+  auto is_alive_in = [](const std::vector<NodeDescription>& list, const std::string& name) {
+    return std::ranges::any_of(list, [&](const auto& node) { return node.alive && node.name == name; });
+  };
+  auto target = std::ranges::find_if(open, [&](const auto& node) { return !gateways_.contains(node.name); });
+  for (const std::string& node : stopped) {
+    if (target == open.end() || !is_alive_in(all, node) || is_alive_in(open, node)) continue;
+    (void)self_.call<&Controller::move_gateway>(node, gateways_.at(node).number, target->name);
+    return;
+  }
+} catch (const Failure&) {
+  return;  // The head is unavailable, and a later poll asks again.
 }
 
 void Controller::confirm_live_ones() {
@@ -147,6 +199,7 @@ void Controller::confirm_live_ones() {
 void Controller::handle_view(const std::string& node, Known& from, GatewayView view) {
   from.failure = view.failure;
   from.view = std::move(view);
+  if (!from.view.address.empty()) from.last_seen_listening = std::chrono::steady_clock::now();
   for (const DeploymentState& state : from.view.deployments) {
     auto entry = state_.entries().find(state.name);
     bool is_old = entry == state_.entries().end() || from.view.generation < entry->second.generation;

@@ -4,6 +4,7 @@
 // Owner: the cluster. It is detached, durable and unique by name. Gateways keep serving without it.
 #pragma once
 
+#include <chrono>
 #include <map>
 #include <optional>
 #include <string>
@@ -54,6 +55,11 @@ class Controller {
   // InvalidArgument if the node has a gateway with different options.
   void open_gateway(const std::string& node, const std::optional<GatewayOptions>& options);
   void close_gateway(const std::string& node);
+  // A movable gateway that a drain has stopped starts again on another node, unless its address or its
+  // certificate belongs to its node.
+  void set_movable(const std::string& node, bool is_movable);
+  // Does nothing if the gateway with this number is gone, or if the other node has a gateway.
+  void move_gateway(const std::string& from, std::uint64_t number, const std::string& to);
   std::uint64_t deploy(const Deployment& what);
   void remove(const std::string& name);              // Throws NotFound.
   std::uint64_t roll_back(const std::string& name);  // Returns the new generation. Throws NotFound.
@@ -80,18 +86,21 @@ class Controller {
     GatewayView view;
     std::string failure;
     Future<GatewayView> answer;  // The response to the last poll.
+    std::chrono::steady_clock::time_point last_seen_listening = std::chrono::steady_clock::now();
   };
   std::string name_of(const std::string& node) const;
   static bool has_closed(Known& one);
   void poll_gateways();
   void handle_view(const std::string& node, Known& from, GatewayView view);
   void confirm_live_ones();
+  void move_drained_gateways();
 
   std::uint64_t openings_ = 0;
   std::map<std::string, Opened> gateways_;  // By node.
   ServeState state_;
   // This is not persisted. Polling the gateways rebuilds it.
   std::map<std::string, Known> known_;
+  std::chrono::steady_clock::time_point next_drain_check_;
   Handle<Controller> self_;
   RepeatingTimer timer_;
 };
@@ -108,4 +117,5 @@ inline constexpr auto troupe::actor<troupe::serve::Controller> =
                  &troupe::serve::Controller::roll_back, &troupe::serve::Controller::give_up,
                  &troupe::serve::Controller::view, &troupe::serve::Controller::scale,
                  &troupe::serve::Controller::confirm, &troupe::serve::Controller::revert,
-                 &troupe::serve::Controller::set_keys>();
+                 &troupe::serve::Controller::set_keys, &troupe::serve::Controller::set_movable,
+                 &troupe::serve::Controller::move_gateway>();

@@ -86,6 +86,7 @@ void visit_fields(GatewayOptions& self, const auto& visit) {
   visit("certificate", self.certificate);
   visit("certificate_key", self.certificate_key);
   visit("access_log", self.access_log);
+  visit("is_movable", self.is_movable);
 }
 
 template <class T>

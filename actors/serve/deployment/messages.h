@@ -95,6 +95,7 @@ struct GatewayOptions {
   std::string access_log;                    // A file on that node, or empty for no log.
   std::uint16_t grpc_port = 0;               // 0: gRPC is off.
   std::vector<std::string> cors_origins;
+  bool is_movable = false;  // The user has not chosen its node. Only the controller sets it.
 
   bool operator==(const GatewayOptions&) const = default;
 };

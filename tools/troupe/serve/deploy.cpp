@@ -19,16 +19,21 @@
 #include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/gateway/listening.h"
 #include "actors/support/checked.h"
+#include "core/auth/token.h"
+#include "core/config/home.h"
 #include "core/os/files.h"
 #include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/inherited_attributes.h"
+#include "tools/client/node_location.h"
 #include "tools/client/users.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/serve/gateway_address.h"
 #include "tools/troupe/serve/live.h"
+#include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -48,6 +53,7 @@ struct DeployOptions {
   std::uint16_t port = 8000;
   std::optional<std::uint16_t> grpc_port;
   bool json = false;
+  bool no_key = false;
   bool has_port = false;
   bool has_terms = false;  // An option of the gateway other than its port and its keys is given.
 };
@@ -69,6 +75,15 @@ serve::ApiKeys read_keys(const std::string& file) {
         "--key-file: {} is empty; it must contain the API keys that clients send, one per line", file));
   if (struct stat status{}; ::stat(file.c_str(), &status) == 0) out.owner = status.st_uid;
   return out;
+}
+
+// On a cluster with users, the jobs of other people can reach even the loopback interface of a node.
+serve::ApiKeys default_keys(HeadClient& client, const DeployOptions& options) {
+  if (options.no_key || client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0)
+    return {};
+  std::string file = checked(home()) + "/serve.key";
+  if (::access(file.c_str(), F_OK) != 0) checked(load_or_create_token(file));
+  return read_keys(file);
 }
 
 // Browsers send an origin without a path.
@@ -151,18 +166,40 @@ const serve::GatewayStatus* gateway_on(const ControllerView& view, const std::st
   return nullptr;
 }
 
-// Returns a node that has a gateway, or else the first node.
-std::string usual_node(const ControllerView& view) {
-  auto alive = nodes();
-  std::erase_if(alive, [](const NodeDescription& node) { return !node.alive; });
-  if (alive.empty()) throw Failed("the cluster has no node: start one with `troupe node`");
-  for (const auto& gateway : view.gateways)
-    if (std::ranges::find(alive, gateway.node, &NodeDescription::name) != alive.end()) return gateway.node;
-  return alive.front().name;
+bool has_live_node(const std::vector<NodeDescription>& list, const std::string& name) {
+  return std::ranges::any_of(list,
+                             [&](const NodeDescription& node) { return node.alive && node.name == name; });
 }
 
-std::uint16_t port_of(const std::string& address) {
-  return static_cast<std::uint16_t>(std::stoi(address.substr(address.rfind(':') + 1)));
+// Returns a node whose gateway runs or can start, or else one that accepts work, preferably on this machine.
+std::string usual_node(HeadClient& client, const ControllerView& view) {
+  std::vector<NodeDescription> all = nodes();
+  std::vector<NodeDescription> open = schedulable_nodes();
+  for (const auto& gateway : view.gateways)
+    if (has_live_node(gateway.address.empty() ? open : all, gateway.node)) return gateway.node;
+  if (std::ranges::none_of(all, &NodeDescription::alive))
+    throw Failed("the cluster has no node: start one with `troupe node`");
+  if (open.empty())
+    throw Failed("no node accepts work, because all are drained or out of service; see `troupe list nodes`");
+  for (const NodeDescription& node : open) {
+    std::optional<NodeLocation> location = locate_node(client, node.name);
+    if (location && location->shares_loopback) return node.name;
+  }
+  return open.front().name;
+}
+
+void check_accepts_work(const std::string& node) {
+  if (has_live_node(nodes(), node) && !has_live_node(schedulable_nodes(), node))
+    throw Failed(
+        fmt::format("--node must name a node that accepts work, but {} is drained or out of service", node));
+}
+
+void set_movable(const Handle<Controller>& all, const std::string& node, bool is_movable) {
+  try {
+    all.call<&Controller::set_movable>(node, is_movable).get();
+  } catch (const Failure& failure) {
+    if (failure.kind() != ErrorKind::mismatch) throw;  // The controller of an older release moves no gateway.
+  }
 }
 
 void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bool is_new) {
@@ -183,26 +220,37 @@ void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bo
 }
 
 // Uses the nodes that were named, or else the usual one.
-void open_gateways(const Handle<Controller>& all, const DeployOptions& options) {
+void open_gateways(HeadClient& client, const Handle<Controller>& all, const DeployOptions& options) {
   auto view = all.call<&Controller::view>().get();
   serve::ApiKeys keys = options.key_file.empty() ? serve::ApiKeys() : read_keys(options.key_file);
   std::vector<std::string> wanted = options.nodes;
-  if (wanted.empty()) wanted = {usual_node(view)};
-  bool has_options = options.has_terms || options.has_port || !keys.text.empty();
+  if (wanted.empty()) wanted = {usual_node(client, view)};
+  for (const std::string& node : options.nodes)
+    if (gateway_on(view, node) == nullptr) check_accepts_work(node);
+  bool has_options = options.has_terms || options.has_port || options.no_key || !keys.text.empty();
   std::vector<PortClaim> claims;
   for (const std::string& node : wanted) {
     const serve::GatewayStatus* open = gateway_on(view, node);
     if (open == nullptr || options.has_terms || (options.has_port && options.port != 0) ||
-        (!keys.text.empty() && !open->has_keys)) {
+        (open->has_keys ? options.no_key : !keys.text.empty())) {
       std::optional<serve::GatewayOptions> address;
-      if (has_options || view.gateways.empty()) address = gateway_of(options, keys, claims);
+      bool takes_default = keys.text.empty() && (open == nullptr || open->has_keys);
+      if (has_options || view.gateways.empty())
+        address = gateway_of(options, takes_default ? default_keys(client, options) : keys, claims);
       // Port 0 matches the port of a running gateway.
       if (address && open != nullptr && options.port == 0 && !open->address.empty())
         address->port = port_of(open->address);
       if (address && open != nullptr && options.grpc_port == 0 && !open->grpc_address.empty())
         address->grpc_port = port_of(open->grpc_address);
       all.call<&Controller::open_gateway>(node, address).get();
+      if (open == nullptr && takes_default && address && !address->keys.file.empty())
+        fmt::print(
+            stderr,
+            "the cluster has users, so the gateway on node {} requires the API key in {}; clients send it "
+            "as `Authorization: Bearer KEY`\n",
+            node, address->keys.file);
     }
+    if (open == nullptr || !options.nodes.empty()) set_movable(all, node, options.nodes.empty());
     if (open != nullptr && !keys.text.empty()) all.call<&Controller::set_keys>(node, keys).get();
     wait_for_gateway(all, node, open == nullptr);
   }
@@ -290,7 +338,64 @@ std::FILE* reserve_standard_output() {
   return original;
 }
 
+// Returns a gateway that this machine can reach, or else the first one.
+std::pair<serve::GatewayStatus, GatewayAddress> nearest_gateway(const DeployOptions& options,
+                                                                const ControllerView& view) {
+  HeadClient client(options.head);
+  for (const serve::GatewayStatus& gateway : view.gateways) {
+    GatewayAddress address = address_from_here(client, gateway);
+    if (!address.http.empty() && address.is_reachable) return {gateway, address};
+  }
+  return {view.gateways.front(), address_from_here(client, view.gateways.front())};
+}
+
+void print_deployment_json(std::FILE* output, const serve::Deployment& deployment,
+                           const serve::GatewayStatus& gateway, const GatewayAddress& address) {
+  ordered_json versions = ordered_json::array();
+  for (const auto& version : deployment.versions) versions.push_back(version.number);
+  ordered_json out = {{"name", deployment.name},
+                      {"address", model_address(address.http, deployment.name)},
+                      {"versions", versions},
+                      {"base_url", address.http + "/v1"},
+                      {"node", gateway.node},
+                      {"reachable", address.is_reachable},
+                      {"requires_key", gateway.has_keys}};
+  if (!address.grpc.empty()) out["grpc_address"] = address.grpc;
+  if (std::fprintf(output, "%s\n", out.dump().c_str()) < 0 || std::fflush(output) != 0)
+    throw Failed(system_error(errno, "cannot write the output, although the model was deployed"));
+}
+
+void print_deployment(const serve::Deployment& deployment, const serve::GatewayStatus& gateway,
+                      const GatewayAddress& address) {
+  const std::string& name = deployment.name;
+  std::string base_url = address.http + "/v1";
+  if (!address.is_reachable) {
+    fmt::print(
+        "{} is serving on node {}, but only for clients on that machine, at port {} of its loopback "
+        "interface\n"
+        "to reach it from here, run `troupe serve stop`, and deploy it again with --host 0.0.0.0\n",
+        name, gateway.node, port_of(address.http));
+    return;
+  }
+  if (deployment.versions.front().format == serve::kEngineFormat) {
+    fmt::print("{} is serving at {} (the base_url for OpenAI clients) on node {}\n", name, base_url,
+               gateway.node);
+    for (const serve::LoraAdapter& adapter : deployment.engine.adapters)
+      fmt::print("its adapter {} is served under that name\n", adapter.name);
+    return;
+  }
+  fmt::print("{} is serving at {} on node {}\n", name, model_address(address.http, name), gateway.node);
+  if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
+  if (is_own_code(deployment) && name != "v1")
+    fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
+  if (is_own_code(deployment) && name != "metrics" && name != "v2")
+    fmt::print("plain HTTP requests go to {}/{}, if the model handles them\n", address.http,
+               encode_url(name));
+}
+
 int deploy(const DeployOptions& options) {
+  if (options.no_key && !options.key_file.empty())
+    throw UsageError("--no-key and --key-file exclude each other");
   std::FILE* json_output = options.json ? reserve_standard_output() : nullptr;
   auto deployment = deployment_of(options);
   std::optional<TemporaryCluster> temporary;
@@ -302,7 +407,10 @@ int deploy(const DeployOptions& options) {
   connect_to(all);
   ControllerView before = all.call<&Controller::view>().get();
   for (const auto& other : before.deployments) serve::check_distinct_names(deployment, other.deployment);
-  open_gateways(all, options);
+  {
+    HeadClient client(options.head);
+    open_gateways(client, all, options);
+  }
   share_files(deployment);
   record_action(options.head, "deploy", "deployment " + deployment.name);
   auto generation = all.call<&Controller::deploy>(deployment).get();
@@ -312,32 +420,11 @@ int deploy(const DeployOptions& options) {
       throw Failed(
           fmt::format("{} was updated by another command during the deployment; see `troupe serve status`",
                       deployment.name));
-  std::string address = model_address(view.gateways.front().address, deployment.name);
-  const std::string& grpc_address = view.gateways.front().grpc_address;
-  std::string base_url = view.gateways.front().address + "/v1";
-  bool uses_engine = deployment.versions.front().format == serve::kEngineFormat;
-  if (options.json) {
-    ordered_json versions = ordered_json::array();
-    for (const auto& version : deployment.versions) versions.push_back(version.number);
-    ordered_json out = {{"name", deployment.name}, {"address", address}, {"versions", versions}};
-    out["base_url"] = base_url;
-    if (!grpc_address.empty()) out["grpc_address"] = grpc_address;
-    if (std::fprintf(json_output, "%s\n", out.dump().c_str()) < 0 || std::fflush(json_output) != 0)
-      throw Failed(system_error(errno, "cannot write the output, although the model was deployed"));
-  } else if (uses_engine) {
-    std::printf("%s is serving at %s (the base_url for OpenAI clients)\n", deployment.name.c_str(),
-                base_url.c_str());
-    for (const serve::LoraAdapter& adapter : deployment.engine.adapters)
-      std::printf("its adapter %s is served under that name\n", adapter.name.c_str());
-  } else {
-    std::printf("%s is serving at %s\n", deployment.name.c_str(), address.c_str());
-    if (!grpc_address.empty()) std::printf("gRPC clients connect to %s\n", grpc_address.c_str());
-    if (is_own_code(deployment) && deployment.name != "v1")
-      std::printf("OpenAI clients use the base_url %s, if the model generates text\n", base_url.c_str());
-    if (is_own_code(deployment) && deployment.name != "metrics" && deployment.name != "v2")
-      std::printf("plain HTTP requests go to %s/%s, if the model handles them\n",
-                  view.gateways.front().address.c_str(), encode_url(deployment.name).c_str());
-  }
+  auto [gateway, address] = nearest_gateway(options, view);
+  if (options.json)
+    print_deployment_json(json_output, deployment, gateway, address);
+  else
+    print_deployment(deployment, gateway, address);
   std::fflush(stdout);
   if (!temporary) return kOk;
   std::fprintf(stderr,
@@ -374,7 +461,8 @@ Run add_deploy(App& app) {
   add_value(app, options->key_file,
             {"--key-file", "FILE",
              "file with the API keys, one per line; required unless --host is a loopback address",
-             "no authentication"});
+             "on a cluster with users, $TROUPE_HOME/serve.key, and otherwise no authentication"});
+  app.add_flag("--no-key", options->no_key, "start the gateway without an API key on a cluster with users");
   auto* certificate = add_value(app, options->certificate,
                                 {"--certificate", "FILE", "TLS certificate in PEM format", "plain HTTP"});
   add_value(app, options->certificate_key,
@@ -383,7 +471,7 @@ Run add_deploy(App& app) {
                         {"--access-log", "FILE", "access log, with one line per request", "none"});
   add_repeated(
       app, options->nodes,
-      {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or the first node"});
+      {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or one that accepts work"});
   app.add_flag("--json", options->json, "print JSON");
   set_help(app, {.notes = {"The certificate, its key and the access log are files on the gateway's node.",
                            "If no cluster is running, a temporary one serves until the command exits."},

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <memory>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "runtime/worker/inherited_attributes.h"
 #include "tools/client/observer_queries.h"
@@ -14,6 +15,7 @@
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/serve/gateway_address.h"
 #include "tools/troupe/serve/live.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
@@ -94,13 +96,52 @@ std::string summary_of(std::string note) {
 }
 
 const char* state_of(const serve::DeploymentStatus& of) {
-  if (!of.is_live) return "changing";
-  return of.is_unavailable ? "unavailable" : "live";
+  if (of.is_unavailable && (of.is_live || of.counts.empty())) return "unavailable";
+  return of.is_live ? "live" : "changing";
+}
+
+// The head knows of a gateway's exit before the controller does.
+void check_gateway_runs(HeadClient& client, serve::GatewayStatus& gateway) {
+  auto found = find_actors(client, {.words = gateway.actor});
+  std::string reason;
+  for (auto actor : found.getActors()) {
+    auto view = actor.getView();
+    if (gateway.actor != view.getName().cStr()) continue;
+    if (view.getState().getPhase() == wire::ActorPhase::ALIVE) return;
+    if (view.getWaiting().size() > 0) reason = view.getWaiting();
+  }
+  if (gateway.address.empty() && reason.empty()) return;
+  gateway.address.clear();
+  gateway.grpc_address.clear();
+  gateway.failure = reason.empty() ? "its gateway is not running" : "its gateway is not running: " + reason;
+}
+
+// Returns the nodes whose gateways this machine cannot reach.
+std::set<std::string> check_gateways(HeadClient& client, ControllerView& view) {
+  std::set<std::string> unreachable;
+  bool is_any_listening = false;
+  bool have_all_failed = !view.gateways.empty();
+  for (serve::GatewayStatus& gateway : view.gateways) {
+    check_gateway_runs(client, gateway);
+    GatewayAddress address = address_from_here(client, gateway);
+    gateway.address = address.http;
+    gateway.grpc_address = address.grpc;
+    if (!address.is_reachable) unreachable.insert(gateway.node);
+    is_any_listening |= !gateway.address.empty();
+    have_all_failed &= gateway.address.empty() && !gateway.failure.empty();
+  }
+  if (is_any_listening) return unreachable;
+  for (serve::DeploymentStatus& deployment : view.deployments) {
+    deployment.is_live = false;
+    deployment.is_unavailable = have_all_failed;
+    deployment.counts.clear();
+    deployment.gateway_note = "no gateway is listening";
+  }
+  return unreachable;
 }
 
 // Each user has a controller, and this command asks only its own.
-void mention_other_users(const ServeOptions& options) {
-  HeadClient client(options.head);
+void mention_other_users(HeadClient& client) {
   if (client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0) return;
   auto self = call_users_admin(client, users_admin(client).whoAmIRequest());
   if (self.getUser().getRole() != wire::Role::ADMINISTRATOR) return;
@@ -128,7 +169,9 @@ int status(const ServeOptions& options) {
   } catch (const NotFound&) {
     // Nothing has been served yet.
   }
-  mention_other_users(options);
+  HeadClient client(options.head);
+  mention_other_users(client);
+  std::set<std::string> unreachable = check_gateways(client, view);
   if (options.json) {
     for (const auto& one : view.deployments) {
       ordered_json versions = ordered_json::array(), shadows = ordered_json::array(),
@@ -180,9 +223,10 @@ int status(const ServeOptions& options) {
   std::fputs(table.text().c_str(), stdout);
   for (const auto& gateway : view.gateways)
     std::printf(
-        "node %s: %s%s\n", one_line(gateway.node).c_str(),
+        "node %s: %s%s%s\n", one_line(gateway.node).c_str(),
         one_line(gateway.address.empty() ? gateway.describe_failure() : gateway.address, 1000).c_str(),
-        gateway.grpc_address.empty() ? "" : (", gRPC at " + gateway.grpc_address).c_str());
+        gateway.grpc_address.empty() ? "" : (", gRPC at " + gateway.grpc_address).c_str(),
+        unreachable.contains(gateway.node) ? " (only for clients on that machine)" : "");
   return kOk;
 }
 
