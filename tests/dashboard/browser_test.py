@@ -10,10 +10,9 @@ from support import serving
 from support.processes import troupe
 from support.waiting import wait_until
 
-from browser_case import BrowserCase
+from browser_case import SCREENSHOTS, BrowserCase
 from monitoring_case import IMAGE, WITH_GPUS
 
-SCREENSHOTS = os.environ.get("TROUPE_PICTURES", "") and Path(os.environ["TROUPE_PICTURES"]).resolve()
 # For each chart, whether it shows the line of the best trial, which is the only green element.
 SHOWS_BEST_TRIAL = """return [...document.querySelectorAll("canvas")].map((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height)
   .data.some((green, i, all) => i % 4 == 1 && green > all[i - 1] + 40 && green > all[i + 1] + 40 && all[i + 2] == 255))"""
@@ -35,23 +34,6 @@ os.environ["TROUPE_USER"] = "user@login"
 
 
 class Browser(BrowserCase):
-    def view(self, name: str, expected: str) -> None:
-        self.shows(expected)
-        if SCREENSHOTS:
-            self.browser.execute_script("document.activeElement.blur()")
-            for scheme, suffix in (("dark", "-dark"), ("light", "")):
-                self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": [{"name": "prefers-color-scheme", "value": scheme}]})
-                self.browser.execute_script("document.dispatchEvent(new Event('visibilitychange'))")
-                self.browser.set_window_size(1200, 200 + min(1200, self.browser.execute_script("return document.body.scrollHeight")))
-                time.sleep(0.5)
-                self.browser.find_element("tag name", "body").screenshot(f"{SCREENSHOTS}/{name}{suffix}.png")
-
-    def confirm(self, button: str) -> None:
-        self.click(f'button[aria-label^="{button}"]')
-        self.shows("Cancel")
-        self.browser.find_element("css selector", "dialog .danger").click()
-        self.shows(": done")
-
     def jobs_are_followed_and_stopped(self) -> None:
         self.go("jobs")
         Path("train").write_text("echo '<b>first</b>'; until [ -e on ]; do sleep 0.1; done; echo second; sleep 1000")

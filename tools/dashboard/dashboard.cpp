@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <cstdlib>
 #include <ctime>
 
 #include "actors/sweep/storage/directory.h"
@@ -12,6 +13,7 @@
 #include "tools/dashboard/job_page.h"
 #include "tools/dashboard/lists.h"
 #include "tools/dashboard/rows.h"
+#include "tools/dashboard/trial_log.h"
 #include "troupe/errors.h"
 
 namespace troupe::tools {
@@ -25,6 +27,7 @@ constexpr std::uint32_t kLines = 1000;
 constexpr HttpField kOwnOnly = {"Content-Security-Policy",
                                 "default-src 'self'; img-src 'self' data:; frame-ancestors 'none'"};
 constexpr HttpField kNoStore = {"Cache-Control", "no-store"};
+constexpr HttpField kNoProxyBuffer = {"X-Accel-Buffering", "no"};
 constexpr HttpField kNoReferrer = {"Referrer-Policy", "no-referrer"};
 
 std::int64_t now() { return std::time(nullptr); }
@@ -176,11 +179,12 @@ void Dashboard::admit(const HttpRequest& request, HttpReply reply) {
     return reply.send(401,
                       "This link has expired or was already used. Run `troupe dashboard` to get a new one.\n",
                       kText, {kNoStore, kNoReferrer});
+  // Without a path, the cookie applies to the directory of this page, which may be the prefix of a proxy.
   std::string set =
-      fmt::format("{}={}; Path=/; Max-Age={}; HttpOnly; SameSite=Strict", cookie_, cookie, kCookieSeconds);
+      fmt::format("{}={}; Max-Age={}; HttpOnly; SameSite=Strict", cookie_, cookie, kCookieSeconds);
   if (is_encrypted_) set += "; Secure";
   // After a redirect, the browser would treat the request as cross-site and omit the cookie.
-  reply.send(200, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=/\"><title>Troupe</title>",
+  reply.send(200, "<!doctype html><meta http-equiv=\"refresh\" content=\"0;url=./\"><title>Troupe</title>",
              "text/html; charset=utf-8", {{"Set-Cookie", set}, kNoStore, kNoReferrer});
 }
 
@@ -195,7 +199,7 @@ void Dashboard::answer_known(const Visit& visit) {
   if (visit.method == "POST") return act(visit);
   if (path == "/api/events") {
     // The client reconnects by itself when the stream ends.
-    (void)worker_.follow(reply.stream("text/event-stream", {kNoStore}));
+    (void)worker_.follow(reply.stream("text/event-stream", {kNoStore, kNoProxyBuffer}));
     return;
   }
   if (path.starts_with("/api/")) return answer_query(visit);
@@ -215,6 +219,14 @@ void Dashboard::answer_query(const Visit& visit) {
   if (path == "/api/logs")
     return visit.ask(log_worker_, [out, target = query["target"], is_download = query.contains("all")](
                                       HeadClient& client) { send_log(client, target, is_download, *out); });
+  if (path == "/api/trial_log")
+    return visit.ask(
+        log_worker_, [out, directory = query["directory"], trial = query["trial"]](HeadClient& client) {
+          auto log = read_trial_log(client, directory,
+                                    static_cast<std::uint32_t>(std::strtoul(trial.c_str(), nullptr, 10)));
+          out->send(200, text::dump_json(log ? json{{"log", *log}} : json{{"error", log.error().message}}),
+                    "application/json", {kNoStore});
+        });
   visit.ask(worker_, [out, name = path.substr(5), query](HeadClient& client) {
     auto found = answer_page(client, name, query);
     out->send(found ? 200 : 404, found.value_or(R"({"error": "unknown list"})"), "application/json",

@@ -7,6 +7,7 @@
 #include "actors/jobs/log_reader.h"
 #include "core/text/strings.h"
 #include "tools/client/job_views.h"
+#include "tools/client/use_views.h"
 
 namespace troupe::tools {
 namespace {
@@ -28,6 +29,8 @@ std::string answer_job(HeadClient& client, const std::string& job) {
   jobs::BatchJob found = jobs::get_batch_job(client, job_id_of(client, job));
   nlohmann::ordered_json details = job_details_json(found);
   details["command_line"] = text::quoted_command(found.spec->command);
+  details["use_samples"] =
+      found.history.empty() ? nlohmann::ordered_json::array() : use_samples_json(found.history.back());
   return json_line(details);
 }
 

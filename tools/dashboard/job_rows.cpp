@@ -36,6 +36,8 @@ KnownJobs known_jobs(HeadClient& client) {
       known.batch[id] = std::move(row);
       continue;
     }
+    // The serving commands are programs only in order to call the controller.
+    if (row["phase"] == "ended" && row["command"].get<std::string>().starts_with("troupe serve ")) continue;
     row["state"] = row["phase"];
     if (!row.contains("submitted")) {
       std::int64_t end = row["ended"] == 0 ? std::time(nullptr) : row["ended"].get<std::int64_t>();

@@ -4,8 +4,11 @@
 
 #include "actors/jobs/queries.h"
 #include "core/text/strings.h"
+#include "gcs/head/user_wire.h"
 #include "tools/client/fleet_view.h"
 #include "tools/client/observer_queries.h"
+#include "tools/client/use_views.h"
+#include "tools/client/users.h"
 #include "tools/client/views.h"
 #include "tools/dashboard/job_rows.h"
 #include "tools/dashboard/rows.h"
@@ -16,6 +19,8 @@ namespace {
 
 using nlohmann::json;
 using Fields = std::map<std::string, std::string>;
+
+constexpr std::uint32_t kShownAuditEntries = 1000;
 
 json queues_of(const wire::Admin::QueuesResults::Reader& answer) {
   json out = json::array();
@@ -48,6 +53,60 @@ json gangs_of(const wire::Admin::QueuesResults::Reader& answer) {
 
 std::uint64_t number_in(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
 
+// Adds "user" to each row, and "job_name".
+void add_users_of_jobs(HeadClient& client, json& rows) {
+  if (rows.empty()) return;
+  auto answer = client.wait(observer(client).findJobsRequest().send());
+  std::map<std::uint64_t, wire::FoundJob::Reader> jobs;
+  for (auto job : answer.getJobs()) jobs.emplace(job.getView().getJob(), job);
+  for (json& row : rows) {
+    auto found = jobs.find(row["job"].get<std::uint64_t>());
+    row["user"] = found != jobs.end() ? found->second.getUser().cStr() : "";
+    row["job_name"] = found != jobs.end() ? found->second.getView().getName().cStr() : "";
+  }
+}
+
+json user_rows(HeadClient& client) {
+  json out = json::array();
+  auto answer = client.wait(users_admin(client).listUsersRequest().send());
+  for (auto entry : answer.getUsers()) {
+    gcs::User user = gcs::read(entry);
+    out.push_back({{"name", user.name},
+                   {"role", gcs::to_string(user.role)},
+                   {"account", user.account},
+                   {"phase", user.is_revoked ? "revoked" : "active"}});
+  }
+  return out;
+}
+
+json usage_rows(HeadClient& client) {
+  constexpr double kSecondsPerHour = 3600;
+  json out = json::array();
+  auto answer = client.wait(jobs::jobs_admin(client).jobUsageRequest().send());
+  for (auto usage : answer.getUsage()) {
+    out.push_back({{"user", usage.getUser().cStr()},
+                   {"queue", usage.getQueue().cStr()},
+                   {"cpu_hours", usage.getCpuSeconds() / kSecondsPerHour},
+                   {"gpu_hours", usage.getGpuSeconds() / kSecondsPerHour}});
+  }
+  return out;
+}
+
+// The head returns only the visitor's own entries, except to administrators.
+json audit_rows(HeadClient& client) {
+  auto request = users_admin(client).auditLogRequest();
+  request.setLimit(kShownAuditEntries);
+  json out = json::array();
+  auto answer = client.wait(request.send());
+  for (auto line : answer.getEntries()) {
+    json entry = json::parse(line.cStr(), nullptr, false);
+    if (!entry.is_object()) continue;
+    entry["phase"] = entry.value("denied", false) ? "denied" : "done";
+    out.push_back(std::move(entry));
+  }
+  return out;
+}
+
 // Queries one of the long lists, which the head filters itself.
 json searched(HeadClient& client, bool of_actors, Fields& query) {
   std::uint64_t page = std::clamp<std::uint64_t>(number_in(query["page"]), 1, 1'000'000);
@@ -63,6 +122,7 @@ json searched(HeadClient& client, bool of_actors, Fields& query) {
   if (of_actors) {
     auto found = find_actors(client, wanted);
     out = {{"total", found.getTotal()}, {"rows", actor_rows(found.getActors())}};
+    add_users_of_jobs(client, out["rows"]);
   } else {
     out = query_events(client, wanted);
   }
@@ -77,6 +137,8 @@ json summary(HeadClient& client) {
                                [](const json& node) { return node["alive"] == true; });
   out["jobs_running"] = count_running_jobs(client);
   out["alarms"] = query_alerts(client);
+  gcs::User visitor = gcs::read(client.wait(users_admin(client).whoAmIRequest().send()).getUser());
+  out["visitor"] = {{"name", visitor.name}, {"role", gcs::to_string(visitor.role)}};
   return out;
 }
 
@@ -94,8 +156,14 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
   if (name == "jobs") out = select_job_rows(client, query);
   if (name == "queues")
     out = Rows(queues_of(client.wait(client.admin().queuesRequest().send()))).select(query);
-  if (name == "gangs") out = Rows(gangs_of(client.wait(client.admin().queuesRequest().send()))).select(query);
+  if (name == "users") out = Rows(user_rows(client)).select(query);
+  if (name == "usage") out = Rows(usage_rows(client)).select(query);
+  if (name == "job_use") out = query_current_use(client, query["node"]);
+  if (name == "audit") out = Rows(audit_rows(client)).select(query);
   if (name == "gangs") {
+    json rows = gangs_of(client.wait(client.admin().queuesRequest().send()));
+    add_users_of_jobs(client, rows);
+    out = Rows(std::move(rows)).select(query);
     if (std::size_t waiting = jobs::count_waiting_jobs(client); waiting > Rows::kOnAPage)
       out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
   }

@@ -17,6 +17,8 @@ export const duration = (seconds) => {
 
 export const size = (name, amount) => (name === "memory" ? `${(amount / 2 ** 30).toFixed(1)} GiB` : Math.round(amount * 100) / 100);
 
+export const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
+
 // A label is a resource whose amount has no meaning.
 export const isLabel = (name) => name.includes("=");
 

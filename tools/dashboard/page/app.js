@@ -1,10 +1,11 @@
 // The URL determines the view, so that it can be shared as a link: #actors?phase=dead&q=train&page=2
-import { updateCharts } from "/charts.js";
-import { make, setText, update, updateRows } from "/elements.js";
-import { ask, readNotes, select } from "/head.js";
-import { drawJob, leaveJob, plainText } from "/job.js";
-import { lists } from "/lists.js";
-import { pages } from "/pages.js";
+import { updateCharts } from "./charts.js";
+import { make, setText, update, updateRows } from "./elements.js";
+import { ask, readNotes, select } from "./head.js";
+import { drawJob, leaveJob, plainText } from "./job.js";
+import { lists } from "./lists.js";
+import { pages } from "./pages.js";
+import { readCluster, visitor } from "./visitor.js";
 
 const find = (selector) => document.querySelector(selector);
 
@@ -33,7 +34,7 @@ const act = async (what, words, target) => {
   await new Promise((resolve) => dialog.addEventListener("close", resolve, { once: true }));
   if (dialog.returnValue !== "yes") return;
   const body = JSON.stringify({ target });
-  const done = ask(`/api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
+  const done = ask(`api/${what}`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
   const outcome = find(view().name === "job" ? "#job output" : pages[view().name] ? "#page output" : "#outcome");
   outcome.textContent = `${words} ${target}: …`;
   outcome.textContent = `${words} ${target}: ${await done.then(() => "done", (error) => error.message)}`;
@@ -78,7 +79,7 @@ const drawFrame = ({ name, query }) => {
     label.appendChild(make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) })).append(...options);
     return label;
   });
-  const only = ["node", "job"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "Remove this filter" }));
+  const only = ["node", "job", "user", "queue"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "Remove this filter" }));
   update(find("#choices"), [...choices, ...only, make("strong", query.get("sweep"))]);
   const sort = query.get("sort");
   const titles = list.columns.map(([key, title]) => {
@@ -92,6 +93,8 @@ const drawFrame = ({ name, query }) => {
 const cellsOf = (list, row) => {
   const cells = list.columns.map(([key, , write]) => {
     const text = String((write ? write(row[key], row) : row[key]) ?? "");
+    const target = text && list.cellLinks?.[key]?.(row, view().query);
+    if (target) return [key, [["a", text, { href: address(target[0], new URLSearchParams(target[1])) }]]];
     return [key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key, text];
   });
   const actions = list.log ? [["a", "Logs", { href: changed("log", list.log(row)) }]] : [];
@@ -112,7 +115,7 @@ const drawLog = async (target) => {
   if (!target || loadingLogs.has(target)) return;
   loadingLogs.add(target);
   log.querySelector("h2").textContent = `Logs of ${target}`;
-  const text = await ask(`/api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
+  const text = await ask(`api/logs?${new URLSearchParams({ target })}`).catch((error) => error.message);
   loadingLogs.delete(target);
   const lines = log.querySelector("pre");
   const follows = lines.scrollTop + lines.clientHeight >= lines.scrollHeight - 4;
@@ -125,6 +128,7 @@ const drawSummary = (cluster, skipped = []) => {
   const waiting = [pending && `${pending} pending`, restarting && `${restarting} restarting`].filter(Boolean).join(", ");
   const text = `${counted(cluster.nodes, "node")}, ${counted(cluster.jobs_running, "job")}, ${counted(actors, "actor")}${waiting ? ` (${waiting})` : ""}`;
   setText(find("#summary"), text);
+  setText(find("#visitor"), `Logged in as ${visitor.name} (${visitor.role})`);
   find("#summary").classList.remove("bad");
   const malformed = skipped.length ? [`Skipped ${counted(skipped.length, "malformed status record")}. The first has the key "${skipped[0]}".`] : [];
   update(find("#warnings"), [...malformed, ...cluster.alarms, ...cluster.warnings].slice(0, 30).map((warning) => make("li", warning)));
@@ -158,11 +162,13 @@ const show = async () => {
   const { name, query } = view();
   if (name === "job") {
     drawLog(null);
-    return Promise.all([ask("/api/cluster").then(drawSummary), drawJob(query.get("id"), act)]).catch(complain);
+    return readCluster().then(drawSummary).then(() => mine === asked && drawJob(query.get("id"), act)).catch(complain);
   }
   if (pages[name]) {
     drawLog(null);
-    return Promise.all([ask("/api/cluster"), pages[name].draw(query, act)]).then(([cluster, page]) => {
+    const summary = readCluster();
+    const drawn = (visitor.name ? Promise.resolve() : summary).then(() => pages[name].draw(query, act)); // The buttons depend on the visitor.
+    return Promise.all([summary, drawn]).then(([cluster, page]) => {
       if (mine !== asked) return;
       drawSummary(cluster);
       drawPage(page);
@@ -174,7 +180,7 @@ const show = async () => {
   if (list.sort && !wanted.has("sort")) wanted.set("sort", list.sort);
   try {
     const skipped = [];
-    const [cluster, found] = await Promise.all([ask("/api/cluster"), list.rows?.(wanted, skipped) ?? ask(`/api/${name}?${wanted}`)]);
+    const [cluster, found] = await Promise.all([readCluster(), list.rows?.(wanted, skipped) ?? ask(`api/${name}?${wanted}`)]);
     if (mine !== asked) return; // A later request has superseded this one.
     if (list.rows) drawNotes(list, found, wanted, skipped);
     else drawList(list, found);
@@ -198,7 +204,7 @@ addEventListener("hashchange", go);
 go();
 
 // Each event is the number of a new state. The browser connects again by itself.
-const events = new EventSource("/api/events");
+const events = new EventSource("api/events");
 events.onmessage = () => document.hidden || show();
 events.onerror = () => complain(new Error("The head is not responding. Reconnecting…"));
 document.addEventListener("visibilitychange", () => document.hidden || show());

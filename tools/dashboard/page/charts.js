@@ -1,7 +1,7 @@
 // Keeps the charts of a view up to date. A chart is {title, inputs, figure()}: `figure` returns a figure for plot.js,
 // and is called only when `inputs` have changed. The build adds plot.js and its neighbors from actors/sweep/report/charts.
-import { make, setText } from "/elements.js";
-import { plot, removePlot } from "/plot.js";
+import { make, setText } from "./elements.js";
+import { plot, removePlot } from "./plot.js";
 
 const addFigure = (place) => {
   const frame = make("div", "", { className: "frame" });

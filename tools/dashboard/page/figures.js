@@ -1,8 +1,8 @@
 // The charts of trials and of deployments, in the form that charts.js takes.
-import { categoryAxis, numberAxis, suitsLogScale } from "/axes.js";
-import { curvesFigure } from "/curves.js";
-import { parallelFigure } from "/parallel.js";
-import { formatValue } from "/text.js";
+import { categoryAxis, numberAxis, suitsLogScale } from "./axes.js";
+import { curvesFigure } from "./curves.js";
+import { parallelFigure } from "./parallel.js";
+import { formatValue } from "./text.js";
 
 const DRAWN = 300; // More lines would hide each other, so only the leaders and a sample of the others are drawn.
 const LEADERS = 10;

@@ -24,7 +24,7 @@ export const readNotes = (notes, toRow, skipped) =>
 export const board = async (name, toRow = (note) => note, skipped = []) => {
   if (boards.size > 8) boards.clear();
   const known = boards.get(name) ?? boards.set(name, { version: 0, notes: new Map() }).get(name);
-  const { version, whole, notes } = await ask(`/api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
+  const { version, whole, notes } = await ask(`api/notes?${new URLSearchParams({ board: name, since: known.version })}`);
   if (whole) known.notes.clear();
   if (whole || version > known.version) {
     for (const [key, lives, note] of notes) known.notes.set(key, Object.assign(note ?? {}, { key, lives })); // A spread would give each object its own hidden class, which is slow to read.

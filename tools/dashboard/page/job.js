@@ -1,7 +1,10 @@
 // The page of one batch job, at #job?id=7. Everything that comes from the head is shown as text.
-import { duration, resources } from "/amounts.js";
-import { make, setText, update, updateRows } from "/elements.js";
-import { ask } from "/head.js";
+import { bytes, duration, resources } from "./amounts.js";
+import { updateCharts } from "./charts.js";
+import { make, setText, update, updateRows } from "./elements.js";
+import { ask } from "./head.js";
+import { lineChart, percent, THICK_LINE } from "./parts.js";
+import { mayChange } from "./visitor.js";
 
 const find = (selector) => document.querySelector(`#job ${selector}`);
 
@@ -13,6 +16,24 @@ const ESCAPE_SEQUENCE = /\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b\n]*(?:\x07|\x1b
 export const plainText = (text) => text.replace(ESCAPE_SEQUENCE, "").split("\n").map((line) => line.split("\r").findLast(Boolean) ?? "").join("\n");
 
 const time = (seconds) => (seconds ? new Date(seconds * 1000).toLocaleString("sv") : "");
+
+const listed = (...parts) => parts.filter(Boolean).join(", ");
+
+const useFacts = ({ use }) =>
+  !use ? [] : [
+    ["CPU use", listed(duration(use.cpu_seconds), use.cpu_efficiency !== null && `${percent(use.cpu_efficiency)} of the reserved CPUs`)],
+    ["Memory use", listed(use.peak_memory && `peak ${bytes(use.peak_memory)}`, use.memory && `now ${bytes(use.memory)}`)],
+    ["GPU use", listed(use.gpu_utilization !== null && `${percent(use.gpu_utilization)} busy`, use.peak_gpu_memory && `peak memory ${bytes(use.peak_gpu_memory)}`)],
+  ];
+
+// A sample is [seconds, CPUs, memory, GPU utilization]. The vertical axes include what the job has reserved.
+const useCharts = ({ use_samples: samples, cpus, resources: reserved }) => {
+  const [unit, seconds] = [["Hours", 3600], ["Minutes", 60]].find(([, length]) => samples.at(-1)?.[0] > 3 * length) ?? ["Seconds", 1];
+  const [memoryUnit, memoryBytes] = Math.max(reserved.memory ?? 0, ...samples.map((sample) => sample[2])) < 2 ** 31 ? ["MiB", 2 ** 20] : ["GiB", 2 ** 30];
+  const chart = (title, column, factor, top) =>
+    lineChart(title, unit, [[samples.map((sample) => [sample[0] / seconds, sample[column] === null ? null : sample[column] * factor]), THICK_LINE]], [0, top], [0]);
+  return [...chart("CPUs in use", 1, 1, cpus), ...chart(`Memory per node, in ${memoryUnit}`, 2, 1 / memoryBytes, (reserved.memory ?? 0) / memoryBytes), ...chart("GPUs busy, in %", 3, 100, 100)];
+};
 
 const factsOf = (job) => [
   ["State", job.held ? `${job.state} (held)` : job.state, `state ${job.state}`],
@@ -36,6 +57,7 @@ const factsOf = (job) => [
   ["Submitted", time(job.submitted)],
   ["Ended", time(job.ended)],
   ["Run time", job.began ? duration(job.run_time) : ""],
+  ...useFacts(job),
   ["Restarts", job.restarts || ""],
 ].filter(([, value]) => value !== null && value !== "");
 
@@ -53,7 +75,7 @@ const attemptCells = (attempt) => {
 };
 
 const actionsOf = (job) => {
-  if (FINISHED.includes(job.state)) return [];
+  if (FINISHED.includes(job.state) || !mayChange(job.user)) return [];
   const hold = job.held ? ["release/job", "Release"] : ["hold/job", "Hold"];
   return [["stop/job", "Stop"], ...(job.state === "waiting" ? [hold] : [])];
 };
@@ -80,8 +102,9 @@ const drawDetails = (job, act) => {
   update(find(".actions"), [...buttons, make("a", "Events", { href: `#ends?job=${job.job}` })]);
   update(find("dl"), factsOf(job).flatMap(([name, value, className = ""]) => [make("dt", name), make("dd", value, { className })]));
   updateRows(find("tbody"), job.history.map(attemptCells));
-  Object.assign(find("#job-download"), { href: `/api/logs?target=job:${job.job}&all=1`, download: `job-${job.job}.log` });
+  Object.assign(find("#job-download"), { href: `api/logs?target=job:${job.job}&all=1`, download: `job-${job.job}.log` });
   find("#job-details").hidden = false;
+  updateCharts(find("#job-charts"), useCharts(job));
 };
 
 // `act` confirms and performs an action. A finished job is fetched only once.
@@ -90,10 +113,10 @@ export const drawJob = async (id, act) => {
   if (mine.isLoading || mine.isFinal) return;
   mine.isLoading = true;
   try {
-    const job = await ask(`/api/job?${new URLSearchParams({ id: id ?? "" })}`);
+    const job = await ask(`api/job?${new URLSearchParams({ id: id ?? "" })}`);
     if (mine !== visit) return;
     drawDetails(job, act);
-    const log = await ask(`/api/logs?target=job:${job.job}`);
+    const log = await ask(`api/logs?target=job:${job.job}`);
     mine.lines = log ? plainText(log.replace(/\n$/, "")).split("\n") : [];
     mine.isFinal = FINISHED.includes(job.state);
     drawLines();
@@ -109,6 +132,7 @@ export const leaveJob = () => {
   visit = newVisit();
   find("#job-details").hidden = true;
   find("#job-search").value = "";
+  updateCharts(find("#job-charts"), []);
   for (const selector of ["strong", ".actions", "output", "pre", "#job-matches"]) find(selector).replaceChildren();
 };
 

@@ -1,13 +1,12 @@
 // The columns of each list, as [value, title, formatter]. Values from the head are shown as text, never as markup.
-import { age, duration, isLabel, resources, size } from "/amounts.js";
-import { percent } from "/parts.js";
-import { trainings } from "/training.js";
-import { work } from "/work.js";
+import { age, bytes, duration, isLabel, resources, size } from "./amounts.js";
+import { percent } from "./parts.js";
+import { trainings } from "./training.js";
+import { isAdministrator, mayChange } from "./visitor.js";
+import { work } from "./work.js";
 
 const inUse = (total, row) =>
   Object.entries(total ?? {}).filter(([name]) => !isLabel(name)).map(([name, amount]) => `${name} ${size(name, amount - (row.free?.[name] ?? 0))} of ${size(name, amount)}`).join(", ");
-
-const bytes = (amount) => (!amount ? "" : amount < 2 ** 30 ? `${Math.ceil(amount / 2 ** 20)} MiB` : size("memory", amount));
 
 const nodeNames = (names) => (names.length > 3 ? `${names[0]} and ${names.length - 1} more` : names.join(", "));
 
@@ -17,12 +16,15 @@ const ends = [["time", "Time", (time) => new Date(time).toLocaleString("sv")], [
 export const nodeActions = (row) => {
   const drain = row.schedulable ? [["drain", "Drain", row.name]] : [];
   const undrain = !row.schedulable || row.faults.length ? [["undrain", "Return to service", row.name]] : [];
-  return row.alive ? [...drain, ...undrain, ["kill", "Kill", `node:${row.name}`]] : [];
+  return row.alive && isAdministrator() ? [...drain, ...undrain, ["kill", "Kill", `node:${row.name}`]] : [];
 };
 
 const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" : row.faults.length ? "out of service" : "draining");
 
-// A link is [label, list, filters], and an action is [route, label, target]. A choice is a value, or [value, label].
+const MAX_COMMAND = 120;
+const shortened = (command) => (command?.length > MAX_COMMAND ? `${command.slice(0, MAX_COMMAND - 1)}…` : command);
+
+// A link is [label, list, filters], that of a cell is [list, filters], and an action is [route, label, target]. A choice is a value, or [value, label].
 export const lists = {
   nodes: {
     title: "Nodes",
@@ -44,18 +46,23 @@ export const lists = {
     choices: { phase: ["alive", "pending", "starting", "restarting", "dead"] },
     log: (row) => (row.node ? row.actor : `job:${row.job}`),
     links: (row) => (row.restarts || row.failure ? [["Events", "ends", { q: `actor ${row.actor} ` }]] : []),
-    actions: (row) => (row.phase === "dead" ? [] : [["kill", "Kill", row.actor]]),
+    actions: (row) => (row.phase === "dead" || !mayChange(row.user) ? [] : [["kill", "Kill", row.actor]]),
   },
   jobs: {
     title: "Jobs",
     sort: "-job",
     columns: [["job", "Job"], ["name", "Name", (name, row) => (row.array ? `${name}[${row.array_index}]` : name)], ["phase", "State", (phase, row) => row.state ?? phase], ["user", "User"], ["queue", "Queue"],
-      ["gpus", "GPUs", (gpus) => gpus || ""], ["node", "Node", (_, row) => nodeNames(row.nodes ?? [])], ["run_time", "Run time", duration], ["command", "Command"], ["actors", "Actors"], ["started", "Age", age],
+      ["gpus", "GPUs", (gpus) => gpus || ""], ["node", "Node", (_, row) => nodeNames(row.nodes ?? [])], ["run_time", "Run time", duration], ["command", "Command", shortened], ["actors", "Actors"], ["started", "Age", age],
       ["cost", "Cost", (cost) => (cost ? cost.toFixed(2) : "")], ["reason", "Details", (reason, row) => row.note ?? reason]],
     choices: { phase: ["waiting", "running", "detached", "ended", "succeeded", "failed", "stopped"] },
+    cellLinks: {
+      job: (row) => (row.batch ? ["job", { id: row.job }] : ["actors", { job: row.job }]),
+      user: (row) => ["jobs", { user: row.user }],
+      queue: (row) => ["jobs", { queue: row.queue }],
+    },
     log: (row) => `job:${row.job}`,
     links: (row) => [row.batch ? ["Open", "job", { id: row.job }] : ["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
-    actions: (row) => (row.phase === "ended" ? [] : [row.submitted ? ["stop/job", "Stop", `${row.job}`] : ["kill", "Kill", `job:${row.job}`]]),
+    actions: (row) => (row.phase === "ended" || !mayChange(row.user) ? [] : [row.submitted ? ["stop/job", "Stop", `${row.job}`] : ["kill", "Kill", `job:${row.job}`]]),
   },
   trainings,
   workflows: {
@@ -71,10 +78,30 @@ export const lists = {
     title: "Queues",
     columns: [["queue", "Queue"], ["parent", "Parent"], ["weight", "Weight"], ["share", "Share", (share) => `${Math.round(share * 100)} %`],
       ["running", "Running"], ["waiting", "Waiting"], ["used", "In use", resources], ["quota", "Quota", resources], ["limit", "Limit", resources],
-      ["default_time_limit", "Default time limit", duration], ["max_time_limit", "Maximum time limit", duration]],
+      ["default_time_limit", "Default time limit", duration], ["max_time_limit", "Maximum time limit", duration],
+      ["members", "Members", (members) => (members ? members.join(", ") || "none" : "")]],
+    links: (row) => [["Jobs", "jobs", { queue: row.queue }], ["Usage", "usage", { queue: row.queue }]],
   },
   gangs: {
     title: "Pending gangs",
-    columns: [["gang", "Gang"], ["queue", "Queue"], ["priority", "Priority"], ["job", "Job"], ["submitted", "Age", age], ["waiting", "Reason"]],
+    columns: [["gang", "Gang"], ["queue", "Queue"], ["priority", "Priority"], ["job", "Job"], ["user", "User"], ["submitted", "Age", age], ["waiting", "Reason"]],
+  },
+  usage: {
+    title: "Usage",
+    sort: "-gpu_hours",
+    columns: [["user", "User"], ["queue", "Queue"], ["cpu_hours", "CPU-hours", (hours) => hours.toFixed(2)], ["gpu_hours", "GPU-hours", (hours) => hours.toFixed(2)]],
+    cellLinks: { user: (row) => ["usage", { user: row.user }], queue: (row) => ["usage", { queue: row.queue }] },
+  },
+  users: {
+    title: "Users",
+    columns: [["name", "User"], ["role", "Role"], ["account", "Account"], ["phase", "State"]],
+    choices: { phase: ["active", "revoked"] },
+    links: (row) => [["Jobs", "jobs", { user: row.name }]],
+  },
+  audit: {
+    title: "Audit log",
+    sort: "-time",
+    columns: [["time", "Time", (time) => new Date(time).toLocaleString("sv")], ["user", "User"], ["action", "Action"], ["phase", "Result"], ["target", "Target"], ["detail", "Details", shortened]],
+    choices: { phase: ["done", "denied"] },
   },
 };

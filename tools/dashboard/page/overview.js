@@ -1,8 +1,8 @@
 // The first page: who holds which GPU, what runs and waits, and the recent utilization.
-import { age, duration } from "/amounts.js";
-import { make } from "/elements.js";
-import { ask, board } from "/head.js";
-import { box, lineChart, link, percent, state, table, THICK_LINE, THIN_LINE, tiles } from "/parts.js";
+import { age, duration } from "./amounts.js";
+import { make } from "./elements.js";
+import { ask, board } from "./head.js";
+import { box, lineChart, link, percent, state, table, THICK_LINE, THIN_LINE, tiles } from "./parts.js";
 
 const MAX_NODES = 512;
 const MAX_ROWS = 8;
@@ -15,7 +15,7 @@ export const ownerName = (owners, job) => `job ${job} ${owners[job]?.name ?? ""}
 
 // Adds each GPU's measured utilization from the status records of the nodes.
 export const readOverview = async () => {
-  const [overview, uses] = await Promise.all([ask("/api/overview"), board("nodes")]);
+  const [overview, uses] = await Promise.all([ask("api/overview"), board("nodes")]);
   const useOf = new Map(uses.map((use) => [use.key, use]));
   for (const node of overview.nodes) {
     node.use = useOf.get(node.name);
@@ -75,7 +75,7 @@ const titleOf = (words, total) => (total > MAX_ROWS ? `${words} (${MAX_ROWS} of 
 const jobLink = (row) => (row.batch ? link(row.job, "job", { id: row.job }) : link(row.job, "actors", { job: row.job }));
 
 export const drawOverview = async (query) => {
-  const [overview, running, pending] = await Promise.all([readOverview(), ask("/api/jobs?phase=running&sort=-job"), ask("/api/gangs")]);
+  const [overview, running, pending] = await Promise.all([readOverview(), ask("api/jobs?phase=running&sort=-job"), ask("api/gangs")]);
   const gpus = overview.nodes.flatMap((node) => node.gpus);
   const heldBy = (job) => gpus.filter((gpu) => gpu.jobs.includes(job)).length || "";
   const measured = gpus.filter((gpu) => gpu.use);
@@ -91,7 +91,7 @@ export const drawOverview = async (query) => {
   ]);
   const work = [
     table(titleOf("Running", running.total), ["Job", "Name", "User", "GPUs", "Run time"], running.rows.slice(0, MAX_ROWS).map((row) => [jobLink(row), row.name, row.user, heldBy(row.job), duration(row.run_time)]), "Nothing is running."),
-    table(titleOf("Pending", pending.total), ["Job", "Age", "Reason"], pending.rows.slice(0, MAX_ROWS).map((row) => [link(row.job, "jobs", { job: row.job }), age(row.submitted), row.waiting]), "No gang or job is pending."),
+    table(titleOf("Pending", pending.total), ["Job", "Name", "User", "Age", "Reason"], pending.rows.slice(0, MAX_ROWS).map((row) => [link(row.job, "jobs", { job: row.job }), row.job_name, row.user, age(row.submitted), row.waiting]), "No gang or job is pending."),
   ];
   return { top: [numbers, ...gpuMap(overview, query)], charts: historyCharts(overview.history), bottom: work };
 };

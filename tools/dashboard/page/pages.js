@@ -1,16 +1,17 @@
 // The views that are not lists. `draw(query, act)` resolves to {top, charts, bottom}: elements, charts for charts.js, and panels.
-import { age, duration, isLabel, resources, size } from "/amounts.js";
-import { make } from "/elements.js";
-import { ask } from "/head.js";
-import { nodeActions } from "/lists.js";
-import { drawOverview, ownerName, readOverview } from "/overview.js";
-import { box, link, percent, state, table, tiles } from "/parts.js";
-import { drawTraining } from "/training.js";
+import { age, bytes, isLabel, resources, size } from "./amounts.js";
+import { make } from "./elements.js";
+import { ask } from "./head.js";
+import { nodeActions } from "./lists.js";
+import { drawOverview, ownerName, readOverview } from "./overview.js";
+import { box, link, percent, state, table, tiles } from "./parts.js";
+import { drawTraining } from "./training.js";
+import { drawTrial } from "./trial.js";
 
 const drawNode = async (query, act) => {
   const name = query.get("name") ?? "";
-  const about = (list, filters) => ask(`/api/${list}?${new URLSearchParams(filters)}`);
-  const [{ nodes, owners }, records, jobs, actors, events] = await Promise.all([readOverview(), about("nodes", { name, sort: "-node" }), about("jobs", { node: name, phase: "running" }),
+  const about = (list, filters) => ask(`api/${list}?${new URLSearchParams(filters)}`);
+  const [{ nodes, owners }, records, jobs, actors, events] = await Promise.all([readOverview(), about("nodes", { name, sort: "-node" }), about("job_use", { node: name }),
     about("actors", { node: name, phase: "alive" }), about("ends", { node: name })]);
   const record = records.rows.find((row) => row.name === name);
   if (!record) return { top: [make("p", `There is no node named ${name}.`, { className: "empty" })] };
@@ -31,7 +32,8 @@ const drawNode = async (query, act) => {
     top: [box("div", "bar", [make("h2", `Node ${name}`), box("span", "actions", buttons)]), numbers, ...notes.map((note) => make("p", note))],
     bottom: [
       table("GPUs", ["GPU", "Owner", "Busy", "Memory", "Details"], node?.gpus.map(gpuRow) ?? [], "The node has no GPUs."),
-      table("Batch jobs", ["Job", "Name", "User", "Run time"], jobs.rows.filter((row) => row.batch).map((row) => [link(row.job, "job", { id: row.job }), row.name, row.user, duration(row.run_time)]), "No batch job runs here."),
+      table("Batch jobs", ["Job", "Name", "User", "CPUs in use", "Memory", "GPUs busy"],
+        jobs.map((row) => [link(row.job, "job", { id: row.job }), row.name, row.user, `${row.cpu.toFixed(1)} of ${row.reserved_cpus}`, bytes(row.memory), percent(row.gpu)]), "No batch job runs here."),
       table(actors.total > 20 ? `Actors (20 of ${actors.total})` : "Actors", ["Actor", "Class", "Job", "Reserved"],
         actors.rows.slice(0, 20).map((row) => [link(row.actor, "actors", { q: row.actor }), row.class, row.job, resources(row.resources)]), "No actor runs here."),
       table("Latest events", ["Time", "Event", "Cause"], events.rows.slice(0, 10).map((row) => [new Date(row.time).toLocaleString("sv"), `${row.who} ${row.what}`, row.causes[0]]), "There are no events."),
@@ -40,7 +42,7 @@ const drawNode = async (query, act) => {
 };
 
 const drawAutoscaler = async () => {
-  const { types, instances, waits } = await ask("/api/autoscaler");
+  const { types, instances, waits } = await ask("api/autoscaler");
   if (!types.length) return { top: [make("p", "This cluster does not autoscale. Start the head with `troupe head --autoscale FILE`.", { className: "empty" })] };
   return {
     bottom: [
@@ -56,5 +58,6 @@ export const pages = {
   overview: { title: "Overview", draw: drawOverview },
   node: { below: "nodes", draw: drawNode },
   training: { below: "trainings", draw: drawTraining },
+  trial: { below: "sweeps", draw: drawTrial },
   autoscaler: { title: "Autoscaler", draw: drawAutoscaler },
 };

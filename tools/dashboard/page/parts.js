@@ -1,6 +1,6 @@
 // The building blocks of the pages in pages.js. All values become text, never markup.
-import { numberAxis } from "/axes.js";
-import { make } from "/elements.js";
+import { numberAxis } from "./axes.js";
+import { make } from "./elements.js";
 
 export const box = (tag, className, children) => {
   const element = make(tag, "", { className });

@@ -1,9 +1,9 @@
 // The list of training runs and the page of one run. Both use the status records that each trainer publishes.
-import { age, duration } from "/amounts.js";
-import { make } from "/elements.js";
-import { ask, board } from "/head.js";
-import { lineChart, link, percent, state, table, THICK_LINE, tiles } from "/parts.js";
-import { formatValue } from "/text.js";
+import { age, duration } from "./amounts.js";
+import { make } from "./elements.js";
+import { ask, board } from "./head.js";
+import { lineChart, link, percent, state, table, THICK_LINE, tiles } from "./parts.js";
+import { formatValue } from "./text.js";
 
 const FINAL_STATES = ["succeeded", "failed", "preempted"];
 
@@ -28,7 +28,7 @@ export const trainings = {
 export const drawTraining = async (query) => {
   const run = (await readRuns()).find(({ key }) => key === query.get("id"));
   if (!run) return { top: [make("p", "This training is not known. The head keeps trainings in memory only.", { className: "empty" })] };
-  const job = run.job ? (await ask(`/api/jobs?job=${run.job}`)).rows[0] : null;
+  const job = run.job ? (await ask(`api/jobs?job=${run.job}`)).rows[0] : null;
   const chart = (title, column, factor, keep) => lineChart(title, "Step", [[run.curve.map((point) => [point[0], point[column] === null ? null : factor * point[column]]), THICK_LINE]], keep);
   const numbers = tiles([
     ["State", state(run.phase)],

@@ -1,16 +1,17 @@
 // The lists of sweeps and deployments, in the form of lists.js. They are built from status records.
-import { tokenCharts, trafficCharts, trialCharts } from "/figures.js";
-import { board, readNotes } from "/head.js";
-import { formatValue } from "/text.js";
+import { tokenCharts, trafficCharts, trialCharts } from "./figures.js";
+import { board, readNotes } from "./head.js";
+import { formatValue } from "./text.js";
+import { isAdministrator, visitor } from "./visitor.js";
 
 const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) => (value?.constructor === Object ? flat(value, `${above}${name}.`) : [[above + name, value]]));
 
 // The keys of another user's notes start with "~USER/".
-const ownerPrefix = (key) => key?.match(/^~[^/]+\//)?.[0] ?? "";
+export const ownerPrefix = (key) => key?.match(/^~[^/]+\//)?.[0] ?? "";
 
 let ranking = []; // The previous order. A nearly sorted list sorts quickly.
 
-const trials = async (query, skipped) => {
+export const trials = async (query, skipped) => {
   const owner = ownerPrefix(query.get("sweep"));
   const [sweeps, notes] = await Promise.all([board("sweeps"), board(`trials ${query.get("sweep")?.slice(owner.length)}`)]);
   const all = notes.filter((trial) => ownerPrefix(trial.key) === owner);
@@ -39,7 +40,7 @@ export const work = {
     columns: [["key", "Directory"], ["phase", "State"], ["trials", "Trials"], ["complete", "Complete"], ["stopped", "Stopped early"], ["timed_out", "Timed out"],
       ["failed", "Failed"], ["diverged", "Diverged"], ["best", "Best", (best, row) => `${row.metric} ${formatValue(best)}`], ["parameters", "Best parameters"]],
     links: (row) => [["Trials", "trials", { sweep: row.key }]],
-    actions: (row) => (row.phase === "running" && !ownerPrefix(row.key) ? [["stop/sweep", "Stop", row.key]] : []),
+    actions: (row) => (row.phase === "running" && isAdministrator() && !ownerPrefix(row.key) ? [["stop/sweep", "Stop", row.key]] : []),
   },
   trials: {
     below: "sweeps",
@@ -47,6 +48,7 @@ export const work = {
     charts: trialCharts,
     columns: [["trial", "Trial"], ["phase", "State", (phase) => phase.replace("_", " ")], ["best", "Value", (best) => formatValue(best)], ["step", "Step"],
       ["parameters", "Parameters", (all) => Object.entries(all).map(([name, value]) => `${name}=${formatValue(value)}`).join("  ")], ["note", "Details"]],
+    cellLinks: { trial: (row, query) => ["trial", { sweep: query.get("sweep"), trial: row.trial }] },
     unsorted: ["parameters"],
     choices: { phase: ["running", "paused", "complete", "stopped", ["timed_out", "timed out"], "failed", "diverged"] },
   },
@@ -54,8 +56,9 @@ export const work = {
     title: "Deployments",
     rows: (_, skipped) => board("deployments", (one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] }), skipped),
     charts: trafficCharts,
+    unsorted: ["owner"],
     columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
-      ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"]],
+      ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"], ["owner", "Owner", (_, row) => ownerPrefix(row.key).slice(1, -1) || visitor.name]],
   },
   language_models: {
     title: "Language models",
