@@ -28,7 +28,7 @@ class Placement(ClusterCase):
         self.start_cluster("a", "b")
         troupe("drain", "a")
         self.assertIn("a is drained", troupe("serve", "deploy", "echo", "--port", "0", "--node", "a", status=1).stderr)
-        self.assertRegex(troupe("serve", "deploy", "echo", "--port", "0").stdout, r"echo is serving at http://\S+ on node b\n")
+        self.assertIn("the gateway runs on node b\n", troupe("serve", "deploy", "echo", "--port", "0").stdout)
         troupe("serve", "stop")
         troupe("drain", "b")
         self.assertIn("no node accepts work", troupe("serve", "deploy", "echo", "--port", "0", status=1).stderr)
@@ -91,7 +91,7 @@ class Placement(ClusterCase):
         self.call(*here, "troupe", "serve", "stop")
         (self.work / "key").write_text("word")
         output = self.call(*here, "troupe", "serve", "deploy", "echo", "--host", "0.0.0.0", "--port", "8001", "--key-file", "key")
-        self.assertIn("serving at http://10.0.0.2:8001/v2/models/echo on node far", output)
+        self.assertIn("serving at http://10.0.0.2:8001/v2/models/echo\n", output)
 
 
 if __name__ == "__main__":

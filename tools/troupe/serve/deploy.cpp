@@ -378,19 +378,19 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
     return;
   }
   if (deployment.versions.front().format == serve::kEngineFormat) {
-    fmt::print("{} is serving at {} (the base_url for OpenAI clients) on node {}\n", name, base_url,
-               gateway.node);
+    fmt::print("{} is serving at {} (the base_url for OpenAI clients)\n", name, base_url);
     for (const serve::LoraAdapter& adapter : deployment.engine.adapters)
       fmt::print("its adapter {} is served under that name\n", adapter.name);
-    return;
+  } else {
+    fmt::print("{} is serving at {}\n", name, model_address(address.http, name));
+    if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
+    if (is_own_code(deployment) && name != "v1")
+      fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
+    if (is_own_code(deployment) && name != "metrics" && name != "v2")
+      fmt::print("plain HTTP requests go to {}/{}, if the model handles them\n", address.http,
+                 encode_url(name));
   }
-  fmt::print("{} is serving at {} on node {}\n", name, model_address(address.http, name), gateway.node);
-  if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
-  if (is_own_code(deployment) && name != "v1")
-    fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
-  if (is_own_code(deployment) && name != "metrics" && name != "v2")
-    fmt::print("plain HTTP requests go to {}/{}, if the model handles them\n", address.http,
-               encode_url(name));
+  fmt::print("the gateway runs on node {}\n", gateway.node);
 }
 
 int deploy(const DeployOptions& options) {
