@@ -183,7 +183,7 @@ Result<ArchiveSummary> read_archive(int file, const std::string& path,
     auto record = input.read_record();
     if (!record) return record.error();
     if (record->kind == Kind::end && previous != Kind::manifest) {
-      if (record->data != input.digest() || !input.is_at_end())
+      if (!record->name.empty() || record->data != input.digest() || !input.is_at_end())
         return input.damaged("its content does not match its checksum");
       return summary;
     }

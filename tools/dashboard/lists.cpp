@@ -163,7 +163,7 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
   if (name == "gangs") {
     json rows = gangs_of(client.wait(client.admin().queuesRequest().send()));
     add_users_of_jobs(client, rows);
-    out = Rows(std::move(rows)).select(query);
+    out = Rows(rows).select(query);
     if (std::size_t waiting = jobs::count_waiting_jobs(client); waiting > Rows::kOnAPage)
       out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
   }

@@ -1,13 +1,13 @@
 // troupe audit
 #include <fmt/core.h>
 
-#include <array>
 #include <nlohmann/json.hpp>
 
 #include "core/text/local_time.h"
 #include "gcs/access/audit_log.h"
 #include "tools/client/table.h"
 #include "tools/client/users.h"
+#include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 
