@@ -18,6 +18,7 @@ Run add_job_requeue(App& app);
 Run add_job_signal(App& app);
 Run add_job_exec(App& app);
 Run add_job_shell(App& app);
+Run add_job_forward(App& app);
 Run add_job_usage(App& app);
 
 }  // namespace troupe::tools

@@ -21,6 +21,7 @@ Run add_job(App& app) {
       {"signal", "send a signal to the commands of running jobs", add_job_signal},
       {"exec", "run a command or a shell in the allocation of a running job", add_job_exec},
       {"shell", "reserve resources and open a shell on them", add_job_shell},
+      {"forward", "forward a local port to a server in a running job", add_job_forward},
       {"usage", "show the CPU-hours, GPU-hours and cost of each user and queue", add_job_usage},
       {"ls", "alias of `troupe job list`", add_job_list},
       {"describe", "alias of `troupe job status`", add_job_status},
