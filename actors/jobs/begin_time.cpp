@@ -68,18 +68,27 @@ std::optional<double> parse_begin_seconds(std::string input, std::time_t now) {
     if (auto parts = parse_local_time(input, format, now))
       return days_later(*parts, days_later(*parts, 0) > current ? 0 : 1);
   }
-  for (const char* format :
-       {"%Y-%m-%d", "%Y-%m-%dt%H:%M", "%Y-%m-%dt%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"}) {
-    auto parts = input.find('-') == 4 ? parse_local_time(input, format, now) : std::nullopt;
-    if (!parts) continue;
-    int day = parts->tm_mday;
-    auto time = static_cast<double>(std::mktime(&*parts));
-    if (parts->tm_mday == day) return time;  // Otherwise, the month has no such day.
-  }
-  return std::nullopt;
+  std::optional<std::time_t> date = parse_date(input);
+  return date ? std::optional(static_cast<double>(*date)) : std::nullopt;
 }
 
 }  // namespace
+
+std::optional<std::time_t> parse_date(std::string_view input) {
+  std::string date = text::lowercase(input);
+  bool is_utc = date.ends_with('z');
+  if (is_utc) date.pop_back();
+  for (const char* format :
+       {"%Y-%m", "%Y-%m-%d", "%Y-%m-%dt%H:%M", "%Y-%m-%dt%H:%M:%S", "%Y-%m-%d %H:%M", "%Y-%m-%d %H:%M:%S"}) {
+    std::tm parts{.tm_mday = 1, .tm_isdst = -1};
+    if (date.find('-') != 4 || ::strptime(date.c_str(), format, &parts) != date.c_str() + date.size())
+      continue;
+    int day = parts.tm_mday;
+    std::time_t time = is_utc ? ::timegm(&parts) : std::mktime(&parts);
+    if (parts.tm_mday == day) return time;  // Otherwise, the month has no such day.
+  }
+  return std::nullopt;
+}
 
 Result<std::int64_t> parse_begin_time(std::string_view input, std::time_t now) {
   std::optional<double> seconds = parse_begin_seconds(text::lowercase(input), now);

@@ -125,6 +125,10 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name) {
 }
 
 void check_head_supports(HeadClient& client, const JobSpec& spec) {
+  if (spec.needs_recent_head()) {
+    auto request = jobs_admin(client).supportsJobOptionsRequest();
+    (void)call_jobs_admin(client, request);
+  }
   if (spec.topology.required.empty()) return;
   try {
     client.wait(jobs_admin(client).stacksRequest().send());  // This method is as old as topology levels.

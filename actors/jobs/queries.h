@@ -86,7 +86,7 @@ std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filte
 // Returns the job with all its attempts. Fails if the ID is that of an array.
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
 
-// Throws HeadFailed if the job requires a topology level, and the head is too old to honor that.
+// Throws HeadFailed if the head is too old to honor an option of the job.
 void check_head_supports(HeadClient& client, const JobSpec& spec);
 
 // For these three, the head of an older release has no batch jobs.

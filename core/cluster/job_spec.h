@@ -47,6 +47,12 @@ struct JobSpec {
   bool is_slurm_script = false;
   std::string requirements = {}, image = {};
 
+  // Releases before 0.4 would ignore these options.
+  bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }
+  bool needs_recent_head() const {
+    return needs_recent_node() || !after_any.empty() || !after_failure.empty() || begin != 0 ||
+           !excluded_nodes.empty();
+  }
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.
   std::int64_t duration() const {

@@ -219,6 +219,8 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   # Returns the unfinished jobs and the programs that it has changed.
   usageReport @10 (sinceUnixMs :Int64, untilUnixMs :Int64) -> (usage :List(JobUsage), exactSinceUnixMs :Int64, omitsUndated :Bool);
   # Mirrors gcs::UsageReport (gcs/jobs/usage_ledger.h).
+  supportsJobOptions @11 () -> ();
+  # It does nothing. A head without it ignores the fields of JobSpec from `afterAny` on.
 }
 
 struct Task {

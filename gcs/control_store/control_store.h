@@ -430,6 +430,7 @@ class ControlStore {
   JobTable batch_{options_.jobs};
   FailureLedger failures_{options_.max_job_failures};
   std::set<NodeId> legacy_nodes_;                       // Their agents cannot run batch jobs.
+  std::vector<NodeId> older_nodes_;                     // Their agents are of release 0.3.
   std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
   Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.
   std::map<std::uint64_t, Allocation> allocations_;

@@ -43,10 +43,11 @@ PermissionRules list_permission_rules() {
          "stateToRestore"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
-  allow(Audience::anyone, {"status",   "nodes",       "jobs",       "actors",     "logs",      "queues",
-                           "fleet",    "dashboard",   "changes",    "findActors", "findJobs",  "events",
-                           "notes",    "alarms",      "timeline",   "overview",   "listJobs",  "awaitJobs",
-                           "jobUsage", "usageReport", "readJobLog", "whoAmI",     "listUsers", "auditLog"});
+  allow(Audience::anyone,
+        {"status",     "nodes",    "jobs",       "actors",    "logs",     "queues",      "fleet",
+         "dashboard",  "changes",  "findActors", "findJobs",  "events",   "notes",       "alarms",
+         "timeline",   "overview", "listJobs",   "awaitJobs", "jobUsage", "usageReport", "supportsJobOptions",
+         "readJobLog", "whoAmI",   "listUsers",  "auditLog"});
   allow(Audience::people, {"rotateToken", "share"});
   allow(Audience::members,
         {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs", "changeJobs",

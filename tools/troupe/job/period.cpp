@@ -5,6 +5,7 @@
 #include <chrono>
 #include <ctime>
 
+#include "actors/jobs/begin_time.h"
 #include "core/text/units.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/command.h"
@@ -13,15 +14,8 @@ namespace troupe::tools {
 namespace {
 
 std::int64_t parse_past_time(const char* option, const std::string& value) {
-  for (const char* format :
-       {"%Y-%m-%dT%H:%M:%S", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M", "%Y-%m-%d", "%Y-%m"}) {
-    std::tm parts{.tm_mday = 1, .tm_isdst = -1};
-    const char* rest = value.find('-') == 4 ? ::strptime(value.c_str(), format, &parts) : nullptr;
-    if (rest == nullptr || (*rest != 0 && std::string_view(rest) != "Z")) continue;
-    int day = parts.tm_mday;
-    std::time_t time = *rest == 'Z' ? ::timegm(&parts) : std::mktime(&parts);
-    if (parts.tm_mday == day) return std::int64_t{time} * 1000;  // Otherwise, the month has no such day.
-  }
+  if (std::optional<std::time_t> date = jobs::parse_date(value))
+    return std::max<std::int64_t>(*date, 0) * 1000;
   // A plain number or "10:30" could be a time as well as a duration.
   auto seconds = text::try_parse_seconds(value);
   if (!seconds || std::isalpha(static_cast<unsigned char>(value.back())) == 0)
