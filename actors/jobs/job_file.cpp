@@ -145,6 +145,7 @@ void check_job_keys(const Section& all) {
               "estimate",
               "time_limit",
               "preemptible",
+              "no_requeue",
               "grace_period",
               "output",
               "error",
@@ -190,6 +191,7 @@ JobRequest read_request(const Section& all, const fs::path& path) {
   request.retries = static_cast<std::uint32_t>(all.integer("retries", request.retries, 0, UINT32_MAX));
   request.queue = all.text("queue");
   request.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
+  request.no_requeue = all.boolean("no_requeue", false);
   request.preemptible = all.boolean("preemptible", false);
   read_durations(all, request);
   request.output = all.text("output");

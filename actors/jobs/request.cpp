@@ -199,7 +199,8 @@ JobSpec make_job_spec(const JobRequest& request, SharedOutput shared) {
                .queue = request.queue,
                .priority = request.priority,
                .retries = request.retries,
-               .preemptible = request.preemptible};
+               .preemptible = request.preemptible,
+               .no_requeue = request.no_requeue};
   spec.topology = {request.required_topology, request.preferred_topology,
                    request.topology_wait ? request.topology_wait->count() : 0};
   if (request.estimate) spec.estimate = request.estimate->count();

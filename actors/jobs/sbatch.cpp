@@ -37,6 +37,7 @@ void merge_directives(const JobRequest& directives, JobRequest& request) {
   take(&JobRequest::time_limit);
   take(&JobRequest::array);
   take(&JobRequest::hold);
+  take(&JobRequest::no_requeue);
   take(&JobRequest::begin);
   take(&JobRequest::excluded_nodes);
   take(&JobRequest::preferred_topology);
@@ -134,11 +135,9 @@ std::string read_slurm_script(const std::string& path) {
 // With --launch or --image, the script runs like any other, and only the scheduling directives apply.
 void check_plain_script(const JobRequest& request, const SbatchDirectives& directives) {
   const slurm::SubmittedScript& script = directives.script;
-  if (!needs_slurm(script.text) && script.signal.number == 0 && !script.forbids_requeue &&
-      !script.appends_output)
-    return;
+  if (!needs_slurm(script.text) && script.signal.number == 0 && !script.appends_output) return;
   throw InvalidOption(
-      fmt::format("with {}, a script cannot use srun, SLURM_ variables, --signal, --no-requeue or "
+      fmt::format("with {}, a script cannot use srun, SLURM_ variables, --signal or "
                   "--open-mode; leave out that option",
                   request.image.empty() ? "--launch" : "--image"));
 }

@@ -315,8 +315,7 @@ class DirectiveReader {
     if (option.is("--output")) to_.output = option.value;
     if (option.is("--error")) to_.error = option.value;
     if (option.is("--signal")) to_.script.signal = parse_limit_signal(option);
-    if (option.is("--requeue") || option.is("--no-requeue"))
-      to_.script.forbids_requeue = option.is("--no-requeue");
+    if (option.is("--requeue") || option.is("--no-requeue")) request_.no_requeue = option.is("--no-requeue");
     if (option.is("--export")) to_.exported = parse_export(option);
     if (!option.is("--open-mode")) return;
     if (!text::is_one_of(option.value, {"append", "truncate"})) option.refuse("append or truncate");

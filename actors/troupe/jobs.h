@@ -62,6 +62,7 @@ class Job {
   Job& grace_period(std::chrono::milliseconds time) { return set(request_.grace_period, time); }
   Job& retries(std::uint32_t count) { return set(request_.retries, count); }
   Job& preemptible(bool is_preemptible = true) { return set(request_.preemptible, is_preemptible); }
+  Job& no_requeue(bool is_set = true) { return set(request_.no_requeue, is_set); }
   Job& output(std::string pattern) { return set(request_.output, std::move(pattern)); }
   Job& error(std::string pattern) { return set(request_.error, std::move(pattern)); }
   Job& array(std::string indexes);  // Such as "0-99%8".

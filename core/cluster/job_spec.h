@@ -46,12 +46,13 @@ struct JobSpec {
   std::vector<std::string> excluded_nodes = {};
   bool is_slurm_script = false;
   std::string requirements = {}, image = {};
+  bool no_requeue = false;
 
   // Releases before 0.4 would ignore these options.
   bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }
   bool needs_recent_head() const {
     return needs_recent_node() || !after_any.empty() || !after_failure.empty() || begin != 0 ||
-           !excluded_nodes.empty();
+           !excluded_nodes.empty() || no_requeue;
   }
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.

@@ -48,6 +48,7 @@ struct JobSpec {
   isSlurmScript @28 :Bool;            # Only rank 0 runs the command, and the other tasks hold their nodes for its steps.
   requirements @29 :Data;             # A requirements file of pip: absolute, or relative to an uploaded directory.
   image @30 :Data;                    # The container image in which the command runs.
+  noRequeue @31 :Bool;                # An eviction or the loss of a node counts as a failure.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }

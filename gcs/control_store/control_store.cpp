@@ -117,6 +117,7 @@ void ControlStore::on(Shutdown& e, Actions& out) {
     if (e.forget) gangs.push_back(id);
   }
   if (e.forget) batch_.clear();
+  batch_.end_cluster();
   for (const std::string& name : missing_nodes()) give_up_on_node(name, "the cluster was shut down");
   for (GangId id : gangs) remove_gang(id, "the cluster was shut down", out);
   std::vector<NodeId> nodes;

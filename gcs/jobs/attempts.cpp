@@ -11,7 +11,7 @@ namespace {
 
 constexpr std::size_t kMaxHistory = 50;
 constexpr std::size_t kMaxLastLinesBytes = 8192;
-constexpr std::ptrdiff_t kMaxExcusedLosses = 10;
+constexpr std::ptrdiff_t kMaxExcusedLosses = 5;
 constexpr Time kReportDelay = 2'000;  // After the grace period, a node needs time to report the end.
 constexpr Time kSteadyRun = 600'000;  // The failure of an attempt that ran this long resets the backoff.
 
@@ -22,10 +22,9 @@ bool is_eviction(AttemptCause cause) {
          cause == AttemptCause::requeued;
 }
 
-// The loss of a node uses no retry, unless so many were lost that the job may be their cause. A job without
-// retries is not repeated, because its command may still be running.
-bool is_excused_loss(const BatchJob& job, const JobSpec& spec) {
-  return job.history.back().cause == AttemptCause::node_lost && spec.retries > 0 &&
+// The loss of a node uses no retry, unless so many were lost that the job may be their cause.
+bool is_excused_loss(const BatchJob& job) {
+  return job.history.back().cause == AttemptCause::node_lost &&
          std::ranges::count(job.history, AttemptCause::node_lost, &JobAttempt::cause) <= kMaxExcusedLosses;
 }
 
@@ -266,10 +265,11 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
   // Nobody would be attached to the next attempt.
   if (spec(job).interactive && attempt.cause != AttemptCause::not_started)
     return conclude(JobState::failed, how);
-  if (is_excused_loss(job, spec(job))) {
+  bool may_requeue = !spec(job).no_requeue || attempt.cause == AttemptCause::not_started;
+  if (may_requeue && !is_cluster_ending_ && is_excused_loss(job)) {
     --job.attempts;
     job.retry_at = std::max(job.retry_at, now + options_.first_backoff);
-  } else if (is_eviction(attempt.cause)) {
+  } else if (may_requeue && is_eviction(attempt.cause)) {
     --job.attempts;
     job.overran = job.overran || attempt.cause == AttemptCause::overran;
     job.retry_at = attempt.cause == AttemptCause::not_started ? now + options_.first_backoff : 0;

@@ -224,7 +224,7 @@ void JobTable::update(JobId submission, JobSpec spec) {
 
 bool JobTable::requeue(JobId id, const std::string& user, Time now) {
   const BatchJob& job = jobs_.at(id);
-  if (job.state != JobState::running || spec(job).interactive) return false;
+  if (job.state != JobState::running || spec(job).interactive || spec(job).no_requeue) return false;
   end_attempt(id, AttemptCause::requeued, user.empty() ? "requeued on request" : "requeued by " + user,
               spec(job).grace, now);
   return true;

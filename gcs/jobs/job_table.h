@@ -102,6 +102,8 @@ class JobTable {
                  Time now);                     // Holds a waiting job on the head's own account.
   void update(JobId submission, JobSpec spec);  // The owner brings the gangs of its jobs up to date.
   void clear();                                 // Forgets every job.
+  // The nodes that are lost from now on are not at fault, so their jobs are not requeued.
+  void end_cluster() { is_cluster_ending_ = true; }
   void tick(Time now);
   std::optional<Time> wake_at() const;
 
@@ -177,6 +179,7 @@ class JobTable {
   void add_undated_usage(const JobSpec& spec, Time duration);
 
   Options options_;
+  bool is_cluster_ending_ = false;
   std::map<JobId, Group> submissions_;
   std::map<JobId, BatchJob> jobs_;
   std::set<JobId> running_, followed_;

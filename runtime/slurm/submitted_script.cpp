@@ -14,9 +14,9 @@ constexpr const char* kEntryName = "TROUPE_SUBMITTED_SLURM_SCRIPT_V1";
 }  // namespace
 
 std::string to_entry(const SubmittedScript& script) {
-  return fmt::format("{}={} {:d} {:d} {} {} {:d} {}\n{}", kEntryName, script.word, script.appends_output,
-                     script.forbids_requeue, script.signal.number, script.signal.lead_ms,
-                     script.signal.is_for_script, script.required_nodes, script.text);
+  return fmt::format("{}={} {:d} {} {} {:d} {}\n{}", kEntryName, script.word, script.appends_output,
+                     script.signal.number, script.signal.lead_ms, script.signal.is_for_script,
+                     script.required_nodes, script.text);
 }
 
 std::optional<SubmittedScript> take_submitted_script(std::vector<std::string>& environment) {
@@ -25,8 +25,8 @@ std::optional<SubmittedScript> take_submitted_script(std::vector<std::string>& e
   erase_variable(environment, kEntryName);
   std::istringstream in(*value);
   SubmittedScript script;
-  in >> script.word >> script.appends_output >> script.forbids_requeue >> script.signal.number >>
-      script.signal.lead_ms >> script.signal.is_for_script;
+  in >> script.word >> script.appends_output >> script.signal.number >> script.signal.lead_ms >>
+      script.signal.is_for_script;
   if (!std::getline(in.ignore(), script.required_nodes)) return std::nullopt;
   std::getline(in, script.text, '\0');
   return script;

@@ -23,7 +23,6 @@ struct LimitSignal {
 struct SubmittedScript {
   std::size_t word = 0;  // The index of the script's path in the job's command.
   bool appends_output = false;
-  bool forbids_requeue = false;
   LimitSignal signal = {};
   std::string required_nodes = {};  // A hostlist without spaces, or empty.
   std::string text = {};

@@ -126,7 +126,7 @@ class Adoption(JobsCase):
         cluster = self.new_cluster()
         for name in ("worker1", "worker2"):
             cluster.start_node(name, *NODE)
-        number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}; exit 3", "--nodes", "2", "--launch", "node")
+        number = cluster.submit_script(f"{WRITE_PID}; {UNTIL_GO}; exit 3", "--nodes", "2", "--launch", "node", "--no-requeue")
         cluster.wait_for_lines("pids", 2)
         cluster.crash_node("worker2")
         cluster.go()
@@ -172,10 +172,20 @@ class Loss(JobsCase):
         self.assert_fields(job, attempts=2, restarts=1, node="b")
         self.assert_fields(job["history"][0], cause="node_lost", nodes=["a"], status=None)
 
-    def test_a_rebooted_node_fails_its_job_without_an_exit_status(self):
+    def test_a_rebooted_node_requeues_a_job_without_retries(self):
         cluster = self.new_cluster()
         cluster.start_node("a", *NODE)
-        number = cluster.submit_script(FIRST_ATTEMPT_HANGS)
+        number = cluster.submit_script(FIRST_ATTEMPT_HANGS, "--grace-period", "200ms")
+        cluster.wait_for_pid()
+        cluster.crash_node("a")
+        cluster.start_node("a", *NODE)
+        cluster.wait_for_state(number, "succeeded")
+        self.assertEqual(cluster.causes(number), ["node_lost", "exited"])
+
+    def test_a_rebooted_node_fails_a_job_that_forbids_requeueing(self):
+        cluster = self.new_cluster()
+        cluster.start_node("a", *NODE)
+        number = cluster.submit_script(FIRST_ATTEMPT_HANGS, "--no-requeue")
         cluster.wait_for_pid()
         cluster.crash_node("a")
         cluster.start_node("a", *NODE)
@@ -187,7 +197,7 @@ class Loss(JobsCase):
     def test_killing_a_node_ends_its_job_without_the_timeout(self):
         cluster = self.new_cluster()
         cluster.start_node("a", *NODE)
-        number = cluster.submit_script(FIRST_ATTEMPT_HANGS)
+        number = cluster.submit_script(FIRST_ATTEMPT_HANGS, "--no-requeue")
         pid = cluster.wait_for_pid()
         cluster.run("kill", "node:a")
         cluster.wait_for_state(number, "failed")
@@ -216,8 +226,8 @@ class Shutdown(JobsCase):
     def test_a_terminated_node_lets_its_job_save(self):
         cluster, number = self.start_saving_job()
         cluster.signal_agent("a", signal.SIGTERM)
-        cluster.wait_for_state(number, "failed")
-        self.assertEqual((cluster.causes(number), cluster.lines("state")), (["node_lost"], ["saved"]))
+        cluster.wait_for_state(number, "succeeded")
+        self.assertEqual((cluster.causes(number), cluster.lines("state")), (["node_lost", "exited"], ["saved"]))
 
     def test_a_node_with_a_grace_period_requeues_its_job(self):
         cluster, number = self.start_saving_job("--grace-period", "20s")

@@ -32,6 +32,7 @@ struct JobRequest {
   std::optional<std::chrono::milliseconds> grace_period;
   std::uint32_t retries = 0;
   bool preemptible = false;
+  bool no_requeue = false;
   std::string output;
   std::string error;
   std::string array;

@@ -13,8 +13,6 @@ namespace {
 
 // Returns why this attempt would go against a directive, or an empty string.
 std::string check_directives(wire::Task::Reader task, const slurm::SubmittedScript& script) {
-  if (script.forbids_requeue && task.getAppendsOutput())
-    return "was not started again, because its script has the directive --no-requeue";
   auto required = slurm::expand_hostlist(script.required_nodes);
   if (!required || required->empty()) return "";
   for (auto name : task.getNodeNames()) {

@@ -100,10 +100,11 @@ void add_batch_options(App& app, jobs::JobRequest& request) {
                       "rank variables",
                       "run it once"}),
            {"node", "gpu"});
-  add_integer(app, request.retries,
-              {"--retries", "N", "number of retries after the command or its node fails"}, 0, UINT32_MAX);
+  add_integer(app, request.retries, {"--retries", "N", "number of retries after the command fails"}, 0,
+              UINT32_MAX);
   app.add_flag("--preemptible", request.preemptible,
                "allow higher-priority jobs to preempt this job; it is requeued");
+  app.add_flag("--no-requeue", request.no_requeue, "count an eviction or the loss of a node as a failure");
   add_duration(app, request.grace_period,
                {"--grace-period,--notice", "DURATION",
                 "time between SIGTERM and SIGKILL when the job is stopped or preempted", "10s"});
@@ -191,6 +192,7 @@ void merge_job_file(const App& app, jobs::JobRequest& request) {
   take("--estimate", &jobs::JobRequest::estimate);
   take("--time-limit", &jobs::JobRequest::time_limit);
   take("--grace-period", &jobs::JobRequest::grace_period);
+  take("--no-requeue", &jobs::JobRequest::no_requeue);
   take("--preemptible", &jobs::JobRequest::preemptible);
   take("--output", &jobs::JobRequest::output);
   take("--error", &jobs::JobRequest::error);

@@ -368,12 +368,12 @@ class History {
       };
       EXPECT_EQ(std::ranges::count_if(core().nodes(), is_shown), 1);
     }
-    // No command fails in these histories, so only the loss of a node can fail a job, and one without
-    // retries.
+    // No command fails in these histories, so a job fails only if it has lost many nodes.
     for (const auto& [id, job] : core().batch().jobs()) {
       if (job.state != JobState::failed) continue;
       EXPECT_EQ(job.history.back().cause, AttemptCause::node_lost) << "job " << id.value;
-      EXPECT_EQ(core().batch().spec(job).retries, 0U) << "job " << id.value;
+      EXPECT_GT(std::ranges::count(job.history, AttemptCause::node_lost, &JobAttempt::cause), 5)
+          << "job " << id.value;
     }
   }
 
