@@ -181,6 +181,7 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   drop_inherited_variables(request, directives.exported.has_all, spec.environment);
   if (is_plain) {
     if (request.workdir != workdir) spec.command.at(command.script_word) = command.script_path;
+    add_array_variables(request.array, spec.environment);
     return spec;
   }
   spec.is_slurm_script = true;

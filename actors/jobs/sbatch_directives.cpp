@@ -288,6 +288,9 @@ class DirectiveReader {
 
   void read_scheduling(const GivenOption& option) {
     if (option.is("--time")) request_.time_limit = parse_slurm_time(option);
+    if (option.is("--time") && !request_.time_limit)
+      to_.notes.emplace_back(
+          "--time asks for no limit, but the default time limit of the queue applies if it has one");
     if (option.is("--hold")) request_.hold = true;
     if (option.is("--priority")) request_.priority = parse_slurm_integer(option);
     if (option.is("--nice")) request_.priority = option.value.empty() ? -100 : -parse_slurm_integer(option);

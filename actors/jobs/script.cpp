@@ -18,6 +18,7 @@ namespace troupe::jobs {
 namespace {
 
 constexpr std::size_t kScriptBytesToRead = 65'536;
+constexpr std::size_t kMaxScriptArguments = 16;
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 // Returns the beginning of a regular file, which has NUL bytes if the file is binary.
@@ -33,10 +34,11 @@ bool is_shell(const std::string& program) {
   return name == "bash" || name == "sh" || name == "dash" || name == "zsh";
 }
 
-// These flags take no value, and leave the next word to be a script.
-bool is_shell_flag(const std::string& word) {
-  return word == "--login" ||
-         (word.starts_with('-') && word.find_first_not_of("elvux", 1) == std::string::npos);
+// Returns how many words the option has, or 0 unless it leaves a later word to be a script.
+std::size_t shell_option_length(const std::string& word) {
+  if (word == "--login") return 1;
+  if (!word.starts_with('-') || word.find_first_not_of("elvuxo", 1) != std::string::npos) return 0;
+  return 1 + static_cast<std::size_t>(std::ranges::count(word, 'o'));
 }
 
 // Returns why a shell or the kernel would misread the script, or an empty string.
@@ -88,7 +90,9 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
   const std::string program = command.front();
   if (command.size() > 1 && is_shell(program)) {
     std::size_t word = 1;
-    while (word + 1 < command.size() && is_shell_flag(command[word])) ++word;
+    for (std::size_t length = 0;
+         (length = shell_option_length(command[word])) > 0 && word + length < command.size();)
+      word += length;
     std::filesystem::path file = directory / command[word];
     std::optional<std::string> script = read_beginning(file);
     if (!script) return {command};
@@ -139,6 +143,17 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
     throw_failure(ErrorKind::invalid_argument, problem);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
   return {command, file, *script, interpreter.size()};
+}
+
+void warn_about_script_arguments(const ResolvedCommand& command, const std::string& workdir) {
+  for (std::size_t word = 1; word < std::min(command.words.size(), kMaxScriptArguments); ++word) {
+    auto text = read_beginning(std::filesystem::path(workdir) / command.words[word]);
+    if (text && has_directives(*text))
+      fmt::print(stderr,
+                 "warning: the #SBATCH lines of {} are ignored, because it is only an argument; submit the "
+                 "script itself\n",
+                 command.words[word]);
+  }
 }
 
 }  // namespace troupe::jobs

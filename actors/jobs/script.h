@@ -27,4 +27,7 @@ struct ResolvedCommand {
 // for a script that an upload would leave out.
 ResolvedCommand resolve_script(const JobRequest& request, const std::string& workdir);
 
+// For a command without directives, warns about the arguments that are files with them.
+void warn_about_script_arguments(const ResolvedCommand& command, const std::string& workdir);
+
 }  // namespace troupe::jobs

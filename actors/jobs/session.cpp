@@ -10,7 +10,6 @@
 namespace troupe::jobs {
 namespace {
 
-constexpr std::chrono::minutes kMaxOutage{10};
 constexpr Backoff kReconnectBackoff(std::chrono::milliseconds(50), std::chrono::milliseconds(400));
 constexpr std::chrono::seconds kRejoinTime{15};
 // A wait that times out still has this long to fetch the states of its jobs.
@@ -42,8 +41,8 @@ bool JobSession::has_just_reconnected() const {
 
 JobSession::Clock::time_point JobSession::begin_outage() {
   if (!has_just_reconnected() && !deadline_)
-    fmt::print(stderr, "the head is unreachable; reconnecting for up to {} minutes\n", kMaxOutage.count());
-  return Clock::now() + kMaxOutage;
+    fmt::print(stderr, "the head is unreachable; reconnecting for up to {} minutes\n", max_outage_.count());
+  return Clock::now() + max_outage_;
 }
 
 void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
@@ -63,7 +62,7 @@ void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
     }
   }
   throw_failure(ErrorKind::unavailable,
-                fmt::format("the head has been unreachable for {} minutes: {}", kMaxOutage.count(), reason));
+                fmt::format("the head has been unreachable for {} minutes: {}", max_outage_.count(), reason));
 }
 
 bool wait_until_finished(JobSession& session, const JobIds& ids,

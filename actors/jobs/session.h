@@ -49,6 +49,8 @@ class JobSession {
   // While `is_interrupted` returns true, retry() throws Cancelled instead of reconnecting.
   void give_up_when(std::function<bool()> is_interrupted) { is_interrupted_ = std::move(is_interrupted); }
 
+  void set_max_outage(std::chrono::minutes limit) { max_outage_ = limit; }  // It replaces the 10 minutes.
+
   // Returns whether the head came back so recently that its nodes may not have rejoined yet.
   bool has_just_reconnected() const;
 
@@ -63,6 +65,7 @@ class JobSession {
   std::unique_ptr<HeadClient> client_;
   std::optional<Clock::time_point> reconnected_at_, deadline_;
   std::function<bool()> is_interrupted_;
+  std::chrono::minutes max_outage_{10};
 };
 
 // `ids` are jobs or arrays. Returns whether all have finished within the timeout.

@@ -43,12 +43,16 @@ JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>&
   } else {
     if (request.name.empty())
       request.name = std::filesystem::path(request.command.front()).filename().string();
+    warn_about_script_arguments(command, absolute_workdir(request));
     spec = make_job_spec(request);
     spec.command = command.words;
   }
   std::string text = fmt::to_string(fmt::join(command.words, " ")) + "\n";
   if (!command.script_path.ends_with(".py")) text += command.script;
   std::fputs(launcher_warning(text, request).c_str(), stderr);
+  if (double cpus = spec.resources.amount("cpu"), gpus = spec.resources.amount("gpu"); gpus >= 2 && cpus <= 1)
+    fmt::print(stderr, "note: the job's {} GPUs on each node share one CPU; reserve more with --cpus\n",
+               gpus);
   if (command.script_path.empty() || request.uploads) return spec;
   if (auto entry = node_tasks::script_entry(command.script_path)) spec.environment.push_back(*entry);
   return spec;

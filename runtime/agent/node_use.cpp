@@ -1,12 +1,13 @@
 #include "runtime/agent/node_use.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cmath>
 #include <filesystem>
 #include <fstream>
+#include <sstream>
 
 #include "core/os/cpu_use.h"
 #include "core/os/memory_use.h"
@@ -16,6 +17,25 @@
 
 namespace troupe {
 namespace {
+
+constexpr auto kHistoryInterval = std::chrono::minutes(2);
+constexpr std::size_t kHistoryEntries = 180;
+
+// Returns the bytes that all interfaces except the loopback have received and sent.
+double network_bytes() {
+  constexpr int kSentField = 8;
+  std::ifstream in("/proc/net/dev");
+  double sum = 0;
+  for (std::string line; std::getline(in, line);) {
+    std::size_t colon = line.find(':');
+    if (colon == std::string::npos || line.find(" lo:") != std::string::npos) continue;
+    std::istringstream fields(line.substr(colon + 1));
+    double value = 0;
+    for (int field = 0; field <= kSentField && fields >> value; ++field)
+      if (field == 0 || field == kSentField) sum += value;
+  }
+  return sum;
+}
 
 // Returns the busy ticks and the total ticks.
 std::pair<double, double> machine_ticks() {
@@ -40,6 +60,8 @@ void NodeUse::set(const char* name, const char* help, double value, telemetry::L
 void NodeUse::rename(const NodeSnapshot& snapshot) {
   for (telemetry::Series* gauge : std::exchange(gauges_, {})) gauge->set(NAN);
   telemetry::post(telemetry::Note{"nodes", name_});
+  telemetry::post(telemetry::Note{"history of node " + name_, "use"});
+  history_due_ = {};
   telemetry::post_alert("disk", name_, "");
   for (std::size_t slot = 0; slot < snapshot.holders.size(); ++slot)
     telemetry::post_alert("idle_gpu", name_ + "/" + std::to_string(slot), "");
@@ -69,10 +91,10 @@ std::string NodeUse::sample_gpus(const NodeSnapshot& snapshot) {
   return out;
 }
 
-void NodeUse::sample_disk(const std::string& directory) {
+std::string NodeUse::sample_disk(const std::string& directory) {
   std::error_code gone;
   auto disk = std::filesystem::space(directory, gone);
-  if (gone) return;
+  if (gone) return "";
   set("troupe_node_disk_free_bytes", "Free disk space for a node's logs and spilled objects.",
       disk.available);
   bool fills = disk.available < std::min(disk.capacity / 10, std::uintmax_t{20} << 30);
@@ -82,6 +104,17 @@ void NodeUse::sample_disk(const std::string& directory) {
           ? ""
           : fmt::format("the disk of node {} is almost full: {} MiB free for logs and spilled objects in {}",
                         name_, disk.available >> 20, directory));
+  return fmt::format(R"("disk_free":{},"disk_total":{},)", disk.available, disk.capacity);
+}
+
+// Each node has its own board, so that a page fetches only the history that it shows.
+void NodeUse::add_to_history(double cpu, double memory, double network) {
+  if (sampled_at_ < history_due_) return;
+  history_due_ = sampled_at_ + kHistoryInterval;
+  history_.push_back(fmt::format("[{},{:.2f},{:.2f},{:.0f}]", std::time(nullptr), cpu, memory, network));
+  if (history_.size() > kHistoryEntries) history_.pop_front();
+  telemetry::post(telemetry::Note{"history of node " + name_, "use",
+                                  fmt::format(R"({{"entries":[{}]}})", fmt::join(history_, ","))});
 }
 
 std::vector<telemetry::Use> NodeUse::sample(const NodeSnapshot& snapshot) {
@@ -106,9 +139,13 @@ std::vector<telemetry::Use> NodeUse::sample(const NodeSnapshot& snapshot) {
       {{"in", "memory"}});
   set("troupe_object_bytes", "Total size of the objects in a node's store.", snapshot.spilled_bytes,
       {{"in", "disk"}});
-  sample_disk(snapshot.directory);
+  double bytes = network_bytes();
+  double bytes_before = std::exchange(network_bytes_, bytes);
+  double network = bytes_before < 0 ? 0 : std::round(std::max(bytes - bytes_before, 0.0) / passed.count());
+  add_to_history(cpu, 1 - static_cast<double>(memory.available) / std::max<double>(memory.total, 1), network);
   telemetry::post(telemetry::Note{"nodes", name_,
-                                  "{\"cpu\":" + telemetry::number(cpu) +
+                                  "{" + sample_disk(snapshot.directory) + "\"network\":" +
+                                      telemetry::number(network) + ",\"cpu\":" + telemetry::number(cpu) +
                                       ",\"memory\":" + std::to_string(memory.total - memory.available) +
                                       ",\"memory_total\":" + std::to_string(memory.total) + ",\"gpus\":[" +
                                       sample_gpus(snapshot) + "]}"});

@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include <chrono>
+#include <deque>
 #include <map>
 #include <set>
 #include <string>
@@ -33,12 +34,16 @@ class NodeUse {
   void set(const char* name, const char* help, double value, telemetry::Labels labels = {});
   void rename(const NodeSnapshot& snapshot);
   std::string sample_gpus(const NodeSnapshot& snapshot);
-  void sample_disk(const std::string& directory);
+  std::string sample_disk(const std::string& directory);  // Returns fields of the note.
+  void add_to_history(double cpu, double memory, double network);
 
   std::string name_;
   std::set<telemetry::Series*> gauges_;
   Clock::time_point sampled_at_ = Clock::now();
-  double busy_ = 0, ticks_ = 0;                 // The machine's ticks at the last sample.
+  double busy_ = 0, ticks_ = 0;  // The machine's ticks at the last sample.
+  double network_bytes_ = -1;
+  std::deque<std::string> history_;
+  Clock::time_point history_due_{};
   std::map<std::uint64_t, double> seconds_;     // The CPU time of each worker.
   std::map<unsigned, Clock::time_point> idle_;  // Since when each reserved GPU is idle.
 };

@@ -33,6 +33,10 @@ Result<std::string> environment_cache(const Launch& launch) {
   return cache;
 }
 
+std::string environment_link(const Launch& launch, const std::string& cache) {
+  return cache + "/task-" + find_variable(launch.environment, kTaskVariable).value_or("");
+}
+
 // These describe the files of the submitter's machine, so the image's own values apply.
 bool describes_host(std::string_view name) {
   return name.starts_with("CONDA_") || name.starts_with("BASH_FUNC_") || name.starts_with("XDG_") ||
@@ -115,8 +119,10 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
           fmt::format("--pip needs python3, which is not in the job's PATH on node {}", launch.node_name));
     auto cache = environment_cache(launch);
     if (!cache) return cache.error();
-    command = {"python3",           "-c",   kPythonPrologue, requirements_module(),
-               launch.requirements, *cache, launch.image};
+    command = {"python3",           "-c",
+               kPythonPrologue,     requirements_module(),
+               launch.requirements, environment_link(launch, *cache),
+               launch.image};
     append_words(command, launch.command);
     mounts.insert(*cache);
     if (launch.requirements.starts_with('/'))
@@ -126,6 +132,12 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
   auto container = container_command(launch, workdir, {mounts.begin(), mounts.end()});
   if (container) append_words(*container, command);
   return container;
+}
+
+void release_environment(const Launch& launch) {
+  if (launch.requirements.empty()) return;
+  FileAccessAs as_owner(launch.account);
+  if (auto cache = environment_cache(launch)) ::unlink(environment_link(launch, *cache).c_str());
 }
 
 void remove_containers(const Launch& launch) {

@@ -15,6 +15,9 @@ namespace troupe::node_tasks {
 // the node has no container runtime for the image.
 Result<std::vector<std::string>> wrap_command(const Launch& launch, const std::string& workdir);
 
+// Deletes the link through which all commands of the task find one virtual environment.
+void release_environment(const Launch& launch);
+
 // Deletes the containers that Podman has left because it was killed. It waits for at most 10 s.
 void remove_containers(const Launch& launch);
 

@@ -254,6 +254,7 @@ void TaskSupervisor::stop_processes(std::int64_t grace_ms) {
 
 void TaskSupervisor::clean_up() {
   if (kill_time_ || peers_.was_attached()) remove_containers(launch_);
+  release_environment(launch_);
   if (cgroup_) cgroup_->remove();
   if (launch_.tree.empty() && !launch_.slurm) return;
   FileAccessAs as_owner(launch_.account);

@@ -104,7 +104,11 @@ class Visitors(ClusterCase, BrowserActions):
         self.view("job-use", "% busy, peak memory 2.0 GiB")
         self.go("node?name=a")
         self.view("node-use", " MiB\t43 %")
-        self.go("usage")
+        self.assertRegex(self.text(), r"Free disk space\s+[\d.]+ GiB of ")
+        wait_until(lambda: len(self.browser.execute_script(CHART_POINTS)) == 2, self.text)
+        self.go("queues")
+        self.shows(": cpu 1, gpu 2")
+        self.go("usage?days=7")
         self.view("usage", "1 result\n")
 
     def a_trial_has_a_page(self):

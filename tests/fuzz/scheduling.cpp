@@ -1,4 +1,6 @@
 // The files and values of the job queue: job files, sbatch scripts, arrays, queues, fleets and traces.
+#include <fcntl.h>
+
 #include <algorithm>
 #include <array>
 #include <cmath>
@@ -12,10 +14,12 @@
 #include "core/text/strings.h"
 #include "gcs/queue/trace.h"
 #include "runtime/slurm/hostlist.h"
+#include "runtime/slurm/submitted_script.h"
 #include "tests/fuzz/file_readers.h"
 #include "tools/config/fleet_file.h"
 #include "tools/config/queue_file.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/slurm/step_frames.h"
 #include "tools/troupe/slurm/step_plan.h"
 
 namespace troupe::fuzz {
@@ -52,6 +56,22 @@ void read_step(const std::string&, const std::string& content) {
   require(tasks == request.tasks, "every task has a node");
 }
 
+void read_frames(const std::string& file, const std::string& content) {
+  UniqueFd input(::open(file.c_str(), O_RDONLY | O_CLOEXEC));
+  tools::FrameReader reader;
+  std::string again;
+  while (reader.read_from(input.get()))
+    while (auto frame = reader.next()) again += tools::encode_frame(*frame);
+  require(content.starts_with(again), "the frames are those of the stream");
+}
+
+void read_submitted_script(const std::string&, const std::string& content) {
+  std::string name = slurm::to_entry({});
+  std::vector<std::string> environment = {name.substr(0, name.find('=') + 1) + content};
+  (void)slurm::take_submitted_script(environment);
+  require(environment.empty(), "the command never sees the entry");
+}
+
 void read_hostlist(const std::string&, const std::string& content) {
   std::vector<std::string> names = checked(slurm::expand_hostlist(content));
   auto again = slurm::expand_hostlist(slurm::compress_hostlist(names));
@@ -86,15 +106,17 @@ void read_trace(const std::string& file, const std::string&) {
   for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");
 }
 
-constexpr std::array<FileReader, 9> kSchedulingReaders = {{{'j', read_job},
-                                                           {'s', read_script},
-                                                           {'r', read_step},
-                                                           {'h', read_hostlist},
-                                                           {'a', read_array},
-                                                           {'q', read_queues},
-                                                           {'c', read_simulated_cluster},
-                                                           {'f', read_fleet},
-                                                           {'t', read_trace}}};
+constexpr std::array<FileReader, 11> kSchedulingReaders = {{{'j', read_job},
+                                                            {'s', read_script},
+                                                            {'r', read_step},
+                                                            {'m', read_frames},
+                                                            {'e', read_submitted_script},
+                                                            {'h', read_hostlist},
+                                                            {'a', read_array},
+                                                            {'q', read_queues},
+                                                            {'c', read_simulated_cluster},
+                                                            {'f', read_fleet},
+                                                            {'t', read_trace}}};
 
 }  // namespace
 
@@ -136,6 +158,8 @@ srun train
 )"),
       file_input('r', "-N2 -n4 -c2 --exact --gpus-per-task=1 -w n[1-2] -m cyclic -lK -o %j-%3t train"),
       file_input('r', "--ntasks-per-node 2 -r1 -O --gres=gpu:1 -x n2 --export=NONE -i 0 -- train"),
+      file_input('m', tools::encode_frame({}) + tools::encode_frame({tools::FrameType::output, 3, "text"})),
+      file_input('e', "1 0 10 60000 1 n[1-2]\n#!/bin/sh\n"),
       file_input('h', "a[08-10,3]-b[1-2],c,n9,n10"),
       file_input('a', "0-99:3%8"),
       file_input('a', "1,3,5-7"),

@@ -3,7 +3,7 @@
 import unittest
 import zipfile
 
-from support.job_cluster import SharedClusterCase
+from support.job_cluster import UNTIL_GO, SharedClusterCase
 
 PRINT_VALUE = ("python3", "-c", "import sample; print(sample.VALUE)")
 WHEEL = "sample-1.0-py3-none-any.whl"
@@ -41,12 +41,23 @@ class Pip(SharedClusterCase):
         self.write_package("late")
         wheels = self.cluster.directory / "wheels"
         wheels.mkdir()
-        (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links {wheels}\nsample\n")
+        (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links file://{wheels}\nsample\n")
         self.assertRegex(self.run_job("--", *PRINT_VALUE, status=1).stderr, b"(?s)No matching distribution.*pip cannot install")
         (self.cluster.work / WHEEL).rename(wheels / WHEEL)
         (self.cluster.work / "job.sh").write_text("#!/bin/sh\n#SBATCH -N 2 -o out\nsrun python3 -c 'import sample; print(sample.VALUE)'\n")
         self.run_job("job.sh")
         self.assertEqual(self.cluster.lines("out").count("late"), 2)
+        self.write_package("replaced")
+        (self.cluster.work / WHEEL).rename(wheels / WHEEL)
+        (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links file://{wheels}\nsample\n")
+        self.assertEqual(self.run_job("--", *PRINT_VALUE).stdout, b"replaced\n")
+
+    def test_a_running_job_keeps_its_environment(self):
+        self.write_package("first")
+        number = self.cluster.submit_script(f"echo >> started; {UNTIL_GO}", "--pip", "requirements.txt")
+        self.cluster.wait_for_lines("started")
+        (self.cluster.work / "requirements.txt").unlink()
+        self.assertEqual(self.cluster.run("job", "exec", number, "--", *PRINT_VALUE).stdout, b"first\n")
 
     def test_a_missing_file_is_refused_at_submission(self):
         self.assertIn(b"--pip", self.run_job("--", "true", status=2).stderr)

@@ -4,7 +4,7 @@ import json
 import os
 import unittest
 
-from support.job_cluster import UNTIL_GO, SharedClusterCase
+from support.job_cluster import UNTIL_GO, JobsCase, SharedClusterCase
 from support.processes import processes_with
 from support.waiting import wait_until
 
@@ -43,6 +43,14 @@ class Directives(SlurmCase):
         self.cluster.run("job", "submit", "--wait", script)
         self.assertEqual([self.cluster.lines(f"out.{index}") for index in range(3)], [["0 gpu"], ["1 gpu"], ["2 gpu"]])
 
+    def test_the_programs_of_a_launched_array_see_their_index(self):
+        (self.cluster.work / "index.sh").write_text("echo $SLURM_ARRAY_TASK_ID\n")
+        self.cluster.run("job", "submit", "--wait", "--launch", "node", self.write("--array=4-5 -o out.%a", "sh index.sh"))
+        self.assertEqual([self.cluster.lines(f"out.{index}") for index in (4, 5)], [["4"], ["5"]])
+
+    def test_directives_in_an_argument_cause_a_warning(self):
+        self.assertIn(b"#SBATCH lines of job.sh are ignored", self.cluster.run("job", "submit", "--hold", "--", "env", "bash", self.write("")).stderr)
+
     def test_options_override_directives_even_with_their_default_values(self):
         script = self.write("-J long -c 2 -G 2 -N 2 -t 90 --hold")
         self.assert_fields(self.cluster.job(self.cluster.submit(script)), name="long", cpus=4, gpus=2, time_limit=5400, held=True)
@@ -52,7 +60,7 @@ class Directives(SlurmCase):
     def test_directives_apply_however_the_script_is_started(self):
         script = self.write("--hold -J found")
         (self.cluster.work / "job.yaml").write_text("command: [./job.sh]\n")
-        for command in (("bash", script), ("bash", "-l", script), ("./job.sh",), ("job.yaml",), ("--launch", "node", script)):
+        for command in (("bash", script), ("bash", "-l", script), ("bash", "-euo", "pipefail", script), ("./job.sh",), ("job.yaml",), ("--launch", "node", script)):
             self.assert_fields(self.cluster.job(self.cluster.submit(*command)), held=True)
         (self.cluster.work / "job.yaml").write_text("command: |\n  #SBATCH -G 1\n  true\n")
         self.assertIn("must not contain #SBATCH", self.cluster.text("job", "submit", "job.yaml", status=1))
@@ -153,6 +161,24 @@ class Steps(SlurmCase):
         self.cluster.wait_for_lines("started", 2)
         (self.cluster.work / "kill").touch()
         wait_until(lambda: not processes_with("MARK", self.cluster.work), "the tasks to end")
+
+
+class Outage(JobsCase):
+    def test_steps_keep_running_and_wait_while_the_head_is_away(self):
+        cluster = self.new_cluster()
+        for name in ("n1", "n2"):
+            cluster.start_node(name, "--cpus", "1")
+        first = f"srun bash -c 'echo >> started; {UNTIL_GO}; yes | head -n 500000; echo >> printed'"
+        (cluster.work / "job.sh").write_text(f"#!/bin/bash\n#SBATCH -N 2\n{first} | wc -l > count\nsrun echo done > second\n")
+        number = cluster.submit("job.sh")
+        cluster.wait_for_lines("started", 2)
+        cluster.head.kill()
+        cluster.head.wait()
+        cluster.go()
+        cluster.wait_for_lines("printed", 2)
+        cluster.start_head()
+        cluster.wait_for_state(number, "succeeded")
+        self.assertEqual((cluster.lines("count"), cluster.lines("second")), (["1000000"], ["done", "done"]))
 
 
 if __name__ == "__main__":

@@ -22,7 +22,21 @@ using Fields = std::map<std::string, std::string>;
 
 constexpr std::uint32_t kShownAuditEntries = 1000;
 
-json queues_of(const wire::Admin::QueuesResults::Reader& answer) {
+// Returns the CPUs and GPUs that are reserved, by queue and user.
+json reserved_by_users(HeadClient& client) {
+  std::map<std::string, std::map<std::string, std::map<std::string, double>>> sums;
+  jobs::JobFilter running{.states = {JobState::running, JobState::stopping}, .with_programs = true};
+  for (const jobs::BatchJob& job : jobs::list_batch_jobs(client, running)) {
+    for (const char* resource : {"cpu", "gpu"})
+      if (double amount = job.spec->total(resource); amount > 0)
+        sums[job.spec->queue][job.spec->user][resource] += amount;
+  }
+  return sums;
+}
+
+json queue_rows(HeadClient& client) {
+  json users = reserved_by_users(client);
+  auto answer = client.wait(client.admin().queuesRequest().send());
   json out = json::array();
   for (auto view : answer.getQueues()) {
     out.push_back({{"queue", view.getQueue().getName().cStr()},
@@ -31,6 +45,7 @@ json queues_of(const wire::Admin::QueuesResults::Reader& answer) {
                    {"share", view.getShare()},
                    {"running", view.getRunning()},
                    {"waiting", view.getWaiting()},
+                   {"users", users.value(view.getQueue().getName().cStr(), json::object())},
                    {"used", to_json(view.getUsed())}});
     out.back().update(queue_bounds(view.getQueue()));
   }
@@ -79,17 +94,29 @@ json user_rows(HeadClient& client) {
   return out;
 }
 
-json usage_rows(HeadClient& client) {
+json usage_rows(capnp::List<wire::JobUsage>::Reader totals) {
   constexpr double kSecondsPerHour = 3600;
   json out = json::array();
-  auto answer = client.wait(jobs::jobs_admin(client).jobUsageRequest().send());
-  for (auto usage : answer.getUsage()) {
+  for (auto usage : totals) {
     out.push_back({{"user", usage.getUser().cStr()},
                    {"queue", usage.getQueue().cStr()},
                    {"cpu_hours", usage.getCpuSeconds() / kSecondsPerHour},
-                   {"gpu_hours", usage.getGpuSeconds() / kSecondsPerHour}});
+                   {"gpu_hours", usage.getGpuSeconds() / kSecondsPerHour},
+                   {"cost", usage.getCost()}});
   }
   return out;
+}
+
+// Covers the last `days`, or all time if that is 0.
+json recent_usage(HeadClient& client, std::uint64_t days) {
+  constexpr std::int64_t kSecondsPerDay = 86'400;
+  constexpr std::uint64_t kMaxDays = 3650;
+  if (days == 0) return usage_rows(client.wait(jobs::jobs_admin(client).jobUsageRequest().send()).getUsage());
+  auto request = jobs::jobs_admin(client).usageReportRequest();
+  request.setSinceUnixMs(
+      (std::time(nullptr) - static_cast<std::int64_t>(std::min(days, kMaxDays)) * kSecondsPerDay) * 1000);
+  request.setUntilUnixMs(INT64_MAX);
+  return usage_rows(client.wait(request.send()).getUsage());
 }
 
 // The head returns only the visitor's own entries, except to administrators.
@@ -154,10 +181,12 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
   if (name == "autoscaler") out = to_json(query_fleet(client));
   if (name == "workflows") out = Rows(workflow_rows(client)).select(query);
   if (name == "jobs") out = select_job_rows(client, query);
-  if (name == "queues")
-    out = Rows(queues_of(client.wait(client.admin().queuesRequest().send()))).select(query);
+  if (name == "queues") out = Rows(queue_rows(client)).select(query);
   if (name == "users") out = Rows(user_rows(client)).select(query);
-  if (name == "usage") out = Rows(usage_rows(client)).select(query);
+  if (name == "usage") {
+    json rows = recent_usage(client, number_in(std::exchange(query["days"], "")));
+    out = Rows(rows).select(query);
+  }
   if (name == "job_use") out = query_current_use(client, query["node"]);
   if (name == "audit") out = Rows(audit_rows(client)).select(query);
   if (name == "gangs") {

@@ -180,9 +180,16 @@ void Controller::move_drained_gateways() try {
   auto is_alive_in = [](const std::vector<NodeDescription>& list, const std::string& name) {
     return std::ranges::any_of(list, [&](const auto& node) { return node.alive && node.name == name; });
   };
-  auto target = std::ranges::find_if(open, [&](const auto& node) { return !gateways_.contains(node.name); });
   for (const std::string& node : stopped) {
-    if (target == open.end() || !is_alive_in(all, node) || is_alive_in(open, node)) continue;
+    // A gateway that has moved may find its port in use, and then tries the next node.
+    bool has_failed_there = moved_to_.contains(node) && !known_.at(node).failure.empty();
+    if (!is_alive_in(all, node) || (is_alive_in(open, node) && !has_failed_there)) continue;
+    std::ranges::sort(open, {}, [&](const auto& other) { return std::pair(other.name < node, other.name); });
+    auto target =
+        std::ranges::find_if(open, [&](const auto& other) { return !gateways_.contains(other.name); });
+    if (target == open.end()) continue;
+    moved_to_.erase(node);
+    moved_to_.insert(target->name);
     (void)self_.call<&Controller::move_gateway>(node, gateways_.at(node).number, target->name);
     return;
   }

@@ -7,6 +7,7 @@
 #include <chrono>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -101,6 +102,7 @@ class Controller {
   // This is not persisted. Polling the gateways rebuilds it.
   std::map<std::string, Known> known_;
   std::chrono::steady_clock::time_point next_drain_check_;
+  std::set<std::string> moved_to_;  // The nodes whose gateway has left a drained node.
   Handle<Controller> self_;
   RepeatingTimer timer_;
 };

@@ -13,7 +13,8 @@ void StatusPublisher::show(const Table& table, const std::string& address) {
     std::pair<std::string, std::string> place(board, id + " " + gateway_);
     gone.erase(place);
     telemetry::show(board, place.second,
-                    fmt::format(R"({{{},"address":{}}})", fields, telemetry::quote(address)));
+                    fmt::format(R"({{{},"address":{},"node":{},"job":{}}})", fields,
+                                telemetry::quote(address), telemetry::quote(node_), job_.value));
     shown_.insert(std::move(place));
   };
   for (const auto& [name, served] : table.served) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/serve/scheduler/table.h"
+#include "troupe/context.h"
 
 namespace troupe::serve {
 
@@ -13,6 +14,8 @@ class StatusPublisher {
 
  private:
   const std::string gateway_ = std::to_string(telemetry::new_arrow());  // Gateways may share an address.
+  const std::string node_ = context().node_name();
+  const JobId job_ = context().job();
   std::set<std::pair<std::string, std::string>> shown_;  // The board and the key of each record.
   std::chrono::steady_clock::time_point due_{};
 };

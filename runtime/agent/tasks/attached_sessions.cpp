@@ -6,6 +6,8 @@
 #include "core/control/kj_error.h"
 #include "runtime/agent/tasks/cancellation.h"
 
+#include "runtime/slurm/step_session.h"
+
 namespace troupe::node_tasks {
 
 struct AttachedSession {
@@ -13,6 +15,7 @@ struct AttachedSession {
 
   std::unique_ptr<AttachedCommand> command;
   bool is_resumable = false;
+  bool is_step = false;
   std::uint64_t attachments = 0;  // Only the latest capability works.
   std::weak_ptr<void> head;
   Clock::time_point last_call;
@@ -102,8 +105,9 @@ class AttachedServant final : public wire::AttachedProcess::Server {
 bool has_expired(const AttachedSession& session) {
   if (!session.detached_at) return false;
   bool was_closed = !session.head.expired() && *session.detached_at - session.last_call < kSilentClient;
+  auto patience = session.is_step ? slurm::kMaxStepOutage : kLostClientTimeout;
   return AttachedSession::Clock::now() - *session.detached_at >=
-         (was_closed ? kClosedClientTimeout : kLostClientTimeout);
+         (was_closed ? kClosedClientTimeout : patience);
 }
 
 }  // namespace
@@ -114,6 +118,7 @@ wire::AttachedProcess::Client AttachedSessions::add(std::uint64_t job, const std
   auto session = std::make_shared<AttachedSession>();
   session->command = std::move(command);
   session->is_resumable = !id.empty();
+  session->is_step = id.starts_with(slurm::kStepSessionPrefix);
   if (session->is_resumable) sessions_[{job, id}] = session;
   return kj::heap<AttachedServant>(std::move(session), std::move(head));
 }

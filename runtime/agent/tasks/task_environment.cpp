@@ -82,9 +82,6 @@ void add_slurm_variables(wire::Task::Reader task, const NodeSettings& node,
   if (task.getGpus().size() > 0) to["SLURM_JOB_GPUS"] = node.devices.value_or("");
   if (std::uint32_t attempt = task.getKey().getAttempt(); attempt > 1)
     to["SLURM_RESTART_COUNT"] = std::to_string(attempt - 1);
-  if (task.getArrayIndex() < 0) return;
-  to["SLURM_ARRAY_JOB_ID"] = std::to_string(task.getArrayJob());
-  to["SLURM_ARRAY_TASK_ID"] = std::to_string(task.getArrayIndex());
 }
 
 }  // namespace
@@ -102,6 +99,11 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
   add_job_variables(task, node, own);
   if (is_launched) add_launch_variables(task, node, per_node, own);
   if (spec.getIsSlurmScript()) add_slurm_variables(task, node, out.shared, own);
+  // The client sets this variable for every array of an #SBATCH script, also with --image or --launch.
+  if (task.getArrayIndex() >= 0 && find_variable(out.shared, "SLURM_ARRAY_TASK_COUNT")) {
+    own["SLURM_ARRAY_JOB_ID"] = std::to_string(task.getArrayJob());
+    own["SLURM_ARRAY_TASK_ID"] = std::to_string(task.getArrayIndex());
+  }
   auto set_default = [&](const char* name, const std::string& value) {
     if (!find_variable(out.shared, name)) own[name] = value;
   };

@@ -1,11 +1,13 @@
 """A cached virtual environment for a requirements file, for batch jobs and served models. Uses only the standard library.
 
-As a program, it takes the file, the cache directory, the name of the container image or "", and a command to run in the environment.
+As a program, it takes the file, the task's link in the cache directory, the name of the container image or "", and a command to run in
+the environment.
 """
 
 from __future__ import annotations
 
 import codecs
+import contextlib
 import fcntl
 import hashlib
 import importlib.util
@@ -52,30 +54,35 @@ def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -
         if option in ("-r", "--requirement", "-c", "--constraint") and (file.parent / value).is_file():
             add_requirements(digest, file.parent / value, seen)
             continue
-        relative = re.split(r"[\s;\[]", value.rpartition("file:")[2])[0]
-        if os.path.isabs(relative) and os.path.isfile(relative):
-            digest.update(hashlib.sha256(pathlib.Path(relative).read_bytes()).digest())
-        paths = [base / relative for base in (pathlib.Path(), file.parent) if relative and not os.path.isabs(relative)]
-        found = next((path for path in paths if os.path.exists(path)), None)
+        named = re.split(r"[\s;\[]", re.sub(r".*file:(//(localhost)?(?=/))?", "", value))[0]
+        found = next((base / named for base in (pathlib.Path(), file.parent) if named and os.path.exists(base / named)), None)
         if found is None:
             continue
         if option in ("-e", "--editable"):
+            if os.path.isabs(named):
+                continue  # The environment refers to the directory, so it sees every change.
             sys.exit(f"{file}: the environment outlives this directory, so `{line}` cannot be installed; remove {option}")
         if found.is_dir() and not option and "/" not in value and not value.startswith("."):
             continue  # The name of a package on PyPI.
         for path in sorted(found.rglob("*")) if found.is_dir() else [found]:
             if path.is_file() and not any(part in (".troupe", "__pycache__") for part in path.parts):
-                digest.update(str(path).encode() + hashlib.sha256(path.read_bytes()).digest())
+                # A shared directory of wheels may be large. An uploaded one gets new times in every job.
+                is_shared = os.path.isabs(named) and path != found
+                content = f"{path.stat().st_size} {path.stat().st_mtime_ns}".encode() if is_shared else path.read_bytes()
+                digest.update(str(path).encode() + hashlib.sha256(content).digest())
+
+
+def inherited_directories() -> list[str]:
+    """The option system_site_packages would skip the packages of an interpreter that is itself a virtual environment."""
+    return [site.getusersitepackages()] * bool(site.ENABLE_USER_SITE) + site.getsitepackages()
 
 
 def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str]) -> None:
     shutil.rmtree(directory, ignore_errors=True)
     venv.create(directory, symlinks=True)
     python = str(directory / "bin" / "python")
-    # The option system_site_packages would skip the packages of an interpreter that is itself a virtual environment.
-    inherited = [site.getusersitepackages()] * bool(site.ENABLE_USER_SITE) + site.getsitepackages()
     packages = directory / "lib" / f"python{sysconfig.get_python_version()}" / "site-packages"
-    (packages / "troupe_inherited.pth").write_text("".join(f"import site; site.addsitedir({path!r})\n" for path in inherited))
+    (packages / "troupe_inherited.pth").write_text("".join(f"import site; site.addsitedir({path!r})\n" for path in inherited_directories()))
     # The standard input and output belong to the command that runs afterward.
     streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": sys.stderr}
     if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
@@ -90,6 +97,9 @@ def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extra
 
     `variant` separates environments that the interpreter and the file do not tell apart. Raises InstallationFailed and OSError."""
     digest = hashlib.sha256(f"{LAYOUT_VERSION} {sys.prefix} {sys.version} {platform.machine()} {variant} {extras}\n".encode())
+    # pip skips a requirement that an inherited package satisfies, so the environment depends on their versions.
+    for inherited in inherited_directories():
+        digest.update(repr(sorted(path.name for path in pathlib.Path(inherited).glob("*-info"))).encode())
     add_requirements(digest, requirements, set())
     directory = cache / digest.hexdigest()[:16]
     complete = directory / "complete"
@@ -119,9 +129,15 @@ def activate(directory: pathlib.Path) -> None:
     os.environ["PATH"] = f"{directory / 'bin'}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
 
 
-def run_job(requirements: str, cache: str, image: str, *command: str) -> NoReturn:
+def run_job(requirements: str, task_link: str, image: str, *command: str) -> NoReturn:
+    link = pathlib.Path(task_link)
     try:
-        directory = prepare(pathlib.Path(requirements), pathlib.Path(cache), image, [])
+        # All commands of a task have one environment, even if the file changes in the meantime.
+        if not link.is_symlink():
+            prepared = prepare(pathlib.Path(requirements), link.parent, image, [])
+            with contextlib.suppress(FileExistsError):
+                link.symlink_to(prepared)
+        directory = pathlib.Path(os.readlink(link))
     except InstallationFailed:
         sys.exit(f"troupe: --pip: pip cannot install {requirements}")
     except OSError as error:

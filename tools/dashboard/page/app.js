@@ -74,7 +74,7 @@ const drawFrame = ({ name, query }) => {
   find("#outcome").textContent = "";
   if (find("#search").value !== query.get("q")) find("#search").value = query.get("q") ?? "";
   const choices = Object.entries(list.choices ?? {}).map(([key, values]) => {
-    const label = make("label", "State ");
+    const label = make("label", key === "days" ? "Period " : "State ");
     const options = [["", "all"], ...values.map((one) => [one, one].flat())].map(([value, words]) => make("option", words, { value, defaultSelected: value === query.get(key) }));
     label.appendChild(make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) })).append(...options);
     return label;

@@ -28,7 +28,7 @@ const shortened = (command) => (command?.length > MAX_COMMAND ? `${command.slice
 export const lists = {
   nodes: {
     title: "Nodes",
-    columns: [["name", "Name"], ["alive", "State", nodeState], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes],
+    columns: [["name", "Name"], ["alive", "State", nodeState], ["actors", "Actors"], ["cpu", "CPU", percent], ["memory", "Memory", bytes], ["disk_free", "Free disk", bytes],
       ["gpus", "GPUs", (gpus) => gpus?.map((gpu) => `${percent(gpu.busy)}, ${size("memory", gpu.used)} of ${bytes(gpu.total)}`).join("\n")],
       ["total", "Reserved", (total, row) => (row.alive ? inUse(total, row) : "")], ["labels", "Labels", (_, row) => Object.keys(row.total ?? {}).filter(isLabel).join(", ")],
       ["joined", "Uptime", (joined, row) => age(row.alive && joined)], ["address", "Address"], ["reason", "Details"]],
@@ -76,8 +76,10 @@ export const lists = {
   ends: { title: "Events", columns: ends, unsorted: ends.map(([key]) => key), choices: { phase: ["failed"] } },
   queues: {
     title: "Queues",
+    unsorted: ["users"],
     columns: [["queue", "Queue"], ["parent", "Parent"], ["weight", "Weight"], ["share", "Share", (share) => `${Math.round(share * 100)} %`],
-      ["running", "Running"], ["waiting", "Waiting"], ["used", "In use", resources], ["quota", "Quota", resources], ["limit", "Limit", resources],
+      ["running", "Running"], ["waiting", "Waiting"], ["used", "In use", resources],
+      ["users", "By user", (users) => Object.entries(users ?? {}).map(([user, used]) => `${user}: ${resources(used)}`).join("\n")], ["quota", "Quota", resources], ["limit", "Limit", resources],
       ["default_time_limit", "Default time limit", duration], ["max_time_limit", "Maximum time limit", duration],
       ["members", "Members", (members) => (members ? members.join(", ") || "none" : "")]],
     links: (row) => [["Jobs", "jobs", { queue: row.queue }], ["Usage", "usage", { queue: row.queue }]],
@@ -89,7 +91,9 @@ export const lists = {
   usage: {
     title: "Usage",
     sort: "-gpu_hours",
-    columns: [["user", "User"], ["queue", "Queue"], ["cpu_hours", "CPU-hours", (hours) => hours.toFixed(2)], ["gpu_hours", "GPU-hours", (hours) => hours.toFixed(2)]],
+    columns: [["user", "User"], ["queue", "Queue"], ["cpu_hours", "CPU-hours", (hours) => hours.toFixed(2)], ["gpu_hours", "GPU-hours", (hours) => hours.toFixed(2)],
+      ["cost", "Cost", (cost) => cost.toFixed(2)]],
+    choices: { days: [["1", "last day"], ["7", "last 7 days"], ["30", "last 30 days"]] },
     cellLinks: { user: (row) => ["usage", { user: row.user }], queue: (row) => ["usage", { queue: row.queue }] },
   },
   users: {

@@ -1,18 +1,27 @@
 // The views that are not lists. `draw(query, act)` resolves to {top, charts, bottom}: elements, charts for charts.js, and panels.
 import { age, bytes, isLabel, resources, size } from "./amounts.js";
 import { make } from "./elements.js";
-import { ask } from "./head.js";
+import { ask, board } from "./head.js";
 import { nodeActions } from "./lists.js";
 import { drawOverview, ownerName, readOverview } from "./overview.js";
-import { box, link, percent, state, table, tiles } from "./parts.js";
+import { box, lineChart, link, percent, state, table, THICK_LINE, THIN_LINE, tiles } from "./parts.js";
 import { drawTraining } from "./training.js";
 import { drawTrial } from "./trial.js";
+
+// An entry is [Unix time, CPU, memory, network bytes per second].
+const historyCharts = (entries) => {
+  const line = (column, factor) => entries.map((entry) => [Math.round((entry[0] - entries.at(-1)[0]) / 60), factor * entry[column]]);
+  return [
+    ...lineChart("CPU (thick line) and memory use, in %", "Minutes", [[line(2, 100), THIN_LINE], [line(1, 100), THICK_LINE]], [0, 100], [-5]),
+    ...lineChart("Network traffic, in MiB/s", "Minutes", [[line(3, 2 ** -20), THICK_LINE]], [0, 1], [-5]),
+  ];
+};
 
 const drawNode = async (query, act) => {
   const name = query.get("name") ?? "";
   const about = (list, filters) => ask(`api/${list}?${new URLSearchParams(filters)}`);
-  const [{ nodes, owners }, records, jobs, actors, events] = await Promise.all([readOverview(), about("nodes", { name, sort: "-node" }), about("job_use", { node: name }),
-    about("actors", { node: name, phase: "alive" }), about("ends", { node: name })]);
+  const [{ nodes, owners }, records, jobs, actors, events, history] = await Promise.all([readOverview(), about("nodes", { name, sort: "-node" }), about("job_use", { node: name }),
+    about("actors", { node: name, phase: "alive" }), about("ends", { node: name }), board(`history of node ${name}`)]);
   const record = records.rows.find((row) => row.name === name);
   if (!record) return { top: [make("p", `There is no node named ${name}.`, { className: "empty" })] };
   const node = nodes.find((one) => one.name === name);
@@ -24,12 +33,15 @@ const drawNode = async (query, act) => {
     ["CPUs reserved", node ? `${node.reserved_cpus} of ${node.cpus}` : ""],
     ["CPU use", percent(record.cpu)],
     ["Memory use", record.memory ? `${size("memory", record.memory)} of ${size("memory", record.memory_total)}` : ""],
+    ["Free disk space", record.disk_total ? `${size("memory", record.disk_free)} of ${size("memory", record.disk_total)}` : ""],
+    ["Network traffic", Number.isFinite(record.network) ? `${(record.network / 2 ** 20).toFixed(1)} MiB/s` : ""],
   ]);
   const gpuRow = ({ jobs: holders, fault, use }, slot) => [slot, fault ? state("out of service") : holders.map((job) => ownerName(owners, job)).join(", ") || "free",
     percent(use?.busy), use ? `${size("memory", use.used)} of ${size("memory", use.total)}` : "", fault];
   const notes = [Object.keys(record.total).filter(isLabel).join(", "), record.reason].filter(Boolean);
   return {
     top: [box("div", "bar", [make("h2", `Node ${name}`), box("span", "actions", buttons)]), numbers, ...notes.map((note) => make("p", note))],
+    charts: historyCharts(history.find(({ key }) => key === "use")?.entries ?? []),
     bottom: [
       table("GPUs", ["GPU", "Owner", "Busy", "Memory", "Details"], node?.gpus.map(gpuRow) ?? [], "The node has no GPUs."),
       table("Batch jobs", ["Job", "Name", "User", "CPUs in use", "Memory", "GPUs busy"],

@@ -2,7 +2,7 @@
 import { tokenCharts, trafficCharts, trialCharts } from "./figures.js";
 import { board, readNotes } from "./head.js";
 import { formatValue } from "./text.js";
-import { isAdministrator, visitor } from "./visitor.js";
+import { isAdministrator } from "./visitor.js";
 
 const flat = (all, above = "") => Object.entries(all).flatMap(([name, value]) => (value?.constructor === Object ? flat(value, `${above}${name}.`) : [[above + name, value]]));
 
@@ -54,11 +54,12 @@ export const work = {
   },
   deployments: {
     title: "Deployments",
-    rows: (_, skipped) => board("deployments", (one) => ({ ...one, rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] }), skipped),
+    rows: (_, skipped) => board("deployments", (one) => ({ ...one, phase: one.replicas ? "running" : "unavailable", rate: one.history.at(-1)[0], median: one.history.at(-1)[1], tail: one.history.at(-1)[2] }), skipped),
     charts: trafficCharts,
     unsorted: ["owner"],
-    columns: [["name", "Name"], ["version", "Version"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
-      ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"], ["owner", "Owner", (_, row) => ownerPrefix(row.key).slice(1, -1) || visitor.name]],
+    columns: [["name", "Name"], ["version", "Version"], ["phase", "State"], ["percent", "Traffic", (percent, row) => `${percent} %${row.shadow ? ", shadow" : ""}`], ["replicas", "Replicas"],
+      ["rate", "Requests/s"], ["median", "p50 latency", milliseconds], ["tail", "p99 latency", milliseconds], ["answered", "Succeeded"], ["failed", "Failed"], ["address", "Gateway"], ["node", "Node"], ["owner", "Other owner", (_, row) => ownerPrefix(row.key).slice(1, -1)]],
+    log: (row) => (row.job ? `job:${row.job}` : ""),
   },
   language_models: {
     title: "Language models",

@@ -7,9 +7,11 @@
 #include <memory>
 
 #include "actors/support/checked.h"
+#include "core/auth/tls_settings.h"
 #include "core/base/clock.h"
 #include "core/blobs/blob_directory.h"
 #include "core/cluster/job_spec.h"
+#include "core/config/find_cluster.h"
 #include "core/config/home.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
@@ -31,6 +33,7 @@ constexpr auto kBackupPartTimeout = 10 * kj::MINUTES;  // The first part waits f
 struct BackupOptions {
   std::optional<std::string> head;
   std::string file;
+  bool allows_plaintext = false;
 };
 
 struct RestoreOptions {
@@ -58,6 +61,17 @@ wire::BackupSource::Client begin_backup(HeadClient& client) {
   }
 }
 
+void refuse_plaintext(const ClusterLocation& cluster) {
+  for (const Address& address : cluster.addresses) {
+    std::string own = host_towards(address);
+    if (is_tls_required() || own == address.host || own.starts_with("127.") || own == "::1") continue;
+    throw UsageError(
+        fmt::format("the backup has the cluster token, which would cross the network from {} unencrypted; "
+                    "run the command on that machine, set TROUPE_TLS=1, or pass --allow-plaintext",
+                    address.text()));
+  }
+}
+
 int run_backup(const BackupOptions& options) {
   std::error_code missing;
   auto existing = std::filesystem::status(options.file, missing);
@@ -65,6 +79,7 @@ int run_backup(const BackupOptions& options) {
       (std::filesystem::exists(existing) && !std::filesystem::is_regular_file(existing)))
     throw UsageError(fmt::format("FILE must be the path of a regular file, got \"{}\"", options.file));
   HeadClient client(options.head);
+  if (!options.allows_plaintext) refuse_plaintext(checked(find_cluster(options.head)));
   wire::BackupSource::Client source = begin_backup(client);
   FileReplacement file = checked(FileReplacement::begin(options.file + ".partial"));
   for (;;) {
@@ -113,6 +128,7 @@ Run add_backup(App& app) {
   app.add_option("FILE", options->file, "file to write, or to replace when the backup is complete")
       ->required();
   add_head_option(app, options->head);
+  app.add_flag("--allow-plaintext", options->allows_plaintext, "back up a remote head without TLS");
   set_help(app, {.notes = {"This needs the cluster token. The cluster keeps running."},
                  .examples = {"troupe backup /backups/troupe.backup"}});
   return [options] { return run_backup(*options); };

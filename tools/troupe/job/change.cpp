@@ -77,7 +77,7 @@ Run add_job_requeue(App& app) {
   return [selection] {
     SelectedJobs selected(*selection);
     return report_change(selected, jobs::requeue_jobs(selected.session.client(), selected.filter), "requeued",
-                         "a running job that is not interactive");
+                         "a running job that is neither interactive nor --no-requeue");
   };
 }
 

@@ -1,11 +1,13 @@
 // troupe job exec
 #include <memory>
 
+#include "runtime/slurm/step_session.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/request_options.h"
+#include "tools/troupe/slurm/step_runner.h"
 
 namespace troupe::tools {
 namespace {
@@ -21,9 +23,18 @@ int run_exec(const App& app, const ExecOptions& options) {
   AttachRequest request = options.request;
   request.command = command_after_options(app);
   jobs::JobName name = jobs::parse_job_names({options.job}).front();
-  jobs::JobSession session(options.head);
-  HeadClient& client = session.client();
-  request.job = jobs::get_batch_job(client, jobs::resolve_job(client, name)).id;
+  auto find_job = [&](HeadClient& client) {
+    return jobs::get_batch_job(client, jobs::resolve_job(client, name)).id;
+  };
+  jobs::JobSession session(options.head, std::nullopt);
+  if (request.command == std::vector<std::string>{"srun", kRunnerArgument}) {
+    request.session.insert(0, slurm::kStepSessionPrefix);
+    session.set_max_outage(slurm::kMaxStepOutage);
+    request.job = session.retry(find_job);
+  } else {
+    session = jobs::JobSession(options.head);  // It fails at once without a head.
+    request.job = find_job(session.client());
+  }
   Interruption interruption;
   session.give_up_when([&] { return interruption.status().has_value(); });
   return run_attached(session, request, interruption);

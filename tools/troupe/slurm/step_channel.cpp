@@ -16,7 +16,8 @@ namespace troupe::tools {
 namespace {
 
 // The other nodes of a job start their tasks shortly after the first one, and the head may be restarting.
-constexpr std::chrono::seconds kStepConnectTimeout(60);
+constexpr int kMaxStepConnections = 500;
+constexpr std::chrono::seconds kStepNoticeDelay(10);
 constexpr std::chrono::milliseconds kStepConnectDelay(100);
 constexpr std::chrono::seconds kStepExitTimeout(5);
 
@@ -26,7 +27,7 @@ StepChannel::StepChannel(std::uint32_t rank, std::string node)
     : rank_(rank),
       node_(std::move(node)),
       is_local_(environment_value("SLURMD_NODENAME") == node_),
-      connect_deadline_(std::chrono::steady_clock::now() + kStepConnectTimeout) {
+      notice_time_(std::chrono::steady_clock::now() + kStepNoticeDelay) {
   connect();
 }
 
@@ -60,7 +61,16 @@ std::vector<Frame> StepChannel::exchange() {
   std::vector<Frame> frames;
   while (std::optional<Frame> frame = reader_.next()) frames.push_back(std::move(*frame));
   has_answered_ = has_answered_ || !frames.empty();
-  if (!output_ && !has_answered_ && !is_local_ && std::chrono::steady_clock::now() < connect_deadline_) {
+  if (reader_.is_damaged()) {
+    messages_ += "their runner has printed text that is not part of the protocol";
+    fail();
+  }
+  if (!has_answered_ && std::chrono::steady_clock::now() >= notice_time_) {
+    notice_time_ = std::chrono::steady_clock::time_point::max();
+    fmt::print(stderr, "srun: waiting for node {}: {}\n", node_,
+               messages_.empty() ? "it has not answered yet" : text::trim(messages_));
+  }
+  if (!output_ && !has_answered_ && !is_local_ && ++connections_ < kMaxStepConnections) {
     std::this_thread::sleep_for(kStepConnectDelay);
     connect();
   }

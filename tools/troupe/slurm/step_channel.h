@@ -46,7 +46,8 @@ class StepChannel {
   std::string node_;
   bool is_local_;
   bool has_answered_ = false;
-  std::chrono::steady_clock::time_point connect_deadline_;
+  int connections_ = 0;
+  std::chrono::steady_clock::time_point notice_time_;
   std::optional<ChildProcess> child_;
   UniqueFd input_, output_, errors_;
   FrameReader reader_;

@@ -10,6 +10,8 @@ namespace troupe::tools {
 namespace {
 
 constexpr std::size_t kStepHeaderBytes = 9;
+constexpr std::size_t kMaxStepFrameBytes = 16 << 20;  // It exceeds the limit of a process's environment.
+constexpr std::string_view kStepFrameTypes = "ECTIKR12X";
 
 void append_word(std::string& to, std::size_t word) {
   for (unsigned shift = 0; shift < 32; shift += 8) to += static_cast<char>(word >> shift);
@@ -51,7 +53,8 @@ bool FrameReader::read_from(int descriptor) { return append_chunk(descriptor, un
 std::optional<Frame> FrameReader::next() {
   if (unread_.size() < kStepHeaderBytes) return std::nullopt;
   std::size_t size = word_at(unread_, 5);
-  if (unread_.size() < kStepHeaderBytes + size) return std::nullopt;
+  is_damaged_ = size > kMaxStepFrameBytes || kStepFrameTypes.find(unread_.front()) == std::string_view::npos;
+  if (is_damaged_ || unread_.size() < kStepHeaderBytes + size) return std::nullopt;
   Frame frame{static_cast<FrameType>(unread_.front()), word_at(unread_, 1),
               unread_.substr(kStepHeaderBytes, size)};
   unread_.erase(0, kStepHeaderBytes + size);

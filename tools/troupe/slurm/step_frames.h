@@ -46,9 +46,12 @@ class FrameReader {
   // Reads once. Returns false at the end of the stream.
   bool read_from(int descriptor);
   std::optional<Frame> next();
+  // Returns whether next() has met bytes that are no frame. It then returns nothing more.
+  bool is_damaged() const { return is_damaged_; }
 
  private:
   std::string unread_;
+  bool is_damaged_ = false;
 };
 
 // Reads once, and closes the descriptor at the end of the stream. Returns nothing if it would block.

@@ -11,6 +11,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
+#include <deque>
 #include <filesystem>
 
 #include "actors/support/checked.h"
@@ -27,6 +28,8 @@ namespace {
 
 constexpr int kCannotExecuteWaitStatus = 2 << 8;
 // This is more than a pipe holds. A process that the task has left behind can keep writing to it.
+// The tasks keep running while the head is away, until they have printed this much.
+constexpr std::size_t kMaxUnsentBytes = 16 << 20;
 constexpr int kMaxReadsAfterExit = 32;
 
 // `indexes` is a list such as "0,1". A node that declares more CPUs than it has uses them several times.
@@ -71,8 +74,11 @@ class NodePaths {
 class StepRunner {
  public:
   int run() {
+    ::fcntl(output_.get(), F_SETFL, O_NONBLOCK);
     send({FrameType::ready});
-    while (is_connected_ && (task_count_ == 0 || started_ < task_count_ || !tasks_.empty())) step();
+    while (is_connected_ &&
+           (task_count_ == 0 || started_ < task_count_ || !tasks_.empty() || !unsent_.empty()))
+      step();
     kill_children_except({});
     return is_connected_ ? 0 : 1;
   }
@@ -87,13 +93,27 @@ class StepRunner {
   };
 
   void send(const Frame& frame) {
-    is_connected_ = is_connected_ && write_fully(STDOUT_FILENO, encode_frame(frame));
+    unsent_.push_back(encode_frame(frame));
+    unsent_bytes_ += unsent_.back().size();
+  }
+
+  void flush() {
+    for (; !unsent_.empty(); unsent_.pop_front()) {
+      unsent_bytes_ -= unsent_.front().size();
+      write_pending(output_, unsent_.front());
+      unsent_bytes_ += unsent_.front().size();
+      if (!unsent_.front().empty()) break;
+    }
+    is_connected_ = is_connected_ && output_ && !reader_.is_damaged();
   }
 
   void step() {
     std::vector<pollfd> waits = {{STDIN_FILENO, POLLIN, 0}, {watcher_.descriptor(), POLLIN, 0}};
+    if (!unsent_.empty()) waits.push_back({output_.get(), POLLOUT, 0});
+    bool takes_output = unsent_bytes_ < kMaxUnsentBytes;
     for (const Task& task : tasks_) {
-      for (const UniqueFd& output : task.outputs) waits.push_back({output.get(), POLLIN, 0});
+      for (const UniqueFd& output : task.outputs)
+        waits.push_back({takes_output ? output.get() : -1, POLLIN, 0});
       if (!task.pending_input.empty()) waits.push_back({task.input.get(), POLLOUT, 0});
     }
     ::poll(waits.data(), waits.size(), -1);
@@ -101,12 +121,13 @@ class StepRunner {
     while (std::optional<Frame> frame = reader_.next()) handle(*frame);
     for (Task& task : tasks_) {
       write_pending(task.input, task.pending_input);
-      relay_output(task);
+      if (takes_output) relay_output(task);
     }
     for (const ChildExit& exit : watcher_.take_events().exits) handle_exit(exit);
     auto has_input = [](const Task& task) { return !task.pending_input.empty(); };
     if (std::ranges::none_of(tasks_, has_input) && std::exchange(owes_ready_, false))
       send({FrameType::ready});
+    flush();
   }
 
   bool relay_output(Task& task) {
@@ -214,6 +235,9 @@ class StepRunner {
 
   ProcessWatcher watcher_;
   FrameReader reader_;
+  UniqueFd output_{::fcntl(STDOUT_FILENO, F_DUPFD_CLOEXEC, 0)};
+  std::deque<std::string> unsent_;
+  std::size_t unsent_bytes_ = 0;
   NodePaths paths_;
   std::vector<int> cpus_ = own_cpus();
   std::vector<std::string> devices_ = text::split(environment_value("SLURM_JOB_GPUS"), ',');
