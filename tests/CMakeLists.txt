@@ -110,7 +110,7 @@ troupe_test_needs(Data.Records records_probe)
 foreach(program limited_functions pareto_functions)
   troupe_test_program(${program} SOURCES sweep/${program}.cpp DEPENDS troupe_sweep)
 endforeach()
-troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Launch Population ReportPage Search Termination)
+troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Launch Population Readings ReportPage Results Search Termination)
 troupe_test_needs(Sweep.Termination limited_functions)
 troupe_test_needs(Sweep.Population pbt_digits sweep_digits)
 troupe_test_needs(Sweep.ReportPage sweep_digits)
@@ -201,6 +201,7 @@ troupe_gtest_program(test_api_levels FILES compatibility/release_*_test.cpp DEPE
 troupe_gtests(test_api_levels compatibility PREFIX Compatibility.)
 troupe_test(Compatibility.Interface LABELS compatibility cli NEEDS troupe
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/interface_test.py)
+troupe_script_tests(Compatibility compatibility ON_CLUSTER LABELS compatibility sweep TESTS Sweeps)
 troupe_test(Compatibility.Samples LABELS compatibility NEEDS troupe compatibility_programs
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/compatibility/stored_test.py)
 

@@ -15,9 +15,6 @@
 
 namespace troupe::sweep {
 
-// `troupe sweep run` shows only those lines of a sweep's program that start with this.
-inline constexpr const char* kWarningPrefix = "warning: ";
-
 class Driver {
  public:
   // `directory` has a journal (storage/directory.h), and is absolute because working directories differ by

@@ -47,7 +47,11 @@ Outcome drive(const std::string& directory, const detail::Launch& launch, bool i
   warnings.push_back(driver.gpu_warning());
   for (const std::string& warning : warnings)
     if (!warning.empty()) std::fprintf(stderr, "%s%s\n", kWarningPrefix, warning.c_str());
-  while (!driver.turn().over) {
+  for (;;) {
+    View view = driver.turn();
+    for (const std::string& line : view.update)
+      if (line.starts_with(kWarningPrefix)) std::fprintf(stderr, "%s\n", line.c_str());
+    if (view.over) return driver.outcome();
     if (!is_watched && is_asked_to_stop(directory)) {
       driver.interrupt();
       throw_failure(
@@ -56,7 +60,6 @@ Outcome drive(const std::string& directory, const detail::Launch& launch, bool i
     }
     driver.wait();
   }
-  return driver.outcome();
 }
 
 }  // namespace

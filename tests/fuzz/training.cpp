@@ -18,6 +18,8 @@ void read_sweep(const std::string& file, const std::string& content) {
   sweep::Plan plan = sweep::read_plan({file, content, "."});
   for (double position : {0.0, 0.5, 0.999999}) {
     sweep::Point point = plan.space.settle(sweep::Point(plan.space.dimensions().size(), position), true);
+    (void)plan.space.allows(point);
+    for (const auto& parameter : plan.parameters(2, point)) (void)sweep::format_as_python(parameter.second);
     require(nlohmann::json::accept(plan.space.wandb_json(plan.parameters(1, point))),
             "the parameters of a trial become valid JSON");
   }
@@ -75,6 +77,13 @@ early_terminate: {type: hyperband, max_iter: 27, s: 2, eta: 3}
                  "program: train\nmethod: random\nparameters: {mix: {distribution: beta, a: 2, b: 1e308}}"),
       file_input('s',
                  "program: train\nmethod: random\nparameters: {mix: {distribution: beta, a: 2, b: 0.5}}"),
+      file_input('s', R"(method: random
+metric: {name: loss}
+parameters: {a: [1, 2, 4], b: {min: 0.0, max: 1.0}, c: [x, y], d: {values: [true, [1, null]], when: {c: x}}}
+troupe:
+  repeats: {seed: [1, 2], fold: [0, 1]}
+  constraints: ["not (c == 'x' and 0 < -b ** 2 + a // 2 <= 1)", "a % 2 != 1 or d == true"]
+)"),
       file_input('s', R"(command: [train, "${args}"]
 method: grid
 metric: {name: loss}

@@ -146,6 +146,17 @@ class ReportPage(unittest.TestCase):
         self.assertIn("Best loss: trial 1 with loss 1, speed 1", self.find("#best").text)
         self.assertIn("The Pareto front has 2 trials", self.find("body").text)
 
+    def test_chosen_trials_are_compared(self) -> None:
+        self.open_report('x=${1#x=}; echo "loss=0.$x size=${x}0"; echo "loss=1 size=0"', metric={"name": "loss"}, parameters={"x": {"values": [1, 2, 3]}})
+        self.assertFalse(self.find("#comparison").is_displayed())
+        troupe("sweep", "report", self.out, "--compare", "3")
+        self.browser.refresh()
+        self.find("#trials input").click()
+        rows = [row.text.split() for row in self.browser.find_elements("css selector", "#compared tr")]
+        for row in ("Trial 3 Trial 1", "x 3 1", "size at the best step 30 10"):
+            self.assertIn(row.split(), rows)
+        self.assertEqual(self.chart("comparison")["x"]["max"], 2)
+
     def test_one_trial(self) -> None:
         self.open_report("echo loss=0.5", metric={"name": "loss"}, parameters={"x": {"value": 1}})
         self.assertIn("trial 1 with loss 0.5", self.find("#best").text)

@@ -2,12 +2,16 @@
 
 #include <algorithm>
 
+#include "actors/support/named_values.h"
+
 namespace troupe::sweep {
 
 Parameters Plan::parameters(std::uint32_t trial, const Point& at) const {
   Parameters out = space.values(at);
-  if (trial == 0 || trial > initial_trials.size()) return out;
-  for (const auto& [given_name, given] : initial_trials[trial - 1]) {
+  if (trial == 0) return out;
+  for (const auto& [repeated, value] : repeats[repeat_of(trial)]) *find_named(out, repeated) = value;
+  if (point_of(trial) > initial_trials.size()) return out;
+  for (const auto& [given_name, given] : initial_trials[point_of(trial) - 1]) {
     for (auto& [known_name, value] : out) {
       auto number = as_number(given);
       if (known_name != given_name || !number || same_value(value, given)) continue;

@@ -57,17 +57,20 @@ struct PbtOptions {
 struct Plan {
   int version = 0;  // See PlanSource.
   std::string name, description;
+  std::string file_name;             // Of the sweep file.
   std::string program;               // As written in the file. Empty for a function of the driver.
   std::vector<std::string> command;  // With unexpanded macros. Empty if trials are functions.
   std::string directory;             // The working directory of the commands.
   Space space;
   std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
-  Metric metric;                           // A report of this metric is a step.
-  std::vector<Metric> other_metrics;       // The other objectives of a multi-objective sweep.
-  bool ranks_by_last = false;              // Otherwise, a trial's best value ranks it.
-  std::string metric_pattern;              // A regular expression that finds the metric in the output.
-  std::string step_key;  // The logged or printed value that is the step, if the user names one.
-  std::string searcher;  // grid, random, sobol, tpe, bayes, cma-es
+  // Each point runs once for each of these. The space has their parameters as constants.
+  std::vector<Parameters> repeats = {Parameters()};
+  Metric metric;                      // A report of this metric is a step.
+  std::vector<Metric> other_metrics;  // The other objectives of a multi-objective sweep.
+  bool ranks_by_last = false;         // Otherwise, a trial's best value ranks it.
+  std::string metric_pattern;         // A regular expression that finds the metric in the output.
+  std::string step_key;               // The logged or printed value that is the step, if the user names one.
+  std::string searcher;               // grid, random, sobol, tpe, bayes, cma-es
   Stopping stopping;
   std::optional<PbtOptions> pbt;
   std::uint64_t seed = 0;
@@ -85,6 +88,12 @@ struct Plan {
 
   // Returns the parameters of a trial. Initial trials get their values exactly as the file gives them.
   Parameters parameters(std::uint32_t trial, const Point& at) const;
+  bool has_repeats() const { return repeats.size() > 1; }
+  // The trials of a point have consecutive numbers. Points are numbered from 1, and repeats from 0.
+  std::uint32_t point_of(std::uint32_t trial) const {
+    return static_cast<std::uint32_t>((trial + repeats.size() - 1) / repeats.size());
+  }
+  std::size_t repeat_of(std::uint32_t trial) const { return (trial - 1) % repeats.size(); }
   // Returns the step at which every trial is complete, or 0 if trials decide that themselves.
   std::int64_t max_steps() const;
   // Returns the note of a trial that has run out of time.
@@ -96,7 +105,10 @@ struct Plan {
   std::vector<double> losses(std::vector<double> values) const;
 };
 
-inline constexpr int kSweepVersion = 2;
+inline constexpr int kSweepVersion = 3;
+
+// Of the lines that a sweep's own program prints, `troupe sweep run` shows only those that start with this.
+inline constexpr const char* kWarningPrefix = "warning: ";
 
 // The input from which a plan is read. It is stored with the sweep.
 struct PlanSource {
@@ -107,6 +119,7 @@ struct PlanSource {
   std::vector<std::string> changes;
   // A stored sweep is read by the rules of its version, so that its trials keep their parameters. Version 2
   // reads 1_000 and 1e5 as integers, keeps rounded values within their bounds, and defaults to strict bands.
+  // Version 3 writes lists and mappings in arguments as Python does, instead of as JSON.
   int version = kSweepVersion;
 };
 

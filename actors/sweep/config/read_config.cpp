@@ -8,6 +8,7 @@
 #include "actors/support/settings/section.h"
 #include "actors/sweep/config/config.h"
 #include "actors/sweep/config/read_parameters.h"
+#include "actors/sweep/config/read_repeats.h"
 #include "actors/sweep/config/read_schedule.h"
 #include "core/text/strings.h"
 
@@ -134,10 +135,11 @@ std::vector<std::string> read_command(const Section& all, const std::string& pro
 }
 
 void read_own(const Section& from, Plan& to) {
-  from.expect({"searcher",       "stopping", "seed",           "concurrency", "retries",        "trial_time",
-               "time",           "cpus",     "gpus",           "memory",      "node",           "nodes",
-               "keep",           "wandb",    "functions",      "rank_by",     "metric_pattern", "step_key",
-               "initial_trials", "pbt",      "finish_timeout", "grace_period"});
+  from.expect({"searcher",       "stopping",       "seed",     "concurrency",    "retries",
+               "trial_time",     "time",           "cpus",     "gpus",           "memory",
+               "node",           "nodes",          "keep",     "wandb",          "functions",
+               "rank_by",        "metric_pattern", "step_key", "initial_trials", "pbt",
+               "finish_timeout", "grace_period",   "repeats",  "constraints"});
   if (from.has("searcher"))
     to.searcher = from.choice("searcher", {"random", "grid", "sobol", "tpe", "bayes", "cma-es"});
   if (from.has("stopping")) to.stopping = read_stopping(from);
@@ -169,6 +171,7 @@ void read_own(const Section& from, Plan& to) {
 
 // Reads the keys that refer to the parameters or the metrics.
 void read_search_options(const Section& troupe, Plan& to) {
+  if (troupe.has("constraints")) check_constraints(troupe, to.space);
   if (troupe.has("initial_trials")) read_initial_trials(troupe, to);
   if (troupe.has("pbt")) {
     to.pbt = read_pbt(troupe.section("pbt", "pbt"), to);
@@ -199,6 +202,18 @@ void check_metrics(const Section& all, const Plan& plan) {
              all.node("metrics"));
 }
 
+void warn_of_searcher(Plan& plan) {
+  if (plan.searcher == "cma-es" && !plan.other_metrics.empty())
+    plan.warnings.emplace_back(
+        "cma-es converges to one point, so with several metrics it can do worse than random search; use "
+        "bayes or tpe");
+  for (std::size_t i = 0; i < plan.space.size(); ++i) {
+    if (plan.searcher == "grid" && !plan.space.distribution(i).probabilities.empty())
+      plan.warnings.push_back(fmt::format("ignoring the probabilities of {}, because a grid has every value",
+                                          plan.space.name(i)));
+  }
+}
+
 }  // namespace
 
 Plan read_plan(const PlanSource& source) {
@@ -210,6 +225,7 @@ Plan read_plan(const PlanSource& source) {
   Plan plan;
   plan.version = source.version;
   plan.directory = source.directory;
+  plan.file_name = source.file.substr(source.file.rfind('/') + 1);
   plan.name = all.text("name");
   plan.description = all.text("description");
   plan.program = all.text("program");
@@ -222,6 +238,7 @@ Plan read_plan(const PlanSource& source) {
   plan.ranks_by_last = !plan.other_metrics.empty();
   if (!all.has("parameters")) all.fail("parameters is missing; list the hyperparameters to search");
   read_parameters(all.section("parameters", "parameters"), plan);
+  if (all.has("troupe")) read_constraints(all.section("troupe", "troupe"), plan.space);
   if (all.has("early_terminate") && plan.stopping.kind == Stopping::Kind::none)
     plan.stopping = read_bands(all.section("early_terminate", "early_terminate"), plan.version);
   if (plan.searcher == "grid") {
@@ -231,6 +248,8 @@ Plan read_plan(const PlanSource& source) {
   }
   if (all.has("troupe")) read_search_options(all.section("troupe", "troupe"), plan);
   check_metrics(all, plan);
+  warn_of_searcher(plan);
+  if (all.has("troupe")) read_repeats(all.section("troupe", "troupe"), plan);
   return plan;
 }
 

@@ -10,6 +10,7 @@
 
 #include "actors/sweep/search/random.h"
 #include "actors/sweep/space/value.h"
+#include "troupe/errors.h"
 
 namespace troupe::sweep {
 
@@ -297,8 +298,7 @@ void warn_of_inactive_values(const Parameters& given, Plan& plan) {
   for (int draw = 0; draw < kDraws; ++draw) {
     Point at(plan.space.dimensions().size());
     for (double& coordinate : at) coordinate = random.uniform();
-    for (const auto& [name, value] : given)
-      if (auto index = plan.space.find(name)) plan.space.move_to(at, *index, value);
+    plan.space.move_to(at, given);
     for (const auto& parameter : plan.space.values(at)) active.insert(parameter.first);
   }
   for (const auto& [name, value] : given) {
@@ -307,6 +307,19 @@ void warn_of_inactive_values(const Parameters& given, Plan& plan) {
         fmt::format("initial trial {}: ignoring {} = {}, because its condition does not hold",
                     plan.initial_trials.size(), name, to_json(value)));
   }
+}
+
+// Trials are found by drawing until one meets the constraints, so a fair share of the draws must.
+bool can_meet_constraints(const Space& space, const Parameters& given) {
+  constexpr int kDraws = 100'000, kEnough = 10;
+  Random random(0, 0);
+  int found = 0;
+  for (int draw = 0; draw < kDraws && found < kEnough; ++draw) {
+    Point at = space.sample(random);
+    space.move_to(at, given);
+    if (space.meets_constraints(at)) ++found;
+  }
+  return found == kEnough;
 }
 
 }  // namespace
@@ -324,6 +337,34 @@ void read_parameters(const Section& all, Plan& to) {
   for (const PendingCondition& pending : conditions) add_conditions(pending, to.space);
 }
 
+void read_constraints(const Section& troupe, Space& space) {
+  constexpr std::size_t kMaxConstraints = 32;
+  std::vector<std::string> texts = troupe.texts("constraints");
+  if (texts.size() > kMaxConstraints)
+    troupe.fail(fmt::format("constraints must have at most {} items, got {}", kMaxConstraints, texts.size()),
+                troupe.node("constraints"));
+  for (const std::string& text : texts) {
+    try {
+      space.add_constraint(Constraint(text, space));
+    } catch (const InvalidArgument& invalid) {
+      troupe.fail(invalid.error().message, troupe.node("constraints"));
+    }
+  }
+}
+
+void check_constraints(const Section& troupe, const Space& space) {
+  const YamlNode& where = troupe.node("constraints");
+  if (space.places() > Space::kMaxConstrainedGrid)
+    troupe.fail(fmt::format("a grid with constraints must have at most {} points, got {}; use method: random",
+                            Space::kMaxConstrainedGrid, space.places()),
+                where);
+  if (space.places() != 0 && space.combinations() == 0)
+    troupe.fail("no point of the grid meets the constraints", where);
+  if (space.places() == 0 && !can_meet_constraints(space, {}))
+    troupe.fail("fewer than 1 in 10,000 points meet the constraints; loosen them, or narrow the ranges",
+                where);
+}
+
 void read_initial_trials(const Section& troupe, Plan& to) {
   const YamlNode& list = troupe.node("initial_trials");
   if (list.kind != YamlNode::Kind::list)
@@ -332,6 +373,8 @@ void read_initial_trials(const Section& troupe, Plan& to) {
     Parameters& given = to.initial_trials.emplace_back();
     read_initial_values({item, troupe.file(), "an initial trial"}, "", to.space, given);
     warn_of_inactive_values(given, to);
+    if (!can_meet_constraints(to.space, given))
+      troupe.fail(fmt::format("the initial trial {} does not meet the constraints", to_json(given)), item);
   }
 }
 

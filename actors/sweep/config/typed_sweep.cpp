@@ -79,6 +79,7 @@ std::string range(const std::vector<std::string>& parts, const std::string& para
          fmt::format("range() must produce 1 to 1000000 values, got range({}, {}, {})", from, to, step));
   std::string out;
   bool is_integer = from == std::floor(from) && step == std::floor(step);
+  for (const std::string& part : parts) is_integer = is_integer && part.find('.') == std::string::npos;
   for (int i = 0; i < count; ++i) {
     double one = std::stod(fmt::format("{:.15g}", from + i * step));  // 0.3 rather than 0.30000000000000004
     out += (i == 0 ? "" : ", ") +
@@ -87,10 +88,23 @@ std::string range(const std::vector<std::string>& parts, const std::string& para
   return "{\"values\": [" + out + "]}";
 }
 
+bool is_bracketed_list(const std::string& text) {
+  return text.size() > 1 && text.front() == '[' && text.back() == ']' && split(text).size() == 1;
+}
+
+// Returns the name without leading hyphens, and the values.
+std::pair<std::string, std::string> split_parameter(const std::string& parameter) {
+  auto equals = parameter.find('=');
+  if (equals == parameter.npos || equals == 0)
+    throw_invalid("a parameter must have the form name=values, got \"{}\"", parameter);
+  std::size_t first = parameter.find_first_not_of('-');
+  return {parameter.substr(first, equals - first), parameter.substr(equals + 1)};
+}
+
 std::string distribution(const std::string& text, const std::string& parameter) {
   auto open = text.find('(');
   if (text.empty() || text.back() != ')' || open == text.npos || open == 0) {
-    bool is_list = text.size() > 1 && text.front() == '[' && text.back() == ']' && split(text).size() == 1;
+    bool is_list = is_bracketed_list(text);
     auto parts = split(is_list ? text.substr(1, text.size() - 2) : text);
     if (parts.size() > 1 || is_list) return list(parts, parameter);
     return "{\"value\": " + listed(text, parameter) + "}";
@@ -132,15 +146,34 @@ std::string initial_trials_of(const std::vector<std::string>& items) {
   return "[" + trials + "]";
 }
 
+std::string repeats_of(const std::vector<std::string>& items) {
+  std::string pairs;
+  for (const std::string& item : items) {
+    auto [name, text] = split_parameter(item);
+    pairs += fmt::format("{}{}: {}", pairs.empty() ? "" : ", ", quote_json(name), distribution(text, name));
+  }
+  return "{" + pairs + "}";
+}
+
+std::vector<std::string> warnings_of(const TypedSweep& typed) {
+  std::vector<std::string> warnings;
+  for (const std::string& one : typed.parameters) {
+    auto [name, text] = split_parameter(one);
+    if (is_bracketed_list(text) && text[1] != '[')
+      warnings.push_back(
+          fmt::format("each value of {0}={1} gets trials of its own; to pass the list itself, as Hydra does, "
+                      "write {0}=[{1}]",
+                      name, text));
+  }
+  return warnings;
+}
+
 std::string sweep_file_of(const TypedSweep& typed) {
   std::string parameters;
   bool is_grid = true;
   for (const std::string& one : typed.parameters) {
-    auto equals = one.find('=');
-    if (equals == one.npos || equals == 0)
-      throw_invalid("a parameter must have the form name=values, got \"{}\"", one);
-    std::string name = one.substr(one.find_first_not_of('-'), equals - one.find_first_not_of('-'));
-    std::string values = distribution(one.substr(equals + 1), name);
+    auto [name, text] = split_parameter(one);
+    std::string values = distribution(text, name);
     is_grid = is_grid && values.find("\"distribution\"") == values.npos;
     parameters += (parameters.empty() ? "" : ", ") + quote_json(name) + ": " + values;
   }

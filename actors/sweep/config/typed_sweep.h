@@ -17,6 +17,10 @@ struct TypedSweep {
 // Returns the text of the equivalent sweep file. VALUES is a single value, a list (`0.1,0.01` or
 // `[0.1,0.01]`), range(0,10,2) with an exclusive end, uniform(a,b), loguniform(a,b), int(a,b) or choice(a,b).
 std::string sweep_file_of(const TypedSweep& typed);
+// Returns warnings about syntax that means something else in other tools.
+std::vector<std::string> warnings_of(const TypedSweep& typed);
+// Converts items such as "seed=1,2,3" into the value of `troupe.repeats`.
+std::string repeats_of(const std::vector<std::string>& items);
 // Converts items such as "lr=0.001,layers=2" into the value of `troupe.initial_trials`.
 std::string initial_trials_of(const std::vector<std::string>& items);
 

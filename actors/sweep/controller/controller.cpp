@@ -45,6 +45,7 @@ SweepController::SweepController(const std::string& directory, bool keeps_runnin
   troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
   results_ = std::make_unique<Results>(directory, *plan_);
   files_ = std::make_unique<TrialFiles>(directory, *plan_, *state_);
+  if (!keeps_running_trials) code_ = std::make_unique<CodeFiles>(*plan_, state_->code());
   // Trials that were running when the previous controller exited run again.
   for (const TrialState& trial : state_->trials()) {
     files_->review(trial);
@@ -93,6 +94,9 @@ void SweepController::end(std::uint32_t trial, std::uint32_t attempt, Ending end
     unreviewed_.push_back(replaced);
     status_publisher_->refresh(replaced);
   }
+  if (plan_->has_repeats()) {
+    for (const TrialState& repeat : state_->repeats(state).trials) status_publisher_->refresh(repeat.number);
+  }
   bool is_routine = state.status == TrialStatus::stopped && note.empty();
   // The state of a paused trial does not change when its process crashes or has to be terminated.
   bool is_unsaved =
@@ -118,6 +122,28 @@ void SweepController::take_reports(const Message& message) {
                          SweepState::kMaxMetrics));
 }
 
+void SweepController::record_code(std::uint32_t next_trial) {
+  Record record;
+  record.kind = Record::Kind::code;
+  if (code_) record.files = code_->differences();
+  if (record.files.empty()) return;
+  record.time = unix_seconds();
+  write(record);
+  state_->apply(record);
+  for (const auto& file : record.files) {
+    if (state_->code().changed.contains(file.first))
+      announce(
+          fmt::format("{}{} has changed, so the trials of this sweep run different code\n  trial {} is the "
+                      "first with version {}",
+                      kWarningPrefix, file.first, next_trial, state_->code().version));
+  }
+  try {
+    code_->keep_copies(record.files, directory_);
+  } catch (const std::exception& error) {
+    announce(fmt::format("{}cannot keep a copy of the code: {}", kWarningPrefix, error.what()));
+  }
+}
+
 Assignment SweepController::assign(std::uint32_t worker) {
   // The worker has requested a trial before, and the response was lost.
   if (auto lost = active_.extract(worker))
@@ -140,6 +166,7 @@ Assignment SweepController::assign(std::uint32_t worker) {
       return {};
     }
   }
+  record_code(record->trial);
   record->time = unix_seconds();
   write(*record);
   state_->apply(*record);

@@ -16,6 +16,7 @@
 #include "actors/sweep/controller/trial_clock.h"
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/state/sweep_state.h"
+#include "actors/sweep/storage/code_files.h"
 #include "actors/sweep/storage/results.h"
 #include "actors/sweep/storage/trial_files.h"
 #include "troupe/actor.h"
@@ -71,6 +72,7 @@ class SweepController {
   void commit();
   void announce(const std::string& notice);
   void take_reports(const Message& message);
+  void record_code(std::uint32_t next_trial);
   Assignment assign(std::uint32_t worker);
   std::vector<std::uint32_t> end_overdue_functions();
 
@@ -84,6 +86,7 @@ class SweepController {
   Curves curves_;
   std::unique_ptr<StatusPublisher> status_publisher_;
   std::unique_ptr<TrialFiles> files_;
+  std::unique_ptr<CodeFiles> code_;        // It is null if another program runs the trials.
   std::vector<std::uint32_t> unreviewed_;  // Trials that ended since the journal was last written.
   std::vector<std::string> update_;
   std::set<std::string> announced_;

@@ -80,6 +80,7 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
   out.wanted = state.wanted();
   out.closed = state.closed();
   out.over = state.over();
+  out.has_repeats = plan.has_repeats();
   return out;
 }
 

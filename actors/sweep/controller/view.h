@@ -35,7 +35,11 @@ struct View {
   bool over = false;
   std::vector<std::string> update;  // Failures and notices since the last view.
 
-  bool has_no_result() const { return failed > 0 && complete + stopped == 0 && best.trial == 0; }
+  bool has_repeats = false;  // Complete trials are then no result, unless all of one point are.
+
+  bool has_no_result() const {
+    return best.trial == 0 && (has_repeats || (failed > 0 && complete + stopped == 0));
+  }
 };
 
 // The last values of the metric of running trials.

@@ -22,10 +22,12 @@ std::string objectives_of(const Plan& plan) {
 }
 
 // Moves `at` to the earlier trial's parameters. Returns the reason why it cannot, or an empty string.
-std::string locate_trial(const Space& space, const Parameters& earlier, Point& at) {
+std::string locate_trial(const Plan& plan, const Parameters& earlier, Point& at) {
+  const Space& space = plan.space;
   std::map<std::string, std::string> obstacles;
   for (std::size_t i = 0; i < space.size(); ++i) {
     const std::string& name = space.name(i);
+    if (find_named(plan.repeats.front(), name) != nullptr) continue;
     const Value* given = find_named(earlier, name);
     if (given == nullptr) {
       obstacles[name] = "it has no value for " + name;
@@ -64,6 +66,7 @@ std::vector<EarlierResult> results_of(const JournalReader& earlier) {
       results.push_back({"an inherited result", plan.space.values(prior.at), {prior.metrics.front().second}});
   }
   for (const TrialState& trial : earlier.state().trials()) {
+    if (plan.has_repeats() && (plan.repeat_of(trial.number) > 0 || std::isnan(trial.value))) continue;
     bool is_idle = trial.status != TrialStatus::running && trial.status != TrialStatus::waiting;
     if (trial.status == TrialStatus::complete || (has_one_metric && is_idle && !std::isnan(trial.value)))
       results.push_back({fmt::format("trial {}", trial.number), plan.parameters(trial.number, trial.at),
@@ -94,7 +97,7 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
     Record prior;
     prior.kind = Record::Kind::prior;
     prior.at = plan.space.settle(Point(plan.space.dimensions().size(), 0.5), false);
-    if (std::string obstacle = locate_trial(plan.space, result.parameters, prior.at); !obstacle.empty()) {
+    if (std::string obstacle = locate_trial(plan, result.parameters, prior.at); !obstacle.empty()) {
       if (skipped++ == 0) example = fmt::format("{}: {}", result.name, obstacle);
       continue;
     }

@@ -76,9 +76,23 @@ struct Field {
   char separator = ' ';
   bool is_quoted = false;
   bool is_about_training = false;  // "train" precedes it, with no "val" or "test" in between.
+  bool is_about_batch = false;     // A position such as [10/50] precedes it.
+  std::string_view phase;          // The last word such as "train" or "val" before it, in lowercase.
   std::string_view words_before;
   std::string_view value;  // The rest of the line.
 };
+
+// These words make a value something else than the metric, as in "best loss" or "std loss".
+bool is_other_statistic(std::string_view qualifier) {
+  return text::is_one_of(
+      qualifier, {"best", "target", "previous", "last", "min", "max", "lowest", "highest", "baseline", "std",
+                  "stdev", "stddev", "stderr", "sd", "sem", "var", "variance", "deviation"});
+}
+
+bool is_phase(std::string_view word) {
+  return text::is_one_of(
+      word, {"train", "training", "val", "valid", "validation", "test", "testing", "eval", "dev"});
+}
 
 // "val loss: 0.1" is another metric than "loss: 0.1", but "average loss: 0.1" is the same.
 Source match(const Field& field, const std::string& metric) {
@@ -86,48 +100,102 @@ Source match(const Field& field, const std::string& metric) {
   std::string wanted = text::lowercase(metric);
   Source plain = field.separator == ' ' ? Source::loose : Source::printed;
   if (field.qualifier + " " + name == wanted) return plain;
+  if (is_other_statistic(field.qualifier)) return Source::none;
+  if (std::string(field.phase) + " " + name == wanted) return plain;
   if (name != wanted) return Source::none;
-  if (text::is_one_of(field.qualifier,
-                      {"best", "target", "previous", "last", "min", "max", "lowest", "highest", "baseline"}))
-    return Source::none;
   if (text::is_one_of(field.qualifier, {"val", "valid", "validation", "test", "eval"}))
     return field.separator == '=' ? Source::loose : Source::none;
   return field.is_about_training ? Source::training : plain;
 }
 
+// Notes an integer that may tell apart the values of one step, such as the number of a fold or a class.
+void note_index(std::string_view name, double value, Readings& to) {
+  std::string word = text::lowercase(name);
+  std::string label = word + " " + show_number(value) + " ";
+  if (text::is_one_of(word, {"fold", "seed", "split", "run", "repeat", "repetition"})) to.run += label;
+  bool is_progress =
+      word.ends_with("step") || word.ends_with("steps") ||
+      text::is_one_of(word, {"round", "episode", "ep", "epoch", "epochs", "it", "iter", "iteration", "update",
+                             "updates", "generation", "gen", "t", "time", "elapsed", "samples", "tokens"});
+  if (!is_progress && to.source == Source::none && to.indexes.size() < kMaxShape) to.indexes += label;
+}
+
+// In "loss 3 times" the number is prose. In "accuracy 100%", "accuracy 1" and "loss 3 lr 0.1" it is a value.
+bool looks_like_prose(const Field& field) {
+  std::size_t end = field.value.find_first_not_of("0123456789");
+  if (field.separator != ' ' || end == std::string_view::npos || field.value[end] != ' ') return false;
+  std::string_view rest = skip_spaces(field.value.substr(end));
+  if (rest.empty() || std::isalpha(static_cast<unsigned char>(rest[0])) == 0) return false;
+  rest.remove_prefix(std::ranges::find_if_not(rest, is_word) - rest.begin());
+  return !rest.starts_with(':') && !rest.starts_with('=') && !read_number(rest);
+}
+
+// Of several values in a line, the last one from the most trusted source counts.
+void read_metric_field(const Plan& plan, const Field& field, Source source, double value, Readings& to) {
+  // "epoch 1 loss 0.25" is certainly a report, unless it describes a single batch.
+  if (source == Source::loose && field.separator == ' ' && (to.counter || field.is_about_batch))
+    source = field.is_about_batch ? Source::training : Source::printed;
+  bool is_prose = !to.counter && looks_like_prose(field);
+  bool has_value = to.source != Source::none && !to.may_be_prose;
+  if (is_prose && (has_value || source == Source::none)) return;
+  if (!has_value && source != Source::none) to.source = Source::none;
+  if (source == Source::none || source < to.source) {
+    if (source != Source::echo) to.rivals.emplace_back(field.words_before, value);
+    return;
+  }
+  if (has_value && to.source != Source::echo)
+    to.rivals.emplace_back(to.shape, named_or(to.metrics, plan.metric.name, NAN));
+  to.shape = field.words_before;
+  to.may_be_prose = is_prose;
+  add_metric(plan, to, source, value);
+}
+
 void read_field(const Plan& plan, const Field& field, bool lists_settings, Readings& to) {
   int priority = counter_priority(plan, field.name);
-  bool is_bracketed = priority > 0 && field.value.starts_with('[');  // "Epoch [1/3]"
-  std::optional<double> value = read_number(field.value.substr(is_bracketed ? 1 : 0), priority > 0);
-  if (!value) return;
-  bool is_integer = *value == std::floor(*value);
+  bool is_bracketed = field.value.starts_with('[');  // "Epoch [1/3]"
+  std::optional<double> position = read_number(field.value.substr(is_bracketed ? 1 : 0), true);
+  if (!position) return;
   if (priority > 0) {
     bool is_step = (field.separator != ' ' && !is_bracketed) || !plan.step_key.empty();
-    if (!lists_settings && (is_integer || priority == 2 || !plan.step_key.empty()))
-      offer_counter(to, {*value, is_step, priority});
+    if (!lists_settings && (*position == std::floor(*position) || priority == 2 || !plan.step_key.empty()))
+      offer_counter(to, {*position, is_step, priority});
     return;
   }
-  // Without a separator, "loss 3 times" is prose and "loss 3.0" is a value.
-  if (field.separator == ' ' && std::isfinite(*value) && is_integer &&
-      field.value.substr(0, field.value.find(' ')).find(".0") == std::string_view::npos)
-    return;
-  if (Source source = match(field, plan.metric.name); source != Source::none) {
-    // "epoch 1 loss 0.25" is certainly a report.
-    if (source == Source::loose && field.separator == ' ' && to.counter) source = Source::printed;
-    if (source >= to.source) to.shape = field.words_before;
-    return add_metric(plan, to, lists_settings ? Source::echo : source, *value);
+  std::optional<double> value = read_number(field.value);
+  if (text::lowercase(field.name) == text::lowercase(plan.metric.name) ||
+      match(field, plan.metric.name) != Source::none) {
+    Source source = match(field, plan.metric.name);
+    if (!value || to.rivals.size() >= kMaxReadings ||
+        (source == Source::none && (lists_settings || is_other_statistic(field.qualifier))))
+      return;
+    return read_metric_field(plan, field, lists_settings ? Source::echo : source, *value, to);
   }
-  for (const Metric& objective : plan.other_metrics)
-    if (match(field, objective.name) != Source::none) return add_other(plan, to, objective.name, *value);
-  if (text::lowercase(field.name) == text::lowercase(plan.metric.name)) {
-    if (field.qualifier.starts_with("val") || text::is_one_of(field.qualifier, {"test", "eval"}))
-      to.similar_metric = field.qualifier + " " + plan.metric.name;
-    return;
+  for (const Metric& objective : plan.other_metrics) {
+    if (value && match(field, objective.name) != Source::none && (to.counter || !looks_like_prose(field)))
+      return add_other(plan, to, objective.name, *value);
   }
+  bool has_point = field.value.substr(0, field.value.find(' ')).find(".0") != std::string_view::npos;
+  if (*position == std::floor(*position) && !has_point && !lists_settings)
+    note_index(field.name, *position, to);
   // Other words before a colon are prose.
   bool is_assignment = field.separator == '=' || (field.separator == ':' && field.is_quoted);
-  if (is_assignment && !lists_settings && !plan.space.has(field.name) && !plan.is_objective(field.name))
+  if (value && is_assignment && !lists_settings && !plan.space.has(field.name) &&
+      !plan.is_objective(field.name))
     add_other(plan, to, std::string(field.name), *value);
+}
+
+// Returns whether the text starts like "[ 10/50]".
+bool starts_with_position(std::string_view text) {
+  if (!text.starts_with('[')) return false;
+  text = skip_spaces(text.substr(1));
+  std::size_t end = text.find_first_not_of("0123456789");
+  return end > 0 && end != std::string_view::npos && text[end] == '/';
+}
+
+// Numbers are not part of a line's shape, but names such as "top-5" and "fold2" are.
+bool is_part_of_shape(std::string_view word) {
+  return !word.empty() && !is_digit(word[0]) && !word.starts_with("epoch") && !word.starts_with("step") &&
+         !word.starts_with("iter") && !text::is_one_of(word, {"nan", "inf"});
 }
 
 bool is_about_validation(std::string_view word) {
@@ -187,6 +255,19 @@ void flatten(const Plan& plan, const OrderedJson& object, const std::string& pre
 std::string text_field(const OrderedJson& object, const char* key) {
   auto found = object.find(key);
   return found != object.end() && found->is_string() ? found->get<std::string>() : std::string();
+}
+
+// Returns the short strings of an object, such as "split": "val", which tell kinds of lines apart.
+std::string labels_of(const OrderedJson& object) {
+  constexpr std::size_t kMaxLabel = 24;
+  std::string labels;
+  for (const auto& [key, value] : object.items()) {
+    const auto* label = value.get_ptr<const std::string*>();
+    if (label != nullptr && label->size() <= kMaxLabel && labels.size() < kMaxShape &&
+        is_part_of_shape(*label) && !read_number(*label))
+      labels += *label + " ";
+  }
+  return labels;
 }
 
 // In a call of wandb.log(), a counter only tells a final evaluation or a resumed trial from a new start.
@@ -255,11 +336,15 @@ Readings read_text(const Plan& plan, std::string_view line) {
   std::string words;
   bool is_about_training = false;
   bool lists_settings = false;
+  bool is_about_batch = false;
+  bool follows_epoch = false;
+  std::string phase;
   int call_depth = 0;  // Text such as Config(loss=0.0) shows an object, not a result.
   for (std::size_t at = 0; at < line.size();) {
     if (!is_word(line[at])) {
       if (line[at] == '(' && (call_depth > 0 || (at > 0 && is_identifier(line[at - 1])))) ++call_depth;
       if (line[at] == ')' && call_depth > 0) --call_depth;
+      if (!follows_epoch && starts_with_position(line.substr(at))) is_about_batch = true;
       if (line[at] != ' ') previous.clear();
       ++at;
       continue;
@@ -274,8 +359,14 @@ Readings read_text(const Plan& plan, std::string_view line) {
     field.is_about_training = is_about_training;
     if (text::is_one_of(previous, {"train", "training"})) is_about_training = true;
     if (is_about_validation(previous)) is_about_training = false;
-    if (words.size() < kMaxShape && std::none_of(previous.begin(), previous.end(), is_digit))
-      words += previous;
+    field.is_about_batch = is_about_batch;
+    follows_epoch = previous == "epoch";
+    if (is_phase(previous)) phase = previous;
+    field.phase = phase;
+    // As in "loss=0.25 split=val".
+    if (is_phase(previous) && out.source != Source::none && out.shape.size() < 2 * kMaxShape)
+      out.shape += " " + phase;
+    if (words.size() < kMaxShape && is_part_of_shape(previous)) words += previous;
     field.words_before = words;
     field.is_quoted = at < line.size() && is_quote(line[at]);
     std::string_view rest = line.substr(field.is_quoted ? at + 1 : at);
@@ -299,6 +390,15 @@ Readings read_text(const Plan& plan, std::string_view line) {
   return out;
 }
 
+std::string text_of_table_row(const Plan& plan, const std::string& line, std::string& section) {
+  if (!line.starts_with('|') || !line.ends_with('|') || std::ranges::count(line, '|') != 3) return line;
+  std::vector<std::string> cells = text::split(line.substr(1), '|');
+  if (cells.size() < 2) return line;
+  std::string name(text::trim(cells[0]));
+  if (name.ends_with('/')) section = name;
+  return section + (plan.is_objective(section + name) ? "" : " ") + name + ": " + cells[1];
+}
+
 std::optional<Readings> read_json(const Plan& plan, std::string_view line, Source source) {
   OrderedJson object = OrderedJson::parse(line, nullptr, false);
   if (object.is_discarded()) object = OrderedJson::parse(quote_nonfinite(line), nullptr, false);
@@ -311,7 +411,12 @@ std::optional<Readings> read_json(const Plan& plan, std::string_view line, Sourc
     out.event_file = text_field(object, "_tensorboard");
     out.announces_logger = object.contains("_logger");
     if (object.contains("_rank")) source = Source::other_rank;
+    if (std::string run = text_field(object, "_run"); !run.empty()) {
+      source = Source::other_run;
+      out.run = run;
+    }
   }
+  out.shape = out.origin.empty() ? labels_of(object) : out.origin;
   Metrics values;
   flatten(plan, object, "", 0, values);
   bool counts_calls = !out.origin.empty() && plan.step_key.empty();
@@ -324,8 +429,11 @@ std::optional<Readings> read_json(const Plan& plan, std::string_view line, Sourc
       add_metric(plan, out, source, value);
     } else if (is_metric && !is_parameter && name != "_rank") {
       add_other(plan, out, name, value);
+      if (value == std::floor(value)) note_index(name, value, out);
     }
   }
+  // A hook writes all numbers alike, so a whole number is no sign of an index.
+  if (!out.origin.empty()) out.indexes.clear();
   // {"metrics": {"loss": 0.25}} reports loss, unless several groups have that name or the group holds
   // settings.
   auto is_nested = [&](const auto& one) { return one.first.ends_with("." + plan.metric.name); };

@@ -23,8 +23,12 @@ struct Readings {
   Metrics metrics;               // It includes the sweep's metric if `source` is set.
   Source source = Source::none;  // Where the sweep's metric came from.
   std::optional<Counter> counter;
-  std::string shape;           // The words up to the metric, which tell different kinds of lines apart.
-  std::string similar_metric;  // A name such as "val loss", if the sweep's metric is loss.
+  std::string shape;  // The words up to the metric, which tell different kinds of lines apart.
+  // The line's other values of the metric's name, such as "val loss" for the metric loss, by their shapes.
+  Metrics rivals;
+  std::string run;      // A label such as "fold 2".
+  std::string indexes;  // The integers before the metric that do not measure progress, such as "class 3".
+  bool may_be_prose = false;  // As in "loss 3 times".
 
   // These are the fields that Troupe's Python hooks write.
   std::string origin, notice, failure, event_file;
@@ -33,6 +37,9 @@ struct Readings {
 
 // Reads "loss=0.25", "Loss: 25/100", "{'loss': '0.25'}" and similar text.
 Readings read_text(const Plan& plan, std::string_view line);
+// Converts a row of a table such as "| loss | 0.25 |" into "loss: 0.25", and returns other lines unchanged.
+// As in Stable-Baselines3, a row such as "| train/ | |" sets the `section` of the following names.
+std::string text_of_table_row(const Plan& plan, const std::string& line, std::string& section);
 // Reads a JSON object, whose nested keys are joined with dots. Returns nothing for any other text.
 std::optional<Readings> read_json(const Plan& plan, std::string_view line, Source source);
 // Reads the number at the start of the text, as in "0.5,", "tensor(0.5)" or "1,234.5". A fraction such as

@@ -38,7 +38,7 @@ std::optional<Counter> epoch_of_bar(std::string_view text) {
 }  // namespace
 
 ReportReader::ReportReader(const Plan& plan, Attempt attempt, Callbacks callbacks)
-    : plan_(plan), attempt_(std::move(attempt)), callbacks_(std::move(callbacks)) {
+    : plan_(plan), attempt_(std::move(attempt)), callbacks_(std::move(callbacks)), rivals_(plan) {
   if (!plan.metric_pattern.empty()) pattern_.emplace(plan.metric_pattern);
 }
 
@@ -91,7 +91,10 @@ Readings ReportReader::read_output(const std::string& line) {
   } else if (line.starts_with('{')) {
     json = read_json(plan_, line, Source::printed);
   }
-  Readings readings = json ? std::move(*json) : read_text(plan_, line);
+  Readings readings =
+      json ? std::move(*json) : read_text(plan_, text_of_table_row(plan_, line, table_section_));
+  if (readings.may_be_prose && !rivals_.has_kind(readings.source, readings.shape))
+    readings.source = Source::none;
   for (const auto& [name, given] : attempt_.parameters) {
     if (name == plan_.metric.name && readings.source != Source::logged &&
         as_number(given) == named_or(readings.metrics, name, NAN))
@@ -125,32 +128,29 @@ void ReportReader::commit_bar() {
   if (std::optional<Line> bar = std::exchange(bar_, {})) take_printed(bar->readings, bar->text);
 }
 
-void ReportReader::take_printed(const Readings& readings, std::string_view line) {
-  if (!readings.similar_metric.empty()) similar_metric_ = readings.similar_metric;
-  for (const auto& [name, value] : readings.metrics) {
-    if (name == plan_.metric.name && readings.source == Source::none) continue;
-    if (printed_.size() < kMaxPending || plan_.is_objective(name)) set_metric(printed_, name, value);
-  }
-  if (readings.source != Source::none) {
-    compare_lines(readings, line);
-    offer(readings, readings.source, fmt::format("the output line \"{}\"", excerpt(line)));
-  } else if (readings.counter) {
-    header_ = readings.counter;
-  }
+bool ReportReader::starts_step(const Readings& readings) const {
+  auto series = series_.find(active_);
+  return readings.source != Source::none ||
+         (readings.counter && series != series_.end() && series->second.label() &&
+          series->second.label() != readings.counter->value);
 }
 
-// Lines for batches and lines for epochs often use the same name for different quantities.
-void ReportReader::compare_lines(const Readings& readings, std::string_view line) {
-  if (!is_printed(readings.source) || mixed_lines_.contains(readings.source)) return;
-  auto first = first_lines_.find(readings.source);
-  if (first == first_lines_.end()) {
-    first_lines_.emplace(readings.source, Line{readings, excerpt(line)});
-  } else if (first->second.readings.shape != readings.shape) {
-    mixed_lines_[readings.source] = fmt::format(
-        "{} is read from different kinds of lines; if they do not measure the same thing, "
-        "set troupe.metric_pattern\n  {}\n  {}",
-        plan_.metric.name, first->second.text, excerpt(line));
+void ReportReader::take_printed(const Readings& readings, std::string_view line) {
+  for (const auto& [name, value] : readings.metrics) {
+    if (name == plan_.metric.name && readings.source == Source::none) continue;
+    if (printed_.values().size() < kMaxPending || plan_.is_objective(name))
+      printed_.set(name, value, starts_step(readings));
   }
+  if (!readings.run.empty()) run_ = readings.run;
+  if (readings.source == Source::none && readings.counter) header_ = readings.counter;
+  if (readings.source == Source::none && readings.rivals.empty()) return;
+  std::string origin = fmt::format("the output line \"{}\"", excerpt(line));
+  for (const auto& [shape, value] : readings.rivals) rivals_.add({Source::none, shape, value, origin});
+  if (readings.source == Source::none) return;
+  rivals_.add({readings.source, readings.shape, named_or(readings.metrics, plan_.metric.name, NAN), origin,
+               readings.counter ? readings.counter : header_, run_, readings.indexes, true});
+  printed_.note_report();
+  offer(readings, readings.source, origin);
 }
 
 void ReportReader::results(std::string_view text) {
@@ -168,12 +168,14 @@ void ReportReader::results(std::string_view text) {
       continue;
     }
     if (readings->announces_logger) announced_ = Source::logged;
+    if (readings->announces_logger && readings->run.empty()) ++loggers_;
     if (readings->announces_logger || !readings->failure.empty()) failure_ = readings->failure;
     if (!readings->notice.empty()) callbacks_.on_notice(readings->notice);
     if (!readings->event_file.empty()) {
       announced_ = std::max(announced_, Source::tensorboard);
       callbacks_.on_event_file(readings->event_file);
     }
+    if (readings->source == Source::logged) readings->run += std::to_string(loggers_);
     take_logged(*readings, readings->origin.empty() ? "the file $TROUPE_RESULTS_PATH" : readings->origin);
   }
 }
@@ -187,17 +189,20 @@ void ReportReader::tensorboard_scalar(const std::string& run, const std::string&
   bool is_qualified =
       plan_.is_objective(qualified) || (is_training && tag != plan_.metric.name && !plan_.is_objective(tag));
   Readings readings;
+  readings.origin = fmt::format("a TensorBoard event file in the directory {}", run);
   readings.metrics = {{is_qualified ? qualified : tag, value}};
   readings.counter = Counter{static_cast<double>(step), plan_.step_key == "step"};
   if (readings.metrics[0].first == plan_.metric.name) {
     readings.source = is_training && !is_qualified ? Source::tensorboard_training : Source::tensorboard;
-    if (runs_.try_emplace(readings.source, run).first->second != run)
+    if (runs_.try_emplace(readings.source, run).first->second != run) {
+      rivals_.add({Source::tensorboard_training, run, value, readings.origin});
       return callbacks_.on_notice(
           fmt::format("several TensorBoard runs of a trial have the tag {0}, and only the first "
                       "counts; to choose one, name the metric DIRECTORY/{0}",
                       tag));
+    }
   }
-  take_logged(readings, fmt::format("a TensorBoard event file in the directory {}", run));
+  take_logged(readings, readings.origin);
 }
 
 void ReportReader::take_logged(const Readings& readings, const std::string& origin) {
@@ -205,38 +210,53 @@ void ReportReader::take_logged(const Readings& readings, const std::string& orig
     if (logged_names_.size() >= kMaxPending && !logged_names_.contains(name) && !plan_.is_objective(name))
       continue;
     logged_names_.insert(name);
-    set_metric(logged_, name, value);
+    logged_.set(name, value, starts_step(readings));
   }
   if (readings.source == Source::none || pattern_) return;
   if (origin.starts_with("wandb.summary")) {
-    summary_ = readings;
+    if (!summary_ || readings.source >= summary_->source) summary_ = readings;
     return;
   }
-  if (readings.source >= Source::other_rank) summary_.reset();
+  if (summary_ && readings.source >= std::min(summary_->source, Source::other_rank)) summary_.reset();
+  offer_logged(readings, origin);
+}
+
+void ReportReader::offer_logged(const Readings& readings, const std::string& origin) {
+  rivals_.add({readings.source, readings.shape, named_or(readings.metrics, plan_.metric.name, NAN), origin,
+               readings.counter, readings.run, readings.indexes, readings.origin.empty()});
+  logged_.note_report();
   offer(readings, readings.source, origin);
 }
 
 // Once a trial logs the metric, printed text counts only for objectives that it never logs.
-Metrics ReportReader::other_metrics(Source source) const {
+Report ReportReader::other_metrics(Source source) const {
   bool is_logged =
       !is_printed(source) && source != Source::pattern && logged_names_.contains(plan_.metric.name);
-  Metrics metrics = logged_;
-  for (const auto& [name, value] : printed_)
-    if (!logged_names_.contains(name) && (!is_logged || plan_.is_objective(name)))
-      metrics.emplace_back(name, value);
-  return metrics;
+  Report report;
+  auto add = [&](const PendingMetrics& from, const std::string& name, double value) {
+    report.metrics.emplace_back(name, value);
+    if (from.is_late(name)) report.late.names.push_back(name);
+  };
+  for (const auto& [name, value] : logged_.values()) add(logged_, name, value);
+  for (const auto& [name, value] : printed_.values())
+    if (!logged_names_.contains(name) && (!is_logged || plan_.is_objective(name))) add(printed_, name, value);
+  if (auto series = series_.find(source); series != series_.end()) report.late.step = series->second.step();
+  return report;
 }
 
 bool ReportReader::holds_back(Source source) const {
   if (source == Source::echo) return true;
   if (source == active_ || source == attempt_.usual_source) return false;
-  return source == Source::other_rank || source < attempt_.usual_source || source < announced_;
+  return source == Source::other_rank || source == Source::other_run || source < attempt_.usual_source ||
+         source < announced_;
 }
 
 void ReportReader::offer(const Readings& readings, Source source, const std::string& origin) {
   if (source < active_) return;
   double value = named_or(readings.metrics, plan_.metric.name, NAN);
-  Report report{.metrics = other_metrics(source), .source = source, .origin = origin};
+  Report report = other_metrics(source);
+  report.source = source;
+  report.origin = origin;
   set_metric(report.metrics, plan_.metric.name, value);
   has_counter_ = has_counter_ || readings.counter || header_;
   ReportSeries& series = series_.try_emplace(source, plan_, attempt_).first->second;
@@ -259,7 +279,7 @@ void ReportReader::end(bool exited_normally) {
   output("\n");
   results("\n");
   if (exited_normally) commit_bar();
-  if (summary_) offer(*summary_, summary_->source, summary_->origin);
+  if (summary_) offer_logged(*summary_, summary_->origin);
   Source chosen = exited_normally && !series_.empty() ? series_.rbegin()->first : active_;
   // A trial that skipped the call with which the others log the metric has printed some other quantity.
   Source usual = attempt_.usual_source;
@@ -273,18 +293,13 @@ void ReportReader::end(bool exited_normally) {
     series_.at(chosen).finish();
     deliver(chosen);
   }
-  if (mixed_lines_.contains(active_)) callbacks_.on_notice(mixed_lines_[active_]);
+  if (std::string warning = rivals_.warning(active_); !warning.empty()) callbacks_.on_notice(warning);
   if (active_ != Source::none && !plan_.step_key.empty() && !has_counter_)
     callbacks_.on_notice(
         fmt::format("no report has the step_key {}, so each report is one step", plan_.step_key));
-  if (active_ == Source::training && !similar_metric_.empty())
-    callbacks_.on_notice(
-        fmt::format("{0} is read from the training lines, but the output also has \"{1}\"; to compare "
-                    "trials by that value, name the metric \"{1}\"",
-                    plan_.metric.name, similar_metric_));
-  Metrics rest = other_metrics(active_);
-  std::erase_if(rest, [&](const auto& one) { return one.first == plan_.metric.name; });
-  if (!rest.empty()) callbacks_.on_report({0, std::move(rest)});
+  Report rest = other_metrics(active_);
+  std::erase_if(rest.metrics, [&](const auto& one) { return one.first == plan_.metric.name; });
+  if (!rest.metrics.empty()) callbacks_.on_report(std::move(rest));
 }
 
 }  // namespace troupe::sweep

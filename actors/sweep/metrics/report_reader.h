@@ -13,7 +13,9 @@
 #include <string_view>
 
 #include "actors/sweep/metrics/metric_pattern.h"
+#include "actors/sweep/metrics/pending_metrics.h"
 #include "actors/sweep/metrics/report_series.h"
+#include "actors/sweep/metrics/rival_readings.h"
 
 namespace troupe::sweep {
 
@@ -51,10 +53,11 @@ class ReportReader {
   void redraw_bar(Readings readings, const std::string& text);
   void commit_bar();
   void take_printed(const Readings& readings, std::string_view line);
-  void compare_lines(const Readings& readings, std::string_view line);
+  bool starts_step(const Readings& readings) const;
   void take_logged(const Readings& readings, const std::string& origin);
+  void offer_logged(const Readings& readings, const std::string& origin);
   void offer(const Readings& readings, Source source, const std::string& origin);
-  Metrics other_metrics(Source source) const;
+  Report other_metrics(Source source) const;
   bool holds_back(Source source) const;
   void deliver(Source source);
 
@@ -68,16 +71,17 @@ class ReportReader {
   int object_lines_ = 0;          // The remaining lines of a printed object that spans several lines.
   std::optional<Line> bar_;       // The latest drawing of a progress bar that shows the metric.
   std::optional<Counter> header_;
-  Metrics printed_, logged_;  // Other metrics since the last report.
+  std::string run_;  // The last printed label such as "fold 2".
+  std::string table_section_;
+  int loggers_ = 0;  // The number of times that the sweep's W&B run was started.
+  PendingMetrics printed_, logged_;
   std::set<std::string> logged_names_;
   std::map<Source, ReportSeries> series_;
   std::map<Source, std::string> runs_;  // The TensorBoard run that each source reads.
   std::string failure_;
   Source active_ = Source::none, announced_ = Source::none;
-  std::string similar_metric_;
-  std::map<Source, Line> first_lines_;
-  std::map<Source, std::string> mixed_lines_;  // A warning for each source whose lines differ in kind.
-  std::optional<Readings> summary_;            // W&B's summary counts only with its final value.
+  RivalReadings rivals_;
+  std::optional<Readings> summary_;  // W&B's summary counts only with its final value.
   bool has_counter_ = false;
 };
 

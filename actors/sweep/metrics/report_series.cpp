@@ -81,7 +81,11 @@ void ReportSeries::finish() {
   std::int64_t checkpoint = attempt_.progress.checkpoint.step;
   if (!std::exchange(is_undecided_, false) || (count_ > checkpoint && checkpoint + count_ != attempt_.until))
     return;
-  for (Report& report : kept_) report.step += checkpoint;
+  step_ += checkpoint;
+  for (Report& report : kept_) {
+    report.step += checkpoint;
+    report.late.step += checkpoint;
+  }
 }
 
 void ReportSeries::keep_thinned() {

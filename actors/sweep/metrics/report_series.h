@@ -29,6 +29,8 @@ class ReportSeries {
   bool add(Report report, double value, std::optional<Counter> counter, const std::optional<Counter>& header);
   // Keeps the best and the last of the thinned reports. No more reports may be added.
   void finish();
+  std::int64_t step() const { return step_; }  // Returns the step of the last report.
+  std::optional<double> label() const { return label_; }
   std::vector<Report> take() { return is_undecided_ ? std::vector<Report>() : std::exchange(kept_, {}); }
 
  private:

@@ -3,7 +3,7 @@ function(troupe_build_report_page variable)
   set(directory ${CMAKE_CURRENT_FUNCTION_LIST_DIR})
   # The modules are joined into one, so each must follow those that it imports and their top-level names must differ.
   set(modules charts/text.js charts/axes.js charts/plot.js charts/curves.js charts/parallel.js page/elements.js
-              page/sweep.js page/figures.js page/table.js page/main.js)
+              page/sweep.js page/figures.js page/comparison.js page/table.js page/main.js)
   list(TRANSFORM modules PREPEND ${directory}/)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${directory}/page.html ${directory}/page/style.css ${modules})
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "actors/support/checked.h"
 #include "actors/sweep/controller/curve.h"
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/storage/directory.h"
@@ -20,9 +21,10 @@ constexpr std::size_t kMaxCurves = 300, kMaxPoints = 240, kMaxTrials = 5000, kMi
                       kMaxCategories = 1000;
 constexpr std::size_t kMaxNote = 500;
 
-std::map<std::uint32_t, Curve> curves_of(const std::string& directory, const Plan& plan,
-                                         const Trials& ranked) {
+std::map<std::uint32_t, Curve> curves_of(const std::string& directory, const Plan& plan, const Trials& ranked,
+                                         const std::vector<std::uint32_t>& compared) {
   std::map<std::uint32_t, Curve> out;
+  for (std::uint32_t number : compared) out.emplace(number, kMaxPoints);
   for (std::size_t i = 0; i < ranked.size() && i < kMaxCurves; ++i)
     out.emplace(ranked[i]->number, kMaxPoints);
   RecordFollower(journal_of(directory), kJournalKind).poll([&](std::string_view text) {
@@ -91,6 +93,20 @@ Json parameters_of(const Plan& plan, const SweepState& state) {
 
 Json finite_or_null(double value) { return std::isfinite(value) ? Json(value) : Json(); }
 
+// Adds what the comparison of trials shows besides the table.
+void add_details(const Plan& plan, const SweepState& state, const TrialState& trial, Json& to) {
+  constexpr std::size_t kMaxOtherMetrics = 50;
+  if (!std::isnan(trial.best)) to["best_step"] = trial.best_step;
+  for (const auto& [index, value] : trial.best_metrics)
+    if (to["at_best"].size() < kMaxOtherMetrics) to["at_best"][state.names()[index]] = finite_or_null(value);
+  if (state.code().version > 1) to["code"] = trial.code;
+  if (!plan.has_repeats()) return;
+  to["own"] = finite_or_null(trial.own_value(plan));
+  to["standard_error"] = finite_or_null(state.repeats(trial).standard_error);
+  for (const auto& [name, value] : plan.repeats[plan.repeat_of(trial.number)])
+    to["repeat"][name] = format_value(value);
+}
+
 Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial, const Json& axes) {
   Parameters parameters = plan.parameters(trial.number, trial.at);
   Json out = {{"number", trial.number},
@@ -104,6 +120,7 @@ Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial
               {"parameters", Json::array()},
               {"curve", Json::array()}};
   if (trial.parent != 0) out["parent"] = trial.parent;
+  add_details(plan, state, trial, out);
   for (double value : state.objectives(trial))
     if (!plan.metric.name.empty()) out["values"].push_back(finite_or_null(value));
   for (const Json& axis : axes) {
@@ -120,7 +137,8 @@ Json trial_of(const Plan& plan, const SweepState& state, const TrialState& trial
   return out;
 }
 
-Json trials_of(const std::string& directory, const Plan& plan, const SweepState& state, const Json& axes) {
+Json trials_of(const std::string& directory, const Plan& plan, const SweepState& state, const Json& axes,
+               const std::vector<std::uint32_t>& compared) {
   auto loss = [&](const TrialState& trial) {
     return std::isnan(trial.value) ? HUGE_VAL : plan.metric.loss(trial.value);
   };
@@ -140,8 +158,9 @@ Json trials_of(const std::string& directory, const Plan& plan, const SweepState&
   std::vector<std::uint32_t> front = state.pareto_front();
   std::set<std::uint32_t> shown(front.begin(), front.end());
   shown.insert(improved.begin(), improved.end());
+  shown.insert(compared.begin(), compared.end());
   fill_selection(ranked, shown);
-  std::map<std::uint32_t, Curve> curves = curves_of(directory, plan, ranked);
+  std::map<std::uint32_t, Curve> curves = curves_of(directory, plan, ranked, compared);
   Json out = Json::array();
   for (std::uint32_t number : shown) {
     Json trial = trial_of(plan, state, state.trials()[number - 1], axes);
@@ -157,13 +176,20 @@ Json trials_of(const std::string& directory, const Plan& plan, const SweepState&
 
 }  // namespace
 
-std::string report_page(const std::string& directory) {
+std::string report_page(const std::string& directory, const std::vector<std::uint32_t>& compared) {
   JournalReader all(directory);
   const Plan& plan = all.plan();
   const SweepState& state = all.state();
+  for (std::uint32_t number : compared) {
+    if (number == 0 || number > state.trials().size())
+      throw_invalid("cannot compare trial {}; the sweep has {} trials", number, state.trials().size());
+  }
   Json data = {{"title", plan.name.empty() ? directory : plan.name},
                {"total", state.trials().size()},
                {"rank_by", plan.ranks_by_last ? "last" : "best"},
+               {"repeats", plan.repeats.size()},
+               {"changed_code", state.code().changed},
+               {"compared", compared},
                {"counts", Json::object()},
                {"metrics", Json::array()}};
   for (TrialStatus status : kTrialStatuses)
@@ -174,7 +200,7 @@ std::string report_page(const std::string& directory) {
     data["metrics"].push_back({{"name", metric.name}, {"maximize", metric.maximize}});
   data["best"] = state.best() != nullptr ? Json(state.best()->number) : Json();
   data["parameters"] = parameters_of(plan, state);
-  data["trials"] = trials_of(directory, plan, state, data["parameters"]);
+  data["trials"] = trials_of(directory, plan, state, data["parameters"], compared);
   // Escapes the user's text, so that no tag can close the enclosing element.
   std::string text;
   for (char letter : data.dump(-1, ' ', true, Json::error_handler_t::replace)) {

@@ -11,7 +11,8 @@
 
 namespace troupe::sweep {
 
-std::string report_page(const std::string& directory);
+// The page opens with a comparison of the trials in `compared`. Throws InvalidArgument for an unknown one.
+std::string report_page(const std::string& directory, const std::vector<std::uint32_t>& compared = {});
 
 // Returns the share of the variance, from 0 to 1, that each varying parameter explains alone. It uses ranks,
 // so that a few very bad trials do not dominate. The result is empty if there are too few trials.

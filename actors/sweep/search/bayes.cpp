@@ -1,165 +1,193 @@
-// Expected improvement over a Gaussian process (Jones, Schonlau, Welch: Efficient global optimization, 1998).
+// Bayesian optimization. Each objective has a Gaussian process of the successful trials, and another process
+// tells successes from failures. A suggestion maximizes the expected improvement times the probability of
+// success (Gelbart, Snoek, Adams: Bayesian optimization with unknown constraints, 2014).
 #include <algorithm>
 #include <cmath>
-#include <limits>
 #include <map>
-#include <numbers>
 #include <set>
 
-#include "actors/sweep/search/gaussian.h"
-#include "actors/sweep/search/random.h"
+#include "actors/sweep/search/acquisition.h"
+#include "actors/sweep/search/improvement.h"
+#include "actors/sweep/search/warps.h"
 
 namespace troupe::sweep {
 namespace {
 
-constexpr std::size_t kMaxBest = 100,
-                      kMaxNew = 100;  // These limit the trials used, and so a suggestion's cost.
-constexpr std::size_t kMaxRunning = 100;
-constexpr int kFirst = 400, kNear = 60, kRounds = 8, kStarts = 5;  // For the candidate search.
+// These limit the trials that are used, and so the cost of a suggestion.
+constexpr std::size_t kMaxBest = 100, kMaxNew = 100, kMaxRunning = 100;
+constexpr std::size_t kMinResults = 3, kPromising = 3;
+constexpr std::size_t kMaxSobolDimensions = 1000;
 
-// Returns the logarithm of the expected improvement, in standard deviations, for a mean that is `z` of them
-// better than the best. For very low `z`, it uses a series' first term, because the sum would round to zero.
-double log_gain(double z) {
-  double density = -0.5 * z * z - 0.5 * std::log(2 * std::numbers::pi);
-  if (z < -6) return density - 2 * std::log(-z);
-  return std::log(std::exp(density) + z * 0.5 * std::erfc(-z / std::numbers::sqrt2));
-}
+struct Observations {
+  GaussianProcess::Points succeeded, failed;
+  std::vector<std::vector<double>> losses;  // Of the successful trials, for each objective.
+
+  GaussianProcess::Points finished() const {
+    GaussianProcess::Points all = succeeded;
+    all.insert(all.end(), failed.begin(), failed.end());
+    return all;
+  }
+  // Returns 1 for each success and -1 for each failure.
+  Eigen::VectorXd labels() const {
+    Eigen::VectorXd all = Eigen::VectorXd::Constant(std::ssize(succeeded) + std::ssize(failed), -1);
+    all.head(std::ssize(succeeded)).setOnes();
+    return all;
+  }
+};
+
+struct Fit {
+  Fit(const std::vector<Dimension>& dimensions, const Observations& known) {
+    for (const std::vector<double>& losses : known.losses)
+      objectives.push_back(GaussianProcess::fit(dimensions, known.succeeded, warps_of(losses)));
+    if (!known.failed.empty())
+      success = GaussianProcess::fit(dimensions, known.finished(), {{known.labels()}});
+  }
+  std::vector<GaussianProcess::Hyperparameters> objectives;
+  std::optional<GaussianProcess::Hyperparameters> success;
+};
+
+class Surrogate {
+ public:
+  // Running trials count with their predicted losses (Ginsbourger, Le Riche, Carraro: Kriging is well-suited
+  // to parallelize optimization, 2010). So do failed trials, but never as an improvement: an invented bad
+  // loss would distort the process far from the failure.
+  Surrogate(const std::vector<Dimension>& dimensions, const Observations& known, const Fit& fit,
+            const GaussianProcess::Points& running) {
+    GaussianProcess::Points counted = known.succeeded;
+    counted.insert(counted.end(), running.begin(), running.end());
+    std::vector<std::vector<double>> results(counted.size());
+    for (std::size_t i = 0; i < known.losses.size(); ++i) {
+      Eigen::VectorXd values = warps_of(known.losses[i])[fit.objectives[i].warp].values;
+      GaussianProcess& process =
+          objectives_.emplace_back(dimensions, known.succeeded, values, fit.objectives[i]);
+      assume_predictions(process, known.failed, values.minCoeff());
+      assume_predictions(process, running, -HUGE_VAL);
+      // The predictions replace the reported losses, of which the best owe part of their lead to noise.
+      std::vector<GaussianProcess::Estimate> estimates = process.at(counted);
+      for (std::size_t k = 0; k < counted.size(); ++k) results[k].push_back(estimates[k].mean);
+    }
+    improvement_.emplace(std::move(results));
+    if (fit.success) success_.emplace(dimensions, known.finished(), known.labels(), *fit.success);
+  }
+
+  std::vector<double> scores(const GaussianProcess::Points& points) const {
+    std::vector<std::vector<GaussianProcess::Estimate>> estimates(points.size());
+    for (const GaussianProcess& process : objectives_) {
+      std::vector<GaussianProcess::Estimate> found = process.at(points);
+      for (std::size_t k = 0; k < points.size(); ++k) estimates[k].push_back(found[k]);
+    }
+    std::vector<double> out(points.size());
+    for (std::size_t k = 0; k < points.size(); ++k) out[k] = improvement_->log_expected(estimates[k]);
+    if (!success_) return out;
+    std::vector<GaussianProcess::Estimate> labels = success_->at(points);
+    for (std::size_t k = 0; k < points.size(); ++k) out[k] += log_probability_of_positive(labels[k]);
+    return out;
+  }
+
+ private:
+  static void assume_predictions(GaussianProcess& process, const GaussianProcess::Points& at, double lowest) {
+    std::vector<double> values;
+    for (const GaussianProcess::Estimate& estimate : process.at(at))
+      values.push_back(std::max(estimate.mean, lowest));
+    process.assume(at, values);
+  }
+
+  std::vector<GaussianProcess> objectives_;
+  std::optional<GaussianProcess> success_;
+  std::optional<Improvement> improvement_;
+};
 
 class BayesSearcher final : public Searcher {
  public:
   BayesSearcher(std::vector<Dimension> dimensions, std::uint64_t seed)
       : dimensions_(std::move(dimensions)),
         seed_(seed),
-        startup_(std::min<std::size_t>(2 * dimensions_.size() + 2, 20)),
-        first_(random_searcher(dimensions_.size(), seed)) {}
+        startup_(std::clamp<std::size_t>(2 * dimensions_.size(), 5, 10)),
+        first_(dimensions_.size() <= kMaxSobolDimensions ? sobol_searcher(dimensions_.size(), seed)
+                                                         : random_searcher(dimensions_.size(), seed)) {}
+
+  bool is_sampling() const override { return trials_.size() < startup_ || !has_enough_results(); }
 
   std::optional<Point> suggest(std::uint32_t number) override {
-    if (by_loss_.size() < startup_ || !std::isfinite(by_loss_.begin()->first)) return first_->suggest(number);
-    Random random(seed_, number);
-    auto [points, values] = known();
-    if (shape_.lengths.empty()) shape_ = GaussianProcess::likeliest(dimensions_, fit_points_, fit_values_);
-    GaussianProcess process(dimensions_, points, values, shape_);
-    double best = *std::min_element(values.begin(), values.end());
-    // Running trials count with their predicted losses, so that new trials explore other regions.
+    if (is_sampling() || dimensions_.empty()) return first_->suggest(number);
+    Observations known = observations();
+    if (!fit_) fit_.emplace(dimensions_, to_fit_);
     GaussianProcess::Points running;
-    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it) {
+    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it)
       running.push_back(&trials_.at(*it).at);
-    }
-    if (running.empty()) return search(process, best, points, random);
-    for (auto [mean, deviation] : process.at(running)) values.push_back(mean);
-    points.insert(points.end(), running.begin(), running.end());
-    return search(GaussianProcess(dimensions_, points, values, shape_), best, points, random);
+    Surrogate surrogate(dimensions_, known, *fit_, running);
+    Acquisition acquisition{dimensions_, std::bind_front(&Surrogate::scores, &surrogate),
+                            [this](const Point& at) { return passes(at); }, promising(), known.finished()};
+    acquisition.known.insert(acquisition.known.end(), running.begin(), running.end());
+    Random random(seed_, number);
+    return highest_point(acquisition, random);
   }
 
   void began(std::uint32_t number, const Point& at) override {
-    if (trials_.try_emplace(number, Trial{at, std::nan("")}).second) running_.insert(number);
+    if (trials_.try_emplace(number, Trial{at}).second) running_.insert(number);
+  }
+
+  void measured(std::uint32_t number, const std::vector<double>& losses) override {
+    if (auto found = trials_.find(number); found != trials_.end()) found->second.objectives = losses;
   }
 
   void ended(std::uint32_t number, double loss) override {
     auto found = trials_.find(number);
     if (found == trials_.end()) return;
+    Trial& trial = found->second;
     running_.erase(number);
-    if (!std::isnan(found->second.loss)) by_loss_.erase({found->second.loss, number});
-    found->second.loss = std::isnan(loss) ? std::numeric_limits<double>::infinity() : loss;
-    by_loss_.emplace(found->second.loss, number);
-    if (by_loss_.size() < startup_ || by_loss_.size() < fit_at_ || !std::isfinite(by_loss_.begin()->first))
-      return;
-    // The kernel is refitted for every 10% more trials, from the data known now rather than in suggest().
-    fit_at_ = by_loss_.size() + std::max<std::size_t>(by_loss_.size() / 10, 1);
-    std::tie(fit_points_, fit_values_) = known();
-    shape_ = {};
+    if (std::isfinite(trial.loss)) by_loss_.erase({trial.loss, number});
+    trial.loss = loss;
+    if (std::isfinite(loss)) by_loss_.emplace(loss, number);
+    bool had_objectives = has_objectives_;
+    if (std::isfinite(loss) && trial.objectives.empty()) has_objectives_ = false;
+    std::size_t finished = trials_.size() - running_.size();
+    bool is_first_failure = !std::isfinite(loss) && to_fit_.failed.empty();
+    bool is_due = finished >= next_fit_ || is_first_failure || had_objectives != has_objectives_;
+    if (!is_due || !has_enough_results()) return;
+    // The fit uses the data known now rather than in suggest(), which a restored sweep does not repeat.
+    next_fit_ = finished + std::max<std::size_t>(finished / 20, 1);
+    to_fit_ = observations();
+    fit_.reset();
   }
 
  private:
   struct Trial {
     Point at;
-    double loss;  // NaN while the trial is running.
+    double loss = NAN;  // With several objectives, the Pareto rank. It is finite for a success.
+    std::vector<double> objectives = {};
   };
 
+  bool has_enough_results() const { return by_loss_.size() >= kMinResults; }
+
+  // Returns the best trials, and all that tie for the first place, such as the Pareto front.
+  GaussianProcess::Points promising() const {
+    GaussianProcess::Points points;
+    for (const auto& [loss, number] : by_loss_) {
+      if (points.size() >= (loss == by_loss_.begin()->first ? kMaxBest : kPromising)) break;
+      points.push_back(&trials_.at(number).at);
+    }
+    return points;
+  }
+
   // Returns the best and the newest trials.
-  std::pair<GaussianProcess::Points, std::vector<double>> known() const {
+  Observations observations() const {
     std::set<std::uint32_t> chosen;
     for (auto it = by_loss_.begin(); it != by_loss_.end() && chosen.size() < kMaxBest; ++it)
       chosen.insert(it->second);
     std::size_t max = chosen.size() + kMaxNew;
-    for (auto it = trials_.rbegin(); it != trials_.rend() && chosen.size() < max; ++it) {
-      if (!std::isnan(it->second.loss)) chosen.insert(it->first);
-    }
-    GaussianProcess::Points points;
-    std::vector<double> losses;
+    for (auto it = trials_.rbegin(); it != trials_.rend() && chosen.size() < max; ++it)
+      if (!running_.contains(it->first)) chosen.insert(it->first);
+    Observations out;
     for (std::uint32_t number : chosen) {
       const Trial& trial = trials_.at(number);
-      points.push_back(&trial.at);
-      losses.push_back(trial.loss);
+      (std::isfinite(trial.loss) ? out.succeeded : out.failed).push_back(&trial.at);
+      if (!std::isfinite(trial.loss)) continue;
+      std::vector<double> losses = has_objectives_ ? trial.objectives : std::vector{trial.loss};
+      out.losses.resize(losses.size());
+      for (std::size_t i = 0; i < losses.size(); ++i) out.losses[i].push_back(losses[i]);
     }
-    normalize(losses);
-    return {std::move(points), std::move(losses)};
-  }
-
-  // Scales to mean 0 and variance 1, after a logarithm that dampens outliers. Its offset is half the distance
-  // from the best loss to the median. With a smaller one, each new best would be a spike that the search
-  // avoids.
-  static void normalize(std::vector<double>& losses) {
-    std::vector<double> sorted = losses;
-    std::sort(sorted.begin(), sorted.end());
-    double best = sorted.front(), middle = sorted[sorted.size() / 2];
-    double unit = std::isfinite(middle) && middle > best ? middle - best : 1;
-    double sum = 0, squares = 0;
-    for (double& one : losses) {
-      one = std::log(std::min((one - best) / unit, 1e6) + 0.5);
-      sum += one, squares += one * one;
-    }
-    auto n = static_cast<double>(losses.size());
-    double mean = sum / n, deviation = std::sqrt(std::max(squares / n - mean * mean, 1e-12));
-    for (double& one : losses) one = (one - mean) / deviation;
-  }
-
-  void settle(Point& at) const {
-    for (std::size_t j = 0; j < at.size(); ++j) {
-      std::uint32_t choices = dimensions_[j].choices;
-      at[j] = std::clamp(at[j], 0.0, std::nextafter(1.0, 0.0));
-      if (choices > 0) at[j] = (std::floor(at[j] * choices) + 0.5) / choices;
-    }
-  }
-
-  // Samples candidates from the entire cube, and then ever closer to the best few.
-  Point search(const GaussianProcess& process, double best, const GaussianProcess::Points& known,
-               Random& random) const {
-    std::vector<std::pair<double, Point>> found;
-    std::vector<Point> candidates(kFirst, Point(dimensions_.size()));
-    for (Point& at : candidates) {
-      for (double& one : at) one = random.uniform();
-    }
-    for (const Point* at : known) candidates.push_back(*at);
-    double width = 0.1;
-    for (int round = 0;; ++round, width *= 0.5) {
-      GaussianProcess::Points points;
-      for (Point& at : candidates) {
-        settle(at);
-        points.push_back(&at);
-      }
-      auto estimates = process.at(points);
-      for (std::size_t i = 0; i < points.size(); ++i) {
-        auto [mean, deviation] = estimates[i];
-        found.emplace_back(std::log(deviation) + log_gain((best - mean) / deviation),
-                           std::move(candidates[i]));
-      }
-      std::stable_sort(found.begin(), found.end(),
-                       [](const auto& a, const auto& b) { return a.first > b.first; });
-      found.resize(kStarts);
-      if (round == kRounds) return found.front().second;
-      candidates.clear();
-      for (const auto& [gain, at] : found) {
-        for (int i = 0; i < kNear; ++i) {
-          Point& near = candidates.emplace_back(at);
-          for (std::size_t j = 0; j < near.size(); ++j) {
-            bool is_name = dimensions_[j].choices > 0 && !dimensions_[j].ordered;
-            if (is_name && random.below(4) == 0) near[j] = random.uniform();
-            if (!is_name && random.below(2) == 0) near[j] += width * random.normal();
-          }
-        }
-      }
-    }
+    return out;
   }
 
   std::vector<Dimension> dimensions_;
@@ -168,11 +196,11 @@ class BayesSearcher final : public Searcher {
   std::unique_ptr<Searcher> first_;
   std::map<std::uint32_t, Trial> trials_;
   std::set<std::uint32_t> running_;
-  std::set<std::pair<double, std::uint32_t>> by_loss_;  // The finished trials.
-  std::size_t fit_at_ = 0;
-  GaussianProcess::Points fit_points_;
-  std::vector<double> fit_values_;
-  GaussianProcess::Shape shape_;  // It is empty until it has been fitted.
+  std::set<std::pair<double, std::uint32_t>> by_loss_;  // The successful trials.
+  bool has_objectives_ = true;  // All of them have several. The results of a warm start have only ranks.
+  std::size_t next_fit_ = 0;
+  Observations to_fit_;
+  std::optional<Fit> fit_;
 };
 
 }  // namespace

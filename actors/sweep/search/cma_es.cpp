@@ -20,7 +20,7 @@ using Vector = Eigen::VectorXd;
 
 constexpr double kFirstStep = 1.0 / 6;  // A fraction of the cube's side.
 constexpr double kSmallest = 1e-9;      // Below this step size, the search restarts elsewhere.
-constexpr int kMaxTries = 100;          // The attempts to draw a point inside the cube.
+constexpr int kMaxTries = 100;          // The attempts to draw an acceptable point in the cube.
 
 // The constants that depend on the size of a generation.
 struct Rates {
@@ -60,6 +60,8 @@ class CmaEsSearcher final : public Searcher {
     begin(Vector::Constant(n_, 0.5));
   }
 
+  bool is_sampling() const override { return false; }
+
   std::optional<Point> suggest(std::uint32_t number) override {
     Random random(seed_, number);
     Vector x;
@@ -67,7 +69,7 @@ class CmaEsSearcher final : public Searcher {
       Vector z(n_);
       for (double& one : z) one = random.normal();
       x = mean_ + reach_.cwiseProduct(axes_ * lengths_.cwiseProduct(z)) * step_;
-      if (x.minCoeff() >= 0 && x.maxCoeff() < 1) break;
+      if (x.minCoeff() >= 0 && x.maxCoeff() < 1 && passes(Point(x.begin(), x.end()))) break;
     }
     Point at(dimensions_.size());
     for (Index i = 0; i < n_; ++i) at[i] = std::clamp(x(i), 0.0, std::nextafter(1.0, 0.0));

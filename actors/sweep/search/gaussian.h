@@ -1,42 +1,57 @@
-// A Gaussian process that predicts losses over the unit cube (Rasmussen, Williams: Gaussian processes for
-// machine learning, 2006). It uses the Matérn 5/2 kernel, with a length scale for each parameter.
-// Owner: the Bayesian searcher. Thread: any, one at a time.
+// A Gaussian process that predicts values over the unit cube (Rasmussen, Williams: Gaussian processes for
+// machine learning, 2006). It has a constant mean and the Matérn 5/2 kernel, with a length scale for each
+// parameter.
+//
+// Owner: the Bayesian searcher, whose dimensions and points must outlive it. Thread: any, one at a time.
 #pragma once
 
-#include <memory>
+#include <Eigen/Cholesky>
+#include <Eigen/Core>
 #include <vector>
 
 #include "actors/sweep/search/searcher.h"
 
 namespace troupe::sweep {
 
+// Observed values after a monotonic transformation.
+struct Warped {
+  Eigen::VectorXd values;
+  double log_jacobian = 0;  // The sum of the logarithms of the transformation's derivatives.
+};
+
 class GaussianProcess {
  public:
-  // The hyperparameters of the kernel.
-  struct Shape {
-    std::vector<double> lengths;  // The logarithms of the length scales.
-    double noise = 0;             // The logarithm of the noise variance, relative to that of the signal.
+  struct Hyperparameters {
+    // The logarithms of the length scales, and last that of the noise variance relative to the signal's.
+    Eigen::VectorXd logarithms;
+    std::size_t warp = 0;  // The index of the transformation.
   };
   using Points = std::vector<const Point*>;
-
-  // Returns the most likely shape for these values, which should have about mean 0 and variance 1.
-  static Shape likeliest(const std::vector<Dimension>& dimensions, const Points& at,
-                         const std::vector<double>& values);
-
-  GaussianProcess(const std::vector<Dimension>& dimensions, const Points& at,
-                  const std::vector<double>& values, Shape shape);
-  ~GaussianProcess();
-  GaussianProcess(GaussianProcess&&) noexcept;
-  GaussianProcess& operator=(GaussianProcess&&) = delete;
-
   struct Estimate {
-    double mean, deviation;
+    double mean, deviation;  // Of the function, without the noise.
   };
+
+  // Returns the most probable hyperparameters, among them the transformation under which the values are most
+  // like a Gaussian process (Snelson, Rasmussen, Ghahramani: Warped Gaussian processes, 2004).
+  static Hyperparameters fit(const std::vector<Dimension>& dimensions, const Points& at,
+                             const std::vector<Warped>& warps);
+
+  GaussianProcess(const std::vector<Dimension>& dimensions, Points at, Eigen::VectorXd values,
+                  const Hyperparameters& hyperparameters);
+
+  // Adds assumed observations, which change neither the constant mean nor the variance of the signal.
+  void assume(const Points& at, const std::vector<double>& values);
   std::vector<Estimate> at(const Points& points) const;
 
  private:
-  struct Parts;
-  std::unique_ptr<Parts> parts_;
+  Eigen::MatrixXd correlations(const Points& points) const;
+  void factorize();
+
+  const std::vector<Dimension>& dimensions_;
+  Points at_;
+  Eigen::VectorXd values_, logarithms_, weights_;
+  Eigen::LLT<Eigen::MatrixXd> solver_;
+  double mean_ = 0, signal_ = 0;
 };
 
 }  // namespace troupe::sweep

@@ -79,7 +79,7 @@ class Density {
   }
 
  private:
-  bool is_name(std::size_t j) const { return dimensions_[j].choices > 0 && !dimensions_[j].ordered; }
+  bool is_name(std::size_t j) const { return dimensions_[j].is_categorical(); }
   double scale_of(std::size_t j) const { return is_name(j) ? 1 : 1 / (widths_[j] * std::numbers::sqrt2); }
 
   // Returns the share of a kernel's mass that is inside the cube.
@@ -109,8 +109,10 @@ class TpeSearcher final : public Searcher {
   TpeSearcher(std::vector<Dimension> dimensions, std::uint64_t seed)
       : dimensions_(std::move(dimensions)), seed_(seed), first_(random_searcher(dimensions_.size(), seed)) {}
 
+  bool is_sampling() const override { return by_loss_.size() < kStartup; }
+
   std::optional<Point> suggest(std::uint32_t number) override {
-    if (by_loss_.size() < kStartup) return first_->suggest(number);
+    if (is_sampling()) return first_->suggest(number);
     Random random(seed_, number);
     std::vector<const double*> good, others;
     split(good, others);
@@ -119,11 +121,14 @@ class TpeSearcher final : public Searcher {
     Density likely(dimensions_, std::move(good), narrowest, true);
     Density unlikely(dimensions_, std::move(others), narrowest, false);
     Point best;
-    double max = 0;
+    double max = -HUGE_VAL;
     for (int i = 0; i < kCandidates; ++i) {
       Point at = likely.draw(random);
       double gain = likely.log(at) - unlikely.log(at);
-      if (best.empty() || gain > max) max = gain, best = std::move(at);
+      if (best.empty()) best = at;
+      if (!(gain > max) || !passes(at)) continue;
+      max = gain;
+      best = std::move(at);
     }
     return best;
   }

@@ -192,6 +192,10 @@ double Distribution::settle(double at, bool weighted) const {
   return (static_cast<double>(index) + 0.5) / count(*this);
 }
 
+bool Distribution::is_possible(double at) const {
+  return probabilities.empty() || probabilities[part(at, count(*this))] > 0;
+}
+
 Value Distribution::value(double at) const {
   if (kind == Kind::constant) return values.at(0);
   if (kind == Kind::categorical) return values.at(part(at, count(*this)));

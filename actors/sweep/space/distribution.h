@@ -39,7 +39,8 @@ struct Distribution {
   // Moves a uniform coordinate to the center of its value's interval, if the values are discrete. With
   // `weighted`, the probabilities select the value.
   double settle(double at, bool weighted) const;
-  Value value(double at) const;  // `at` must be settled.
+  bool is_possible(double at) const;  // Returns false for a listed value whose probability is 0.
+  Value value(double at) const;       // `at` must be settled.
   // Returns the settled coordinate of a value, or nothing if the distribution does not contain the value.
   std::optional<double> locate(const Value& wanted) const;
   bool has_bounds() const { return kind >= Kind::int_uniform && kind <= Kind::inv_log_uniform; }

@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
-#include "actors/sweep/search/random.h"
 #include "core/text/strings.h"
 
 namespace troupe::sweep {
@@ -63,16 +62,20 @@ std::string Space::become_grid() {
   return {};
 }
 
-// Only the parents of conditions are enumerated. The other parameters multiply the count.
+// Only the parents of conditions and the constrained parameters are enumerated. The others multiply the
+// count.
 std::uint64_t Space::count_combinations() const {
-  constexpr std::uint64_t kMaxEnumerated = 100'000;
+  std::uint64_t max_enumerated = constraints_.empty() ? 100'000 : kMaxConstrainedGrid;
   std::set<std::size_t> parents;
+  for (const Constraint& constraint : constraints_)
+    for (const std::string& used : constraint.names())
+      if (auto index = find(used); index && varies(*index)) parents.insert(*index);
   for (const Parameter& one : parameters_)
     for (const Condition& condition : one.conditions)
       if (varies(condition.parent)) parents.insert(condition.parent);
   std::uint64_t choices = 1;
   for (std::size_t parent : parents) choices = saturated_product(choices, parameters_[parent].grid);
-  if (choices > kMaxEnumerated) return places_;
+  if (choices > max_enumerated) return places_;
   std::set<std::uint64_t> counted;
   std::uint64_t total = 0;
   for (std::uint64_t choice = 0; choice < choices; ++choice) {
@@ -83,7 +86,7 @@ std::uint64_t Space::count_combinations() const {
       at[one.coordinate] = (static_cast<double>(rest % one.grid) + 0.5) / one.grid;
       rest /= one.grid;
     }
-    if (!counted.insert(key(at)).second) continue;
+    if (!meets_constraints(at) || !counted.insert(key(at)).second) continue;
     std::uint64_t others = 1;
     for (std::size_t i = 0; i < size(); ++i)
       if (!parents.contains(i) && is_active(parameters_[i], at))
@@ -110,6 +113,26 @@ Point Space::settle(Point at, bool weighted) const {
     }
   }
   return at;
+}
+
+Point Space::sample(Random& random) const {
+  if (places_ != 0) return place(random.next() % places_);
+  Point at(coordinates_);
+  for (double& coordinate : at) coordinate = random.uniform();
+  return settle(std::move(at), true);
+}
+
+bool Space::meets_constraints(const Point& at) const {
+  if (constraints_.empty()) return true;
+  Parameters all = values(at);
+  return std::ranges::all_of(constraints_, [&](const Constraint& one) { return one.holds(all); });
+}
+
+bool Space::allows(const Point& at) const {
+  auto is_excluded = [&](const Parameter& one) {
+    return varies(one) && !one.distribution.is_possible(at[one.coordinate]) && is_active(one, at);
+  };
+  return std::ranges::none_of(parameters_, is_excluded) && meets_constraints(at);
 }
 
 Value Space::value(const Parameter& one, const Point& at) {
@@ -158,6 +181,11 @@ bool Space::move_to(Point& at, std::size_t index, const Value& wanted) const {
   }
   if (where && varies(one)) at.at(one.coordinate) = *where;
   return where.has_value();
+}
+
+void Space::move_to(Point& at, const Parameters& values) const {
+  for (const auto& [parameter, wanted] : values)
+    if (auto index = find(parameter)) move_to(at, *index, wanted);
 }
 
 std::string Space::wandb_json(const Parameters& parameters) const {

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "actors/sweep/search/random.h"
+#include "actors/sweep/space/constraint.h"
 #include "actors/sweep/space/distribution.h"
 
 namespace troupe::sweep {
@@ -20,10 +22,13 @@ class Space {
     std::vector<Value> values;
   };
 
+  static constexpr std::uint64_t kMaxConstrainedGrid = 1'000'000;  // Such a grid is searched point by point.
+
   // `path` has the keys under which the sweep file nests the parameter. Its name joins them with dots.
   void add(std::vector<std::string> path, Distribution distribution);
   // Returns false, and adds nothing, if the parent depends on this parameter.
   bool add_condition(std::size_t index, Condition condition);
+  void add_constraint(Constraint constraint) { constraints_.push_back(std::move(constraint)); }
   // Enumerates all combinations of values, with the last parameter changing fastest. Returns the name of a
   // parameter that has too many values, or an empty string on success.
   std::string become_grid();
@@ -40,19 +45,25 @@ class Space {
   std::vector<Dimension> dimensions() const;
   // Converts a searcher's suggestion into the point of a trial.
   Point settle(Point at, bool weighted) const;
+  // Draws a settled point from the distributions, or from the grid. It may violate the constraints.
+  Point sample(Random& random) const;
+  bool meets_constraints(const Point& at) const;
+  // Returns whether the point meets the constraints, and has no value whose probability is 0.
+  bool allows(const Point& at) const;
   // Returns the parameters whose conditions hold.
   Parameters values(const Point& at) const;
   // Returns the same number for all points that give a trial the same parameters.
   std::uint64_t key(const Point& at) const;
   // Moves `at` to the given value of a parameter. Returns false if the parameter cannot have that value.
   bool move_to(Point& at, std::size_t index, const Value& value) const;
+  void move_to(Point& at, const Parameters& values) const;
   // Returns the JSON that Weights & Biases would pass: only nested `parameters` are nested, not dotted names.
   std::string wandb_json(const Parameters& parameters) const;
 
   // These return the number of points of a grid, which is at most 2^63, and one of these points.
   std::uint64_t places() const { return places_; }
   Point place(std::uint64_t index) const;
-  // Returns the number of different trials in a grid, which conditions make smaller than places().
+  // Returns the number of different trials in a grid, which conditions and constraints reduce.
   std::uint64_t combinations() const { return combinations_; }
 
  private:
@@ -71,6 +82,7 @@ class Space {
   std::uint64_t count_combinations() const;
 
   std::vector<Parameter> parameters_;
+  std::vector<Constraint> constraints_;
   std::size_t coordinates_ = 0;
   std::uint64_t places_ = 0, combinations_ = 0;
 };

@@ -22,6 +22,8 @@ bool same_value(const Value& a, const Value& b);
 // Formats a value for a command line as Python's str() does: 1.0, 1e-05, True, None. Lists and mappings are
 // JSON.
 std::string format_value(const Value& value);
+// Like format_value(), but lists and mappings are written as in Python too: [True, None, 'a'].
+std::string format_as_python(const Value& value);
 // Returns the value as JSON, or null if it is not finite.
 std::string json_number(double number);
 

@@ -11,7 +11,7 @@ namespace troupe::sweep {
 // A grid has no searcher of its own: Proposer walks through it.
 std::unique_ptr<Searcher> make_searcher(const Plan& plan);
 std::unique_ptr<Rule> make_rule(const Plan& plan);
-// Returns whether the searcher learns from results. The others sample by the user's probabilities.
+// Returns whether the searcher learns from results.
 bool learns(const Plan& plan);
 
 }  // namespace troupe::sweep

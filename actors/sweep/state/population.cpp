@@ -41,7 +41,7 @@ std::vector<std::uint32_t> Population::count_arrival() {
   Random random(mix(plan_.seed), static_cast<std::uint64_t>(until_));
   for (std::size_t i = survivors; i < size; ++i) {
     const Member& parent = paused_[random.below(parents)];
-    pending_.push_back({0, parent.trial, perturb(parent.at, random)});
+    pending_.push_back({0, parent.trial, allowed_perturbation(parent.at, random)});
   }
   std::vector<std::uint32_t> replaced;
   for (std::size_t i = 0; i < paused_.size(); ++i) {
@@ -56,6 +56,14 @@ std::vector<std::uint32_t> Population::count_arrival() {
   missing_ = size;
   until_ += std::min(options_.perturbation_interval, options_.max_steps - until_);
   return replaced;
+}
+
+// The copy keeps its parent's values if no perturbation is allowed.
+Point Population::allowed_perturbation(const Point& at, Random& random) const {
+  constexpr int kMaxPerturbations = 1000;
+  for (int i = 0; i < kMaxPerturbations; ++i)
+    if (Point moved = perturb(at, random); plan_.space.allows(moved)) return moved;
+  return at;
 }
 
 // An ordered parameter moves by a tenth of its range, or to the next value if that is farther.

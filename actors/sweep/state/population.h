@@ -41,6 +41,7 @@ class Population {
     Point at;
   };
   std::vector<std::uint32_t> count_arrival();
+  Point allowed_perturbation(const Point& at, Random& random) const;
   Point perturb(Point at, Random& random) const;
 
   const Plan& plan_;

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "actors/sweep/space/value.h"
+#include "core/text/strings.h"
 #include "troupe/errors.h"
 
 namespace troupe::sweep {
@@ -14,7 +15,7 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen"};
+constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen", "code"};
 
 // Writes JSON directly, because there are thousands of records per second.
 class Object {
@@ -52,6 +53,11 @@ class Object {
       inner.number(value);
     }
     text_ += inner.done();
+    return *this;
+  }
+  Object& add(const char* key, const FileDigests& files) {
+    name(key);
+    text_ += text::dump_json(Json(files));
     return *this;
   }
   std::string done() { return std::move(text_ += '}'); }
@@ -99,6 +105,7 @@ std::string encode_record(const Record& record) {
     return out.add("changes", record.source.changes).add("text", record.source.text).done();
   }
   if (record.kind == Record::Kind::close) return out.add("note", record.note).done();
+  if (record.kind == Record::Kind::code) return out.add("files", record.files).done();
   if (record.kind == Record::Kind::prior)
     return out.add("at", record.at).add("metrics", record.metrics).done();
   if (record.kind == Record::Kind::reopen) {
@@ -115,6 +122,7 @@ std::string encode_record(const Record& record) {
     if (record.metric_source != Source::logged)
       out.add("source", static_cast<std::int64_t>(record.metric_source));
     if (!record.note.empty()) out.add("note", record.note);
+    if (!record.late.names.empty()) out.add("late_step", record.late.step).add("late", record.late.names);
     out.add("step", record.step).add("verdict", static_cast<std::int64_t>(record.verdict));
     return out.add("metrics", record.metrics).done();
   }
@@ -127,7 +135,7 @@ Record decode_record(std::string_view text) {
     Record out;
     std::string kind = json.at("kind");
     while (kind != kKinds[static_cast<int>(out.kind)]) {
-      if (out.kind == Record::Kind::reopen) throw std::runtime_error("unknown kind " + kind);
+      if (out.kind == Record::Kind::code) throw std::runtime_error("unknown kind " + kind);
       out.kind = static_cast<Record::Kind>(static_cast<int>(out.kind) + 1);
     }
     out.time = json.value("time", 0.0);
@@ -143,6 +151,8 @@ Record decode_record(std::string_view text) {
     out.verdict = static_cast<Verdict>(json.value("verdict", 0));
     out.ending = static_cast<Ending>(json.value("ending", 0));
     out.note = json.value("note", "");
+    out.late = {json.value("late_step", std::int64_t{0}), json.value("late", std::vector<std::string>())};
+    out.files = json.value("files", FileDigests());
     if (auto at = json.find("at"); at != json.end())
       for (const Json& one : *at) out.at.push_back(number_of(one));
     if (auto metrics = json.find("metrics"); metrics != json.end())

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actors/sweep/config/config.h"
+#include "actors/sweep/state/code_history.h"
 #include "actors/sweep/state/report.h"
 #include "actors/sweep/stopping/rule.h"
 
@@ -33,11 +34,12 @@ struct Record {
   enum class Kind : std::uint8_t {
     plan,    // The first record: source.
     start,   // A trial starts or resumes: trial, attempt, until, at, parent.
-    report,  // trial, attempt, step, metrics, label, metric_source, note (its origin), and the verdict on it
+    report,  // trial, attempt, step, metrics, late, label, metric_source, note (its origin), and verdict
     end,     // trial, attempt, ending, note
     close,   // No more trials start. The note has the reason.
     prior,   // A result of an earlier sweep, which only the searcher uses: at, metrics.
     reopen,  // The sweep continues although it was closed: max_trials (0 keeps the limit), retries_failed.
+    code,    // The files of the program that are new or have changed for the next trials: files.
   };
   Kind kind = Kind::plan;
   std::uint32_t trial = 0, attempt = 0;
@@ -52,6 +54,8 @@ struct Record {
   double time = 0;  // In Unix seconds.
   Point at;
   Metrics metrics;
+  LateMetrics late;
+  FileDigests files;
   std::string note;
   PlanSource source;
 };

@@ -24,12 +24,20 @@ enum class Source : std::uint8_t {
   printed = 50,
   tensorboard_training = 55,  // An event file in a directory such as logs/train.
   tensorboard = 60,
+  other_run = 65,   // wandb.log() in a run that is not the sweep's, such as that of a fold.
   other_rank = 70,  // wandb.log() in a process whose rank is not 0.
   logged = 80,      // wandb.log(), the results file, or Trial::report().
   pattern = 90,     // The user's regular expression.
 };
 
 inline bool is_printed(Source source) { return source <= Source::printed; }
+
+// Those metrics of a report that the trial wrote after its preceding report, and that describe that one's
+// step.
+struct LateMetrics {
+  std::int64_t step = 0;
+  std::vector<std::string> names;
+};
 
 struct Report {
   std::int64_t step = 0;
@@ -40,6 +48,7 @@ struct Report {
   Source source = Source::logged;
   bool is_numbered = false;  // That counter, rather than the number of reports, gave the step.
   std::string origin = {};   // The line or call. Only the first report from a source has it.
+  LateMetrics late = {};
 };
 
 // The progress of a trial's earlier attempts.

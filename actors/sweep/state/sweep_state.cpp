@@ -16,7 +16,8 @@ SweepState::SweepState(const Plan& plan)
 
 std::uint64_t SweepState::max_trials() const {
   if (plan_.space.places() == 0) return run_cap_;
-  std::uint64_t grid = trials_.size() + proposer_.untried();
+  std::uint64_t points = plan_.point_of(static_cast<std::uint32_t>(trials_.size())) + proposer_.untried();
+  std::uint64_t grid = std::min(points, UINT64_MAX / plan_.repeats.size()) * plan_.repeats.size();
   return run_cap_ == 0 ? grid : std::min<std::uint64_t>(grid, run_cap_);
 }
 
@@ -54,7 +55,8 @@ std::optional<Record> SweepState::next_new_trial() {
   if (population_) return next_in_population(*population_);
   auto number = static_cast<std::uint32_t>(trials_.size() + 1);
   if ((run_cap_ != 0 && number > run_cap_) || !rule_->wants_more()) return {};
-  std::optional<Point> at = proposer_.propose(number);
+  std::optional<Point> at =
+      plan_.repeat_of(number) > 0 ? trials_.back().at : proposer_.propose(plan_.point_of(number));
   if (!at) return {};
   Record out = restart(number, rule_->begins(number));
   out.at = std::move(*at);
@@ -113,6 +115,8 @@ void SweepState::apply(const Record& record) {
       return add_prior(record);
     case Record::Kind::reopen:
       return reopen(record);
+    case Record::Kind::code:
+      return code_.add(record.files);
     case Record::Kind::plan:
       return;
   }
@@ -137,7 +141,7 @@ void SweepState::add_trial(const Record& record) {
   }
   trials_.push_back(std::move(trial));
   ++counts_[static_cast<int>(TrialStatus::running)];
-  proposer_.began(record.trial, record.at);
+  if (plan_.repeat_of(record.trial) == 0) proposer_.began(plan_.point_of(record.trial), record.at);
 }
 
 void SweepState::start(const Record& record) {
@@ -165,6 +169,7 @@ void SweepState::start(const Record& record) {
   std::erase(again_, record.trial);
   trial.at = record.at;
   trial.attempt = record.attempt;
+  trial.code = code_.version;
   trial.until = record.until;
   trial.note.clear();
   stand(trial, TrialStatus::running);

@@ -19,6 +19,7 @@
 #include "actors/sweep/state/population.h"
 #include "actors/sweep/state/proposer.h"
 #include "actors/sweep/state/record.h"
+#include "actors/sweep/state/repeats.h"
 #include "actors/sweep/state/trial_state.h"
 
 namespace troupe::sweep {
@@ -58,7 +59,10 @@ class SweepState {
   const std::vector<std::string>& names() const { return names_; }  // Returns the names of the metrics.
   // Returns the trial's ranking value of each objective, or NaN.
   std::vector<double> objectives(const TrialState& trial) const;
+  // With repeats, it returns the first trial of the best point.
   const TrialState* best() const;
+  Repeats repeats(const TrialState& trial) const { return repeats_of(plan_, trials_, trial.number); }
+  const CodeHistory& code() const { return code_; }
   std::vector<std::uint32_t> pareto_front() const { return pareto_.front(); }
   std::uint32_t running() const { return count(TrialStatus::running); }
   std::uint32_t count(TrialStatus status) const { return counts_[static_cast<int>(status)]; }
@@ -80,6 +84,7 @@ class SweepState {
   // trial_reports.cpp judges their reports.
   Verdict report(const Record& record, std::optional<Verdict> written);
   void store_metrics(TrialState& trial, const Metrics& metrics);
+  void store_best_metrics(TrialState& trial, const Record& record, bool late) const;
   Verdict decide(const TrialState& trial, TrialHistory& history);
   void check_target(const TrialState& trial, double value);
   double ranking_value(const TrialState& trial) const;
@@ -100,6 +105,7 @@ class SweepState {
   std::optional<Population> population_;
   std::vector<std::uint32_t> last_replaced_;
   ParetoRanks pareto_;
+  CodeHistory code_;
   std::vector<TrialState> trials_;
   std::unordered_map<std::uint32_t, TrialHistory> histories_;  // Of the trials that may run again.
   std::set<Ranked> open_ranking_;                              // Of the same trials.

@@ -107,7 +107,11 @@ void SweepState::conclude(TrialState& trial, TrialStatus status) {
   rank(trial, is_void ? NAN : ranking_value(trial));
   has_result_ = has_result_ ||
                 (status != TrialStatus::failed && (status != TrialStatus::timed_out || trial.has_metric));
-  if (plan_.ranks_by_last && has_ended(status) && !std::isnan(trial.value)) check_target(trial, trial.value);
+  if (plan_.has_repeats()) {
+    for (const TrialState& repeat : repeats(trial).trials) rank(trials_[repeat.number - 1], trial.value);
+  }
+  if ((plan_.ranks_by_last || plan_.has_repeats()) && has_ended(status) && !std::isnan(trial.value))
+    check_target(trial, trial.value);
   count_source(trial);
   notify_searcher(trial);
   if (status == TrialStatus::paused) {
@@ -134,6 +138,11 @@ void SweepState::count_source(const TrialState& trial) {
 void SweepState::notify_searcher(const TrialState& trial) {
   if (plan_.metric.name.empty())
     return proposer_.ended(trial.number, trial.status == TrialStatus::complete ? 0 : NAN);
+  if (plan_.has_repeats()) {
+    if (repeats(trial).have_ended)
+      proposer_.ended(plan_.point_of(trial.number), plan_.metric.loss(trial.value));
+    return;
+  }
   if (plan_.other_metrics.empty()) {
     double value = trial.value;
     if (trial.status == TrialStatus::failed && plan_.metric.impute != Metric::Impute::worst)
@@ -141,7 +150,9 @@ void SweepState::notify_searcher(const TrialState& trial) {
     return proposer_.ended(trial.number, std::isfinite(value) ? plan_.metric.loss(value) : NAN);
   }
   if (trial.status != TrialStatus::complete) return proposer_.ended(trial.number, NAN);
-  for (auto [number, pareto_rank] : pareto_.add(trial.number, plan_.losses(objectives(trial))))
+  std::vector<double> losses = plan_.losses(objectives(trial));
+  proposer_.measured(trial.number, losses);
+  for (auto [number, pareto_rank] : pareto_.add(trial.number, std::move(losses)))
     proposer_.ended(number, pareto_rank);
 }
 

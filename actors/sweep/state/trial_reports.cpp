@@ -16,6 +16,12 @@ std::optional<double> find_value(const Metrics& metrics, const std::string& name
   return found == metrics.rend() ? std::nullopt : std::optional(found->second);
 }
 
+void set_indexed(IndexedMetrics& metrics, std::uint16_t index, double value) {
+  auto slot = std::ranges::lower_bound(metrics, index, {}, &IndexedMetrics::value_type::first);
+  if (slot == metrics.end() || slot->first != index) slot = metrics.insert(slot, {index, 0});
+  slot->second = value;
+}
+
 }  // namespace
 
 std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t attempt, Report given,
@@ -44,6 +50,7 @@ std::optional<Record> SweepState::judge(std::uint32_t number, std::uint32_t atte
   out.time = time;
   out.step = given.step;
   out.metrics = std::move(given.metrics);
+  out.late = std::move(given.late);
   out.label = given.label;
   out.metric_source = given.source;
   if (!source_counts_.contains(given.source)) out.note = std::move(given.origin);
@@ -78,11 +85,18 @@ void SweepState::store_metrics(TrialState& trial, const Metrics& metrics) {
       known = name_indexes_.emplace(name, static_cast<std::uint16_t>(names_.size())).first;
       names_.push_back(name);
     }
-    auto is_before = [](const auto& one, std::uint16_t index) { return one.first < index; };
-    auto slot = std::lower_bound(trial.metrics.begin(), trial.metrics.end(), known->second, is_before);
-    if (slot == trial.metrics.end() || slot->first != known->second)
-      slot = trial.metrics.insert(slot, {known->second, 0});
-    slot->second = value;
+    set_indexed(trial.metrics, known->second, value);
+  }
+}
+
+// Stores either the record's late metrics or its others, if they describe the trial's best step.
+void SweepState::store_best_metrics(TrialState& trial, const Record& record, bool late) const {
+  if (std::isnan(trial.best) || (late ? record.late.step : record.step) != trial.best_step) return;
+  for (const auto& [name, value] : record.metrics) {
+    bool is_late = std::ranges::find(record.late.names, name) != record.late.names.end();
+    if (is_late != late || name == plan_.metric.name) continue;
+    if (auto known = name_indexes_.find(name); known != name_indexes_.end())
+      set_indexed(trial.best_metrics, known->second, value);
   }
 }
 
@@ -114,16 +128,19 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
   std::optional<double> value = find_value(record.metrics, plan_.metric.name);
   if (!value || trial.status != TrialStatus::running) {
     store_metrics(trial, record.metrics);
+    for (bool late : {true, false}) store_best_metrics(trial, record, late);
     return Verdict::go_on;
   }
   TrialHistory& history = histories_[record.trial];
   if (trial.attempt > 1 && !history.has_reported && record.step <= 1)
     trial.metrics.clear();  // They belong to an earlier attempt.
   store_metrics(trial, record.metrics);
-  history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value);
+  store_best_metrics(trial, record, true);
+  if (history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value))
+    store_best_metrics(trial, record, false);
   source_counts_.try_emplace(record.metric_source, 0);
   rank(trial, ranking_value(trial));
-  if (!plan_.ranks_by_last || plan_.pbt) check_target(trial, *value);
+  if ((!plan_.ranks_by_last && !plan_.has_repeats()) || plan_.pbt) check_target(trial, *value);
   Verdict verdict = decide(trial, history);
   verdict = written.value_or(verdict);
   if (verdict == Verdict::finish) {
@@ -148,7 +165,7 @@ void SweepState::check_target(const TrialState& trial, double value) {
 
 double SweepState::ranking_value(const TrialState& trial) const {
   if (!trial.has_metric || !std::isfinite(trial.last)) return NAN;
-  return plan_.ranks_by_last ? trial.last : trial.best;
+  return plan_.has_repeats() ? repeats(trial).mean : trial.own_value(plan_);
 }
 
 void SweepState::rank(TrialState& trial, double value) {
@@ -170,7 +187,7 @@ const TrialState* SweepState::best() const {
 }
 
 std::vector<double> SweepState::objectives(const TrialState& trial) const {
-  std::vector<double> values = {plan_.ranks_by_last ? trial.last : trial.best};
+  std::vector<double> values = {plan_.has_repeats() ? trial.value : trial.own_value(plan_)};
   for (const Metric& metric : plan_.other_metrics) {
     auto has_name = [&](const auto& one) { return names_[one.first] == metric.name; };
     auto found = std::find_if(trial.metrics.begin(), trial.metrics.end(), has_name);

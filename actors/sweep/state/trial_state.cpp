@@ -8,7 +8,7 @@ const char* to_string(TrialStatus status) {
   return kNames[static_cast<int>(status)];
 }
 
-void TrialHistory::add(TrialState& trial, const Metric& metric, const Report& report, double value) {
+bool TrialHistory::add(TrialState& trial, const Metric& metric, const Report& report, double value) {
   if (has_reported && report.source > source) {
     std::erase_if(improvements, [&](const auto& one) { return one.first > progress.checkpoint.step; });
     judged_step = progress.checkpoint.step;
@@ -17,15 +17,18 @@ void TrialHistory::add(TrialState& trial, const Metric& metric, const Report& re
   }
   has_reported = true;
   source = report.source;
-  if (std::isfinite(value) &&
-      (improvements.empty() || metric.loss(value) < metric.loss(improvements.back().second)))
-    improvements.emplace_back(report.step, value);
+  bool improves = std::isfinite(value) &&
+                  (improvements.empty() || metric.loss(value) < metric.loss(improvements.back().second));
+  if (improves) improvements.emplace_back(report.step, value);
+  std::int64_t best_step = improvements.empty() ? 0 : improvements.back().first;
+  if (std::exchange(trial.best_step, best_step) != best_step || improves) trial.best_metrics.clear();
   progress.last = {report.step, report.label};
   progress.counts_from_zero = progress.counts_from_zero || report.label == 0.0;
   trial.has_metric = true;
   trial.best = improvements.empty() ? NAN : improvements.back().second;
   trial.last = value;
   trial.step = report.step;
+  return improves;
 }
 
 void TrialHistory::start_attempt() {

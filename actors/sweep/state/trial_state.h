@@ -30,27 +30,33 @@ inline constexpr TrialStatus kTrialStatuses[] = {
 const char* to_string(TrialStatus status);
 inline bool has_ended(TrialStatus status) { return status >= TrialStatus::complete; }
 
+using IndexedMetrics = std::vector<std::pair<std::uint16_t, double>>;  // By index in SweepState::names().
+
 struct TrialState {
+  // Returns the best or the last value, whichever the plan ranks by.
+  double own_value(const Plan& plan) const { return plan.ranks_by_last ? last : best; }
+
   std::uint32_t number = 0;  // Trial numbers start at 1.
   std::uint32_t attempt = 0, failures = 0, losses = 0;
   std::uint32_t parent = 0;  // The trial whose checkpoint it started from.
+  std::uint32_t code = 0;    // The version of the code when it last started, or 0 if that is unknown.
   TrialStatus status = TrialStatus::running;
   bool has_metric = false;
   Point at;
   std::int64_t step = 0, until = 0;
-  std::int64_t inherited_steps = 0;
+  std::int64_t inherited_steps = 0, best_step = 0;
   double best = NAN, last = NAN;  // Values of the metric.
   double value = NAN;             // The value that ranks the trial, or NaN if it cannot be the best.
   double began = 0, took = 0;
-  std::vector<std::pair<std::uint16_t, double>>
-      metrics;       // The last value of each, by index in SweepState::names().
-  std::string note;  // The reason why it did not complete.
+  IndexedMetrics metrics;       // The last value of each.
+  IndexedMetrics best_metrics;  // Those that were reported for `best_step`.
+  std::string note;             // The reason why it did not complete.
 };
 
 struct TrialHistory {
   // Applies a value of the metric. It replaces the values that an earlier attempt reported from this step on,
-  // and all values from a less trusted source.
-  void add(TrialState& trial, const Metric& metric, const Report& report, double value);
+  // and all values from a less trusted source. Returns whether it is the new best value.
+  bool add(TrialState& trial, const Metric& metric, const Report& report, double value);
   void start_attempt();
 
   Progress progress;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
+#include <functional>
 #include <set>
 
 #include "actors/sweep/storage/directory.h"
@@ -26,13 +27,63 @@ std::set<std::uint32_t> front_of(const SweepState& state) {
   return {front.begin(), front.end()};
 }
 
-double metric_value(const TrialState& trial, std::size_t name) {
-  for (const auto& [id, value] : trial.metrics)
+double metric_value(const IndexedMetrics& metrics, std::size_t name) {
+  for (const auto& [id, value] : metrics)
     if (id == name) return value;
   return std::nan("");
 }
 
+std::string json_of_metrics(const SweepState& state, const IndexedMetrics& metrics) {
+  std::string out;
+  for (const auto& [id, value] : metrics)
+    out += (out.empty() ? "" : ",") + quote_json(state.names()[id]) + ":" + json_number(value);
+  return "{" + out + "}";
+}
+
+struct Column {
+  std::string title;
+  std::function<double(const TrialState&)> value;
+};
+
+// Returns the columns that only some sweeps have. They follow the others, which thus keep their positions.
+std::vector<Column> further_columns(const Plan& plan, const SweepState& state) {
+  std::vector<Column> columns;
+  if (plan.has_repeats()) {
+    columns = {
+        {"point", [&](const TrialState& trial) { return plan.point_of(trial.number); }},
+        {"mean_" + plan.metric.name, [](const TrialState& trial) { return trial.value; }},
+        {"standard_error", [&](const TrialState& trial) { return state.repeats(trial).standard_error; }}};
+  }
+  if (state.code().version > 1)
+    columns.push_back({"code", [](const TrialState& trial) { return trial.code; }});
+  auto has_earlier_best = [](const TrialState& trial) {
+    return trial.best_step != 0 && trial.best_step != trial.step;
+  };
+  if (std::ranges::none_of(state.trials(), has_earlier_best)) return columns;
+  columns.push_back({"best_step", [](const TrialState& trial) {
+                       return std::isnan(trial.best) ? NAN : static_cast<double>(trial.best_step);
+                     }});
+  for (std::size_t i = 0; i < state.names().size(); ++i) {
+    if (state.names()[i] != plan.metric.name)
+      columns.push_back({state.names()[i] + "_at_best",
+                         [i](const TrialState& trial) { return metric_value(trial.best_metrics, i); }});
+  }
+  return columns;
+}
+
 }  // namespace
+
+std::string json_details(const Plan& plan, const SweepState& state, const TrialState& trial) {
+  std::string out;
+  if (!std::isnan(trial.best))
+    out += ",\"best_step\":" + std::to_string(trial.best_step) +
+           ",\"metrics_at_best\":" + json_of_metrics(state, trial.best_metrics);
+  if (plan.has_repeats())
+    out += ",\"point\":" + std::to_string(plan.point_of(trial.number)) +
+           ",\"standard_error\":" + json_number(state.repeats(trial).standard_error);
+  if (trial.code != 0) out += ",\"code\":" + std::to_string(trial.code);
+  return out;
+}
 
 std::string csv_field(const std::string& text) {
   if (text.find_first_of(",\"\r\n") == text.npos) return text;
@@ -60,7 +111,13 @@ std::string Results::csv(const SweepState& state) const {
   for (const std::string& name : state.names()) out += "," + csv_text(name);
   if (plan_.pbt) out += ",parent";
   if (!plan_.other_metrics.empty()) out += ",pareto";
-  out += ",seconds,note\n";
+  out += ",seconds,note";
+  std::vector<Column> further = further_columns(plan_, state);
+  for (const Column& one : further) {
+    bool is_taken = plan_.space.has(one.title) || std::ranges::count(state.names(), one.title) > 0;
+    out += "," + csv_text(is_taken ? "sweep." + one.title : one.title);
+  }
+  out += "\n";
   std::set<std::uint32_t> front = front_of(state);
   for (const TrialState& trial : state.trials()) {
     out += std::to_string(trial.number) + "," + to_string(trial.status);
@@ -76,10 +133,12 @@ std::string Results::csv(const SweepState& state) const {
     if (!plan_.metric.name.empty()) out += "," + number_or_none(trial.best);
     out += "," + std::to_string(trial.step);
     for (std::size_t i = 0; i < state.names().size(); ++i)
-      out += "," + number_or_none(metric_value(trial, i));
+      out += "," + number_or_none(metric_value(trial.metrics, i));
     if (plan_.pbt) out += trial.parent == 0 ? "," : "," + std::to_string(trial.parent);
     if (!plan_.other_metrics.empty()) out += front.contains(trial.number) ? ",True" : ",False";
-    out += "," + show_number(std::round(trial.took * 1000) / 1000) + "," + csv_text(trial.note) + "\n";
+    out += "," + show_number(std::round(trial.took * 1000) / 1000) + "," + csv_text(trial.note);
+    for (const Column& one : further) out += "," + number_or_none(one.value(trial));
+    out += "\n";
   }
   return out;
 }
@@ -95,13 +154,10 @@ std::string Results::json_lines(const SweepState& state) const {
     if (trial.parent != 0) out += ",\"parent\":" + std::to_string(trial.parent);
     if (!plan_.other_metrics.empty())
       out += front.contains(trial.number) ? ",\"pareto\":true" : ",\"pareto\":false";
-    out += ",\"step\":" + std::to_string(trial.step) + ",\"metrics\":{";
-    bool first = true;
-    for (const auto& [id, value] : trial.metrics) {
-      out += (first ? "" : ",") + quote_json(state.names()[id]) + ":" + json_number(value);
-      first = false;
-    }
-    out += "},\"began\":" + json_number(trial.began) + ",\"seconds\":" + json_number(trial.took);
+    out +=
+        ",\"step\":" + std::to_string(trial.step) + ",\"metrics\":" + json_of_metrics(state, trial.metrics);
+    out += json_details(plan_, state, trial);
+    out += ",\"began\":" + json_number(trial.began) + ",\"seconds\":" + json_number(trial.took);
     if (!trial.note.empty()) out += ",\"note\":" + quote_json(trial.note);
     out += "}\n";
   }

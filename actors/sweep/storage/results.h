@@ -29,6 +29,9 @@ class Results {
   bool final_ = false;
 };
 
+// Returns the JSON members for a trial's best step, its repeats and its code. Each starts with a comma.
+std::string json_details(const Plan& plan, const SweepState& state, const TrialState& trial);
+
 // One field of a CSV file (RFC 4180).
 std::string csv_field(const std::string& text);
 

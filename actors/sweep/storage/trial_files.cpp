@@ -27,10 +27,17 @@ void TrialFiles::remove_files(std::uint32_t trial) const {
 
 void TrialFiles::review(const TrialState& trial) {
   if (!has_ended(trial.status) || plan_.metric.name.empty()) return;
+  if (!plan_.has_repeats()) return keep_if_good(trial);
+  Repeats repeats = state_.repeats(trial);
+  if (!repeats.have_ended) return;
+  for (const TrialState& repeat : repeats.trials) keep_if_good(repeat);
+}
+
+void TrialFiles::keep_if_good(const TrialState& trial) {
   std::error_code ignored;
   if (plan_.pbt) fs::remove_all(trial_directory_of(directory_, trial.number) + "/start", ignored);
   kept_.emplace(std::isnan(trial.value) ? HUGE_VAL : plan_.metric.loss(trial.value), trial.number);
-  if (kept_.size() <= plan_.keep) return;
+  if (kept_.size() <= plan_.keep * plan_.repeats.size()) return;
   spared_.insert(kept_.extract(std::prev(kept_.end())).value().second);
   std::vector<std::uint32_t> front = plan_.keep > 0 ? state_.pareto_front() : std::vector<std::uint32_t>();
   std::erase_if(spared_, [&](std::uint32_t number) {

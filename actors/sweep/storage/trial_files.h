@@ -26,6 +26,7 @@ class TrialFiles {
   bool prepare_generation(const Record& start) const;
 
  private:
+  void keep_if_good(const TrialState& trial);
   void remove_files(std::uint32_t trial) const;
 
   std::string directory_;

@@ -25,15 +25,17 @@ const std::map<std::string, std::string> kArgumentPrefixes = {
     {"args", "--"},          {"args_no_equals", "--"},   {"args_no_boolean_flags", "--"},
     {"args_no_hyphens", ""}, {"args_append_hydra", "+"}, {"args_override_hydra", "++"}};
 
-void add_arguments(const std::string& macro, const Parameters& parameters, std::vector<std::string>& to) {
+void add_arguments(const Plan& plan, const std::string& macro, const Parameters& parameters,
+                   std::vector<std::string>& to) {
   for (const auto& [key, value] : parameters) {
+    std::string text = plan.version >= 3 ? format_as_python(value) : format_value(value);
     std::string flag = kArgumentPrefixes.at(macro) + key;
     const bool* boolean = std::get_if<bool>(&value);
     if (macro == "args_no_equals") {
       to.push_back(std::move(flag));
-      to.push_back(format_value(value));
+      to.push_back(std::move(text));
     } else if (macro != "args_no_boolean_flags" || boolean == nullptr) {
-      to.push_back(flag + "=" + format_value(value));
+      to.push_back(flag.append("=").append(text));
     } else if (*boolean) {
       to.push_back(std::move(flag));
     }
@@ -77,7 +79,7 @@ std::vector<std::string> command_line(const Plan& plan, const MacroValues& value
   for (const std::string& part : plan.command) {
     bool is_one_name = part.size() > 3 && part.rfind("${", 0) == 0 && part.find('}') == part.size() - 1;
     if (is_one_name && kArgumentPrefixes.contains(part.substr(2, part.size() - 3))) {
-      add_arguments(part.substr(2, part.size() - 3), values.parameters, out);
+      add_arguments(plan, part.substr(2, part.size() - 3), values.parameters, out);
       continue;
     }
     std::string text;

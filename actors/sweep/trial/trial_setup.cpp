@@ -69,6 +69,7 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
       "TROUPE_SWEEP_NAME=" + (plan.name.empty() ? fs::path(directory).filename().string() : plan.name),
       std::string("TROUPE_WANDB=") + (plan.answers_wandb ? "offline" : "own"),
       "TROUPE_WANDB_CONFIG=" + wandb_json,
+      "WANDB_SWEEP_TRIAL=" + values.trial,  // A script that clears W&B's variables leaves the sweep's run.
       "PYTHONPATH=" + python_path_,
       "PYTHONUNBUFFERED=1"};
   if (std::string timeout = torchrun_timeout(out.grace);

@@ -126,6 +126,12 @@ class Hydra(SweepCase):
         parameters = {"optimizer.lr": [1e-05, 0.1], "fraction": [1.0], "shuffle": [False], "layers": [[4, 2]]}
         self.check("${args_no_hyphens}", parameters)
 
+    def test_each_trial_has_its_own_directory(self):
+        self.check("${args_no_hyphens}", {"optimizer.lr": [0.1, 0.2]})
+        for number, rate in enumerate((0.1, 0.2), 1):
+            self.assertIn(f"optimizer.lr={rate}", (self.out / f"trials/000{number}/hydra/.hydra/overrides.yaml").read_text())
+        self.assertFalse((self.work / "outputs").exists())
+
     def test_args_append_hydra(self):
         self.check("${args_append_hydra}", {"decay": [0.0, 0.5], "model.depth": [2]})
 

@@ -63,6 +63,7 @@ class TrialCase(WandbCase):
             "TROUPE_RESULTS_PATH": str(private / "results.jsonl"),
             "TROUPE_WANDB_CONFIG": json.dumps(parameters or {}),
             "TROUPE_WANDB": "offline",
+            "WANDB_SWEEP_TRIAL": str(self.trial_count),
             "TROUPE_SWEEP_NAME": "example",
             "TROUPE_METRIC": "loss",
         }

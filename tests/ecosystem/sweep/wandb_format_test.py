@@ -23,6 +23,7 @@ SCALARS = {
     "numeric_text": "1.50",
     "dotted.name": 2,
     "with-hyphen": "a=b",
+    "list": [True, None, 1.0, 1e-05, "it's", "a\\b\n", [2], {"key": False}],
 }
 # A value for each key of a distribution that has no `enum`.
 DISTRIBUTION_VALUES = {

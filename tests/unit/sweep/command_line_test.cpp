@@ -41,6 +41,11 @@ TEST(TrialCommand, FloatsAreFormattedAsInPython) {
     EXPECT_EQ(format_value(value), text);
 }
 
+TEST(TrialCommand, ListsAreFormattedAsInPython) {
+  EXPECT_EQ(format_as_python(JsonText{R"([true,null,1.0,1e-5,"it's","a\\\n",{"b":[]}])"}),
+            R"([True, None, 1.0, 1e-05, "it's", 'a\\\n', {'b': []}])");
+}
+
 TEST(TrialLog, KeepsItsBeginningAndItsEnd) {
   std::string path = testing::TempDir() + "/log-" + std::to_string(::getpid()), line(1023, 'x');
   std::remove(path.c_str());

@@ -175,7 +175,37 @@ TEST(ReportReader, DifferentKindsOfLinesGetAWarning) {
                       {[](const Report&) {}, [&](const std::string& text) { notices.push_back(text); }});
   reader.output("batch 1 loss=0.1\nbatch 2 loss=0.2\naverage loss=0.5\n");
   reader.end(true);
-  EXPECT_THAT(notices, ElementsAre(testing::EndsWith("\n  batch 1 loss=0.1\n  average loss=0.5")));
+  EXPECT_THAT(notices, ElementsAre(testing::AllOf(
+                           testing::HasSubstr("0.1 from the output line \"batch 1 loss=0.1\""),
+                           testing::EndsWith("0.5 from the output line \"average loss=0.5\""))));
+}
+
+TEST(ReportReader, AWholeNumberIsAValueUnlessItIsProse) {
+  for (const char* line : {"loss 1", "loss 1%", "epoch 1 loss 1 so far", "loss 1 lr 0.1", "loss 1, done"})
+    EXPECT_THAT(reports({line}), ElementsAre("1: loss=1")) << line;
+  EXPECT_THAT(reports({"loss 0.5 on the test set\nloss 0 on the test set"}),
+              ElementsAre("1: loss=0.5", "2: loss=0"));
+}
+
+TEST(ReportReader, SummariesOutrankBatchesAndDeviations) {
+  EXPECT_EQ(reports({"Epoch: [0][ 1/50]\tLoss 0.1 (0.2)\nTest: [ 0/9]\tLoss 0.2\n * Loss 0.5"}, "", "",
+                    {.usual_source = Source::loose}),
+            std::vector<std::string>{"1: loss=0.5"});
+  EXPECT_THAT(reports({"mean loss: 0.9, std loss: 0.01"}), ElementsAre("1: loss=0.9"));
+}
+
+TEST(ReportReader, ReadsTablesAndThePhaseOfALine) {
+  Plan of = reader_plan();
+  of.metric.name = "val Acc";
+  EXPECT_EQ(read_text(of, "val Loss: 0.5 Acc: 0.70").metrics, (Metrics{{"val Acc", 0.7}}));
+  EXPECT_EQ(read_text(of, "train Loss: 0.5 Acc: 0.70").source, Source::none);
+  for (const char* name : {"ep_rew_mean", "rollout/ep_rew_mean"}) {
+    of.metric.name = name;
+    std::string section;
+    (void)text_of_table_row(of, "| rollout/        |      |", section);
+    EXPECT_EQ(read_text(of, text_of_table_row(of, "|    ep_rew_mean  | 21   |", section)).metrics,
+              (Metrics{{name, 21}}));
+  }
 }
 
 TEST(ReportReader, ASummaryCountsOnlyWithItsFinalValue) {

@@ -24,6 +24,12 @@ TEST(TypedSweep, AcceptsTheSyntaxOfSeveralTools) {
   EXPECT_EQ(random.metric.name, "loss");
 }
 
+TEST(TypedSweep, RangesAndListsAreNotMistakenForHydras) {
+  Plan plan = typed({"x=range(0.0,3.0)", "layers=[[64,32]]"});
+  EXPECT_EQ(to_json(plan.space.values(plan.space.place(2))), R"({"x":2.0,"layers":[64,32]})");
+  EXPECT_EQ(warnings_of({"train.py", {"a=[64,32]", "b=[[64,32]]", "c=1,2"}, "", "", ""}).size(), 1U);
+}
+
 TEST(TypedSweep, ErrorsNameTheProblem) {
   for (const char* wrong :
        {"lr", "=1", "lr=unifrom(1,2)", "lr=1,,2", "lr=uniform(1)", "lr=range(3,1)", "lr=uniform(a,b)"})

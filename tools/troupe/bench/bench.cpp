@@ -23,6 +23,7 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
   if (name.starts_with("shuffle_")) return "shuffle";
+  if (name == "sweep_quality") return name;
   if (name.starts_with("data_parquet")) return "data_parquet";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
@@ -53,7 +54,7 @@ Run add_bench(App& app) {
       replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
                        bench, folder / "jobs", folder / "serve_llm", folder / "train_torch",
                        folder / "data_parquet", folder / "finetune", folder / "parallel",
-                       folder / "shuffle"});
+                       folder / "sweep_quality", folder / "shuffle"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))

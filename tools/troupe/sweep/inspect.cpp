@@ -9,6 +9,7 @@
 
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/storage/directory.h"
+#include "actors/sweep/storage/results.h"
 #include "core/text/units.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
@@ -28,6 +29,7 @@ std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& tr
       fmt::format(R"({{"trial":{},"state":"{}","best":{},"value":{},"step":{},"parameters":{})", trial.number,
                   to_string(trial.status), sweep::json_number(trial.best), sweep::json_number(trial.value),
                   trial.step, to_json(all.plan().parameters(trial.number, trial.at)));
+  out += sweep::json_details(all.plan(), all.state(), trial);
   if (all.plan().other_metrics.empty()) return out + "}";
   std::string values;
   for (double value : all.state().objectives(trial))
@@ -131,6 +133,7 @@ int best(const InspectOptions& options) {
     std::printf("trial %u: %s = %s\n%s\n", found->number, all.plan().metric.name.c_str(),
                 sweep::show_number(found->value).c_str(),
                 sweep::show(all.plan().parameters(found->number, found->at)).c_str());
+    std::fputs(describe_result(all, *found, "").c_str(), stdout);
   }
   if (!options.model.empty()) push(options, all, *found, directory);
   return kOk;
@@ -138,17 +141,23 @@ int best(const InspectOptions& options) {
 
 int trials(const InspectOptions& options) {
   sweep::JournalReader all(sweep_directory(options.directory));
-  Table table({"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST", "STEP", "TIME", "PARAMETERS"});
+  std::vector<std::string> titles = {"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST",
+                                     "STEP",  "TIME",  "PARAMETERS"};
+  if (all.plan().has_repeats()) titles.insert(titles.begin() + 3, {"MEAN", "STANDARD ERROR"});
+  Table table(titles);
+  auto cell = [](double value) { return std::isnan(value) ? "-" : sweep::show_number(value); };
   for (const auto& trial : all.state().trials()) {
     if (options.json) {
       std::printf("%s\n", json_of(all, trial).c_str());
       continue;
     }
-    double value = all.state().objectives(trial).front();
-    table.add({std::to_string(trial.number), to_string(trial.status),
-               std::isnan(value) ? "-" : sweep::show_number(value), std::to_string(trial.step),
-               text::format_duration(trial.took),
-               sweep::show(all.plan().parameters(trial.number, trial.at))});
+    std::vector<std::string> row = {
+        std::to_string(trial.number),      to_string(trial.status),
+        cell(trial.own_value(all.plan())), std::to_string(trial.step),
+        text::format_duration(trial.took), sweep::show(all.plan().parameters(trial.number, trial.at))};
+    if (all.plan().has_repeats())
+      row.insert(row.begin() + 3, {cell(trial.value), cell(all.state().repeats(trial).standard_error)});
+    table.add(std::move(row));
   }
   if (!options.json) std::fputs(table.text().c_str(), stdout);
   return kOk;

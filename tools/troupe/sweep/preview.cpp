@@ -78,6 +78,7 @@ int preview(const std::string& file, const std::vector<std::string>& changes) {
   if (plan.space.places() != 0)
     std::printf("grid points: %llu\n", static_cast<unsigned long long>(plan.space.combinations()));
   if (plan.trials != 0) std::printf("trials: at most %u\n", plan.trials);
+  if (plan.has_repeats()) fmt::print("repeats of each point: {}\n", plan.repeats.size());
   const sweep::Stopping& stopping = plan.stopping;
   auto eta = static_cast<std::int64_t>(stopping.eta);
   if (plan.pbt)

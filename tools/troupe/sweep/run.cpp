@@ -10,6 +10,7 @@
 #include "actors/sweep/controller/view.h"
 #include "actors/sweep/controller/warm_start.h"
 #include "actors/sweep/metrics/metric_pattern.h"
+#include "actors/sweep/storage/code_files.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
 #include "core/os/files.h"
@@ -53,7 +54,7 @@ struct SweepRunOptions {
   std::optional<std::uint32_t> trials;
   std::optional<int> concurrency;
   std::optional<std::uint64_t> seed;
-  std::vector<std::string> changes, initial_trials;
+  std::vector<std::string> changes, initial_trials, repeats;
   std::string warm_start;
   bool detaches = false;
 };
@@ -79,6 +80,7 @@ sweep::PlanSource source_of_options(const SweepRunOptions& options) {
   if (options.seed) changes.push_back("troupe.seed=" + std::to_string(*options.seed));
   if (!options.initial_trials.empty())
     changes.push_back("troupe.initial_trials=" + sweep::initial_trials_of(options.initial_trials));
+  if (!options.repeats.empty()) changes.push_back("troupe.repeats=" + sweep::repeats_of(options.repeats));
   const std::string& first = options.what.front();
   if (is_sweep_file(first)) {
     if (options.what.size() > 1)
@@ -95,11 +97,31 @@ sweep::PlanSource source_of_options(const SweepRunOptions& options) {
         fmt::format("at least one parameter is required, as in `troupe sweep run {} lr=0.1,0.01`", first));
   if (!fs::exists(first) && !find_program(first))
     throw Failed(fmt::format("program {} not found in the current directory or in PATH", first));
-  std::vector<std::string> parameters(options.what.begin() + 1, options.what.end());
-  return {
-      "the command line",
-      sweep::sweep_file_of({first, std::move(parameters), options.metric, options.goal, options.searcher}),
-      fs::current_path().string(), std::move(changes)};
+  sweep::TypedSweep typed{
+      first, {options.what.begin() + 1, options.what.end()}, options.metric, options.goal, options.searcher};
+  for (const std::string& warning : sweep::warnings_of(typed)) fmt::print(stderr, "warning: {}\n", warning);
+  return {"the command line", sweep::sweep_file_of(typed), fs::current_path().string(), std::move(changes)};
+}
+
+// Running the same command again continues its sweep. Results of other settings or other code must not pass
+// for those of this command.
+void check_is_same_sweep(const std::string& directory, const sweep::PlanSource& source, bool has_warm_start) {
+  sweep::JournalReader stored(directory);
+  auto refuse = [&](const std::string& difference) {
+    throw Failed(
+        fmt::format("{0} already contains a sweep, {1}; choose another --out, or continue that sweep with "
+                    "`troupe sweep resume {0}`",
+                    directory, difference));
+  };
+  std::error_code error;
+  if (stored.source().text != source.text || stored.source().changes != source.changes ||
+      !fs::equivalent(stored.source().directory, source.directory, error) ||
+      stored.priors().empty() == has_warm_start)
+    refuse("which has other settings");
+  const sweep::CodeHistory& code = stored.state().code();
+  for (const auto& file : sweep::CodeFiles(stored.plan(), code).differences())
+    if (code.digests.contains(file.first) && !code.changed.contains(file.first))
+      refuse("since whose start " + file.first + " has changed");
 }
 
 // The seed defaults to 0, so running a file again samples the same parameters.
@@ -126,6 +148,9 @@ int resume(const ResumeOptions& options) {
     if (options.trials && *options.trials < view.begun)
       throw Failed(fmt::format("--trials is the total number of trials, so it must be at least {}, got {}",
                                view.begun, *options.trials));
+    if (options.trials && *options.trials % all.plan().repeats.size() != 0)
+      throw Failed(fmt::format("--trials counts every repeat, so it must be a multiple of {}, got {}",
+                               all.plan().repeats.size(), *options.trials));
     if (options.retries_failed && view.failed == view.diverged)
       std::printf("no trial has failed or timed out\n");
     sweep::Record record;
@@ -150,6 +175,11 @@ int run(const SweepRunOptions& options) {
       plan.command.size() > 2 && plan.command[1] == "${interpreter}" && plan.command[2] == "${program}";
   if (options.detaches && runs_script && !fs::exists(fs::path(plan.directory) / plan.program))
     throw Failed(fmt::format("program {} not found in {}", plan.program, plan.directory));
+  if (fs::exists(sweep::journal_of(directory))) {
+    check_is_same_sweep(directory, source, !options.warm_start.empty());
+    fmt::print("continuing the sweep in {}\n", directory);
+    return resume({.directory = directory, .head = options.head, .trials = {}, .detaches = options.detaches});
+  }
   sweep::WarmStart warm_start;
   if (!options.warm_start.empty()) {
     warm_start = sweep::read_warm_start(sweep_directory(options.warm_start), plan);
@@ -193,7 +223,9 @@ Run add_sweep_run(App& app) {
   add_value(app, options->searcher,
             {"--searcher", "NAME", "search algorithm: random, grid, sobol, tpe, bayes or cma-es",
              "the file's searcher; without a file, grid for lists of values and random otherwise"});
-  add_value(app, options->out, {"--out", "DIR", "directory for the results", "a new directory in sweeps/"});
+  add_value(app, options->out,
+            {"--out", "DIR", "directory for the results; the same sweep in it continues",
+             "a new directory in sweeps/"});
   add_integer(app, options->trials,
               {"--trials", "N", "maximum number of trials", "the file's run_cap, or no limit"}, 1,
               1'000'000'000);
@@ -204,6 +236,9 @@ Run add_sweep_run(App& app) {
   add_integer(app, options->seed, {"--seed", "N", "random seed", "the file's seed, or 0"}, 0);
   add_repeated(app, options->initial_trials,
                {"--initial-trial", "VALUES", "parameters to try first, such as lr=0.001,layers=2"});
+  add_repeated(app, options->repeats,
+               {"--repeat", "NAME=VALUES",
+                "parameter over which each point is repeated and averaged, such as seed=1,2,3"});
   add_value(app, options->warm_start,
             {"--warm-start", "DIR", "earlier sweep whose results the search starts from", "none"});
   app.add_flag("--detach", options->detaches, kDetachHelp);

@@ -15,6 +15,8 @@ namespace {
 void print_best(const sweep::JournalReader& all, const std::string& directory) {
   const sweep::Plan& plan = all.plan();
   const sweep::TrialState* best = all.state().best();
+  if (best == nullptr && plan.has_repeats())
+    fmt::print("no point has completed all of its {} repeats\n", plan.repeats.size());
   if (best == nullptr) return;
   if (!all.state().pareto_front().empty()) return fmt::print("Pareto front:\n{}", pareto_table(all));
   std::string state;
@@ -22,6 +24,7 @@ void print_best(const sweep::JournalReader& all, const std::string& directory) {
     state = fmt::format(" ({} at step {})", to_string(best->status), best->step);
   fmt::print("best {}: {} in trial {}{}\n  {}\n", plan.metric.name, sweep::show_number(best->value),
              best->number, state, sweep::show(plan.parameters(best->number, best->at)));
+  fmt::print("{}", describe_result(all, *best, "  "));
   std::string files = sweep::trial_directory_of(directory, best->number) + "/files";
   std::error_code error;
   if (!std::filesystem::is_empty(files, error) && !error) {
@@ -42,7 +45,33 @@ void warn_if_never_compared(const sweep::JournalReader& all) {
              all.plan().stopping.min, longest, all.plan().metric.name);
 }
 
+void warn_if_code_changed(const sweep::JournalReader& all, const std::string& directory) {
+  const std::set<std::string>& changed = all.state().code().changed;
+  if (changed.empty()) return;
+  fmt::print(stderr,
+             "warning: {}{} changed during the sweep, so trials of different code are ranked together; see "
+             "the column code "
+             "of trials.csv, and the copies in {}/code\n",
+             *changed.begin(), changed.size() > 1 ? " and other files" : "", directory);
+}
+
 }  // namespace
+
+std::string describe_result(const sweep::JournalReader& all, const sweep::TrialState& trial,
+                            const std::string& indent) {
+  if (all.plan().has_repeats()) {
+    sweep::Repeats repeats = all.state().repeats(trial);
+    return fmt::format("{}this is the mean of trials {} to {}, with a standard error of {:.3g}\n", indent,
+                       repeats.trials.front().number, repeats.trials.back().number, repeats.standard_error);
+  }
+  constexpr std::size_t kMaxShown = 8;
+  if (all.plan().ranks_by_last || trial.best_metrics.empty()) return {};
+  sweep::Parameters metrics;
+  for (const auto& [index, value] : trial.best_metrics)
+    if (metrics.size() < kMaxShown) metrics.emplace_back(all.state().names()[index], value);
+  return fmt::format("{}at step {}: {}{}\n", indent, trial.best_step, sweep::brief(metrics),
+                     trial.best_metrics.size() > kMaxShown ? " ..." : "");
+}
 
 std::string pareto_table(const sweep::JournalReader& all) {
   std::vector<std::string> titles = {"TRIAL", all.plan().metric.name};
@@ -64,6 +93,7 @@ int print_summary(const sweep::JournalReader& all, const std::string& directory)
   if (view.closed != sweep::kDone) fmt::print("sweep ended: {}\n", view.closed);
   print_best(all, directory);
   warn_if_never_compared(all);
+  warn_if_code_changed(all, directory);
   std::string others;
   for (auto [count, label] : {std::pair(view.timed_out, "timed out"), std::pair(view.diverged, "diverged"),
                               std::pair(view.paused, "paused"), std::pair(view.waiting, "unfinished")})
@@ -71,6 +101,8 @@ int print_summary(const sweep::JournalReader& all, const std::string& directory)
   std::uint32_t failed = view.failed - view.timed_out - view.diverged;
   fmt::print("{} trials: {} complete, {} stopped early, {} failed{}; see {}/trials.csv\n", view.begun,
              view.complete, view.stopped, failed, others, directory);
+  if (view.paused > 0 && view.closed == sweep::kDone)
+    fmt::print("the paused trials are those that early stopping did not continue\n");
   if (failed > 0 && !all.plan().pbt)
     fmt::print("to run the failed trials again: troupe sweep resume --retry-failed {}\n", directory);
   return view.has_no_result() ? kFailed : kOk;

@@ -9,6 +9,9 @@ namespace troupe::tools {
 
 // Returns a table of the trials on the Pareto front.
 std::string pareto_table(const sweep::JournalReader& all);
+// Returns lines with the repeats of a trial's point, or else with its other metrics at its best step.
+std::string describe_result(const sweep::JournalReader& all, const sweep::TrialState& trial,
+                            const std::string& indent);
 // Prints the best trial and the number of trials in each state. Returns the command's exit status.
 int print_summary(const sweep::JournalReader& all, const std::string& directory);
 

@@ -48,7 +48,6 @@ def _set_environment() -> None:
 
 
 def _init(original: Any, *args: Any, **kwargs: Any) -> Any:
-    wandb_reports.started()
     _set_environment()  # Cross-validation scripts commonly clear W&B's variables between folds.
     call = inspect.signature(original).bind(*args, **kwargs)
     if not trial.uses_own_wandb():
@@ -57,7 +56,7 @@ def _init(original: Any, *args: Any, **kwargs: Any) -> Any:
         call.arguments["dir"] = trial.private_directory()
         if project := call.arguments.pop("project", None):  # In a sweep, W&B takes the project from the environment.
             os.environ.setdefault("WANDB_PROJECT", project)
-    run = original(*call.args, **call.kwargs)
+    run = wandb_reports.start(lambda: original(*call.args, **call.kwargs), call.arguments.get("id"))
     with results.notice_on_error("cannot connect a disabled W&B run to the sweep"):
         if run.disabled:
             _observe_disabled_run(run, call.arguments.get("config"))
@@ -78,7 +77,7 @@ def _observe_disabled_run(run: Any, defaults: Any) -> None:
 
 def _log(original: Any, *args: Any, **kwargs: Any) -> Any:
     result = original(*args, **kwargs)
-    wandb_reports.logged(argument(args, kwargs, 1, "data"), argument(args, kwargs, 2, "step"))
+    wandb_reports.logged(argument(args, kwargs, 1, "data"), argument(args, kwargs, 2, "step"), args[0])
     return result
 
 

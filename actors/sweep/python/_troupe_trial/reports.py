@@ -8,7 +8,7 @@ from typing import Any
 
 from . import results, trial
 
-_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_source", "_step", "_tensorboard")
+_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_run", "_source", "_step", "_tensorboard")
 
 
 def _number(value: Any) -> float | str | None:
@@ -33,8 +33,10 @@ def numbers(data: Mapping[Any, Any], prefix: str = "") -> dict[str, float | str]
     return found
 
 
-def send(values: Mapping[str, float | str], source: str, step: Any = None) -> None:
+def send(values: Mapping[str, float | str], source: str, step: Any = None, other_run: str = "") -> None:
     line: dict[str, object] = {**values, "_source": source}
+    if other_run:
+        line["_run"] = other_run
     if isinstance(number := _number(step), float):
         line["_step"] = int(number)
     if rank := trial.rank():

@@ -36,9 +36,10 @@ def shared_path(path: Any) -> str | None:
 def copy_path(path: Any) -> str:
     """Returns the path in the trial's directory that corresponds to one of the script's paths."""
     absolute = os.path.abspath(os.fsdecode(path))
-    for candidate in (absolute, os.path.realpath(absolute)):
-        if _is_inside(candidate, os.getcwd()):
-            return os.path.normpath(os.path.join(trial.DIRECTORY, os.path.relpath(candidate)))
+    for base in (trial.hydra_directory(), os.getcwd()):
+        for candidate in (absolute, os.path.realpath(absolute)):
+            if _is_inside(candidate, base):
+                return os.path.normpath(os.path.join(trial.DIRECTORY, os.path.relpath(candidate, base)))
     return os.path.join(trial.DIRECTORY, os.path.basename(absolute))
 
 

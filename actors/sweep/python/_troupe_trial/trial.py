@@ -42,6 +42,11 @@ def rank() -> int:
     return 0
 
 
+def hydra_directory() -> str:
+    """Returns Hydra's output directory. It is outside DIRECTORY, so that Hydra's logs are not taken for a model."""
+    return os.path.join(os.path.dirname(DIRECTORY), "hydra")
+
+
 @functools.lru_cache(maxsize=None)
 def private_directory() -> str:
     """Returns a directory for files that are not the user's."""

@@ -6,13 +6,19 @@ import os
 import sys
 from collections.abc import Callable, Mapping
 from types import FrameType
-from typing import Any
+from typing import Any, TypeVar
 
 from . import reports, results, trial
+
+_Run = TypeVar("_Run")
 
 # A copy of one of these values in the summary is not a new report.
 _last_values: dict[str, float | str] = {}
 _metric_values: set[float | str] = set()
+# W&B's agent names the sweep's run in the environment. A script clears that to start other runs, such as those of folds.
+_SWEEP_VARIABLE = "WANDB_SWEEP_TRIAL"
+_sweep_runs: set[str] = set()  # The IDs under which this process has started the sweep's run.
+_other_runs: set[str] = set()
 
 
 def _caller() -> str:
@@ -26,13 +32,14 @@ def _caller() -> str:
     return f"{rest if in_library else os.path.basename(rest)}:{frame.f_lineno}"
 
 
-def _report(values: dict[str, float | str], call: str, step: Any) -> None:
+def _report(values: dict[str, float | str], call: str, step: Any, run: Any) -> None:
     if not values:
         return
     _last_values.update(values)
     if trial.METRIC in values:
         _metric_values.add(values[trial.METRIC])
-    reports.send(values, f"{call} at {_caller()}", step)
+    run_id = getattr(run or getattr(sys.modules.get("wandb"), "run", None), "id", "")
+    reports.send(values, f"{call} at {_caller()}", step, run_id if run_id in _other_runs else "")
 
 
 def _check_config() -> None:
@@ -48,15 +55,22 @@ def _check_config() -> None:
         )
 
 
-def started() -> None:
+def start(create: Callable[[], _Run], wanted_id: Any) -> _Run:
+    """Calls `create`, which starts a run, and notes whether that is the sweep's run."""
+    is_of_sweep = _SWEEP_VARIABLE in os.environ or wanted_id in _sweep_runs
     _last_values.clear()
     _metric_values.clear()
-    results.append({"_logger": "wandb"})
+    results.append({"_logger": "wandb"} if is_of_sweep and trial.rank() == 0 else {"_logger": "wandb", "_run": "other"})
+    run = create()
+    run_id = getattr(run, "id", "")
+    (_sweep_runs if is_of_sweep or run_id in _sweep_runs else _other_runs).add(run_id)
+    return run
 
 
-def logged(data: Mapping[Any, Any], step: Any = None) -> None:
+def logged(data: Mapping[Any, Any], step: Any = None, run: Any = None) -> None:
+    """`run` defaults to the current one."""
     with results.notice_on_error("cannot report the values of wandb.log()"):
-        _report(reports.numbers(data), "wandb.log()", step)
+        _report(reports.numbers(data), "wandb.log()", step, run)
         _check_config()
 
 
@@ -67,7 +81,7 @@ def summarized(data: Mapping[Any, Any]) -> None:
             for name, value in reports.numbers(data).items()
             if value != _last_values.get(name) and not (name == trial.METRIC and value in _metric_values)
         }
-        _report(new, "wandb.summary", None)
+        _report(new, "wandb.summary", None, None)
 
 
 def finished(exit_code: Any) -> None:

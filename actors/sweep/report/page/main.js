@@ -1,6 +1,7 @@
 // Puts the report together, and responds to the reader's settings and pointer.
 import { suitsLogScale } from "../charts/axes.js";
 import { highlightTrial, plot, removePlot, trialAt } from "../charts/plot.js";
+import { startComparison } from "./comparison.js";
 import { byId, element, optionsOf } from "./elements.js";
 import { LOOKS, figuresFor, metricValues } from "./figures.js";
 import { countTrials, describeBest, describeCounts, describeSample, describeTrial, sweep } from "./sweep.js";
@@ -9,7 +10,7 @@ import { showTable } from "./table.js";
 const settings = { metric: 0, log: sweep.metrics.map((_, i) => suitsLogScale(metricValues(i))), clip: true };
 let selectedTrial;
 
-const canvases = () => document.querySelectorAll("canvas");
+const canvases = () => document.querySelectorAll("#figures canvas");
 
 // A second click on the selected trial clears the selection.
 const selectTrial = (trial) => {
@@ -94,4 +95,5 @@ const highlightRow = showTable(selectTrial);
 showControls();
 showLegend();
 showFigures();
+startComparison();
 matchMedia("(prefers-color-scheme: dark)").addEventListener("change", showFigures);

@@ -1,5 +1,6 @@
 // The table of trials. It sorts and filters all trials, and shows one page of them.
 import { formatValue } from "../charts/text.js";
+import { comparisonBox } from "./comparison.js";
 import { byId, element, optionsOf } from "./elements.js";
 import { bestTrial, countTrials, formatCount, metricOf, parameterOf, rankedBy, stateName, sweep } from "./sweep.js";
 
@@ -17,6 +18,8 @@ const columnsOfTable = () => {
     { title: "Trial", read: field("number") },
     { title: "State", read: (trial) => stateName(trial.state), className: "state" },
     ...sweep.metrics.map(({ name }, i) => ({ title: name, read: (trial) => metricOf(trial, i), digits: 6 })),
+    { title: "Standard error", read: field("standard_error"), digits: 3 },
+    { title: "This repeat", read: field("own"), digits: 6 },
     { title: "Pareto front", read: (trial) => (trial.pareto ? "yes" : null) },
     ...(parameters.length ? parameters : [{ title: "Parameters", read: field("text"), className: "text" }]),
     { title: "Parent", read: (trial) => trial.parent || null },
@@ -50,7 +53,7 @@ export const showTable = (onSelect) => {
 
   const rowOf = (trial) => {
     const cells = columns.map(({ read, digits, className = "" }) => element("td", { className }, formatValue(read(trial), digits)));
-    const row = element("tr", { title: trial.text ?? "", onclick: () => onSelect(trial) }, ...cells);
+    const row = element("tr", { title: trial.text ?? "", onclick: () => onSelect(trial) }, ...cells, element("td", {}, comparisonBox(trial)));
     row.dataset.state = trial.state;
     row.classList.toggle("best", trial === bestTrial);
     row.classList.toggle("selected", trial === selected);
@@ -90,7 +93,7 @@ export const showTable = (onSelect) => {
   byId("search").oninput = () => showPage(0);
   byId("previous").onclick = () => showPage(page - 1);
   byId("next").onclick = () => showPage(page + 1);
-  table.tHead.rows[0].append(...columns.map(headerOf));
+  table.tHead.rows[0].append(...columns.map(headerOf), element("th", { scope: "col" }, "Compare"));
   byId("list").hidden = !ranked.length;
   showPage(0);
 

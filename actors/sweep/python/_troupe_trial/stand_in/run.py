@@ -47,7 +47,7 @@ class Run:
     def log(self, data: Mapping[str, Any], step: int | None = None, commit: bool | None = None, **_kwargs: Any) -> None:
         if not isinstance(data, Mapping):
             raise TypeError(f"wandb.log() takes a dictionary, got {type(data).__name__}")
-        self.summary._log(data, step)
+        self.summary._log(data, step, run=self)
         if step is not None:
             self.step = max(self.step, step)
         if commit or (commit is None and step is None):

@@ -26,8 +26,10 @@ class Session:
         module.summary = self._summary
         module.run = None
 
-    def init(self, *_args: Any, config: Any = None, reinit: Any = None, **options: Any) -> Run:
-        wandb_reports.started()
+    def init(self, *_args: Any, **options: Any) -> Run:
+        return wandb_reports.start(lambda: self._start(**options), options.get("id"))
+
+    def _start(self, config: Any = None, reinit: Any = None, **options: Any) -> Run:
         defaults = parse_config(config, options.get("config_exclude_keys"), options.get("config_include_keys"))
         active: Run | None = self._module.run
         if active is not None and reinit not in (True, "finish_previous", "create_new"):

@@ -1,0 +1,85 @@
+#include "actors/sweep/metrics/rival_readings.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <cmath>
+
+namespace troupe::sweep {
+namespace {
+
+constexpr std::ptrdiff_t kMaxKindsOfSource = 6;
+
+// Returns the most trusted of the sources that are each other's rivals.
+Source family_of(Source source) {
+  if (is_printed(source) && source != Source::echo) return Source::printed;
+  return source == Source::tensorboard_training ? Source::tensorboard : source;
+}
+
+bool is_same_number(double a, double b) { return a == b || (std::isnan(a) && std::isnan(b)); }
+
+}  // namespace
+
+bool RivalReadings::starts_run(const Kind& kind, const Occurrence& next) {
+  const Occurrence& last = kind.last;
+  if (next.run != last.run) return true;
+  if (!next.counter || !last.counter || next.counter->priority != last.counter->priority)
+    return next.indexes != last.indexes;
+  // Every rank of a distributed program may print the same line, and one rank may be an epoch behind.
+  if (is_same_number(next.value, last.value) ||
+      (kind.previous && is_same_number(next.value, kind.previous->value)))
+    return false;
+  return next.counter->value < last.counter->value ||
+         (next.is_line && next.counter->value == last.counter->value);
+}
+
+void RivalReadings::add(Occurrence occurrence) {
+  auto has_source = [&](const Kind& kind) { return kind.last.source == occurrence.source; };
+  auto kind = std::ranges::find_if(
+      kinds_, [&](const Kind& one) { return has_source(one) && one.last.shape == occurrence.shape; });
+  if (kind == kinds_.end()) {
+    // The first kinds and the newest are kept, because a summary comes last.
+    if (std::ranges::count_if(kinds_, has_source) == kMaxKindsOfSource)
+      kinds_.erase(std::find_if(kinds_.rbegin(), kinds_.rend(), has_source).base() - 1);
+    kinds_.push_back({occurrence, occurrence});
+    return;
+  }
+  if (!kind->of_other_run && starts_run(*kind, occurrence)) kind->of_other_run = kind->last;
+  if (std::isnan(kind->best.value) ||
+      plan_.metric.loss(occurrence.value) < plan_.metric.loss(kind->best.value))
+    kind->best = occurrence;
+  if (!is_same_number(occurrence.value, kind->last.value)) kind->previous = std::move(kind->last);
+  kind->last = std::move(occurrence);
+}
+
+bool RivalReadings::has_kind(Source source, const std::string& shape) const {
+  return std::ranges::any_of(
+      kinds_, [&](const Kind& kind) { return kind.last.source == source && kind.last.shape == shape; });
+}
+
+std::string RivalReadings::warning(Source chosen) const {
+  if (chosen == Source::none || chosen == Source::pattern) return {};
+  std::vector<const Occurrence*> shown;
+  for (const Kind& kind : kinds_) {
+    if (family_of(kind.last.source) != family_of(chosen)) continue;
+    const Occurrence& result = plan_.ranks_by_last ? kind.last : kind.best;
+    shown.push_back(&result);
+    if (!kind.of_other_run) continue;
+    if (!is_same_number(kind.of_other_run->value, result.value)) shown.push_back(&*kind.of_other_run);
+    if (!is_same_number(kind.last.value, result.value)) shown.push_back(&kind.last);
+  }
+  auto differs = [&](const Occurrence* one) { return !is_same_number(one->value, shown.front()->value); };
+  if (std::ranges::none_of(shown, differs)) return {};
+  std::string text = fmt::format(
+      "{}{} occurs in different kinds of {}, and a trial's result is the {} of these values; if they do not "
+      "measure the same thing, give the intended one a name of its own{}",
+      kWarningPrefix, plan_.metric.name, is_printed(chosen) ? "lines, places or runs" : "calls or runs",
+      plan_.ranks_by_last ? "last" : "best",
+      is_printed(chosen) ? ", or set troupe.metric_pattern or troupe.step_key" : "");
+  for (const Occurrence* one : shown)
+    text += fmt::format("\n  {}{} from {}", show_number(one->value),
+                        one->source == chosen ? "" : " (ignored)", one->origin);
+  return text;
+}
+
+}  // namespace troupe::sweep

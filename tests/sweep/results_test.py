@@ -1,0 +1,116 @@
+"""What a sweep's results stand for: repeats, the best step, W&B's runs, and the version of the code."""
+
+import csv
+import json
+import statistics
+import unittest
+
+from support.waiting import wait_until
+
+from sweep_case import SweepCase
+
+# The model "erratic" has the best single result, and "fragile" has the best mean of its successful repeats.
+REPEATED = """
+    (files / "model").write_text(given["model"])
+    loss = {"erratic": [0.1, 0.9, 0.8], "steady": [0.4, 0.5, 0.3], "fragile": [0.2, 0.2, None]}[given["model"]][given["seed"] - 7]
+    print("loss:", loss or (0.2 if Path("mended").exists() else sys.exit(1)))
+"""
+
+
+class Results(SweepCase):
+    def rows(self):
+        with open(self.directory / "out/trials.csv") as file:
+            return list(csv.DictReader(file))
+
+    def best(self):
+        return json.loads(self.sweep("best", "out", "--json"))
+
+    def test_points_are_ranked_by_the_mean_of_their_repeats(self):
+        self.write(REPEATED, {"model": ["erratic", "steady", "fragile"]}, {"keep": 1})
+        self.assertIn("mean of trials 4 to 6, with a standard error of 0.0577", self.run_sweep("--repeat", "seed=7,8,9"))
+        best = self.best()
+        self.assertEqual((best["point"], best["parameters"]), (2, {"model": "steady", "seed": 7}))
+        self.assertAlmostEqual(best["value"], 0.4)
+        self.assertAlmostEqual(best["standard_error"], statistics.stdev([0.4, 0.5, 0.3]) / 3**0.5)
+        self.assertEqual([(row["seed"], row["point"], row["mean_loss"]) for row in self.rows()[6:]], [(seed, "3", "") for seed in "789"])
+        self.assertEqual([self.saved(trial) for trial in range(1, 10)], [None] * 3 + ["steady"] * 3 + [None] * 3)
+        (self.directory / "mended").touch()
+        self.sweep("resume", "out", "--retry-failed")
+        self.assertEqual(self.best()["point"], 3)
+
+    def test_a_sweep_without_a_complete_point_fails(self):
+        self.write(REPEATED, {"model": ["fragile"]}, {"repeats": {"seed": [7, 8, 9]}})
+        self.assertIn("no point has completed all of its 3 repeats", self.run_sweep(status=1))
+
+    def test_a_searcher_repeats_its_points_within_the_constraints(self):
+        troupe = {"repeats": {"fold": [0, 1]}, "constraints": "low < high"}
+        parameters = {"low": {"min": 0.0, "max": 1.0}, "high": {"min": 0.0, "max": 1.0}}
+        self.write('print("loss:", given["high"] - given["low"] + given["fold"])', parameters, troupe, method="bayes", run_cap=16)
+        self.assertIn("must be a multiple of 2, got 3", self.run_sweep("--trials", "3", status=1))
+        self.run_sweep()
+        tried = self.column("parameters")
+        self.assertEqual([{**point, "fold": 1} for point in tried[::2]], tried[1::2])
+        self.assertEqual(len({point["low"] + point["high"] for point in tried if point["low"] < point["high"]}), 8)
+
+    def test_other_metrics_are_those_of_the_best_step(self):
+        script = """
+            for epoch, loss in enumerate([3, 1, 2], 1):
+                print(f"before={epoch}\\nloss={loss} beside={epoch}\\nafter={epoch}")
+        """
+        self.write(script, {"x": [1]})
+        self.assertIn("at step 2: before=2 beside=2 after=2", self.run_sweep())
+        self.assertEqual(self.best()["metrics_at_best"], {"before": 2, "beside": 2, "after": 2})
+        self.assertEqual([self.rows()[0][name] for name in ("after", "best_step", "after_at_best")], ["3", "2", "2"])
+
+    def test_only_the_run_of_the_sweep_counts(self):
+        script = """
+            import multiprocessing, wandb
+            def fold(loss):
+                for name in [name for name in os.environ if name.startswith("WANDB_")]:
+                    del os.environ[name]
+                wandb.init(group="folds").log({"loss": loss})
+            if __name__ == "__main__":
+                run = wandb.init()
+                for loss in (1, 3):
+                    worker = multiprocessing.get_context("spawn").Process(target=fold, args=(loss,))
+                    worker.start()
+                    worker.join()
+                run.log({"loss": 2})
+        """
+        self.write(script, {"x": [1]})
+        self.assertNotIn("warning", self.run_sweep())
+        self.assertEqual(self.column("value"), [2])
+
+    def test_a_changed_module_is_reported_and_kept(self):
+        (self.directory / "network").mkdir()
+        module, unrelated = self.directory / "network/layers.py", self.directory / "plot.py"
+        module.write_text("LOSS = 1")
+        unrelated.write_text("")
+        self.write('from network.layers import LOSS\nprint("loss:", LOSS)', {"x": [1, 2, 3]})
+        self.run_sweep("--trials", "1")
+        unrelated.write_text("import matplotlib")
+        self.assertNotIn("changed", self.sweep("resume", "out", "--trials", "2"))
+        module.write_text("LOSS = 0.5")
+        self.assertIn("network/layers.py has changed", self.sweep("resume", "out", "--trials", "3"))
+        self.assertEqual([row["code"] for row in self.rows()], ["1", "1", "2"])
+        copies = [(self.directory / f"out/code/{version}/network/layers.py").read_text() for version in (1, 2)]
+        self.assertEqual(copies, ["LOSS = 1", "LOSS = 0.5"])
+
+    def test_the_same_command_continues_its_sweep(self):
+        self.write('open("ran", "a").write(str(given["x"]))\ngiven["x"] == 1 or wait_for("go")\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})
+        with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as first:
+            ran = self.directory / "ran"
+            wait_until(lambda: ran.exists() and ran.read_text() == "12")
+            self.sweep("stop", "out")
+            first.communicate(timeout=60)
+        (self.directory / "go").touch()
+        self.assertIn("2 complete", self.run_sweep())
+        self.assertIn("2 complete", self.run_sweep())
+        self.assertEqual(ran.read_text(), "122")
+        self.assertIn("already contains a sweep, which has other settings", self.run_sweep("--seed", "1", status=1))
+        (self.directory / "train.py").write_text("print('loss: 0')")
+        self.assertIn("train.py has changed", self.run_sweep(status=1))
+
+
+if __name__ == "__main__":
+    unittest.main()
