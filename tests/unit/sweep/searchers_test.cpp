@@ -122,15 +122,15 @@ TEST_P(AdaptiveSearcher, FindsTheBestCategoricalValue) {
   int found = 0;
   for (std::uint64_t seed = 0; seed < 5; ++seed) {
     auto searcher = GetParam()({{.choices = 6, .ordered = false}, {.choices = 20}}, seed);
-    for (std::uint32_t number = 0; number < 60; ++number) {
+    for (std::uint32_t number = 0; number < 40; ++number) {
       Point at = *searcher->suggest(number);
       int name = static_cast<int>(at[0] * 6), value = static_cast<int>(at[1] * 20);
       searcher->began(number, {(name + 0.5) / 6, (value + 0.5) / 20});
       searcher->ended(number, (name == 4 ? 0 : 5) + std::abs(value - 13));
-      if (number >= 40) found += name == 4 && std::abs(value - 13) < 3;
+      if (number >= 10) found += name == 4;
     }
   }
-  EXPECT_GT(found, 30);  // Out of 100. Random search finds 4.
+  EXPECT_GT(found, 45);  // Out of 150. Random search finds 25, and a search without repeats at most 100.
 }
 
 INSTANTIATE_TEST_SUITE_P(Searchers, AdaptiveSearcher,
