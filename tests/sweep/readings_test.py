@@ -120,8 +120,14 @@ def two_calls(log):
     log.lines += ["import wandb", "wandb.init()", f"wandb.log({{{log.name!r}: {log.decoy()}}})", final.format(log.name, log.values[0])]
 
 
+def one_call_for_two_phases(log):
+    call = log.generator.choice(["wandb.log({{{!r}: value, 'phase': phase}})", "wandb.log({{{!r}: value}}, step=1)"])
+    log.values = log.values[:1]
+    log.lines += ["import wandb", "wandb.init()", f"for phase, value in [('train', {log.decoy()}), ('val', {log.values[0]})]: {call.format(log.name)}"]
+
+
 UNAMBIGUOUS = (plain, plain_calls)
-KINDS = (*UNAMBIGUOUS, batches, two_in_a_line, two_kinds_of_lines, json_lines, printed_folds, runs_of_folds, two_calls)
+KINDS = (*UNAMBIGUOUS, batches, two_in_a_line, two_kinds_of_lines, json_lines, printed_folds, runs_of_folds, two_calls, one_call_for_two_phases)
 
 
 class Readings(SweepCase):

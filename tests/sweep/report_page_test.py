@@ -155,7 +155,7 @@ class ReportPage(unittest.TestCase):
         rows = [row.text.split() for row in self.browser.find_elements("css selector", "#compared tr")]
         for row in ("Trial 3 Trial 1", "x 3 1", "size at the best step 30 10"):
             self.assertIn(row.split(), rows)
-        self.assertEqual(self.chart("comparison")["x"]["max"], 2)
+        self.assertIn("2", self.chart("comparison")["x"]["labels"])
 
     def test_one_trial(self) -> None:
         self.open_report("echo loss=0.5", metric={"name": "loss"}, parameters={"x": {"value": 1}})

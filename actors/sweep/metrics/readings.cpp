@@ -272,7 +272,7 @@ std::string labels_of(const OrderedJson& object) {
 
 // In a call of wandb.log(), a counter only tells a final evaluation or a resumed trial from a new start.
 int logged_counter_priority(std::string_view name) {
-  if (name == "_step") return 3;
+  if (name == "_step") return kLoggedStepPriority;
   if (name.ends_with("global_step")) return 2;
   return name == "epoch" || name == "step" ? 1 : 0;
 }

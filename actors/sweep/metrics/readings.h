@@ -19,6 +19,8 @@ struct Counter {
   int priority = 0;      // Of several counters in a line, the highest is used.
 };
 
+inline constexpr int kLoggedStepPriority = 3;  // Of the step that a script passes to wandb.log().
+
 struct Readings {
   Metrics metrics;               // It includes the sweep's metric if `source` is set.
   Source source = Source::none;  // Where the sweep's metric came from.

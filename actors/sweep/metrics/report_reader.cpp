@@ -222,8 +222,11 @@ void ReportReader::take_logged(const Readings& readings, const std::string& orig
 }
 
 void ReportReader::offer_logged(const Readings& readings, const std::string& origin) {
+  // W&B counts each call as a step, so a script may log its epoch with every batch.
+  bool has_own_step = !origin.starts_with("wandb.") ||
+                      (readings.counter && readings.counter->priority == kLoggedStepPriority);
   rivals_.add({readings.source, readings.shape, named_or(readings.metrics, plan_.metric.name, NAN), origin,
-               readings.counter, readings.run, readings.indexes, readings.origin.empty()});
+               readings.counter, readings.run, readings.indexes, has_own_step});
   logged_.note_report();
   offer(readings, readings.source, origin);
 }

@@ -30,7 +30,7 @@ bool RivalReadings::starts_run(const Kind& kind, const Occurrence& next) {
       (kind.previous && is_same_number(next.value, kind.previous->value)))
     return false;
   return next.counter->value < last.counter->value ||
-         (next.is_line && next.counter->value == last.counter->value);
+         (next.has_own_step && next.counter->value == last.counter->value);
 }
 
 void RivalReadings::add(Occurrence occurrence) {

@@ -22,7 +22,7 @@ struct Occurrence {
   // Within a kind, these tell runs apart.
   std::optional<Counter> counter = {};
   std::string run = {}, indexes = {};
-  bool is_line = false;  // A call may be repeated within a step, but a line of the same kind should not be.
+  bool has_own_step = false;  // Another value with the same counter is then a different quantity.
 };
 
 class RivalReadings {

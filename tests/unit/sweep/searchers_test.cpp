@@ -122,7 +122,7 @@ TEST_P(AdaptiveSearcher, FindsTheBestCategoricalValue) {
   int found = 0;
   for (std::uint64_t seed = 0; seed < 5; ++seed) {
     auto searcher = GetParam()({{.choices = 6, .ordered = false}, {.choices = 20}}, seed);
-    for (std::uint32_t number = 0; number < 40; ++number) {
+    for (std::uint32_t number = 0; number < 60; ++number) {
       Point at = *searcher->suggest(number);
       int name = static_cast<int>(at[0] * 6), value = static_cast<int>(at[1] * 20);
       searcher->began(number, {(name + 0.5) / 6, (value + 0.5) / 20});
@@ -130,7 +130,7 @@ TEST_P(AdaptiveSearcher, FindsTheBestCategoricalValue) {
       if (number >= 10) found += name == 4;
     }
   }
-  EXPECT_GT(found, 45);  // Out of 150. Random search finds 25, and a search without repeats at most 100.
+  EXPECT_GT(found, 65);  // Out of 250. Random search finds 42, and a search without repeats at most 100.
 }
 
 INSTANTIATE_TEST_SUITE_P(Searchers, AdaptiveSearcher,

@@ -12,6 +12,8 @@ from . import reports, results, trial
 
 _Run = TypeVar("_Run")
 
+# One call may log the values of several phases, which the sweep must tell apart.
+_PHASES = ("train", "training", "val", "valid", "validation", "test", "eval", "dev")
 # A copy of one of these values in the summary is not a new report.
 _last_values: dict[str, float | str] = {}
 _metric_values: set[float | str] = set()
@@ -70,7 +72,8 @@ def start(create: Callable[[], _Run], wanted_id: Any) -> _Run:
 def logged(data: Mapping[Any, Any], step: Any = None, run: Any = None) -> None:
     """`run` defaults to the current one."""
     with results.notice_on_error("cannot report the values of wandb.log()"):
-        _report(reports.numbers(data), "wandb.log()", step, run)
+        phases = [value for value in data.values() if isinstance(value, str) and value.lower() in _PHASES]
+        _report(reports.numbers(data), "wandb.log()" + "".join(f" for {phase}" for phase in phases), step, run)
         _check_config()
 
 
