@@ -134,10 +134,16 @@ void ControlStore::enforce_time_limits(Actions& out) {
     auto gang = gangs_.find({holder});
     Time grace = gang != gangs_.end() ? gang->second.spec->demand.notice : kActorGracePeriod;
     if (allocation.terms.is_renewed) grace = 0;
-    if (gang != gangs_.end())
-      warn_gang(gang->second, bounds.bounded_grace(grace), std::move(eviction), out);
-    else
-      warn_actor(actors_.at({holder}), bounds.bounded_grace(grace), std::move(eviction), out);
+    grace = bounds.bounded_grace(grace);
+    if (gang == gangs_.end()) {
+      warn_actor(actors_.at({holder}), grace, std::move(eviction), out);
+    } else if (GangRecord& record = gang->second; record.phase != GangPhase::leaving) {
+      warn_gang(record, grace, std::move(eviction), out);
+    } else if (now_ + grace < record.leave_by) {  // The notice of a drain does not extend the limit.
+      leaving_.erase({record.leave_by, gang->first});
+      record.leave_by = now_ + grace;
+      leaving_.insert({record.leave_by, gang->first});
+    }
   }
 }
 

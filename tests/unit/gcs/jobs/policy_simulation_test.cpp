@@ -259,11 +259,22 @@ class History {
     charge_until(cluster_.now + (below(2) == 0 ? 1'000 : 3'600'000));
     cluster_.restart_head();
     restarted_ = cluster_.now;
-    for (const std::string& name : connected) cluster_.join(name);
+    // A preemption may have become due, but the head decides that only when it knows all nodes.
+    auto expect_running = [&](bool may_preempt) {
+      for (const auto& [agent, key] : running) {
+        const JobAttempt& attempt = cluster_.job(key.job).history.back();
+        if (may_preempt && attempt.cause == AttemptCause::preempted) continue;
+        EXPECT_FALSE(agent->tasks.at(key).was_asked_to_stop)
+            << "job " << key.job.value << " is stopped: " << attempt.message;
+      }
+    };
+    for (const std::string& name : connected) {
+      expect_running(false);
+      cluster_.join(name);
+    }
     for (const Program& program : programs_) cluster_.apply(JobOpen{1, program.info});
     observe();
-    for (const auto& [agent, key] : running)
-      EXPECT_FALSE(agent->tasks.at(key).was_asked_to_stop) << "job " << key.job.value << " is stopped";
+    expect_running(true);
   }
 
   void pass(Time time) {
