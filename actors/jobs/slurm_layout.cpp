@@ -179,9 +179,13 @@ class TaskLayout {
     }
     if (min > kMaxTasksAndCpus)
       throw InvalidOption(fmt::format("--nodes must be at most {}, got {}", kMaxTasksAndCpus, min));
-    for (request_.nodes = min; min < max && request_.nodes <= std::min<std::size_t>(max, cluster().size());
-         ++request_.nodes) {
-      if (suitable_nodes().size() >= request_.nodes) return;
+    // Nodes that are down or drained count only if the others do not suffice.
+    for (bool counts_all : {false, true}) {
+      auto counts = [&](const ClusterNode* node) { return counts_all || node->takes_work; };
+      for (request_.nodes = min; min < max && request_.nodes <= std::min<std::size_t>(max, cluster().size());
+           ++request_.nodes) {
+        if (std::ranges::count_if(suitable_nodes(), counts) >= request_.nodes) return;
+      }
     }
     request_.nodes = min;
   }
@@ -189,6 +193,8 @@ class TaskLayout {
   // A bundle with all CPUs of the largest suitable nodes leaves no CPU on any node that it fits on.
   void take_whole_nodes() {
     std::vector<const ClusterNode*> nodes = suitable_nodes();
+    if (std::ranges::count_if(nodes, &ClusterNode::takes_work) >= request_.nodes)
+      std::erase_if(nodes, [](const ClusterNode* node) { return !node->takes_work; });
     double largest = 0;
     for (const ClusterNode* node : nodes) largest = std::max(largest, node->total.amount("cpu"));
     std::erase_if(nodes, [&](const ClusterNode* node) { return node->total.amount("cpu") < largest; });

@@ -15,7 +15,8 @@ namespace troupe::jobs {
 
 struct ClusterNode {
   std::string name;
-  Resources total;  // It includes the labels.
+  Resources total;         // It includes the labels.
+  bool takes_work = true;  // Otherwise, it is down or drained.
 };
 // It is called at most once, and only if the result depends on the cluster's nodes.
 using NodeLookup = std::function<std::vector<ClusterNode>()>;

@@ -26,7 +26,8 @@ std::vector<ClusterNode> look_up_nodes(const std::optional<std::string>& head) {
     HeadClient client(head);
     auto response = client.wait(client.admin().nodesRequest().send());
     for (auto node : response.getNodes())
-      if (node.getAlive()) nodes.push_back({node.getName().cStr(), read_resources(node.getTotal())});
+      nodes.push_back(
+          {node.getName().cStr(), read_resources(node.getTotal()), node.getAlive() && !node.getClosed()});
   } catch (const HeadFailed& failure) {
     throw_failure(failure.error());
   }

@@ -46,6 +46,13 @@ bool is_at_fault(const Plan& plan, const Error& death) {
   return plan.command.empty() && status >= 0 && !was_killed;
 }
 
+// The head refuses every worker of a sweep that its queue cannot run.
+void throw_if_refused(const Error& death) {
+  for (const Error* why = &death; why != nullptr; why = why->cause.get())
+    if (why->kind == ErrorKind::invalid_argument || why->kind == ErrorKind::unauthenticated)
+      throw_failure(why->kind, "the trials cannot start: " + why->message);
+}
+
 }  // namespace
 
 std::string node_with_access(const std::string& directory, const std::string& preferred) {
@@ -134,6 +141,7 @@ void Driver::collect() {
         report_lost(worker, *eviction, true);
         continue;
       }
+      throw_if_refused(death.error());
       bool at_fault = is_at_fault(plan_, death.error());
       const Error* why = &death.error();
       while (!at_fault && why->cause) why = why->cause.get();

@@ -147,7 +147,7 @@ void ControlStore::enforce_time_limits(Actions& out) {
   }
 }
 
-// Keeping a reservation that nobody else wants is equivalent to returning it and being granted it again.
+// Keeping a reservation that no other work wants is equivalent to returning it and being granted it again.
 void ControlStore::on(Renew& e, Actions& out) {
   const ActorRecord* record = actor(e.actor);
   if (record == nullptr || record->process != e.session) return;
@@ -155,6 +155,7 @@ void ControlStore::on(Renew& e, Actions& out) {
   auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
   if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
   auto& [holder, allocation] = *found;
+  scheduler_.reached_boundary({holder});
   if (!std::exchange(allocation.terms.is_renewed, true))
     persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
   if (allocation.deadline != 0 && allocation.deadline <= now_) return;

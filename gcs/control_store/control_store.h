@@ -222,6 +222,7 @@ class ControlStore {
   Result<void> admit_job(JobSpec& spec, const std::vector<std::uint32_t>& array_indexes) const;
   Result<JobSpec> updated_spec(const std::vector<const BatchJob*>& jobs, const SpecUpdate& update) const;
   Result<void> update_jobs(const std::vector<JobId>& ids, const SpecUpdate& update, Actions& out);
+  void bound_waiting_jobs(Actions& out);
   void refresh_job_gang(const BatchJob& job, Actions& out);
   void settle_all(Actions& out);
   void carry_out(SaveJobRecord& effect, Actions& out);

@@ -89,6 +89,26 @@ Result<JobSpec> ControlStore::updated_spec(const std::vector<const BatchJob*>& j
   return spec;
 }
 
+// Jobs that have yet to start obey new bounds. An array shares its settings with its running jobs.
+void ControlStore::bound_waiting_jobs(Actions& out) {
+  auto waiting = batch_.select({.states = {JobState::waiting}});
+  std::set<JobId> changed;
+  for (const BatchJob* job : *waiting) {
+    JobSpec spec = batch_.spec(*job);
+    QueueBounds bounds = bounds_of(spec.queue);
+    Time limit = spec.time_limit;
+    if (bounds.max_time_limit > 0 && (limit == 0 || limit > bounds.max_time_limit))
+      limit = bounds.max_time_limit;
+    if (limit != spec.time_limit || spec.grace != bounds.bounded_grace(spec.grace)) {
+      spec.time_limit = limit;
+      spec.grace = bounds.bounded_grace(spec.grace);
+      batch_.update(job->submission, std::move(spec));
+      changed.insert(job->submission);
+    }
+    if (changed.contains(job->submission)) refresh_job_gang(*job, out);
+  }
+}
+
 // Either all jobs change, or none.
 Result<void> ControlStore::update_jobs(const std::vector<JobId>& ids, const SpecUpdate& update,
                                        Actions& out) {

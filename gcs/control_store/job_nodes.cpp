@@ -132,7 +132,10 @@ void ControlStore::reconcile_tasks(NodeId id, const std::vector<TaskKey>& tasks,
   for (const TaskKey& task : tasks_on(nodes_.at(id).info.name)) {
     if (present.contains(task) || !batch_.expects(task)) continue;
     TaskPlace place = batch_.job(task.job)->places[task.rank];
-    if (place.state == TaskState::started) {
+    if (place.state == TaskState::started && place.node == id) {
+      // This agent forgets a task only after a head has stored its end, so this head is older.
+      batch_.lose_outcome(task, now_);
+    } else if (place.state == TaskState::started) {
       batch_.node_lost(task.job, task.rank, "it came back without the job's processes", true, now_);
     } else if (place.node != id) {
       batch_.report({task, AttemptCause::not_started}, now_);

@@ -73,6 +73,16 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     if (ProgramView* view = record != nullptr && !record->ending ? view_of(held.job) : nullptr)
       hold(*view, held, {nodes_.at(record->node).info.name});
   }
+  for (auto node = nodes_.begin(); is_older_than_nodes_ && node != nodes_.end(); ++node) {
+    for (const TaskKey& task : node->second.unknown_tasks) {
+      ProgramView* view = batch_.knows(task.job) ? nullptr : view_of(task.job);
+      if (view == nullptr) continue;
+      view->spec.name = "unknown";
+      view->job.submitted = task.started;
+      run(view->job);
+      view->job.history.back().nodes.push_back(node->second.info.name);
+    }
+  }
   for (auto& [id, view] : views) {
     if (view.reason.text.empty()) run(view.job);  // It may be between two reservations.
     if (view.job.state == JobState::running) view.reason = {};
@@ -107,6 +117,7 @@ Error ControlStore::unknown_batch_job(JobId id) const {
 
 // Its detached actors and gangs end with it.
 void ControlStore::kill_program(JobId id, const std::string& reason, EndCause cause, Actions& out) {
+  stop_unknown_tasks(id, out);
   if (auto found = jobs_.find(id); found != jobs_.end()) {
     // Unlike a driver that exits, this one still waits for its calls.
     last_told_.insert(found->second.driver);

@@ -189,6 +189,21 @@ void JobTable::node_lost(JobId id, std::uint32_t bundle, const std::string& reas
   save(JobRecordKind::job, id);
 }
 
+void JobTable::lose_outcome(const TaskKey& task, Time now) {
+  BatchJob& job = jobs_.at(task.job);
+  JobAttempt& attempt = job.history.back();
+  if (attempt.cause == AttemptCause::none && !spec(job).interactive) {
+    job.held = true;
+    attempt.cause = AttemptCause::requeued;
+    attempt.message = fmt::format(
+        "it ended on node {} after the head's state was saved, so its result is unknown; release the job to "
+        "run it again, or stop it",
+        attempt.nodes[task.rank]);
+  }
+  report({task, AttemptCause::node_lost, kNoStatus, "it came back without the job's processes"}, now);
+  if (job.is_running()) stop_tasks(job, spec(job).grace, now);
+}
+
 void JobTable::give_up_on(BatchJob& job, std::uint32_t rank, const std::string& message, Time now) {
   JobAttempt& attempt = job.history.back();
   job.places[rank].state = TaskState::ended;
@@ -262,14 +277,16 @@ void JobTable::retry_or_finish(BatchJob& job, Time now) {
     std::string note = job.note + (how.empty() ? "" : is_own_end ? "; the command " : "; ") + how;
     return conclude(job.was_killed ? JobState::failed : JobState::stopped, note);
   }
-  // Nobody would be attached to the next attempt.
+  // No session would be attached to the next attempt.
   if (spec(job).interactive && attempt.cause != AttemptCause::not_started)
     return conclude(JobState::failed, how);
-  bool may_requeue = !spec(job).no_requeue || attempt.cause == AttemptCause::not_started;
-  if (may_requeue && !is_cluster_ending_ && is_excused_loss(job)) {
+  bool is_interrupted = attempt.cause == AttemptCause::node_lost || is_eviction(attempt.cause);
+  if (spec(job).no_requeue && is_interrupted && attempt.cause != AttemptCause::not_started && !job.held)
+    return conclude(JobState::failed, how);
+  if (!is_cluster_ending_ && is_excused_loss(job)) {
     --job.attempts;
     job.retry_at = std::max(job.retry_at, now + options_.first_backoff);
-  } else if (may_requeue && is_eviction(attempt.cause)) {
+  } else if (is_eviction(attempt.cause)) {
     --job.attempts;
     job.overran = job.overran || attempt.cause == AttemptCause::overran;
     job.retry_at = attempt.cause == AttemptCause::not_started ? now + options_.first_backoff : 0;

@@ -98,6 +98,9 @@ class JobTable {
   bool requeue(JobId id, const std::string& user, Time now);
   bool kill(JobId id, const std::string& reason, Time now);
   bool set_held(JobId id, bool held, Time now);
+  // The task has ended, but its result is lost. The job is held, so that its owner decides whether to repeat
+  // it.
+  void lose_outcome(const TaskKey& task, Time now);
   void hold_back(JobId id, const std::string& why,
                  Time now);                     // Holds a waiting job on the head's own account.
   void update(JobId submission, JobSpec spec);  // The owner brings the gangs of its jobs up to date.

@@ -84,6 +84,7 @@ struct Gang {
   Time ran = 0;       // The duration of earlier runs.
   Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
+  bool has_boundaries = false;   // During this run, it returns its resources soon when they are wanted.
   std::vector<NodeId> promised;  // The nodes that are being preempted for it.
   Why why = Why::turn;
   std::uint64_t why_round = 0;  // The round that set `why`.
@@ -96,6 +97,7 @@ struct Gang {
   // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;
+    if (state == State::running && has_boundaries) return start;
     return demand.estimate > 0 ? start + std::max<Time>(0, demand.estimate - ran) : kNever;
   }
 };

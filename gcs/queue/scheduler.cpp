@@ -169,8 +169,17 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->places = std::move(places);
   gang->since = now;
   gang->backfilled = backfilled;
+  gang->has_boundaries = false;
   gang->promised.clear();
   std::erase(state_->promised, id);
+  state_->enter(*gang);
+}
+
+void Scheduler::reached_boundary(GangId id) {
+  Gang* gang = state_->find(id);
+  if (gang == nullptr || gang->state != Gang::State::running || gang->has_boundaries) return;
+  state_->leave(*gang);
+  gang->has_boundaries = true;
   state_->enter(*gang);
 }
 

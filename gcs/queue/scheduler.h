@@ -104,6 +104,8 @@ class Scheduler {
   void exclude(GangId gang, std::vector<NodeId> nodes);
   // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
+  // Reports that a running gang works in short pieces, so a reservation prefers its nodes.
+  void reached_boundary(GangId gang);
   // Reports that a running gang has a new allocation.
   void moved(GangId gang, std::vector<BundlePlace> places);
   // Reports that the gang has finished or was withdrawn. It has no effect on an unknown gang.

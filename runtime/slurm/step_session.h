@@ -7,6 +7,8 @@
 
 namespace troupe::slurm {
 
+// With this as its only argument, `srun` runs the tasks of a step on its node.
+inline constexpr const char* kRunnerArgument = "--troupe-step-runner";
 inline constexpr std::string_view kStepSessionPrefix = "step-";  // It begins the session's ID.
 inline constexpr std::chrono::minutes kMaxStepOutage = std::chrono::days(30);
 

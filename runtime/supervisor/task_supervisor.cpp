@@ -232,7 +232,11 @@ void TaskSupervisor::check_leftovers() {
 }
 
 void TaskSupervisor::decide(Cause cause, std::string message, int status) {
-  if (!is_decided()) result_ = {cause, status, std::move(message)};
+  if (is_decided()) return;
+  // As with Slurm, the output file names a limit that has ended the script.
+  if (launch_.slurm && (cause == Cause::TIME_LIMIT || cause == Cause::OUT_OF_MEMORY))
+    output_.note("the job " + message);
+  result_ = {cause, status, std::move(message)};
 }
 
 void TaskSupervisor::fail(const std::string& message, int status) {

@@ -89,6 +89,7 @@ class Maintenance(JobsCase):
         (cluster.directory / "backup").rename(state)
         cluster.start_head()
         wait_until(lambda: f"node a runs job {newer}, of which the head has no record" in cluster.text("status"))
+        self.assertIn((newer, "unknown"), [(job["job"], job["name"]) for job in cluster.jobs("--active")])
         later = cluster.submit("--", "true")
         self.assertGreater(later, newer)
         self.assertEqual(cluster.job(later)["state"], "waiting")

@@ -47,6 +47,21 @@ class Policy(JobsCase):
         self.assertEqual(self.cluster.records("job", "usage", "--since", later), [])
         self.assertEqual(len(self.cluster.records("job", "usage", "--since", "1h", "--until", later)), 2)
 
+    def test_a_wide_job_gets_the_node_that_only_trials_hold(self):
+        self.cluster.set_queues("{one: {}, two: {quota: {gpus: 2, cpus: 1}}}")
+        self.cluster.wait_for_state(self.cluster.submit_script(UNTIL_GO, "--queue", "one", "--gpus", "1"), "running")
+        self.cluster.start_node("b", "--cpus", "4", "--gpus", "2")
+        self.start_sweep("sleep 0.1", TROUPE_QUEUE="one")
+        wait_until(lambda: self.reserved_gpus() == 4)
+        self.cluster.run("job", "submit", "--wait", "--queue", "two", "--gpus", "2", "--", "true")
+
+    def test_a_sweep_that_its_queue_cannot_run_is_refused(self):
+        self.cluster.set_queues("{small: {limit: {gpus: 0}}}")
+        for queue in ("typo", "small"):
+            sweep = self.start_sweep("true", TROUPE_QUEUE=queue)
+            self.assertNotEqual(sweep.wait(60), 0)
+            self.assertIn(f"queue {queue}", sweep.output())
+
     def test_the_time_limit_applies_to_each_trial(self):
         self.cluster.set_queues("{default: {max_time_limit: 2s, max_grace_period: 1s, limit: {gpus: 1}}}")
         sweep = self.start_sweep('case "$*" in *x=30*) sleep 600;; *) sleep 0.2;; esac', "range(0,32,1)")

@@ -48,6 +48,9 @@ class Directives(SlurmCase):
         self.cluster.run("job", "submit", "--wait", "--launch", "node", self.write("--array=4-5 -o out.%a", "sh index.sh"))
         self.assertEqual([self.cluster.lines(f"out.{index}") for index in (4, 5)], [["4"], ["5"]])
 
+    def test_the_output_names_the_time_limit(self):
+        self.assertIn("reached its time limit", "".join(self.output("-t 0:01", "sleep 600", status=None)))
+
     def test_directives_in_an_argument_cause_a_warning(self):
         self.assertIn(b"#SBATCH lines of job.sh are ignored", self.cluster.run("job", "submit", "--hold", "--", "env", "bash", self.write("")).stderr)
 

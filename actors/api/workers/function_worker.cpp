@@ -212,7 +212,7 @@ bool FunctionWorker::gives_way() {
   bool is_first = previous_start == 0;
   if (is_first) reported_at_ = now;
   if (now - reported_at_ >= kBoundaryInterval && !resources_.empty()) {
-    // Short functions continue meanwhile, because one more of them delays nobody.
+    // Short functions continue meanwhile, because one more of them delays no other work.
     report_boundary(id(), false, now - previous_start >= kSlowPollInterval);
     reported_at_ = now;
   }

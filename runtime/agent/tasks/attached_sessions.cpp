@@ -105,9 +105,9 @@ class AttachedServant final : public wire::AttachedProcess::Server {
 bool has_expired(const AttachedSession& session) {
   if (!session.detached_at) return false;
   bool was_closed = !session.head.expired() && *session.detached_at - session.last_call < kSilentClient;
-  auto patience = session.is_step ? slurm::kMaxStepOutage : kLostClientTimeout;
+  auto timeout = session.is_step ? slurm::kMaxStepOutage : kLostClientTimeout;
   return AttachedSession::Clock::now() - *session.detached_at >=
-         (was_closed ? kClosedClientTimeout : patience);
+         (was_closed ? kClosedClientTimeout : timeout);
 }
 
 }  // namespace

@@ -41,12 +41,18 @@ def read_requirements(file: pathlib.Path) -> list[str]:
     return [line for line in lines if line]
 
 
+def options_in_environment() -> list[str]:
+    """Returns the variables of pip that name files, as lines of a requirements file."""
+    options = {"--find-links": "PIP_FIND_LINKS", "--constraint": "PIP_CONSTRAINT"}
+    return [f"{option} {value}" for option, variable in options.items() for value in os.environ.get(variable, "").split()]
+
+
 def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -> None:
     """Hashes a requirements file and the files that it refers to, such as wheels and included files."""
     if file.resolve() in seen:
         return
     seen.add(file.resolve())
-    for line in read_requirements(file):
+    for line in read_requirements(file) + options_in_environment():
         digest.update(line.encode() + b"\n")
         option, value = "", line
         if match := re.fullmatch(r"(--[a-z-]+|-[a-z])[ =]*(.*)", line):

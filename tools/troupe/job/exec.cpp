@@ -7,7 +7,6 @@
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
 #include "tools/troupe/job/request_options.h"
-#include "tools/troupe/slurm/step_runner.h"
 
 namespace troupe::tools {
 namespace {
@@ -27,7 +26,7 @@ int run_exec(const App& app, const ExecOptions& options) {
     return jobs::get_batch_job(client, jobs::resolve_job(client, name)).id;
   };
   jobs::JobSession session(options.head, std::nullopt);
-  if (request.command == std::vector<std::string>{"srun", kRunnerArgument}) {
+  if (request.command == std::vector<std::string>{"srun", slurm::kRunnerArgument}) {
     request.session.insert(0, slurm::kStepSessionPrefix);
     session.set_max_outage(slurm::kMaxStepOutage);
     request.job = session.retry(find_job);

@@ -104,7 +104,8 @@ void add_batch_options(App& app, jobs::JobRequest& request) {
               UINT32_MAX);
   app.add_flag("--preemptible", request.preemptible,
                "allow higher-priority jobs to preempt this job; it is requeued");
-  app.add_flag("--no-requeue", request.no_requeue, "count an eviction or the loss of a node as a failure");
+  app.add_flag("--no-requeue", request.no_requeue,
+               "fail after an eviction or the loss of a node, despite retries");
   add_duration(app, request.grace_period,
                {"--grace-period,--notice", "DURATION",
                 "time between SIGTERM and SIGKILL when the job is stopped or preempted", "10s"});

@@ -39,7 +39,7 @@ std::optional<int> run_slurm_command(const std::vector<std::string>& arguments) 
   try {
     if (name == "scontrol") return run_scontrol(words);
     if (words.size() == 3 && words[0] == kRelayArgument) return relay_to_runner(words[1], words[2]);
-    return words == std::vector<std::string>{kRunnerArgument} ? run_step_tasks() : run_srun(words);
+    return words == std::vector<std::string>{slurm::kRunnerArgument} ? run_step_tasks() : run_srun(words);
   } catch (const Failure& failure) {
     std::fprintf(stderr, "%s: error: %s\n", name.c_str(), failure.error().message.c_str());
   } catch (const std::exception& failure) {

@@ -35,7 +35,7 @@ void StepChannel::connect() {
   Pipe input = checked(open_pipe());
   Pipe output = checked(open_pipe());
   Pipe errors = checked(open_pipe());
-  SpawnOptions options{"/proc/self/exe", {"srun", kRunnerArgument}, overlay_environment({}, {})};
+  SpawnOptions options{"/proc/self/exe", {"srun", slurm::kRunnerArgument}, overlay_environment({}, {})};
   if (!is_local_)
     options.arguments = {"srun", kRelayArgument, environment_value("TROUPE_JOB"), std::to_string(rank_)};
   options.fds = {{input.reader.get(), 0}, {output.writer.get(), 1}, {errors.writer.get(), 2}};
@@ -91,8 +91,8 @@ void StepChannel::finish() {
 int relay_to_runner(const std::string& job, const std::string& rank) {
   // The job's supervisor signals all of its processes, but the tasks must stay connected until they exit.
   block_step_signals();
-  std::vector<std::string> words = {"troupe", "job",  "exec",         job, "--rank", rank,
-                                    "--",     "srun", kRunnerArgument};
+  std::vector<std::string> words = {
+      "troupe", "job", "exec", job, "--rank", rank, "--", "srun", slurm::kRunnerArgument};
   std::vector<char*> arguments(words.size() + 1);
   std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
   ::execv("/proc/self/exe", arguments.data());

@@ -5,10 +5,9 @@
 // Slurm.
 #pragma once
 
-namespace troupe::tools {
+#include "runtime/slurm/step_session.h"
 
-// With this as its only argument, `srun` is the runner.
-inline constexpr const char* kRunnerArgument = "--troupe-step-runner";
+namespace troupe::tools {
 
 // Returns the exit status when all tasks have exited.
 int run_step_tasks();

@@ -47,5 +47,45 @@ TEST(JobOptions, ADrainGivesItsWholeNotice) {
   EXPECT_EQ(cluster.job(id).grace, 58'000);
 }
 
+TEST(JobOptions, ANewMaximumBoundsTheWaitingJobs) {
+  JobCluster cluster;
+  cluster.add_node("a", 1);
+  JobId running = cluster.submit(spec_of(1)), waiting = cluster.submit(spec_of(1));
+  Queue queue{.name = kDefaultQueue};
+  queue.max_time_limit = 4'000;
+  cluster.apply(SetQueues{0, {{queue}}});
+  EXPECT_EQ(cluster.core().batch().spec(cluster.job(running)).time_limit, 0);
+  EXPECT_EQ(cluster.core().batch().spec(cluster.job(waiting)).time_limit, 4'000);
+}
+
+TEST(JobOptions, NoRequeueWinsOverRetries) {
+  JobCluster cluster;
+  cluster.add_node("a", 1);
+  JobSpec spec = spec_of(1);
+  spec.retries = 3;
+  spec.no_requeue = true;
+  JobId id = cluster.submit(spec);
+  cluster.apply(NodeDrain{1, "a", true, 60'000, true});
+  cluster.exit("a", id, 143);
+  EXPECT_EQ(cluster.job(id).state, JobState::failed);
+}
+
+TEST(JobOptions, AJobWhoseResultTheHeadHasLostIsHeld) {
+  JobCluster cluster;
+  cluster.add_node("a", 4);
+  JobSpec spec = spec_of(1), on_failure = spec_of(1);
+  spec.no_requeue = true;
+  JobId id = cluster.submit(spec);
+  on_failure.after_failure = {id};
+  JobId rescue = cluster.submit(on_failure);
+  cluster.agents.at("a").tasks.clear();
+  cluster.restart_head();
+  cluster.join("a");
+  EXPECT_EQ(cluster.wait_reason(id), WaitReason::held);
+  EXPECT_EQ(cluster.wait_reason(rescue), WaitReason::dependency);
+  cluster.apply(ChangeJobs{1, ChangeJobs::Change::release, {.ids = {id}}});
+  EXPECT_EQ(cluster.job(id).state, JobState::running);
+}
+
 }  // namespace
 }  // namespace troupe::gcs::job_tests
