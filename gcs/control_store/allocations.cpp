@@ -134,14 +134,20 @@ void ControlStore::enforce_time_limits(Actions& out) {
     auto gang = gangs_.find({holder});
     Time grace = gang != gangs_.end() ? gang->second.spec->demand.notice : kActorGracePeriod;
     if (allocation.terms.is_renewed) grace = 0;
-    if (gang != gangs_.end())
-      warn_gang(gang->second, bounds.bounded_grace(grace), std::move(eviction), out);
-    else
-      warn_actor(actors_.at({holder}), bounds.bounded_grace(grace), std::move(eviction), out);
+    grace = bounds.bounded_grace(grace);
+    if (gang == gangs_.end()) {
+      warn_actor(actors_.at({holder}), grace, std::move(eviction), out);
+    } else if (GangRecord& record = gang->second; record.phase != GangPhase::leaving) {
+      warn_gang(record, grace, std::move(eviction), out);
+    } else if (now_ + grace < record.leave_by) {  // The notice of a drain does not extend the limit.
+      leaving_.erase({record.leave_by, gang->first});
+      record.leave_by = now_ + grace;
+      leaving_.insert({record.leave_by, gang->first});
+    }
   }
 }
 
-// Keeping a reservation that nobody else wants is equivalent to returning it and being granted it again.
+// Keeping a reservation that no other work wants is equivalent to returning it and being granted it again.
 void ControlStore::on(Renew& e, Actions& out) {
   const ActorRecord* record = actor(e.actor);
   if (record == nullptr || record->process != e.session) return;
@@ -149,6 +155,7 @@ void ControlStore::on(Renew& e, Actions& out) {
   auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
   if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
   auto& [holder, allocation] = *found;
+  scheduler_.reached_boundary({holder});
   if (!std::exchange(allocation.terms.is_renewed, true))
     persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
   if (allocation.deadline != 0 && allocation.deadline <= now_) return;
