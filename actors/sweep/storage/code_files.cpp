@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "actors/support/checked.h"
 #include "actors/sweep/storage/directory.h"
 #include "core/blobs/hash.h"
 #include "core/os/files.h"
@@ -180,7 +181,9 @@ void CodeFiles::keep_copies(const FileDigests& files, const std::string& directo
     for (const fs::path& part : fs::path(file.first).relative_path())
       target /= part == ".." ? "parent" : part;
     fs::create_directories(target.parent_path());
-    write_file(target.string(), *content);
+    // A settings file with secrets stays as private as it is.
+    auto mode = static_cast<mode_t>(fs::status(path_of(file.first)).permissions() & fs::perms::all);
+    checked(replace_file(target.string(), *content, {.mode = mode, .syncs = false}));
   }
 }
 

@@ -170,3 +170,15 @@ class SavedModels(TrialCase):
         self.assertLess(set(expected), set(files_in(other.files / "model")))
         (notice,) = self.trial(TINY_TRAINER, RESUME="1").notices()  # The directory is free again.
         self.assertIn("resumes from a checkpoint in model, which another trial may have written", notice)
+
+
+@slow
+class OutputDirectories(TrialCase):
+    def test_loggers_that_start_together_get_different_versions(self):
+        script = """
+            import lightning.fabric.loggers as fabric, lightning.pytorch.loggers as pytorch
+            kinds = [fabric.CSVLogger, fabric.TensorBoardLogger, pytorch.CSVLogger, pytorch.TensorBoardLogger]
+            versions = [kind("logs", name="run").version for kind in 2 * kinds]
+            assert versions == list(range(8)), versions
+        """
+        self.assertEqual(self.trial(script).notices(), [])

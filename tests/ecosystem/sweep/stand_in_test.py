@@ -52,7 +52,8 @@ class StandIn(TrialCase):
         self.finish(real)
         self.finish(stand_in)
         self.assert_same_json(seen_by(stand_in), seen_by(real))
-        self.assert_same_json(stand_in.lines(), real.lines())
+        # The IDs of runs are random.
+        self.assert_same_json(*([{**line, "_run": "_run" in line} for line in one.lines()] for one in (stand_in, real)))
         self.assertEqual(files_in(stand_in.files), files_in(real.files))
         return real
 

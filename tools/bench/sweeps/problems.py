@@ -19,7 +19,7 @@ class Problem:
     parameters: Mapping[str, Mapping[str, Any]]
     evaluate: Callable[[Values], Losses]
     optimum: float = 0  # With two objectives, the negative hypervolume of the true front.
-    fails: Callable[[Values], bool] = lambda _values: False
+    fails: Callable[[Mapping[str, float]], bool] = lambda _values: False
     noise: float = 0  # The standard deviation of the noise that is added to the reported loss.
     objectives: int = 1
 
