@@ -82,7 +82,7 @@ metric: {name: loss}
 parameters: {a: [1, 2, 4], b: {min: 0.0, max: 1.0}, c: [x, y], d: {values: [true, [1, null]], when: {c: x}}}
 troupe:
   repeats: {seed: [1, 2], fold: [0, 1]}
-  constraints: ["not (c == 'x' and 0 < -b ** 2 + a // 2 <= 1)", "a % 2 != 1 or d == true"]
+  constraints: ["not (c == 'x' and 0 < -b ** 2 + a // 2 <= 1) or a > 9", "a % 2 != 1 or d == true"]
 )"),
       file_input('s', R"(command: [train, "${args}"]
 method: grid
