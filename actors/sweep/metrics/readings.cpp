@@ -192,10 +192,11 @@ bool starts_with_position(std::string_view text) {
   return end > 0 && end != std::string_view::npos && text[end] == '/';
 }
 
-// Numbers are not part of a line's shape, but names such as "top-5" and "fold2" are.
-bool is_part_of_shape(std::string_view word) {
-  return !word.empty() && !is_digit(word[0]) && !word.starts_with("epoch") && !word.starts_with("step") &&
-         !word.starts_with("iter") && !text::is_one_of(word, {"nan", "inf"});
+// All numbers look alike in a line's shape, but names such as "top-5" and "fold2" do not.
+std::string shape_of_word(std::string word) {
+  if (word.starts_with("epoch") || word.starts_with("step") || word.starts_with("iter"))
+    std::erase_if(word, is_digit);
+  return !word.empty() && (is_digit(word[0]) || text::is_one_of(word, {"nan", "inf"})) ? "#" : word;
 }
 
 bool is_about_validation(std::string_view word) {
@@ -264,7 +265,7 @@ std::string labels_of(const OrderedJson& object) {
   for (const auto& [key, value] : object.items()) {
     const auto* label = value.get_ptr<const std::string*>();
     if (label != nullptr && label->size() <= kMaxLabel && labels.size() < kMaxShape &&
-        is_part_of_shape(*label) && !read_number(*label))
+        shape_of_word(*label) == *label && !read_number(*label))
       labels += *label + " ";
   }
   return labels;
@@ -366,7 +367,9 @@ Readings read_text(const Plan& plan, std::string_view line) {
     // As in "loss=0.25 split=val".
     if (is_phase(previous) && out.source != Source::none && out.shape.size() < 2 * kMaxShape)
       out.shape += " " + phase;
-    if (words.size() < kMaxShape && is_part_of_shape(previous)) words += previous;
+    if (std::string word = shape_of_word(previous);
+        words.size() < kMaxShape && (word != "#" || !words.ends_with('#')))
+      words += word;
     field.words_before = words;
     field.is_quoted = at < line.size() && is_quote(line[at]);
     std::string_view rest = line.substr(field.is_quoted ? at + 1 : at);
