@@ -58,6 +58,7 @@ class Sweeps(unittest.TestCase):
                 shutil.copytree(JOURNALS / name, out)
                 output = run("troupe", "sweep", "resume", str(out), env=os.environ | {"RAN": str(ran)}).output
                 self.assertNotIn("changed", output)
+                self.assertIn("may have read loss differently", output)
                 # The list keeps the format that the sweep's earlier trials got.
                 self.assertEqual(ran.read_text().splitlines(), [f"{number} --flags=[true,null]" for number in range(INTERRUPTED, TRIALS + 1)])
                 old, new = ([json.loads(line) for line in (path / "trials.jsonl").read_text().splitlines()] for path in (JOURNALS / name, out))

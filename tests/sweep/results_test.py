@@ -33,10 +33,11 @@ class Results(SweepCase):
         self.assertAlmostEqual(best["value"], 0.4)
         self.assertAlmostEqual(best["standard_error"], statistics.stdev([0.4, 0.5, 0.3]) / 3**0.5)
         self.assertEqual([(row["seed"], row["point"], row["mean_loss"]) for row in self.rows()[6:]], [(seed, "3", "") for seed in "789"])
-        self.assertEqual([self.saved(trial) for trial in range(1, 10)], [None] * 3 + ["steady"] * 3 + [None] * 3)
+        self.assertEqual([self.saved(trial) for trial in range(1, 10)], [None] * 3 + ["steady"] * 3 + ["fragile"] * 2 + [None])
         (self.directory / "mended").touch()
         self.sweep("resume", "out", "--retry-failed")
         self.assertEqual(self.best()["point"], 3)
+        self.assertEqual([self.saved(trial) for trial in range(1, 10)], [None] * 6 + ["fragile"] * 3)
 
     def test_a_sweep_without_a_complete_point_fails(self):
         self.write(REPEATED, {"model": ["fragile"]}, {"repeats": {"seed": [7, 8, 9]}})
@@ -95,6 +96,34 @@ class Results(SweepCase):
         self.assertEqual([row["code"] for row in self.rows()], ["1", "1", "2"])
         copies = [(self.directory / f"out/code/{version}/network/layers.py").read_text() for version in (1, 2)]
         self.assertEqual(copies, ["LOSS = 1", "LOSS = 0.5"])
+
+    def test_a_second_change_of_a_file_is_refused_too(self):
+        self.write('print("loss: 1")', {"x": [1, 2]})
+        self.run_sweep("--trials", "1")
+        (self.directory / "train.py").write_text("print('loss: 2')")
+        self.sweep("resume", "out", "--trials", "2")
+        (self.directory / "train.py").write_text("print('loss: 3')")
+        self.assertIn("train.py has changed", self.run_sweep("--trials", "1", status=1))
+
+    def test_continuing_without_recorded_code_gets_a_warning(self):
+        self.write("", {"x": [1]}, program=None, command=["echo", "loss: 1"])
+        self.assertNotIn("no record of its code", self.run_sweep())
+        self.assertIn("no record of its code", self.run_sweep())
+
+    def test_private_files_are_not_copied(self):
+        outside = self.directory
+        self.directory = outside / "project"
+        self.directory.mkdir()
+        for name in ("tokenizer.py", "hf_token.yaml", "secrets.py", "../site.yaml", "../neighbor.yaml"):
+            (self.directory / name).write_text("")
+        (self.directory / "linked.yaml").symlink_to(outside / "site.yaml")
+        script = 'print("loss: 1")  # tokenizer hf_token secrets neighbor linked'
+        self.write(script, {"x": [1]}, command=["${env}", "${interpreter}", "${program}", "../site.yaml"])
+        self.run_sweep()
+        code = self.directory / "out/code"
+        self.assertEqual(sorted(path.name for path in code.rglob("*")), ["1", "tokenizer.py", "train.py"])
+        self.assertEqual(code.stat().st_mode & 0o777, 0o700)
+        self.assertEqual([self.journal_has(f"{name}.yaml") for name in ("hf_token", "linked", "neighbor")], [True, True, False])
 
     def test_the_same_command_continues_its_sweep(self):
         self.write('open("ran", "a").write(str(given["x"]))\ngiven["x"] == 1 or wait_for("go")\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})

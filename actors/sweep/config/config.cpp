@@ -21,6 +21,11 @@ Parameters Plan::parameters(std::uint32_t trial, const Point& at) const {
   return out;
 }
 
+bool Plan::move_to_initial_trial(Point& at, std::uint32_t point) const {
+  space.move_to(at, initial_trials[point - 1]);
+  return space.values_meet_constraints(parameters(static_cast<std::uint32_t>(point * repeats.size()), at));
+}
+
 std::int64_t Plan::max_steps() const {
   if (pbt) return pbt->max_steps;
   bool has_max = stopping.kind == Stopping::Kind::asha || stopping.kind == Stopping::Kind::hyperband;

@@ -88,6 +88,8 @@ struct Plan {
 
   // Returns the parameters of a trial. Initial trials get their values exactly as the file gives them.
   Parameters parameters(std::uint32_t trial, const Point& at) const;
+  // Moves `at` to the values of an initial trial. Returns whether its parameters then meet the constraints.
+  bool move_to_initial_trial(Point& at, std::uint32_t point) const;
   bool has_repeats() const { return repeats.size() > 1; }
   // The trials of a point have consecutive numbers. Points are numbered from 1, and repeats from 0.
   std::uint32_t point_of(std::uint32_t trial) const {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <functional>
 #include <map>
 #include <set>
 
@@ -310,15 +311,12 @@ void warn_of_inactive_values(const Parameters& given, Plan& plan) {
 }
 
 // Trials are found by drawing until one meets the constraints, so a fair share of the draws must.
-bool can_meet_constraints(const Space& space, const Parameters& given) {
+bool can_meet_constraints(const Space& space, const std::function<bool(Point)>& meets) {
   constexpr int kDraws = 100'000, kEnough = 10;
   Random random(0, 0);
   int found = 0;
-  for (int draw = 0; draw < kDraws && found < kEnough; ++draw) {
-    Point at = space.sample(random);
-    space.move_to(at, given);
-    if (space.meets_constraints(at)) ++found;
-  }
+  for (int draw = 0; draw < kDraws && found < kEnough; ++draw)
+    if (meets(space.sample(random))) ++found;
   return found == kEnough;
 }
 
@@ -360,7 +358,8 @@ void check_constraints(const Section& troupe, const Space& space) {
                 where);
   if (space.places() != 0 && space.combinations() == 0)
     troupe.fail("no point of the grid meets the constraints", where);
-  if (space.places() == 0 && !can_meet_constraints(space, {}))
+  auto meets = [&](const Point& at) { return space.meets_constraints(at); };
+  if (space.places() == 0 && !can_meet_constraints(space, meets))
     troupe.fail("fewer than 1 in 10,000 points meet the constraints; loosen them, or narrow the ranges",
                 where);
 }
@@ -373,7 +372,8 @@ void read_initial_trials(const Section& troupe, Plan& to) {
     Parameters& given = to.initial_trials.emplace_back();
     read_initial_values({item, troupe.file(), "an initial trial"}, "", to.space, given);
     warn_of_inactive_values(given, to);
-    if (!can_meet_constraints(to.space, given))
+    auto point = static_cast<std::uint32_t>(to.initial_trials.size());
+    if (!can_meet_constraints(to.space, [&](Point at) { return to.move_to_initial_trial(at, point); }))
       troupe.fail(fmt::format("the initial trial {} does not meet the constraints", to_json(given)), item);
   }
 }

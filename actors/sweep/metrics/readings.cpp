@@ -204,19 +204,25 @@ bool is_about_validation(std::string_view word) {
                          {"val", "valid", "validation", "test", "testing", "eval", "dev"});
 }
 
-// Finds a metric whose name is more than two plain words, such as "valid_1's l2" or "mAP(B)".
-void read_unusual_name(const Plan& plan, std::string_view line, Readings& to) {
-  const std::string& name = plan.metric.name;
-  bool has_plain_words =
-      std::all_of(name.begin(), name.end(), [](char letter) { return is_word(letter) || letter == ' '; });
-  if (has_plain_words && std::count(name.begin(), name.end(), ' ') <= 1) return;
-  std::size_t at = line.rfind(name);
-  if (at == line.npos || (at > 0 && is_word(line[at - 1]))) return;
-  std::string_view rest = line.substr(at + name.size());
+// Returns whether the name is more than two plain words, such as "valid_1's l2" or "mAP(B)".
+bool is_unusual_name(const std::string& name) {
+  return std::ranges::count(name, ' ') > 1 ||
+         std::ranges::any_of(name, [](char letter) { return !is_word(letter) && letter != ' '; });
+}
+
+// Reads such a metric if `rest` starts with it. `field` describes what precedes it.
+void read_unusual_name(const Plan& plan, std::string_view rest, Field field, bool lists_settings,
+                       Readings& to) {
+  field.name = plan.metric.name;
+  if (!rest.starts_with(field.name)) return;
+  rest.remove_prefix(field.name.size());
   rest = skip_spaces(rest.substr(!rest.empty() && is_quote(rest[0]) ? 1 : 0));
-  std::optional<double> value =
-      rest.starts_with('=') || rest.starts_with(':') ? read_number(rest.substr(1)) : std::nullopt;
-  if (value) add_metric(plan, to, Source::printed, *value);
+  if (!rest.starts_with('=') && !rest.starts_with(':')) return;
+  field.separator = '=';  // Such a name also counts after "val".
+  field.value = skip_spaces(rest.substr(1));
+  if (is_about_validation(text::lowercase(field.name.substr(0, field.name.find(' ')))))
+    field.is_about_training = false;
+  read_field(plan, field, lists_settings, to);
 }
 
 // Python's json module writes NaN and Infinity, which JSON lacks.
@@ -341,7 +347,15 @@ Readings read_text(const Plan& plan, std::string_view line) {
   bool follows_epoch = false;
   std::string phase;
   int call_depth = 0;  // Text such as Config(loss=0.0) shows an object, not a result.
+  bool has_unusual_name = is_unusual_name(plan.metric.name);
   for (std::size_t at = 0; at < line.size();) {
+    if (has_unusual_name && call_depth == 0 && (at == 0 || !is_word(line[at - 1]))) {
+      Field context;
+      context.qualifier = previous;
+      context.is_about_training = is_about_training;
+      context.words_before = words;
+      read_unusual_name(plan, line.substr(at), std::move(context), lists_settings, out);
+    }
     if (!is_word(line[at])) {
       if (line[at] == '(' && (call_depth > 0 || (at > 0 && is_identifier(line[at - 1])))) ++call_depth;
       if (line[at] == ')' && call_depth > 0) --call_depth;
@@ -387,7 +401,6 @@ Readings read_text(const Plan& plan, std::string_view line) {
     if (call_depth == 0 && !field.name.empty() && !is_digit(field.name[0]))
       read_field(plan, field, lists_settings || is_flag, out);
   }
-  if (out.source == Source::none) read_unusual_name(plan, line, out);
   // "Epoch 3" is a step in the line of the metric, and otherwise possibly a heading above many reports.
   if (out.source != Source::none && out.counter && out.counter->priority == 2) out.counter->is_step = true;
   return out;

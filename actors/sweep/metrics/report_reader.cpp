@@ -142,13 +142,13 @@ void ReportReader::take_printed(const Readings& readings, std::string_view line)
       printed_.set(name, value, starts_step(readings));
   }
   if (!readings.run.empty()) run_ = readings.run;
-  if (readings.source == Source::none && readings.counter) header_ = readings.counter;
+  if (readings.source == Source::none && readings.counter) header_of_rivals_ = header_ = readings.counter;
   if (readings.source == Source::none && readings.rivals.empty()) return;
   std::string origin = fmt::format("the output line \"{}\"", excerpt(line));
   for (const auto& [shape, value] : readings.rivals) rivals_.add({Source::none, shape, value, origin});
   if (readings.source == Source::none) return;
   rivals_.add({readings.source, readings.shape, named_or(readings.metrics, plan_.metric.name, NAN), origin,
-               readings.counter ? readings.counter : header_, run_, readings.indexes, true});
+               readings.counter ? readings.counter : header_of_rivals_, run_, readings.indexes, true});
   printed_.note_report();
   offer(readings, readings.source, origin);
 }
@@ -214,11 +214,21 @@ void ReportReader::take_logged(const Readings& readings, const std::string& orig
   }
   if (readings.source == Source::none || pattern_) return;
   if (origin.starts_with("wandb.summary")) {
-    if (!summary_ || readings.source >= summary_->source) summary_ = readings;
+    if (summary_ && readings.source < summary_->source) return;
+    drop_summary(readings);
+    summary_ = readings;
     return;
   }
-  if (summary_ && readings.source >= std::min(summary_->source, Source::other_rank)) summary_.reset();
+  if (summary_ && readings.source >= std::min(summary_->source, Source::other_rank)) drop_summary(readings);
   offer_logged(readings, origin);
+}
+
+// The summary of an earlier run, such as a fold, was that run's final value.
+void ReportReader::drop_summary(const Readings& successor) {
+  std::optional<Readings> dropped = std::exchange(summary_, {});
+  if (!dropped || dropped->source != successor.source || dropped->run == successor.run) return;
+  rivals_.add({dropped->source, dropped->shape, named_or(dropped->metrics, plan_.metric.name, NAN),
+               dropped->origin + " in an earlier run (ignored)", dropped->counter, dropped->run});
 }
 
 void ReportReader::offer_logged(const Readings& readings, const std::string& origin) {

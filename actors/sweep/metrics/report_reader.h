@@ -55,6 +55,7 @@ class ReportReader {
   void take_printed(const Readings& readings, std::string_view line);
   bool starts_step(const Readings& readings) const;
   void take_logged(const Readings& readings, const std::string& origin);
+  void drop_summary(const Readings& successor);
   void offer_logged(const Readings& readings, const std::string& origin);
   void offer(const Readings& readings, Source source, const std::string& origin);
   Report other_metrics(Source source) const;
@@ -70,7 +71,8 @@ class ReportReader {
   bool overwrites_ = false;       // It replaces visible text.
   int object_lines_ = 0;          // The remaining lines of a printed object that spans several lines.
   std::optional<Line> bar_;       // The latest drawing of a progress bar that shows the metric.
-  std::optional<Counter> header_;
+  // A heading such as "Epoch 3" labels only the next report, but covers all rivals up to the next heading.
+  std::optional<Counter> header_, header_of_rivals_;
   std::string run_;  // The last printed label such as "fold 2".
   std::string table_section_;
   int loggers_ = 0;  // The number of times that the sweep's W&B run was started.

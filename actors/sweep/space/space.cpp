@@ -123,9 +123,11 @@ Point Space::sample(Random& random) const {
 }
 
 bool Space::meets_constraints(const Point& at) const {
-  if (constraints_.empty()) return true;
-  Parameters all = values(at);
-  return std::ranges::all_of(constraints_, [&](const Constraint& one) { return one.holds(all); });
+  return constraints_.empty() || values_meet_constraints(values(at));
+}
+
+bool Space::values_meet_constraints(const Parameters& parameters) const {
+  return std::ranges::all_of(constraints_, [&](const Constraint& one) { return one.holds(parameters); });
 }
 
 bool Space::allows(const Point& at) const {

@@ -48,6 +48,7 @@ class Space {
   // Draws a settled point from the distributions, or from the grid. It may violate the constraints.
   Point sample(Random& random) const;
   bool meets_constraints(const Point& at) const;
+  bool values_meet_constraints(const Parameters& parameters) const;
   // Returns whether the point meets the constraints, and has no value whose probability is 0.
   bool allows(const Point& at) const;
   // Returns the parameters whose conditions hold.

@@ -32,10 +32,8 @@ std::optional<Point> Proposer::propose(std::uint32_t point) {
     if (!is_wanted(*at)) at = wanted_near(*at, random);
   }
   if (!at || point > plan_.initial_trials.size()) return at;
-  for (std::size_t draw = 0; draw < kMaxDraws; ++draw, at = space.sample(random)) {
-    space.move_to(*at, plan_.initial_trials[point - 1]);
-    if (space.meets_constraints(*at)) return at;
-  }
+  for (std::size_t draw = 0; draw < kMaxDraws; ++draw, at = space.sample(random))
+    if (plan_.move_to_initial_trial(*at, point)) return at;
   return {};
 }
 

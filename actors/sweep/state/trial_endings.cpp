@@ -84,9 +84,12 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
   conclude(trial, ending == Ending::timed_out ? TrialStatus::timed_out : TrialStatus::failed);
   notify_population(trial);
   if (has_result_) return;
-  if (++early_failures_ == kMaxEarlyFailures) first_wave_ = static_cast<std::uint32_t>(trials_.size());
+  bool ends_point = !plan_.has_repeats() || repeats(trial).have_ended;
+  if (ends_point && ++early_failures_ == kMaxEarlyFailures)
+    first_wave_ = static_cast<std::uint32_t>(trials_.size());
   if (first_wave_ != 0 && running() == 0 && again_.empty() && closed_.empty())
-    closed_ = fmt::format("the first {} trials have all failed", kMaxEarlyFailures);
+    closed_ = fmt::format("the first {} {} have all failed", kMaxEarlyFailures,
+                          plan_.has_repeats() ? "points" : "trials");
 }
 
 void SweepState::conclude(TrialState& trial, TrialStatus status) {

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <set>
 #include <vector>
@@ -31,6 +32,24 @@ bool is_source_file(const fs::path& path) {
   return text::is_one_of(text::lowercase(path.extension().string()),
                          {".py", ".sh", ".bash", ".r", ".jl", ".js", ".lua", ".pl", ".rb", ".awk", ".yaml",
                           ".yml", ".toml", ".ini", ".cfg", ".gin"});
+}
+
+// "hf_token.yaml" and "apikeys/" suggest secrets, but "tokenizer.py" and "keypoints/" do not.
+bool suggests_secrets(const fs::path& path) {
+  std::string words = text::lowercase(path.string()) + " ";
+  std::ranges::replace_if(
+      words, [](char letter) { return letter < 'a' || letter > 'z'; }, ' ');
+  constexpr std::string_view kSigns[] = {"secret",  "credential", "passw", "token ",
+                                         "tokens ", "key ",       "keys "};
+  return std::ranges::any_of(kSigns, [&](std::string_view sign) { return words.find(sign) != words.npos; });
+}
+
+// People share a sweep's directory, so a private file is not copied, and a private directory is not searched.
+bool is_private(const Plan& plan, const fs::path& path) {
+  std::error_code error;
+  fs::path resolved = fs::relative(path, plan.directory, error);  // It follows symbolic links.
+  return resolved.empty() || *resolved.begin() == ".." || suggests_secrets(resolved) ||
+         suggests_secrets(path.lexically_relative(plan.directory));
 }
 
 // Follows names from the command to files, and from their text to further files and directories.
@@ -76,7 +95,7 @@ class CodeSearch {
     if (name != plan_.program && !is_source_file(path) && path.extension() != ".json" &&
         ::access(path.c_str(), X_OK) != 0)
       return;
-    if (add_file(path)) list(path.parent_path());
+    if (add_file(path) && !is_private(plan_, path)) list(path.parent_path());
   }
 
   // Returns whether the file is text.
@@ -91,7 +110,7 @@ class CodeSearch {
 
   void list(const fs::path& directory) {
     std::error_code error;
-    if (!listed_.insert(fs::canonical(directory, error)).second) return;
+    if (is_private(plan_, directory) || !listed_.insert(fs::canonical(directory, error)).second) return;
     std::size_t count = 0;
     for (fs::directory_iterator entry(directory, error); !error && entry != fs::end(entry);
          entry.increment(error)) {
@@ -175,9 +194,12 @@ FileDigests CodeFiles::differences() {
 void CodeFiles::keep_copies(const FileDigests& files, const std::string& directory) const {
   if (history_.version > kMaxCopiedVersions) return;
   for (const auto& file : files) {
+    if (is_private(plan_, path_of(file.first))) continue;
     auto content = read_file(path_of(file.first), kMaxSourceBytes);
     if (!content || content->find('\0') != std::string::npos) continue;
-    fs::path target = fs::path(directory) / "code" / std::to_string(history_.version);
+    fs::path target = fs::path(directory) / "code";
+    (void)::mkdir(target.c_str(), S_IRWXU);  // create_directories() reports a failure.
+    target /= std::to_string(history_.version);
     for (const fs::path& part : fs::path(file.first).relative_path())
       target /= part == ".." ? "parent" : part;
     fs::create_directories(target.parent_path());

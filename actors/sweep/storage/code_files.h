@@ -23,8 +23,8 @@ class CodeFiles {
   // Returns the files that differ from the history. It skips the check while that would take more than a
   // twentieth of the time.
   FileDigests differences();
-  // Copies the small text files among these to code/VERSION in the sweep's directory. Throws Failure or
-  // std::filesystem_error.
+  // Copies the small text files among these to code/VERSION in the sweep's directory, except those outside
+  // the program's directory and those whose names suggest secrets. Throws Failure or std::filesystem_error.
   void keep_copies(const FileDigests& files, const std::string& directory) const;
 
  private:

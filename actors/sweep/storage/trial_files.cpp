@@ -30,7 +30,13 @@ void TrialFiles::review(const TrialState& trial) {
   if (!plan_.has_repeats()) return keep_if_good(trial);
   Repeats repeats = state_.repeats(trial);
   if (!repeats.have_ended) return;
-  for (const TrialState& repeat : repeats.trials) keep_if_good(repeat);
+  // After `resume --retry-failed`, the point may become the best one, and its complete repeats do not run
+  // again.
+  bool can_be_retried = std::ranges::any_of(repeats.trials, [](const TrialState& repeat) {
+    return repeat.status == TrialStatus::failed || repeat.status == TrialStatus::timed_out;
+  });
+  for (const TrialState& repeat : repeats.trials)
+    if (!can_be_retried || repeat.status != TrialStatus::complete) keep_if_good(repeat);
 }
 
 void TrialFiles::keep_if_good(const TrialState& trial) {

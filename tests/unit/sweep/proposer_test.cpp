@@ -73,6 +73,18 @@ TEST(Proposer, AGridHasThePointsThatMeetTheConstraints) {
   EXPECT_EQ(tried_points(plan, 100, 1, [](const Parameters&) { return 0; }).size(), 6U);
 }
 
+TEST(Proposer, AnInitialTrialMeetsTheConstraintsWithItsExactValues) {
+  auto plan_with = [](const std::string& constraint) {
+    return searched_plan(
+        "random", "x: {distribution: q_uniform, min: 0.0, max: 1.0, q: 0.25}, y: {min: 0.25, max: 0.375}",
+        "initial_trials: [{x: 0.37}], constraints: '" + constraint + "'");
+  };
+  EXPECT_THROW(plan_with("x < 0.3"), InvalidArgument);
+  std::vector<Parameters> tried = tried_points(plan_with("x < y"), 1, 1, [](const Parameters&) { return 0; });
+  EXPECT_EQ(number_in(tried.at(0), "x"), 0.37);
+  EXPECT_GT(number_in(tried.at(0), "y"), 0.37);
+}
+
 TEST(Proposer, FailuresAndOutliersCostBayesOnlyTrials) {
   for (double bad : {std::nan(""), HUGE_VAL, 1e30}) {
     Plan plan =

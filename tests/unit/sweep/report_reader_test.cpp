@@ -180,6 +180,49 @@ TEST(ReportReader, DifferentKindsOfLinesGetAWarning) {
                            testing::EndsWith("0.5 from the output line \"average loss=0.5\""))));
 }
 
+std::string notices_of(const std::string& metric, const std::string& output,
+                       const std::string& results = "") {
+  Plan of = reader_plan();
+  of.metric.name = metric;
+  std::string notices;
+  ReportReader reader(of, {}, {[](const Report&) {}, [&](const std::string& text) { notices += text; }});
+  reader.output(output);
+  reader.results(results);
+  reader.end(true);
+  return notices;
+}
+
+TEST(ReportReader, TwoValuesUnderOneHeadingGetAWarning) {
+  EXPECT_THAT(notices_of("loss", "Epoch 1\nTrain:\nloss: 0.1\nValidation:\nloss: 0.7\n"),
+              testing::AllOf(testing::HasSubstr("0.1 from"), testing::HasSubstr("0.7 from")));
+  EXPECT_EQ(notices_of("loss", "Epoch 1\nloss: 0.7\nEpoch 2\nloss: 0.1\n"), "");
+}
+
+TEST(ReportReader, SummariesOfSeveralRunsGetAWarning) {
+  std::string init = "{\"_logger\": \"wandb\"}\n";
+  std::string first = "{\"loss\": 0.1, \"_source\": \"wandb.summary at a.py:1\"}\n";
+  std::string second = "{\"loss\": 0.7, \"_source\": \"wandb.summary at a.py:1\"}\n";
+  EXPECT_THAT(
+      notices_of("loss", "", init + first + init + second),
+      testing::AllOf(testing::HasSubstr("0.1 from wandb.summary at a.py:1 in an earlier run (ignored)"),
+                     testing::HasSubstr("0.7 from")));
+  EXPECT_EQ(notices_of("loss", "", init + first + second), "");
+}
+
+TEST(ReportReader, AnUnusualNameHasQualifiersAndRivals) {
+  Plan of = reader_plan();
+  for (const char* name : {"mAP(B)", "top 1 score"}) {
+    of.metric.name = name;
+    for (const std::string& line :
+         {fmt::format("mean {0}: 0.90, std {0}: 0.01", name), fmt::format("val {}: 0.9", name)})
+      EXPECT_EQ(read_text(of, line).metrics, (Metrics{{name, 0.9}})) << line;
+    for (const char* separator : {", ", "\n"})
+      EXPECT_THAT(notices_of(name, fmt::format("small {0}: 0.1{1}large {0}: 0.7", name, separator)),
+                  testing::AllOf(testing::HasSubstr("  0.1 "), testing::HasSubstr("0.7 from")));
+    EXPECT_EQ(notices_of(name, fmt::format("epoch 1 {0}: 0.7\nepoch 2 {0}: 0.1", name)), "");
+  }
+}
+
 TEST(ReportReader, AWholeNumberIsAValueUnlessItIsProse) {
   for (const char* line : {"loss 1", "loss 1%", "epoch 1 loss 1 so far", "loss 1 lr 0.1", "loss 1, done"})
     EXPECT_THAT(reports({line}), ElementsAre("1: loss=1")) << line;

@@ -148,6 +148,13 @@ TEST(SweepState, StopsWhenAllTrialsFail) {
   EXPECT_TRUE(state.over());
 }
 
+TEST(SweepState, TheRepeatsOfAPointAreOneEarlyFailure) {
+  Plan of = plan("method: random\ntroupe: {repeats: 6}\n");
+  SweepState state(of);
+  for (int i = 0; i < 5 * 6; ++i) apply(state, Ending::failed);
+  EXPECT_EQ(state.closed(), "the first 5 points have all failed");
+}
+
 TEST(SweepState, AFailedTrialIsRetriedAsConfigured) {
   Plan of = plan("method: random\nrun_cap: 1\ntroupe: {retries: 2}\n");
   SweepState state(of);

@@ -120,8 +120,23 @@ void check_is_same_sweep(const std::string& directory, const sweep::PlanSource& 
     refuse("which has other settings");
   const sweep::CodeHistory& code = stored.state().code();
   for (const auto& file : sweep::CodeFiles(stored.plan(), code).differences())
-    if (code.digests.contains(file.first) && !code.changed.contains(file.first))
-      refuse("since whose start " + file.first + " has changed");
+    if (code.digests.contains(file.first)) refuse("since whose start " + file.first + " has changed");
+  if (code.version == 0 && !stored.state().trials().empty())
+    fmt::print(stderr,
+               "warning: {} has no record of its code, so its earlier trials may have run other code\n",
+               directory);
+}
+
+// Before version 3, other rules found the metric in what a command prints and logs.
+void warn_of_earlier_readings(const std::string& directory) {
+  if (sweep::decode_record(sweep::plan_record(directory)).source.version >= 3) return;
+  sweep::JournalReader stored(directory);
+  if (stored.plan().command.empty() || stored.state().best() == nullptr || stored.view().over) return;
+  fmt::print(
+      stderr,
+      "warning: an earlier release began this sweep, and may have read {} differently from the same output; "
+      "old and new results are ranked together, so start a new sweep if they disagree\n",
+      stored.plan().metric.name);
 }
 
 // The seed defaults to 0, so running a file again samples the same parameters.
@@ -159,6 +174,7 @@ int resume(const ResumeOptions& options) {
     record.retries_failed = options.retries_failed;
     if (options.trials || view.failed > view.diverged) sweep::amend_sweep(directory, record);
   }
+  warn_of_earlier_readings(directory);
   return options.detaches ? detach(directory, options.head) : execute_sweep(directory, options.head);
 }
 
