@@ -51,7 +51,7 @@ JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>&
   std::string text = fmt::to_string(fmt::join(command.words, " ")) + "\n";
   if (!command.script_path.ends_with(".py")) text += command.script;
   std::fputs(launcher_warning(text, request).c_str(), stderr);
-  if (double cpus = spec.resources.amount("cpu"), gpus = spec.resources.amount("gpu"); gpus >= 2 && cpus <= 1)
+  if (double cpus = spec.resources.amount("cpu"), gpus = spec.resources.amount("gpu"); gpus > 2 && cpus <= 1)
     fmt::print(stderr, "note: the job's {} GPUs on each node share one CPU; reserve more with --cpus\n",
                gpus);
   if (command.script_path.empty() || request.uploads) return spec;

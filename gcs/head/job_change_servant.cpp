@@ -131,6 +131,9 @@ kj::Promise<JobsChanged> AdminServant::signal_jobs(const JobFilter& filter, int 
 kj::Promise<void> AdminServant::changeJobs(ChangeJobsContext context) {
   auto params = context.getParams();
   wire::JobChange::Reader change = params.getChange();
+  constexpr std::array kActions = {"stop", "requeue", "signal", "update"};  // In the order of the union.
+  if (auto kind = static_cast<std::size_t>(change.which()); kind < kActions.size())
+    name_action(kActions.at(kind));
   ChangeJobs event{0, ChangeJobs::Change::stop, own_jobs(params.getFilter()), text(params.getUser())};
   if (change.isStop()) {
     event.with_programs = true;

@@ -136,7 +136,7 @@ class Release02(Stored):
             return next(job for job in self.records("job", "list") if job["name"] == "interrupted")
 
         wait_until(lambda: job()["state"] in ("succeeded", "failed"), lambda: str(job()))
-        self.assertEqual((job()["state"], job()["attempts"]), ("succeeded", 2), job())
+        self.assertEqual((job()["state"], job()["restarts"]), ("succeeded", 1), job())
         self.assertEqual((ROOT / "attempts.log").read_text(), "ran\nran\n")
 
     def check_sweep(self) -> None:

@@ -205,7 +205,7 @@ class Browser(BrowserCase):
             wait_until(lambda: "malformed" not in self.text())
             self.go(view)
             self.shows("Skipped 3 malformed status records")
-            self.shows("sound\t1\t100 %")
+            self.shows("sound\t1\tunavailable\t100 %")
             self.shows("1 result\n")
         program.stdin.close()
         wait_until(lambda: "malformed" not in self.text() and "sound" not in self.text())

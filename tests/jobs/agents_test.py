@@ -169,7 +169,7 @@ class Loss(JobsCase):
         cluster.start_node("b", *NODE)
         cluster.signal_agent("a", signal.SIGKILL)
         job = cluster.wait_for_state(number, "succeeded")
-        self.assert_fields(job, attempts=2, restarts=1, node="b")
+        self.assert_fields(job, attempts=1, restarts=1, node="b")
         self.assert_fields(job["history"][0], cause="node_lost", nodes=["a"], status=None)
 
     def test_a_rebooted_node_requeues_a_job_without_retries(self):

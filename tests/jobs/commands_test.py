@@ -7,7 +7,7 @@ from support.job_cluster import UNTIL_GO, SharedClusterCase
 from support.waiting import wait_until
 
 OLD_KEYS = ["job", "name", "state", "node", "command", "status", "attempts", "submitted", "began", "ended", "note"]
-NEW_KEYS = ["user", "queue", "cpus", "gpus", "nodes", "held", "wait_reason", "restarts", "array", "array_index", "time_limit", "estimate"]
+NEW_KEYS = ["user", "queue", "cpus", "gpus", "nodes", "held", "wait_reason", "restarts", "array", "array_index", "time_limit", "estimate", "kind"]
 
 
 class Commands(SharedClusterCase):

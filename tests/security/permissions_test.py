@@ -132,6 +132,9 @@ HEAD = {
         "JobsAdmin.holdJobs": Row(OWNER, JOB, response=SERVED),
         "JobsAdmin.releaseJobs": Row(OWNER, JOB, response=SERVED),
         "JobsAdmin.jobUsage": Row(EVERYONE),
+        "JobsAdmin.usageReport": Row(EVERYONE, "untilUnixMs = 1"),
+        "JobsAdmin.supportsJobOptions": Row(EVERYONE),
+        "JobsAdmin.changeJobs": Row(OWNER, JOB + ", change = (signal = 18)", response=SERVED),
         "JobsAdmin.readJobLog": Row(OWNER, "job = {job}, attempt = 1", reveals=True),
         "JobsAdmin.execInJob": Row(OWNER, 'job = {job}, request = (command = ["sh", "-c", "echo $KEY; cat"])'),
         "UsersAdmin.whoAmI": Row(EVERYONE),
@@ -164,7 +167,7 @@ OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create ge
 # These capabilities are handed to the head or to a node. No address serves them to anybody.
 PRIVATE = {
     "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",
-    "TaskAgent": "runTask stopTask readTaskLog execInTask",
+    "TaskAgent": "runTask stopTask readTaskLog execInTask changeTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",
     "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState",

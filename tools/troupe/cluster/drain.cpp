@@ -126,7 +126,7 @@ Run add_drain(App& app) {
                {"--in", "DURATION",
                 "deadline for evicting the node's actors and jobs, which restart on other nodes if they can",
                 "no eviction"});
-  add_value(app, options->reason, {"--reason", "TEXT", "reason, which the list of nodes shows", "none"});
+  add_value(app, options->reason, {"--reason", "REASON", "reason, which the list of nodes shows", "none"});
   app.add_flag("--undo", options->undo,
                "schedule new work on the node again, and return it and its GPUs to service");
   set_help(app,
