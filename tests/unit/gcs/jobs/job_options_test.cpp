@@ -78,6 +78,7 @@ TEST(JobOptions, AJobWhoseResultTheHeadHasLostIsHeld) {
   JobId id = cluster.submit(spec);
   on_failure.after_failure = {id};
   JobId rescue = cluster.submit(on_failure);
+  cluster.report("a");
   cluster.agents.at("a").tasks.clear();
   cluster.restart_head();
   cluster.join("a");
