@@ -153,7 +153,7 @@ troupe_test(Jobs.Spec LABELS jobs NEEDS troupe test_job_spec
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Sessions Use)
 troupe_test_needs(Jobs.Use fake_nvml)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
-troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos)
+troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos WorkflowFeatures WorkflowGenerated WorkflowTracking)
 troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
 # The measured shares follow the weights only while both sweeps submit their trials promptly.
 troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTIES RUN_SERIAL ON

@@ -38,8 +38,8 @@ struct JobSettings {
 // Relative paths start at the directory of the workflow file, where the command also runs.
 struct JobStep {
   std::string name = {};
-  // Set exactly one of these two: a program with its arguments, or a command for the shell. A program that is
-  // named by a path counts as an input.
+  // Set exactly one of these two: a program with its arguments, or a command for the shell. The files that
+  // they name count as inputs.
   std::vector<std::string> command = {};
   std::string shell = {};
   std::vector<std::string> inputs = {}, outputs = {}, after = {};
@@ -61,6 +61,37 @@ struct Definition {
   std::vector<GateStep> gates = {};
   std::map<std::string, std::string> env = {};  // This and the queue are defaults for all steps.
   std::string queue = {};
+};
+
+// The keys of a step beyond those of JobStep and GateStep. A gate accepts only the first three.
+struct StepExtras {
+  // Set at most one of these: the items, of which "$NAME" inserts a parameter, a pattern of files, or a file
+  // that lists the items. The step then runs once for each $item.
+  std::optional<std::vector<std::string>> foreach = {};
+  std::string foreach_files = {}, foreach_from = {};
+  std::vector<std::string> resume = {};  // The outputs from which it continues after a failure.
+  std::optional<bool> restore = {};
+};
+
+// The keys of a workflow beyond those of Definition.
+struct Extras {
+  std::map<std::string, std::string> parameters = {};  // These two have the defaults.
+  std::map<std::string, std::vector<std::string>> list_parameters = {};
+  std::map<std::string, StepExtras> steps = {};  // By the name of the step or gate.
+  std::vector<std::string> untracked = {};
+  std::optional<std::uint32_t> keep_versions = {};
+  std::string keep_size = {};  // A size with its unit.
+};
+
+inline constexpr const char* kAllSteps = "*";
+
+// What a run does differently from the file. The name of a step with `foreach` stands for all its items.
+struct Request {
+  std::map<std::string, std::string> parameters = {};  // As with --set, a list is written as "1,2,3".
+  std::vector<std::string> targets = {};  // Unless it is empty, only these steps and what they need count.
+  std::vector<std::string> force = {};    // These steps, or kAllSteps, run even if they are up to date.
+  std::vector<std::string> adopt =
+      {};  // The present outputs of these steps, or kAllSteps, become their result.
 };
 
 // A gate whose condition is false is `closed`. A step is `skipped` if a step that it needs has not succeeded.
@@ -93,17 +124,20 @@ struct Options {
 
 // Writes the workflow file, which `troupe workflow` also accepts, and creates its directory. It throws
 // AlreadyExists instead of replacing a file that save() has not written.
-void save(const Definition& definition, const std::string& file);
+void save(const Definition& definition, const std::string& file, const Extras& extras = {});
 
 // Runs the steps that are not up to date, prints the progress, and waits until the workflow has finished. It
 // returns all steps in the order of their dependencies, or throws WorkflowFailed if any has failed. Without a
 // cluster, it starts a temporary one. On a running cluster, the workflow outlives the program.
-std::vector<StepReport> run(const std::string& file, const Options& options = {});
+std::vector<StepReport> run(const std::string& file, const Options& options = {},
+                            const Request& request = {});
 // Starts the workflow on a running cluster, and returns at once. A later run() waits for it if it is still
 // running, and otherwise retries its failed steps. To start nothing, poll status().
-void submit(const std::string& file, const Options& options = {});
-// Compares each step with its current inputs, so a step that would run again is pending.
-std::vector<StepReport> status(const std::string& file, const Options& options = {});
+void submit(const std::string& file, const Options& options = {}, const Request& request = {});
+// Compares each step with its current inputs, so a step that would run again is pending. It uses the
+// parameters and targets of the request.
+std::vector<StepReport> status(const std::string& file, const Options& options = {},
+                               const Request& request = {});
 // Stops the workflow and its jobs, and waits until they have ended. It cannot reach the temporary cluster of
 // a run().
 void stop(const std::string& file, const Options& options = {});

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include "actors/workflow/control.h"
+#include "actors/workflow/dependencies.h"
 #include "runtime/process/own_cluster.h"
 
 namespace troupe::workflow {
@@ -23,9 +24,9 @@ auto with_workflow_errors(const Work& work) {
   }
 }
 
-WorkflowFile read_checked_file(const std::string& path) {
-  parse_workflow(read_definition(path), path);
-  return with_workflow_errors([&] { return read_workflow_file(path); });
+WorkflowFile read_checked_file(const std::string& path, const Request& request) {
+  load_workflow(read_definition(path), path, request);
+  return with_workflow_errors([&] { return read_workflow_file(path, request); });
 }
 
 // The controller is a job that runs the `troupe` command.
@@ -52,23 +53,22 @@ void check_steps(const std::vector<StepReport>& steps) {
 
 }  // namespace
 
-std::vector<StepReport> run(const std::string& file, const Options& options) {
-  WorkflowFile definition = read_checked_file(file);
+std::vector<StepReport> run(const std::string& file, const Options& options, const Request& request) {
+  WorkflowFile definition = read_checked_file(file, request);
   std::string program = controller_program();
   std::vector<StepReport> steps = with_workflow_errors([&] {
     std::unique_ptr<OwnCluster> cluster;
     if (needs_temporary_cluster(definition, head_of(options), false)) cluster = checked(OwnCluster::launch());
     jobs::JobSession session =
         cluster ? jobs::JobSession(cluster->location()) : jobs::JobSession(head_of(options));
-    return follow_workflow(session, definition, start_workflow(session, definition, program, false),
-                           print_progress);
+    return run_to_end(session, definition, program, print_progress);
   });
   check_steps(steps);
   return steps;
 }
 
-void submit(const std::string& file, const Options& options) {
-  WorkflowFile definition = read_checked_file(file);
+void submit(const std::string& file, const Options& options, const Request& request) {
+  WorkflowFile definition = read_checked_file(file, request);
   std::string program = controller_program();
   with_workflow_errors([&] {
     needs_temporary_cluster(definition, head_of(options), true);  // It throws instead of returning true.
@@ -77,8 +77,8 @@ void submit(const std::string& file, const Options& options) {
   });
 }
 
-std::vector<StepReport> status(const std::string& file, const Options& options) {
-  WorkflowFile definition = read_checked_file(file);
+std::vector<StepReport> status(const std::string& file, const Options& options, const Request& request) {
+  WorkflowFile definition = read_checked_file(file, request);
   return with_workflow_errors([&] { return inspect_workflow(definition, head_of(options)).steps; });
 }
 

@@ -6,10 +6,12 @@
 #include <thread>
 
 #include "actors/workflow/cluster_jobs.h"
-#include "actors/workflow/step_files.h"
+#include "actors/workflow/dependencies.h"
+#include "actors/workflow/request.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
+#include "troupe/text.h"
 
 namespace troupe::workflow {
 namespace {
@@ -17,6 +19,10 @@ namespace {
 // This file exists if the jobs in the journal were submitted to a temporary cluster.
 std::filesystem::path temporary_mark(const Workflow& workflow) {
   return workflow.state_directory() / "temporary";
+}
+
+std::filesystem::path last_request_file(const Workflow& workflow) {
+  return workflow.state_directory() / "request";
 }
 
 std::vector<std::string> running_jobs_in(const History& history) {
@@ -34,9 +40,8 @@ bool has_cluster(const HeadAddress& head) {
   return bool(found);
 }
 
-void check_that_no_job_is_elsewhere(const Workflow& workflow) {
-  if (running_jobs_in(read_history(workflow)).empty() || std::filesystem::exists(temporary_mark(workflow)))
-    return;
+void check_that_no_job_is_elsewhere(const Workflow& workflow, const History& history) {
+  if (running_jobs_in(history).empty() || std::filesystem::exists(temporary_mark(workflow))) return;
   throw_failure(ErrorKind::unavailable,
                 "no cluster is running here, but steps of this workflow were running on one; start its head, "
                 "or name it with --head. If that cluster is gone, put `troupe run` before this command");
@@ -67,15 +72,51 @@ std::vector<StepReport> with_logs(const Workflow& workflow, std::vector<StepRepo
   return reports;
 }
 
+void follow_rename(Workflow& workflow) {
+  if (workflow.former_name.empty()) return;
+  std::filesystem::path former = workflow.state_directory();
+  fmt::print(stderr, "the workflow continues with the state of {}, which no longer exists\n",
+             std::exchange(workflow.former_name, ""));
+  std::filesystem::rename(former, workflow.state_directory());
+}
+
+std::vector<StepReport> follow_workflow(jobs::JobSession& session, const WorkflowFile& file,
+                                        Controller controller, const jobs::WriteOutput& write) {
+  for (std::uint64_t job = controller.job; job != 0; job = find_successor(session, controller)) {
+    controller.job = job;
+    jobs::stream_job_log(session, job, {.follows = true}, write);
+  }
+  std::optional<std::vector<StepReport>> reports = read_history(file.workflow).reports_of(controller.run);
+  if (!reports)
+    throw_failure(
+        ErrorKind::cancelled,
+        fmt::format("the workflow has not finished; see `troupe job status {}`, and continue with `{}`",
+                    controller.job, text::quoted_command({"troupe", "workflow", "resume", file.path})));
+  return with_logs(file.workflow, std::move(*reports));
+}
+
 }  // namespace
 
-WorkflowFile read_workflow_file(const std::string& path) {
-  std::string text = read_definition(path);
-  WorkflowFile file{path, text, parse_workflow(text, path)};
+WorkflowFile read_workflow_file(const std::string& path, const Request& request) {
+  WorkflowFile file{path, load_workflow(read_definition(path), path, request)};
   for (const Step& step : file.workflow.steps) {
-    if (!step.gate) job_of_step(file.workflow, step);
+    if (step.is_job()) jobs::make_job_spec(job_of_step(file.workflow, step));
   }
+  find_renamed_state(file.workflow);
   return file;
+}
+
+Request with_last_request(const std::string& path, Request given) {
+  Request last = read_request(last_request_file({std::filesystem::absolute(path).lexically_normal()}));
+  if (last.parameters.empty() && last.targets.empty()) return given;
+  settings::YamlNode tree = settings::parse_yaml(text::to_utf8(read_definition(path)), path);
+  for (const auto& [name, value] : last.parameters) {
+    if (tree.at("parameters").find(name) != nullptr) given.parameters.emplace(name, value);
+  }
+  std::erase_if(last.targets,
+                [&](const std::string& name) { return tree.at("steps").find(group_of(name)) == nullptr; });
+  if (given.targets.empty()) given.targets = last.targets;
+  return given;
 }
 
 bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, bool detaches) {
@@ -86,7 +127,7 @@ bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, 
         ErrorKind::cycle,
         fmt::format("a step of {} cannot run its own workflow, which would wait for that step", file.path));
   if (has_cluster(head)) return false;
-  check_that_no_job_is_elsewhere(file.workflow);
+  check_that_no_job_is_elsewhere(file.workflow, read_history(file.workflow));
   if (detaches)
     throw_failure(
         ErrorKind::not_found,
@@ -96,7 +137,7 @@ bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, 
   return true;
 }
 
-Controller start_workflow(jobs::JobSession& session, const WorkflowFile& file, const std::string& program,
+Controller start_workflow(jobs::JobSession& session, WorkflowFile& file, const std::string& program,
                           bool detaches) {
   bool is_temporary = is_temporary_cluster(session);
   if (detaches && is_temporary)
@@ -108,40 +149,45 @@ Controller start_workflow(jobs::JobSession& session, const WorkflowFile& file, c
       jobs::stop_and_wait(session, {controller.job});
       continue;
     }
-    if (controller.definition != digest_of_text(file.text))
+    Workflow running{.file = file.workflow.file,
+                     .text = file.workflow.text,
+                     .request = request_of(file.workflow, controller)};
+    const Request& request = file.workflow.request;
+    bool is_same_text = controller.definition == definition_digest(running);
+    if (request.force.empty() && request.adopt.empty()) running.request.force = running.request.adopt = {};
+    if (!is_same_text || format_request(running.request) != format_request(request))
       throw_failure(
           ErrorKind::already_exists,
-          fmt::format(
-              "job {} is running an earlier version of {}; wait for it, or run `troupe workflow stop` first",
-              controller.job, file.path));
+          fmt::format("job {} is running {} {}; wait for it, or run `troupe workflow stop` first",
+                      controller.job, is_same_text ? "other parameters or steps of" : "an earlier version of",
+                      file.path));
     fmt::print(stderr, "the workflow is already running under job {}\n", controller.job);
     return controller;
   }
   if (runs_elsewhere(file.workflow)) throw_failure(ErrorKind::already_exists, kRunsElsewhere);
-  std::filesystem::create_directories(file.workflow.state_directory());
+  follow_rename(file.workflow);
+  write_definition(last_request_file(file.workflow), format_request(file.workflow.request));
   if (is_temporary) {
     checked(replace_file(temporary_mark(file.workflow), "", {.mode = kSharedFileMode}));
   } else {
     std::filesystem::remove(temporary_mark(file.workflow));
   }
-  Controller controller = submit_controller(session, file.workflow, file.text, program);
+  Controller controller = submit_controller(session, file.workflow, program);
   fmt::print(stderr, "the workflow runs under job {}\n", controller.job);
   return controller;
 }
 
-std::vector<StepReport> follow_workflow(jobs::JobSession& session, const WorkflowFile& file,
-                                        Controller controller, const jobs::WriteOutput& write) {
-  for (std::uint64_t job = controller.job; job != 0; job = find_successor(session, controller)) {
-    controller.job = job;
-    jobs::stream_job_log(session, job, {.follows = true}, write);
-  }
-  History history = read_history(file.workflow);
-  if (!history.successes.contains(controller.run))
-    throw_failure(
-        ErrorKind::cancelled,
-        fmt::format("the workflow has not finished; see `troupe job status {}`, and continue with `{}`",
-                    controller.job, text::quoted_command({"troupe", "workflow", "resume", file.path})));
-  return with_logs(file.workflow, history.reports[controller.run]);
+// A run that was already going on may have had other variables, or have seen the files before an edit.
+std::vector<StepReport> run_to_end(jobs::JobSession& session, WorkflowFile file, const std::string& program,
+                                   const jobs::WriteOutput& write) {
+  Controller controller = start_workflow(session, file, program, false);
+  std::vector<StepReport> steps = follow_workflow(session, file, controller, write);
+  if (controller.is_new || std::ranges::count(steps, StepState::failed, &StepReport::state) > 0) return steps;
+  file.workflow.request.force = file.workflow.request.adopt = {};
+  ClusterJobs jobs(&session, file.workflow);
+  std::vector<StepReport> now = inspect(file.workflow, read_history(file.workflow), jobs).steps;
+  if (std::ranges::count(now, StepState::pending, &StepReport::state) == 0) return steps;
+  return follow_workflow(session, file, start_workflow(session, file, program, false), write);
 }
 
 WorkflowStatus inspect_workflow(const WorkflowFile& file, const HeadAddress& head) {
@@ -153,11 +199,11 @@ WorkflowStatus inspect_workflow(const WorkflowFile& file, const HeadAddress& hea
   Running running = Running::here;
   if (!session || find_controllers(*session, workflow).empty())
     running = has_controller(workflow) ? Running::elsewhere : Running::no;
-  if (!session && running == Running::no) check_that_no_job_is_elsewhere(workflow);
+  if (!session && running == Running::no) check_that_no_job_is_elsewhere(workflow, history);
   ClusterJobs here(session ? &*session : nullptr, workflow);
   RecordedJobs recorded(workflow);
-  std::vector<StepStatus> steps = inspect(workflow, history, running == Running::elsewhere ? recorded : here);
-  return {running, with_logs(workflow, reports_of(workflow, steps))};
+  Inspection found = inspect(workflow, std::move(history), running == Running::elsewhere ? recorded : here);
+  return {running, with_logs(workflow, std::move(found.steps)), std::move(found.warnings)};
 }
 
 std::optional<std::size_t> stop_workflow(const std::string& path, const HeadAddress& head) {
@@ -166,7 +212,7 @@ std::optional<std::size_t> stop_workflow(const std::string& path, const HeadAddr
   Error elsewhere(ErrorKind::unavailable, fmt::format("{}; stop it there", kRunsElsewhere));
   if (!has_cluster(head)) {
     if (has_controller(workflow)) throw_failure(elsewhere);
-    check_that_no_job_is_elsewhere(workflow);
+    check_that_no_job_is_elsewhere(workflow, read_history(workflow));
     return std::nullopt;
   }
   jobs::JobSession session(head);

@@ -18,28 +18,31 @@ inline constexpr const char* kRunsElsewhere =
 
 struct WorkflowFile {
   std::string path;  // As the user has written it.
-  std::string text;
   Workflow workflow;
 };
 
 // Also checks the job settings of each step.
-WorkflowFile read_workflow_file(const std::string& path);
+WorkflowFile read_workflow_file(const std::string& path, const Request& request);
+// Returns the parameters and targets of the last run, as far as the file still has them. Those of `given`
+// take precedence.
+Request with_last_request(const std::string& path, Request given);
 
 // Returns whether the workflow needs a temporary cluster, which the caller then starts. Throws if the
 // workflow cannot run at all.
 bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, bool detaches);
 // Returns the controller that is already running, or submits a new one. `program` is the `troupe` command.
-Controller start_workflow(jobs::JobSession& session, const WorkflowFile& file, const std::string& program,
+Controller start_workflow(jobs::JobSession& session, WorkflowFile& file, const std::string& program,
                           bool detaches);
-// Passes on the controller's output until the workflow has finished, and returns the final state of each
-// step.
-std::vector<StepReport> follow_workflow(jobs::JobSession& session, const WorkflowFile& file,
-                                        Controller controller, const jobs::WriteOutput& write);
+// Starts the workflow, passes on the controller's output until it has finished, and returns the final state
+// of each step.
+std::vector<StepReport> run_to_end(jobs::JobSession& session, WorkflowFile file, const std::string& program,
+                                   const jobs::WriteOutput& write);
 
 struct WorkflowStatus {
   enum class Running : std::uint8_t { no, here, elsewhere };
   Running running = Running::no;
   std::vector<StepReport> steps;
+  std::vector<std::string> warnings;
 };
 WorkflowStatus inspect_workflow(const WorkflowFile& file, const HeadAddress& head);
 

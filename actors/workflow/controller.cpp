@@ -1,6 +1,7 @@
 #include "actors/workflow/controller.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <chrono>
 #include <cstdlib>
@@ -8,8 +9,11 @@
 #include <thread>
 
 #include "actors/jobs/request.h"
+#include "actors/support/checked.h"
 #include "actors/workflow/cluster_jobs.h"
-#include "actors/workflow/step_files.h"
+#include "actors/workflow/dependencies.h"
+#include "actors/workflow/request.h"
+#include "core/base/backoff.h"
 #include "core/os/process.h"
 
 namespace troupe::workflow {
@@ -17,7 +21,8 @@ namespace {
 
 constexpr const char* kControllerPrefix = "workflow-";  // Of the job's name.
 constexpr std::uint32_t kControllerRetries = 10;
-constexpr std::chrono::milliseconds kControllerPollInterval{100};
+constexpr std::chrono::milliseconds kFirstPollInterval{5};
+constexpr std::chrono::milliseconds kMaxPollInterval{100};
 
 // The words of the controller's command.
 enum ControllerWord : std::uint8_t {
@@ -33,11 +38,16 @@ std::filesystem::path definition_path(const Workflow& workflow, const std::strin
   return workflow.state_directory() / "definitions" / digest;
 }
 
+std::filesystem::path request_path(const Workflow& workflow, const std::string& digest) {
+  return definition_path(workflow, digest + ".request");
+}
+
+// It starts in a directory that every node has, so that it can report a node without the workflow's.
 JobSpec controller_spec(const Workflow& workflow, const Controller& controller, const std::string& program) {
   return jobs::make_job_spec({.name = kControllerPrefix + controller.run,
                               .command = {program, std::string(kControllerArgument), workflow.file,
                                           controller.run, controller.definition},
-                              .workdir = workflow.file.parent_path(),
+                              .workdir = "/",
                               .cpus = 0,
                               .queue = workflow.queue,
                               .retries = kControllerRetries});
@@ -47,57 +57,112 @@ std::string name_of_successor(const Controller& controller) {
   return fmt::format("{}{}-after-{}", kControllerPrefix, controller.run, controller.job);
 }
 
-// No node ever joins a temporary cluster, so a job that does not fit there would wait forever.
+std::string describe_blind_nodes(const Workflow& workflow, const std::vector<std::string>& nodes) {
+  return fmt::format("{} and the troupe command must have the same paths on the nodes, but are missing on {}",
+                     workflow.directory(), fmt::join(nodes, ", "));
+}
+
+// It avoids the nodes that cannot reach the workflow's files. A job that fits no other node would wait
+// forever, as would one that does not fit a temporary cluster.
 class ControllersJobs : public ClusterJobs {
  public:
-  ControllersJobs(jobs::JobSession& session, const Workflow& workflow)
+  ControllersJobs(jobs::JobSession& session, const Workflow& workflow, const jobs::BatchJob& own)
       : ClusterJobs(&session, workflow),
         own_session_(session),
-        is_temporary_(is_temporary_cluster(session)) {}
+        own_workflow_(workflow),
+        own_nodes_(jobs::current_nodes(own)),
+        is_temporary_(is_temporary_cluster(session)) {
+    excluded_nodes() = own.spec->excluded_nodes;
+  }
 
   std::optional<JobView> find(const std::string& name) override {
     std::optional<JobView> job = ClusterJobs::find(name);
-    if (!is_temporary_ || !job || !job->is_infeasible) return job;
+    if (!job) return job;
+    if (const std::string& node = job->blind_node;
+        !node.empty() && std::ranges::count(own_nodes_, node) == 0) {
+      if (std::ranges::count(excluded_nodes(), node) == 0) excluded_nodes().push_back(node);
+      job->state = StepState::pending;
+      job->message = fmt::format("it needs another node: {}", job->message);
+    }
+    if (!job->is_infeasible || (!is_temporary_ && excluded_nodes().empty())) return job;
     own_session_.retry([&](HeadClient& client) { return jobs::stop_jobs(client, {.name = name}); });
     job->state = StepState::failed;
+    if (!excluded_nodes().empty())
+      job->message += "; " + describe_blind_nodes(own_workflow_, excluded_nodes());
     return job;
   }
 
  private:
   jobs::JobSession& own_session_;
+  const Workflow& own_workflow_;
+  std::vector<std::string> own_nodes_;
   bool is_temporary_;
 };
 
 // Returns false if the job has reached half of the time limit that its queue imposes.
-bool execute_while_allowed(jobs::JobSession& session, const Workflow& workflow,
-                           const Controller& controller) {
+bool execute_while_allowed(ControllersJobs& jobs, const Workflow& workflow, const std::string& run,
+                           const jobs::BatchJob& own) {
   using Clock = std::chrono::steady_clock;
-  jobs::BatchJob own =
-      session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, controller.job); });
   auto end = Clock::now() + std::chrono::milliseconds(own.spec->time_limit / 2 - own.run_ms);
-  ControllersJobs jobs(session, workflow);
-  Executor executor(workflow, controller.run, jobs, [](const std::string& line) {
+  Backoff poll_interval(kFirstPollInterval, kMaxPollInterval);
+  Executor executor(workflow, run, jobs, [&poll_interval](const std::string& line) {
     fmt::print("{}\n", line);
     std::fflush(stdout);
+    poll_interval.reset();
   });
   while (executor.advance()) {
     if (own.spec->time_limit > 0 && Clock::now() >= end) return false;
-    std::this_thread::sleep_for(kControllerPollInterval);
+    std::this_thread::sleep_for(poll_interval.next());
   }
   return true;
 }
 
+// Submits a successor for another node, unless there is none.
+void leave_blind_node(jobs::JobSession& session, const Workflow& workflow, const jobs::BatchJob& own,
+                      JobSpec successor) {
+  constexpr int kChecks = 20;
+  std::ranges::copy(jobs::current_nodes(own), std::back_inserter(successor.excluded_nodes));
+  std::uint64_t id = jobs::submit_once(session, successor);
+  for (int check = 0; check < kChecks; ++check) {
+    jobs::BatchJob job = session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, id); });
+    if (job.state != JobState::waiting) return;
+    if (job.wait_reason == WaitReason::infeasible) {
+      jobs::stop_and_wait(session, {id});
+      throw_invalid(describe_blind_nodes(workflow, successor.excluded_nodes));
+    }
+    std::this_thread::sleep_for(kMaxPollInterval);
+  }
+}
+
 void execute_workflow(const std::string& file, const Controller& controller) {
-  Workflow workflow = parse_workflow(read_definition(definition_path({file}, controller.definition)), file);
   jobs::JobSession session(std::nullopt);
-  if (execute_while_allowed(session, workflow, controller)) return;
+  jobs::BatchJob own =
+      session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, controller.job); });
+  Workflow workflow{.file = file, .queue = own.spec->queue};
   JobSpec successor = controller_spec(workflow, controller, own_executable());
   successor.name = name_of_successor(controller);
+  successor.excluded_nodes = own.spec->excluded_nodes;
+  std::filesystem::path definition = definition_path(workflow, controller.definition);
+  if (std::error_code ignored; !std::filesystem::exists(definition, ignored))
+    return leave_blind_node(session, workflow, own, successor);
+  std::filesystem::current_path(workflow.directory());
+  workflow = load_workflow(read_definition(definition), file, request_of(workflow, controller));
+  ControllersJobs jobs(session, workflow, own);
+  if (execute_while_allowed(jobs, workflow, controller.run, own)) return;
   successor.after = {JobId{controller.job}};
+  successor.excluded_nodes = jobs.excluded_nodes();
   jobs::submit_once(session, successor);
 }
 
 }  // namespace
+
+std::string definition_digest(const Workflow& workflow) {
+  return digest_of_text(workflow.text + format_request(workflow.request));
+}
+
+Request request_of(const Workflow& workflow, const Controller& controller) {
+  return read_request(request_path(workflow, controller.definition));
+}
 
 bool is_temporary_cluster(jobs::JobSession& session) {
   return session.retry([](HeadClient& client) {
@@ -120,13 +185,16 @@ std::vector<Controller> find_controllers(jobs::JobSession& session, const Workfl
   return controllers;
 }
 
-Controller submit_controller(jobs::JobSession& session, const Workflow& workflow, const std::string& text,
+Controller submit_controller(jobs::JobSession& session, const Workflow& workflow,
                              const std::string& program) {
   std::random_device random;
   Controller controller{0, fmt::format("{:06x}{:06x}", random() & 0xffffff, random() & 0xffffff),
-                        digest_of_text(text)};
-  write_definition(definition_path(workflow, controller.definition), text);
+                        definition_digest(workflow)};
+  if (std::string request = format_request(workflow.request); !request.empty())
+    write_definition(request_path(workflow, controller.definition), request);
+  write_definition(definition_path(workflow, controller.definition), workflow.text);
   controller.job = jobs::submit_once(session, controller_spec(workflow, controller, program));
+  controller.is_new = true;
   return controller;
 }
 

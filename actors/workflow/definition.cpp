@@ -6,136 +6,42 @@
 #include <cctype>
 
 #include "actors/support/settings/section.h"
+#include "actors/workflow/command_text.h"
+#include "actors/workflow/parameters.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::workflow {
 namespace {
 
-namespace fs = std::filesystem;
 using settings::Section;
 using settings::YamlNode;
 
 constexpr std::size_t kMaxSteps = 1000;
+constexpr std::size_t kMaxMembers = 10'000;  // Of all groups together.
 constexpr std::size_t kMaxNameLength = 64;
+constexpr std::size_t kMaxItemSize = 4096;
+// It stands for the item while the items of a group are unknown.
+constexpr const char* kAnyItem = "\x01";
 
-std::vector<YamlNode> items_of(const Section& section, const char* key) {
-  std::vector<YamlNode> items = section.items(key);
-  for (const YamlNode& item : items) {
-    if (item.text.empty()) section.fail(fmt::format("{} must be a name or a list of names", key), item);
-  }
-  return items;
-}
-
-std::string normalized(const Workflow& workflow, const std::string& path) {
-  fs::path absolute = (workflow.path_of(path) / "").lexically_normal().parent_path();
-  fs::path relative = absolute.lexically_relative(workflow.file.parent_path());
-  return *relative.begin() == ".." ? absolute : relative;
-}
-
-// Returns whether `inner` is `outer` or is inside it. Both are normalized.
-bool is_within(const Workflow& workflow, const std::string& inner, const std::string& outer) {
-  if (inner.starts_with('/') == outer.starts_with('/') && outer != "." && outer != "/")
-    return inner.starts_with(outer) && (inner.size() == outer.size() || inner[outer.size()] == '/');
-  auto as_directory = [&](const std::string& path) {
-    return (workflow.path_of(path) / "").lexically_normal().string();
+bool is_step_name(const std::string& name) {
+  auto is_allowed = [](unsigned char letter) {
+    return std::isalnum(letter) != 0 || letter == '_' || letter == '-' || letter == '.';
   };
-  return as_directory(inner).starts_with(as_directory(outer));
+  return !name.empty() && name.front() != '.' && name.size() <= kMaxNameLength &&
+         std::ranges::all_of(name, is_allowed);
 }
 
-const std::string* find_overlap(const Workflow& workflow, const std::string& path,
-                                const std::vector<std::string>& others) {
-  auto found = std::ranges::find_if(others, [&](const std::string& other) {
-    return is_within(workflow, path, other) || is_within(workflow, other, path);
-  });
-  return found == others.end() ? nullptr : &*found;
-}
-
-std::vector<std::string> read_paths(const Workflow& workflow, const Section& section, const char* key) {
-  std::vector<std::string> paths;
-  for (const YamlNode& item : items_of(section, key)) {
-    if (item.text.find_first_of("*?$") != std::string::npos || item.text.starts_with('~') ||
-        item.text.find("://") != std::string::npos)
-      section.fail(
-          fmt::format("{} must name files or directories, without patterns, variables or URLs, got \"{}\"",
-                      key, item.text),
-          item);
-    paths.push_back(normalized(workflow, item.text));
-  }
-  return paths;
-}
-
-// Splits at the spaces and operators outside of quotes. A separator of commands becomes the word ";".
-std::vector<std::string> shell_words(const std::string& line) {
-  std::vector<std::string> words(1);
-  char quote = 0;
-  for (char letter : line) {
-    bool is_separator = std::string_view("\n;&|(").find(letter) != std::string_view::npos;
-    if (letter == quote || (quote == 0 && (letter == '"' || letter == '\''))) {
-      quote = quote == 0 ? letter : '\0';
-    } else if (quote == 0 &&
-               (is_separator || std::string_view(" \t=)<>").find(letter) != std::string_view::npos)) {
-      if (is_separator) words.emplace_back(";");
-      words.emplace_back();
-    } else {
-      words.back() += letter;
-    }
-  }
-  std::erase(words, "");
-  return words;
-}
-
-// A name is looked for in the workflow's directory, and in each directory that the command has changed to.
-std::vector<std::string> scripts_in(const Workflow& workflow, const YamlNode& command,
-                                    const std::vector<std::string>& outputs) {
-  std::vector<std::string> words = shell_words(command.text);
-  for (const YamlNode& item : command.items) words.push_back(item.text);
-  // This finds the names in quoted commands, as in sh -c '...', and after an apostrophe in a comment.
-  for (std::string word : std::vector(words)) {
-    if (word.find_first_of(" =\n") == std::string::npos) continue;
-    std::erase_if(word, [](char letter) { return letter == '"' || letter == '\''; });
-    std::ranges::copy(shell_words(";" + word), std::back_inserter(words));
-  }
-  std::vector<fs::path> directories = {"."};
-  std::vector<std::string> scripts;
-  std::string previous = ";";
-  for (std::string word : words) {
-    for (std::string_view here : {"$PWD/", "${PWD}/"}) {
-      if (word.starts_with(here)) word.replace(0, here.size(), "./");
-    }
-    if (previous == "cd") directories.push_back(directories.back() / word);
-    auto extensions = {".py", ".sh", ".yaml", ".yml"};
-    bool is_script = std::ranges::count(extensions, fs::path(word).extension().string()) > 0 ||
-                     (previous == ";" && word.find('/') != std::string::npos && !word.ends_with('/'));
-    previous = word;
-    if (!is_script) continue;
-    for (const fs::path& directory : directories) {
-      std::string path = normalized(workflow, directory / word);
-      if (find_overlap(workflow, path, outputs) == nullptr) scripts.push_back(path);
-    }
-  }
-  return scripts;
-}
-
-void read_gate(const Workflow& workflow, const Section& section, Step& step) {
-  section.expect({"gate", "after"});
-  Section gate = section.section("gate", "gate");
-  gate.expect({"file", "condition"});
-  step.inputs = read_paths(workflow, gate, "file");
-  if (step.inputs.size() != 1) gate.fail("gate requires one file, which contains a JSON object");
-  step.gate = parse_gate(step.inputs.front(), gate.text("condition"));
-  if (!step.gate)
-    gate.fail(
-        fmt::format("condition must compare two keys or numbers with <, <=, >, >=, == or !=, got \"{}\"",
-                    gate.text("condition")),
-        gate.node("condition"));
-}
-
-void read_job(const Workflow& workflow, const Section& top, const Section& section, Step& step) {
+void check_step_keys(const Section& section) {
+  if (section.has("gate")) return section.expect({"gate", "after", "foreach"});
   section.expect({"command",
                   "gate",
                   "inputs",
                   "outputs",
                   "after",
+                  "foreach",
+                  "resume",
+                  "restore",
                   "env",
                   "cpus",
                   "gpus",
@@ -155,138 +61,330 @@ void read_job(const Workflow& workflow, const Section& top, const Section& secti
                   "require_topology",
                   "prefer_topology",
                   "topology_wait"});
-  if (!section.has("command"))
-    section.fail(fmt::format("the step {} requires a command or a gate", step.name));
-  step.inputs = read_paths(workflow, section, "inputs");
-  step.outputs = read_paths(workflow, section, "outputs");
-  step.scripts = scripts_in(workflow, section.node("command"), step.outputs);
-  step.job = section.all();
-  std::erase_if(step.job.pairs, [](const settings::YamlPair& pair) {
-    return pair.first.text == "inputs" || pair.first.text == "outputs" || pair.first.text == "after" ||
-           pair.first.text == "gate";
-  });
-  if (!section.has("queue") && top.has("queue")) step.job.at("queue") = top.node("queue");
-  if (!top.has("env")) return;
-  YamlNode shared = top.section("env", "env").all();
-  if (section.has("env")) {
-    for (const auto& [name, value] : section.section("env", "env").all().pairs) shared.at(name.text) = value;
-  }
-  step.job.at("env") = shared;
 }
 
-void check_outputs(const Workflow& workflow, const Section& section, const Step& step) {
-  for (const std::string& output : step.outputs) {
-    auto fail = [&](const std::string& problem) {
-      section.fail(fmt::format("the output {} of the step {} {}", output, step.name, problem),
-                   section.node("outputs"));
-    };
-    if (find_overlap(workflow, output, {workflow.file.string(), Workflow::kStateDirectory}) != nullptr)
-      fail("must not contain the workflow's own files, because outputs are removed before a step runs again");
-    if (const std::string* input = find_overlap(workflow, output, step.inputs))
-      fail(fmt::format("overlaps its input {}; a step must not change its inputs", *input));
-    for (const Step& other : workflow.steps) {
-      if (const std::string* taken = find_overlap(workflow, output, other.outputs))
-        fail(fmt::format("overlaps the output {} of the step {}", *taken, other.name));
-    }
-  }
-}
+// A step with the keys that only all steps together give a meaning.
+struct Draft {
+  Step step;
+  std::vector<YamlNode> after = {};
+  std::optional<bool> restores = {};
+};
 
-void link_step(Workflow& workflow, const Section& section, std::size_t index) {
-  Step& step = workflow.steps[index];
-  std::vector<std::string> names;
-  names.reserve(workflow.steps.size());
-  for (const Step& other : workflow.steps) names.push_back(other.name);
-  for (const YamlNode& item : items_of(section, "after")) {
-    auto found = std::ranges::find(names, item.text);
-    if (found == names.end())
-      section.fail(fmt::format("after must name a step, got \"{}\"{}", item.text,
-                               settings::suggestion(item.text, names)),
-                   item);
-    step.after.push_back(static_cast<std::size_t>(found - names.begin()));
-  }
-  step.needs = step.after;
-  for (std::size_t other = 0; other < workflow.steps.size(); ++other) {
-    auto is_produced = [&](const std::string& path) {
-      return find_overlap(workflow, path, workflow.steps[other].outputs) != nullptr;
-    };
-    if (std::ranges::any_of(step.inputs, is_produced) || std::ranges::any_of(step.scripts, is_produced))
-      step.needs.push_back(other);
-  }
-}
-
-// Sorts the steps so that each follows those that it needs, and otherwise keeps the order of the file.
-class StepSorter {
+class DefinitionReader {
  public:
-  StepSorter(const std::vector<Step>& steps, const Section& section)
-      : steps_(steps), section_(section), places_(steps.size()) {}
+  DefinitionReader(Workflow& workflow, const Section& top, const ItemLists& items)
+      : workflow_(workflow),
+        top_(top),
+        items_(items),
+        scope_(read_parameters(top, workflow.request.parameters)),
+        variables_(top, scope_) {}
 
-  std::vector<Step> sorted() && {
-    for (std::size_t index = 0; index < steps_.size(); ++index) place_of(index);
-    return std::move(sorted_);
+  void read() {
+    read_settings();
+    Section steps = top_.section("steps", "steps");
+    for (const auto& [key, node] : steps.all().pairs) {
+      if (!is_step_name(key.text))
+        steps.fail(fmt::format("the name of a step must have 1 to {} letters, digits, \"-\", \"_\" or \".\", "
+                               "without a leading \".\", got \"{}\"",
+                               kMaxNameLength, key.text),
+                   key);
+      Section section(node, top_.file(), "the step " + key.text);
+      check_step_keys(section);
+      section.has("foreach") ? add_group(key, section) : add(read_step(key, section, {}));
+    }
+    link_steps();
   }
 
  private:
-  std::size_t place_of(std::size_t index) {
-    if (std::optional<std::size_t> known = places_[index]) return *known;
-    Step step = steps_[index];
-    if (auto start = std::ranges::find(path_, index); start != path_.end()) {
-      std::string cycle;
-      for (; start != path_.end(); ++start) cycle += steps_[*start].name + " needs ";
-      section_.fail(fmt::format("the steps form a cycle: {}{}", cycle, step.name),
-                    section_.all().pairs[index].first);
+  void read_settings() {
+    workflow_.parameters = values_of(scope_);
+    workflow_.queue = variables_.applied_to({YamlNode::Kind::scalar, top_.text("queue")}).text;
+    workflow_.keep_versions = top_.integer("keep_versions", std::int64_t(workflow_.keep_versions), 0, 1000);
+    if (top_.has("keep_size")) workflow_.keep_bytes = static_cast<std::uintmax_t>(top_.bytes("keep_size"));
+    for (const YamlNode& item : names_of(top_, "untracked")) {
+      if (item.text.starts_with('$') && is_variable_name(item.text.substr(1))) {
+        workflow_.untracked.variables.insert(item.text.substr(1));
+      } else {
+        workflow_.untracked.patterns.push_back(workflow_.path_of(item.text));
+      }
     }
-    path_.push_back(index);
-    for (std::size_t& needed : step.needs) needed = place_of(needed);
-    for (std::size_t& earlier : step.after) earlier = place_of(earlier);
-    path_.pop_back();
-    places_[index] = sorted_.size();
-    sorted_.push_back(std::move(step));
-    return sorted_.size() - 1;
   }
 
-  const std::vector<Step>& steps_;
-  const Section& section_;
-  std::vector<std::optional<std::size_t>> places_;
-  std::vector<std::size_t> path_;
-  std::vector<Step> sorted_;
-};
+  std::vector<YamlNode> names_of(const Section& section, const char* key) {
+    std::vector<YamlNode> items = variables_.items_of(section, key);
+    for (const YamlNode& item : items) {
+      if (item.text.empty()) section.fail(fmt::format("{} must be a name or a list of names", key), item);
+    }
+    return items;
+  }
 
-bool is_step_name(const std::string& name) {
-  auto is_allowed = [](unsigned char letter) {
-    return std::isalnum(letter) != 0 || letter == '_' || letter == '-' || letter == '.';
-  };
-  return !name.empty() && name.front() != '.' && name.size() <= kMaxNameLength &&
-         std::ranges::all_of(name, is_allowed);
-}
+  std::vector<std::string> read_paths(const Section& section, const char* key, bool allows_patterns = false) {
+    for (const YamlNode& item : section.items(key)) {
+      std::string fixed = expand_variables(item.text, [this](const std::string& name) {
+        return variables_.has(name) ? std::optional<std::string>("x") : std::nullopt;
+      });
+      if (fixed.find_first_of(allows_patterns ? "$" : "*?$") != std::string::npos || fixed.starts_with('~') ||
+          fixed.find("://") != std::string::npos)
+        section.fail(fmt::format("{} must name files or directories, without {}URLs or variables other than "
+                                 "parameters, got \"{}\"",
+                                 key, allows_patterns ? "" : "patterns, ", item.text),
+                     item);
+    }
+    std::vector<std::string> paths;
+    for (const YamlNode& item : names_of(section, key))
+      paths.push_back(workflow_.shortened(workflow_.path_of(item.text)));
+    return paths;
+  }
+
+  void read_gate(const Section& section, Step& step) {
+    Section gate = section.section("gate", "gate");
+    gate.expect({"file", "condition"});
+    step.inputs = read_paths(gate, "file");
+    if (step.inputs.size() != 1) gate.fail("gate requires one file, which contains a JSON object");
+    std::string condition = variables_.applied_to({YamlNode::Kind::scalar, gate.text("condition")}).text;
+    step.gate = parse_gate(step.inputs.front(), condition);
+    if (!step.gate)
+      gate.fail(
+          fmt::format("condition must compare two keys or numbers with <, <=, >, >=, == or !=, got \"{}\"",
+                      condition),
+          gate.node("condition"));
+  }
+
+  std::vector<std::string> read_resumed(const Section& section, const Step& step) {
+    if (section.node("resume").kind != YamlNode::Kind::list)
+      return section.boolean("resume", false) ? step.outputs : std::vector<std::string>();
+    std::vector<std::string> resumed = read_paths(section, "resume");
+    for (const std::string& path : resumed) {
+      if (std::ranges::count(step.outputs, path) == 0)
+        section.fail(
+            fmt::format("resume must be true, false or a list of the step's outputs, got \"{}\"", path),
+            section.node("resume"));
+    }
+    return resumed;
+  }
+
+  // The shell expands the variables of a shell command, so that their values are never read as code.
+  YamlNode read_job_keys(const Section& section) {
+    YamlNode job = section.all();
+    std::erase_if(job.pairs, [](const settings::YamlPair& pair) {
+      return text::is_one_of(pair.first.text,
+                             {"inputs", "outputs", "after", "gate", "foreach", "resume", "restore"});
+    });
+    if (!section.has("queue") && top_.has("queue")) job.at("queue") = top_.node("queue");
+    if (top_.has("env")) {
+      YamlNode shared = top_.section("env", "env").all();
+      if (section.has("env")) {
+        for (const auto& [name, value] : section.section("env", "env").all().pairs)
+          shared.at(name.text) = value;
+      }
+      job.at("env") = shared;
+    }
+    job = variables_.applied_to(std::move(job));
+    if (section.node("command").kind == YamlNode::Kind::scalar) job.at("command") = section.node("command");
+    return job;
+  }
+
+  Draft read_step(const YamlNode& key, const Section& section, const Values& item) {
+    variables_.set_item(item);
+    Draft draft{{.name = item.empty() ? key.text : name_of_member(key.text, item.at(kItem)),
+                 .line = key.line,
+                 .item = item},
+                names_of(section, "after")};
+    Step& step = draft.step;
+    if (section.has("gate")) {
+      read_gate(section, step);
+    } else {
+      if (!section.has("command"))
+        section.fail(fmt::format("the step {} requires a command or a gate", key.text));
+      step.inputs = read_paths(section, "inputs");
+      step.outputs = read_paths(section, "outputs");
+      step.resumed = read_resumed(section, step);
+      if (section.has("restore")) draft.restores = section.boolean("restore", false);
+      step.job = read_job_keys(section);
+    }
+    variables_.set_item({});
+    return draft;
+  }
+
+  // Returns the items if they are known.
+  std::optional<std::vector<std::string>> read_source(const Section& section, Step& step, Group& group) {
+    if (section.node("foreach").kind != YamlNode::Kind::map) {
+      if (const std::string& text = section.node("foreach").text; !text.empty() && !text.starts_with('$'))
+        section.fail(fmt::format("foreach must be a list, a parameter, {{files: PATTERN}} or {{from: FILE}}, "
+                                 "got \"{}\"",
+                                 text),
+                     section.node("foreach"));
+      std::vector<std::string> list;
+      for (const YamlNode& item : names_of(section, "foreach")) list.push_back(item.text);
+      if (list.size() == 1 && list.front() == section.node("foreach").text)
+        section.fail(fmt::format("foreach: {} is not under `parameters`", list.front()),
+                     section.node("foreach"));
+      return list;
+    }
+    Section source = section.section("foreach", "foreach");
+    source.expect({"files", "from"});
+    bool has_files = source.has("files");
+    std::vector<std::string> paths = read_paths(source, has_files ? "files" : "from", has_files);
+    if (paths.size() != 1 || source.all().pairs.size() != 1)
+      source.fail("foreach requires either one pattern under files or one file under from");
+    group = {has_files ? Group::Source::files : Group::Source::file, paths.front()};
+    has_files ? step.patterns.push_back(workflow_.path_of(group.path)) : step.inputs.push_back(group.path);
+    auto found = items_.find(step.name);
+    return found == items_.end() ? std::nullopt : std::optional(found->second);
+  }
+
+  // The group itself has the dependencies that all its members share.
+  void add_group(const YamlNode& key, const Section& section) {
+    Draft draft{{.name = key.text, .line = key.line}};
+    Group group;
+    std::optional<std::vector<std::string>> items = read_source(section, draft.step, group);
+    Draft sample = read_step(key, section, variables_of_item(kAnyItem));
+    auto varies = [](const std::string& text) { return text.find(kAnyItem) != std::string::npos; };
+    std::ranges::remove_copy_if(sample.step.inputs, std::back_inserter(draft.step.inputs), varies);
+    std::ranges::remove_copy_if(sample.after, std::back_inserter(draft.after), varies, &YamlNode::text);
+    for (std::string output : sample.step.outputs) {
+      if (!varies(output))
+        section.fail(
+            fmt::format("with foreach, each output must contain $item or $item_stem, got \"{}\"", output),
+            section.node("outputs"));
+      std::ranges::replace(output, *kAnyItem, '*');
+      group.outputs.push_back(workflow_.path_of(output));
+    }
+    if (items) {
+      group.size = items->size();
+      if ((members_ += items->size()) > kMaxMembers)
+        section.fail(fmt::format("foreach must have at most {} items in all steps together, got {}",
+                                 kMaxMembers, members_));
+      for (const std::string& item : *items)
+        draft.step.needs.push_back(add_member(key, section, group, item));
+    }
+    draft.step.group = std::move(group);
+    add(std::move(draft));
+  }
+
+  std::size_t add_member(const YamlNode& key, const Section& section, const Group& group,
+                         const std::string& item) {
+    if (item.empty() || item.size() > kMaxItemSize || !text::is_utf8(item) ||
+        item.find('\0') != std::string::npos)
+      section.fail(fmt::format("an item of foreach must have 1 to {} bytes of UTF-8, got {}", kMaxItemSize,
+                               text::one_line(text::quote_json(item))));
+    Draft member = read_step(key, section, variables_of_item(item));
+    if (indexes_.contains(member.step.name))
+      section.fail(fmt::format("foreach has the item {} twice", text::quote_json(item)));
+    if (group.source == Group::Source::files) member.step.inputs.push_back(item);
+    add(std::move(member));
+    return drafts_.size() - 1;
+  }
+
+  void add(Draft draft) {
+    indexes_[draft.step.name] = drafts_.size();
+    drafts_.push_back(std::move(draft));
+    const Step& step = drafts_.back().step;
+    for (const std::string& output : step.outputs) {
+      auto fail = [&](const std::string& problem) {
+        top_.fail(fmt::format("the output {} of the step {} {}", output, step.name, problem),
+                  {.line = step.line});
+      };
+      std::string path = workflow_.path_of(output);
+      if (overlap(path, workflow_.file.native()) ||
+          overlap(path, workflow_.path_of(Workflow::kStateDirectory)))
+        fail(
+            "must not contain the workflow's own files, because outputs are removed before a step runs "
+            "again");
+      for (const std::string& input : step.inputs) {
+        if (overlap(path, workflow_.path_of(input)))
+          fail(fmt::format("overlaps its input {}; a step must not change its inputs", input));
+      }
+      for (const auto* other : workflow_.producers.overlapping(path)) {
+        if (other->second != drafts_.size() - 1)
+          fail(fmt::format("overlaps the output {} of the step {}", workflow_.shortened(other->first),
+                           drafts_[other->second].step.name));
+      }
+      workflow_.producers.set(path, drafts_.size() - 1);
+    }
+  }
+
+  // A member of a group whose items are unknown stands for the group.
+  std::size_t index_of(const YamlNode& name) const {
+    std::string group = group_of(name.text);
+    auto found = indexes_.find(group);
+    if (found != indexes_.end() && group != name.text && !drafts_[found->second].step.awaits_items())
+      found = indexes_.find(name_of_member(group, name.text.substr(group.size() + 1)));
+    if (found != indexes_.end()) return found->second;
+    std::vector<std::string> names;
+    names.reserve(indexes_.size());
+    for (const auto& entry : indexes_) names.push_back(entry.first);
+    top_.fail(fmt::format("after must name a step, got \"{}\"{}", name.text,
+                          settings::suggestion(name.text, names)),
+              name);
+  }
+
+  // `after` stands for effects that no file describes, and that a restored output would therefore lack.
+  void link_steps() {
+    std::set<std::string> named_by_after;
+    for (Draft& draft : drafts_) {
+      Step& step = draft.step;
+      for (const YamlNode& name : draft.after) {
+        step.after.push_back(index_of(name));
+        step.needs.push_back(step.after.back());
+        named_by_after.insert(group_of(name.text));
+      }
+      for (const std::string& input : step.inputs) {
+        for (const auto* output : workflow_.producers.overlapping(workflow_.path_of(input)))
+          step.needs.push_back(output->second);
+      }
+      variables_.count(step.needs.size() * sizeof(std::size_t));
+    }
+    for (Draft& draft : drafts_) {
+      bool has_only_files = draft.after.empty() && !named_by_after.contains(group_of(draft.step.name));
+      draft.step.is_restorable = !draft.step.outputs.empty() && draft.restores.value_or(has_only_files);
+      workflow_.steps.push_back(std::move(draft.step));
+    }
+  }
+
+  Workflow& workflow_;
+  const Section& top_;
+  const ItemLists& items_;
+  Scope scope_;
+  Substitution variables_;
+  std::vector<Draft> drafts_;
+  std::map<std::string, std::size_t> indexes_;
+  std::size_t members_ = 0;
+};
 
 }  // namespace
 
-Workflow parse_workflow(const std::string& text, const std::string& file) {
+bool Untracked::has_path(const std::string& path) const {
+  return std::ranges::any_of(patterns, [&](const std::string& pattern) { return covers(pattern, path); });
+}
+
+std::string Workflow::shortened(const std::string& absolute) const {
+  std::string base = directory();
+  if (!is_within(absolute, base)) return absolute;
+  return absolute == base ? "." : absolute.substr(base == "/" ? 1 : base.size() + 1);
+}
+
+bool is_listed(const std::vector<std::string>& names, const Step& step) {
+  std::string group = group_of(step.name);
+  return std::ranges::any_of(names, [&](const std::string& name) {
+    return text::is_one_of(name, {kAllSteps, step.name, group}) ||
+           (!step.item.empty() && name == group + "@" + step.item.at(kItem));
+  });
+}
+
+Workflow parse_workflow(const std::string& text, const std::string& file, const Request& request,
+                        const ItemLists& items) {
   YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
   Section top(tree, file, "the workflow file");
-  top.expect({"steps", "env", "queue"});
+  top.expect({"steps", "env", "queue", "parameters", "untracked", "keep_versions", "keep_size"});
   if (top.node("steps").pairs.empty() || top.node("steps").pairs.size() > kMaxSteps)
     top.fail(fmt::format("steps must map from 1 to {} names to steps, as in \"steps: {{train: {{command: "
                          "python3 train.py}}}}\"",
                          kMaxSteps),
              top.node("steps"));
-  Workflow workflow{fs::absolute(file).lexically_normal(), top.text("queue")};
-  Section steps = top.section("steps", "steps");
-  std::vector<Section> sections;
-  for (const auto& [key, node] : steps.all().pairs) {
-    if (!is_step_name(key.text))
-      steps.fail(fmt::format("the name of a step must have 1 to {} letters, digits, \"-\", \"_\" or \".\", "
-                             "without a leading \".\", got \"{}\"",
-                             kMaxNameLength, key.text),
-                 key);
-    const Section& section = sections.emplace_back(node, file, "the step " + key.text);
-    Step step{key.text};
-    section.has("gate") ? read_gate(workflow, section, step) : read_job(workflow, top, section, step);
-    check_outputs(workflow, section, step);
-    workflow.steps.push_back(std::move(step));
-  }
-  for (std::size_t index = 0; index < sections.size(); ++index) link_step(workflow, sections[index], index);
-  workflow.steps = StepSorter(workflow.steps, steps).sorted();
+  Workflow workflow{std::filesystem::absolute(file).lexically_normal(), text, request};
+  DefinitionReader(workflow, top, items).read();
+  sort_steps(workflow);
   return workflow;
 }
 

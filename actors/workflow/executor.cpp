@@ -3,285 +3,425 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <random>
 
-#include "actors/workflow/step_files.h"
-#include "troupe/errors.h"
+#include "actors/workflow/attempt.h"
+#include "actors/workflow/dependencies.h"
+#include "actors/workflow/items.h"
+#include "core/text/strings.h"
 
 namespace troupe::workflow {
 namespace {
 
-struct Assessment {
-  Decision decision;
-  Fingerprint fingerprint = {};
-  std::string result_id = {};
-};
+constexpr int kMaxRepeats = 2;
+constexpr std::chrono::seconds kDigestSaveInterval{10};
 
-// Returns the message of a problem with files, or an empty string.
-std::string file_problem_in(const std::function<void()>& work) {
-  try {
-    work();
-    return "";
-  } catch (const Failure& failure) {
-    return failure.error().message;
-  } catch (const std::filesystem::filesystem_error& error) {
-    return fmt::format("{}: {}", error.path1().string(), error.code().message());
+// A step gets only the parameters that it names, so that it cannot depend on another one unnoticed.
+Values variables_of_step(const Workflow& workflow, const Step& step, const Fingerprint& fingerprint) {
+  Values variables = step.item;
+  for (const auto& [name, value] : workflow.parameters) {
+    if (fingerprint.contains(std::string(kParameterPart) + name)) variables[name] = value;
   }
+  return variables;
 }
 
-// All steps that this step needs have succeeded.
-Assessment assess(const Workflow& workflow, const Step& step, const History& history,
-                  const std::vector<StepStatus>& statuses) {
-  Assessment out;
-  std::string problem = file_problem_in([&] {
-    out.fingerprint = fingerprint_of(workflow, step);
-    for (std::size_t earlier : step.after)
-      out.fingerprint["the result of the step " + workflow.steps[earlier].name] = statuses[earlier].result_id;
-    if (step.gate) {
-      GateResult result = evaluate_gate(*step.gate, read_gate_file(workflow, *step.gate));
-      out.decision = {result.is_open ? Action::keep : Action::close, result.description};
-      for (const auto& part : out.fingerprint) out.result_id = digest_of_text(out.result_id + part.second);
-      return;
-    }
-    const StepRecord* record = history.find(step.name);
-    out.decision = decide(record, out.fingerprint, find_missing_output(workflow, step.outputs));
-    if (record != nullptr) out.result_id = record->job_name;
-    if (out.decision.action != Action::keep) check_outputs_are_owned(workflow, step, history.outputs);
-  });
-  if (!problem.empty()) out.decision = {Action::fail, problem};
-  return out;
-}
-
-// Returns nothing if the step is ready, and otherwise its status.
-std::optional<StepStatus> find_obstacle(const Workflow& workflow, const Step& step,
-                                        const std::vector<StepStatus>& statuses) {
-  std::optional<StepStatus> obstacle;
-  for (std::size_t needed : step.needs) {
-    StepState state = statuses[needed].state;
-    if (state == StepState::succeeded) continue;
-    const std::string& name = workflow.steps[needed].name;
-    if (state != StepState::pending && state != StepState::running)
-      return StepStatus{StepState::skipped, fmt::format("it needs {} ({})", name, name_of(state))};
-    if (!obstacle) obstacle = {StepState::pending, "it waits for " + name};
+// A step under `after` may create files that it does not declare.
+bool follows_undeclared_work(const Workflow& workflow, std::size_t index) {
+  for (std::size_t other = 0; other <= index; ++other) {
+    if (!workflow.steps[other].after.empty() && depends_on(workflow, index, other)) return true;
   }
-  return obstacle;
+  return false;
 }
 
-// Returns the record of a running step, updated from the state of its job. A stopped job fails the run that
-// submitted it. For a later `run`, or for none, the step was only interrupted.
-StepRecord after_job(const Workflow& workflow, StepRecord record, const std::optional<JobView>& job,
-                     const std::string& run) {
-  record.state = job && (!job->was_stopped || record.run == run) ? job->state : StepState::pending;
-  record.message = job ? job->message : "the cluster does not know its job";
-  if (record.state != StepState::succeeded) return record;
-  if (std::string missing = find_missing_output(workflow, record.outputs); !missing.empty()) {
-    record.state = StepState::failed;
-    record.message = "the command succeeded, but did not create the output " + missing;
-  }
-  return record;
-}
-
-// A job reads its inputs at some time after its submission.
-std::string find_changed_input(const Workflow& workflow, const Step& step, const Fingerprint& submitted) {
-  Fingerprint now;
-  std::string problem = file_problem_in([&] { now = fingerprint_of(workflow, step); });
-  for (const auto& [part, digest] : now) {
-    if (!submitted.contains(part) || submitted.at(part) != digest)
-      return part + " changed after the step was submitted";
-  }
-  return problem;
-}
-
-StepState state_after(Action action) {
-  if (action == Action::keep) return StepState::succeeded;
-  if (action == Action::close) return StepState::closed;
-  return action == Action::fail ? StepState::failed : StepState::pending;
+void remove_empty_parents(const Workflow& workflow, const std::string& output) {
+  std::error_code is_in_use;
+  for (std::string path = parent_of(workflow.path_of(output));
+       !is_within(workflow.directory(), path) && workflow.producers.inside(path).empty() &&
+       !std::filesystem::is_symlink(path) && std::filesystem::remove(path, is_in_use);)
+    path = parent_of(path);
 }
 
 }  // namespace
 
-std::vector<StepReport> reports_of(const Workflow& workflow, const std::vector<StepStatus>& statuses) {
-  std::vector<StepReport> reports;
-  reports.reserve(statuses.size());
-  for (std::size_t index = 0; index < statuses.size(); ++index) {
-    const StepStatus& status = statuses[index];
-    reports.push_back({workflow.steps[index].name, status.state,
-                       status.job == 0 ? std::nullopt : std::optional(status.job), status.message});
-  }
-  return reports;
-}
-
-std::vector<StepStatus> inspect(const Workflow& workflow, const History& history, Jobs& jobs) {
-  History current = history;
-  std::vector<StepStatus> statuses;
-  for (const Step& step : workflow.steps) {
-    const StepRecord* record = current.find(step.name);
-    std::optional<JobView> job = record == nullptr ? std::nullopt : jobs.find(record->job_name);
-    if (record != nullptr && record->state == StepState::running)
-      current.steps[step.name] = after_job(workflow, *record, job, "");
-    std::optional<StepStatus> status = find_obstacle(workflow, step, statuses);
-    if (record != nullptr && record->state == StepState::running)
-      status = {StepState::running, record->message.empty() ? "" : "waiting: " + record->message};
-    if (!status) {
-      Assessment found = assess(workflow, step, current, statuses);
-      status = {state_after(found.decision.action), found.decision.reason, 0, found.result_id};
-      if (found.decision.action == Action::retry && record != nullptr && record->state == StepState::failed)
-        status = {StepState::failed, record->message};
-    }
-    status->job = job ? job->id : 0;
-    statuses.push_back(*status);
-  }
-  return statuses;
-}
-
 Executor::Executor(const Workflow& workflow, std::string run, Jobs& jobs, Print print)
-    : workflow_(workflow),
-      run_(std::move(run)),
+    : run_(std::move(run)),
       jobs_(jobs),
       print_(std::move(print)),
       journal_(workflow),
-      steps_(workflow.steps.size()) {
-  for (std::size_t index = 0; index < steps_.size(); ++index) {
-    const StepRecord* record = journal_.history().find(workflow.steps[index].name);
-    if (record != nullptr && (record->state == StepState::running || record->run == run_))
-      steps_[index] = {record->state, record->message, 0, record->job_name};
-    if (record == nullptr || record->run != run_) continue;
-    if (std::optional<JobView> job = jobs_.find(record->job_name)) steps_[index].job = job->id;
+      survey_(workflow, journal_.history()) {
+  take_over();
+}
+
+// Continues with the jobs that are running, and with the failures of this run.
+void Executor::take_over() {
+  for (std::size_t index = 0; index < size(); ++index) {
+    const StepRecord* record = journal_.history().find(step_at(index).name);
+    if (record == nullptr || !step_at(index).is_job() || !seen_.insert(step_at(index).name).second) continue;
+    has_changed_files_ |= record->run == run_;
+    if (record->state == StepState::running || (record->run == run_ && record->state == StepState::failed))
+      status_at(index) = {record->state, record->message, jobs_.find_id(record->job_name)};
   }
 }
 
 bool Executor::advance() {
-  if (has_running_removed_step()) return true;
-  for (std::size_t index = 0; index < steps_.size(); ++index) {
-    if (steps_[index].state == StepState::running) poll(index);
+  for (bool is_renumbered = true; is_renumbered;) {
+    if (has_running_removed_step()) return true;
+    poll();
+    if (!std::exchange(has_begun_, true) && !has_changed_files_) check_inputs();
+    if (std::exchange(has_new_steps_, false)) retire_orphans();
+    is_renumbered = false;
+    for (std::size_t index = 0; index < size() && !is_renumbered; ++index)
+      is_renumbered =
+          status_at(index).state == StepState::pending && step_at(index).is_selected && consider(index);
   }
-  for (std::size_t index = 0; index < steps_.size(); ++index) {
-    if (steps_[index].state == StepState::pending) consider(index);
+  if (auto now = std::chrono::steady_clock::now(); now > saved_ + kDigestSaveInterval) {
+    survey_.digests().save();
+    saved_ = now;
   }
-  auto is_open = [](const StepStatus& step) {
-    return step.state == StepState::pending || step.state == StepState::running;
-  };
-  if (std::ranges::any_of(steps_, is_open)) return true;
+  for (std::size_t index = 0; index < size(); ++index) {
+    StepState state = status_at(index).state;
+    if (step_at(index).is_selected && (state == StepState::pending || state == StepState::running))
+      return true;
+  }
+  if (has_changed_files_ && !verify()) return true;
   finish();
   return false;
+}
+
+void Executor::check_inputs() {
+  std::string culprit;
+  for (std::size_t index = 0; index < size(); ++index) {
+    bool is_due = status_at(index).state == StepState::pending && step_at(index).is_selected;
+    std::string input = is_due ? survey_.find_hopeless_input(index) : "";
+    if (input.empty()) continue;
+    std::string problem =
+        fmt::format("the input {} does not exist, and is not the output of any step", input);
+    if (follows_undeclared_work(survey_.workflow(), index)) {
+      warn(step_at(index), problem);
+    } else {
+      settle(index, StepState::failed, problem);
+      culprit = step_at(index).name;
+    }
+  }
+  for (StepStatus& status : survey_.statuses()) {
+    if (!culprit.empty() && status.state == StepState::pending)
+      status = {StepState::skipped, fmt::format("no step starts while {} lacks an input", culprit)};
+  }
+}
+
+void Executor::retire_orphans() {
+  const Workflow& workflow = survey_.workflow();
+  for (const Orphan& orphan : find_orphans(workflow, journal_.history())) {
+    const std::string& output = orphan.output;
+    auto is_due = [this](std::size_t user) { return status_at(user).state == StepState::pending; };
+    if (std::ranges::none_of(orphan.users, is_due)) continue;
+    std::string note;
+    std::string problem = file_problem_in([&] {
+      note = survey_.store().set_aside(output, false);
+      survey_.store().limit_versions(output);
+      remove_empty_parents(workflow, output);
+    });
+    if (!problem.empty()) {
+      for (std::size_t user : orphan.users) settle(user, StepState::failed, problem);
+      continue;
+    }
+    journal_.record_release(output);
+    has_changed_files_ = true;
+    print_(fmt::format(
+        "no step produces {} any longer, so {}", output,
+        !note.empty() ? note
+                      : "it was moved to " + workflow.shortened(workflow.state_directory() / "previous")));
+  }
+  survey_.refresh();
 }
 
 // The job of a step that was renamed or removed may still write to paths that other steps now use.
 bool Executor::has_running_removed_step() {
   // Recording a step replaces its entry, which keeps the iterators valid.
   for (const auto& [name, record] : journal_.history().steps) {
-    if (record.state != StepState::running || std::ranges::count(workflow_.steps, name, &Step::name) > 0)
+    if (record.state != StepState::running || seen_.contains(name) || awaits_member(survey_.workflow(), name))
       continue;
     std::optional<JobView> job = jobs_.find(record.job_name);
-    StepRecord next = after_job(workflow_, record, job, run_);
-    bool is_running = job && next.state == StepState::running;
-    if (is_running)
-      next.message =
-          fmt::format("waiting for job {} of the step {}, which is no longer in the file", job->id, name);
-    if (is_running && next.message == record.message) return true;
+    StepRecord next = survey_.conclude(std::nullopt, record, job, run_, false).record;
+    if (!job || next.state != StepState::running) {
+      record_conclusion(name, next);
+      continue;
+    }
+    next.message =
+        fmt::format("waiting for job {} of the step {}, which is no longer in the file", job->id, name);
+    if (next.message == record.message) return true;
     journal_.record_step(name, next);
-    if (!is_running) continue;
     print_(next.message);
     return true;
   }
   return false;
 }
 
-void Executor::poll(std::size_t index) {
-  observe(index, jobs_.find(journal_.history().steps.at(workflow_.steps[index].name).job_name));
+// The files are examined only after all jobs, so that what is remembered of them follows each job's end.
+void Executor::poll() {
+  std::map<std::size_t, std::optional<JobView>> jobs;
+  for (std::size_t index = 0; index < size(); ++index) {
+    if (status_at(index).state == StepState::running)
+      jobs[index] = jobs_.find(journal_.history().steps.at(step_at(index).name).job_name);
+  }
+  survey_.refresh();
+  for (const auto& [index, job] : jobs) observe(index, job);
+}
+
+void Executor::record_conclusion(const std::string& name, const StepRecord& record) {
+  journal_.record_step(name, record);
+  std::error_code ignored;
+  std::filesystem::remove(attempt_file(survey_.workflow(), record.job_name), ignored);
 }
 
 void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
-  const Step& step = workflow_.steps[index];
-  StepRecord record = after_job(workflow_, journal_.history().steps.at(step.name), job, run_);
+  const Step& step = step_at(index);
+  const StepRecord& started = journal_.history().steps.at(step.name);
+  auto [record, repeats] = survey_.conclude(index, started, job, run_, watched_.contains(started.job_name));
   if (record.state == StepState::running) {
-    if (steps_[index].message.empty() && !record.message.empty())
+    watched_.insert(record.job_name);
+    if (status_at(index).message.empty() && !record.message.empty())
       print_(fmt::format("{}: waiting: {}", step.name, record.message));
-    steps_[index].message = record.message;
+    status_at(index).message = record.message;
     return;
   }
-  if (record.state == StepState::succeeded && record.run == run_) {
-    record.stale_reason = find_changed_input(workflow_, step, record.fingerprint);
-    if (!record.stale_reason.empty()) record.message = record.stale_reason + ", so the next run repeats it";
+  if (repeats && ++repeats_[step.name] > kMaxRepeats) {
+    record.state = StepState::failed;
+    record.message = fmt::format("{}, in {} jobs in a row", record.stale_reason, kMaxRepeats + 1);
   }
-  journal_.record_step(step.name, record);
+  if (record.state == StepState::succeeded && !record.stale_reason.empty())
+    record.message = "warning: " + record.stale_reason + ", so the next run repeats it";
+  record_conclusion(step.name, record);
   // The result of an earlier run counts only if it is up to date, which consider() checks.
-  if (record.run != run_ || record.state == StepState::pending) {
-    steps_[index] = {};
+  if (record.run != run_ || record.state == StepState::pending ||
+      (repeats && record.state != StepState::failed)) {
+    if (job && job->state == StepState::pending) print_(fmt::format("{}: {}", step.name, job->message));
+    status_at(index) = {};
     return;
   }
-  steps_[index].result_id = record.job_name;
-  steps_[index].job = job ? job->id : 0;
+  status_at(index).job = job ? job->id : 0;
+  survey_.pass_on(index, record);
   settle(index, record.state, record.message);
-  if (record.state == StepState::failed && std::filesystem::exists(workflow_.log_of(step)))
-    print_(fmt::format("{}: its output is in {}", step.name, workflow_.log_of(step).string()));
+  if (std::filesystem::path log = survey_.workflow().log_of(step);
+      record.state == StepState::failed && std::filesystem::exists(log))
+    print_(fmt::format("{}: its output is in {}", step.name, log.string()));
 }
 
-void Executor::consider(std::size_t index) {
-  const Step& step = workflow_.steps[index];
-  if (std::optional<StepStatus> obstacle = find_obstacle(workflow_, step, steps_)) {
-    if (obstacle->state == StepState::skipped) settle(index, obstacle->state, obstacle->message);
-    return;
+// Returns whether the steps were renumbered.
+bool Executor::consider(std::size_t index) {
+  const Workflow& workflow = survey_.workflow();
+  const Step& step = step_at(index);
+  if (std::optional<StepStatus> obstacle = survey_.find_obstacle(index)) {
+    if (obstacle->state != StepState::skipped) return false;
+    settle(index, obstacle->state, obstacle->message);
+    for (const std::string& output : step.outputs) {
+      if (is_present(workflow.path_of(output)))
+        warn(step, fmt::format("the output {} remains from an earlier run", output));
+    }
+    return false;
   }
-  bool is_in_use = has_running_dependent(index);
-  if (is_in_use && !steps_[index].message.empty()) return;
-  Assessment found = assess(workflow_, step, journal_.history(), steps_);
-  steps_[index].result_id = found.result_id;
-  if (StepState state = state_after(found.decision.action); state != StepState::pending)
-    return settle(index, state, found.decision.reason);
-  if (!is_in_use) return start(index, found.decision, found.fingerprint);
-  steps_[index].message = "a job of an earlier run still uses its outputs";
-  print_(fmt::format("{}: waiting: {}", step.name, steps_[index].message));
-}
-
-bool Executor::has_running_dependent(std::size_t index) const {
-  std::vector<bool> depends(steps_.size());
-  depends[index] = true;
-  for (std::size_t later = index + 1; later < steps_.size(); ++later) {
-    depends[later] = std::ranges::any_of(workflow_.steps[later].needs,
-                                         [&](std::size_t needed) -> bool { return depends[needed]; });
-    if (depends[later] && steps_[later].state == StepState::running) return true;
+  if (step.awaits_items()) return expand(index);
+  if (!status_at(index).message.empty() && has_running_dependent(index)) return false;
+  const StepRecord* last = journal_.history().find(step.name);
+  bool has_run = last != nullptr && last->run == run_;
+  bool is_forced =
+      is_listed(workflow.request.force, step) && (!has_run || last->state != StepState::succeeded);
+  Assessment found = survey_.assess(index, is_forced, !has_run);
+  for (const std::string& warning : found.evidence.warnings) warn(step, warning);
+  Action action = found.decision.action;
+  if (action == Action::fail || action == Action::close) {
+    settle(index, action == Action::fail ? StepState::failed : StepState::closed, found.decision.reason);
+  } else if (action == Action::keep || action == Action::record) {
+    accept(index, std::move(found));
+  } else if (has_running_dependent(index)) {
+    status_at(index).message = "a job of an earlier run still uses its outputs";
+    print_(fmt::format("{}: waiting: {}", step.name, status_at(index).message));
+  } else if (action != Action::restore) {
+    start(index, std::move(found));
+  } else if (restore(index, found)) {
+    found.decision.reason = "its earlier result was restored, because " + found.decision.reason;
+    accept(index, std::move(found));
   }
   return false;
 }
 
-void Executor::start(std::size_t index, const Decision& decision, const Fingerprint& fingerprint) {
-  const Step& step = workflow_.steps[index];
-  std::string kept;
+bool Executor::expand(std::size_t index) {
+  if (std::string problem = survey_.expand(index); !problem.empty()) {
+    settle(index, StepState::failed, problem);
+    return false;
+  }
+  take_over();
+  has_new_steps_ = true;
+  return true;
+}
+
+void Executor::accept(std::size_t index, Assessment found) {
+  const Step& step = step_at(index);
+  if (found.decision.action != Action::keep) journal_.record_step(step.name, found.record);
+  if (!found.former_name.empty()) {
+    StepRecord former = journal_.history().steps.at(found.former_name);
+    former.stale_reason = "it was renamed to " + step.name;
+    journal_.record_step(found.former_name, former);
+  }
+  if (step.group) {
+    std::error_code ignored;  // A step that needs the directory reports that it is missing.
+    for (const std::string& pattern : step.group->outputs)
+      std::filesystem::create_directories(fixed_directory_of(pattern), ignored);
+    if (step.group->size == 0) warn(step, fmt::format("foreach of {} has no items", step.name));
+    survey_.refresh();
+  }
+  if (found.record.run == run_)
+    status_at(index).job = jobs_.find(found.record.job_name).value_or(JobView()).id;
+  survey_.pass_on(index, found.record);
+  settle(index, StepState::succeeded, found.decision.reason);
+}
+
+// After a crash, the step must not continue from a mixture of outputs.
+void Executor::disown_partial_outputs(const Step& step) {
+  const StepRecord* last = journal_.history().find(step.name);
+  if (last == nullptr || last->state == StepState::succeeded || step.resumed.empty()) return;
+  StepRecord record = *last;
+  record.stale_reason = "its partial outputs were removed";
+  journal_.record_step(step.name, record);
+}
+
+// If it returns false, the step has failed or must be considered again.
+bool Executor::restore(std::size_t index, const Assessment& found) {
+  const Step& step = step_at(index);
+  OutputStore& store = survey_.store();
+  disown_partial_outputs(step);
+  has_changed_files_ = true;
+  bool is_intact = true;
   std::string problem = file_problem_in([&] {
-    clear_outputs(workflow_, step, decision.action == Action::retry);
-    for (const std::string& output : step.outputs) {
-      if (decision.action == Action::retry && std::filesystem::is_directory(workflow_.path_of(output)))
-        kept += "; it continues with the contents of " + output;
+    for (const auto& [output, digest] : found.record.digests.value_or(Values())) {
+      if (store.is_in_place(output, digest)) continue;
+      bool is_prepared = found.record.prepared.contains(output);
+      if (std::string note = store.set_aside(output, is_prepared); !note.empty())
+        print_(fmt::format("{}: {}", step.name, note));
+      store.bring_back(output, digest, is_prepared);
+      store.limit_versions(output);
+      if (store.is_in_place(output, digest)) continue;
+      warn(step, fmt::format("the saved version of {} is damaged", output));
+      remove_output(survey_.workflow().path_of(output), is_prepared);
+      is_intact = false;
     }
-    if (decision.action == Action::start) std::filesystem::remove(workflow_.log_of(step));
+  });
+  survey_.refresh_names();
+  if (!problem.empty()) settle(index, StepState::failed, problem);
+  return is_intact && problem.empty();
+}
+
+bool Executor::has_running_dependent(std::size_t index) {
+  const Workflow& workflow = survey_.workflow();
+  for (std::size_t later = index + 1; later < size(); ++later) {
+    bool is_running = status_at(later).state == StepState::running;
+    if (step_at(later).awaits_items()) {
+      const auto& records = journal_.history().steps;
+      std::string prefix = step_at(later).name + "@";
+      for (auto at = records.lower_bound(prefix); at != records.end() && at->first.starts_with(prefix);
+           ++at) {
+        std::optional<JobView> job =
+            at->second.state == StepState::running ? jobs_.find(at->second.job_name) : std::nullopt;
+        is_running |= job && job->state == StepState::running;
+      }
+    }
+    if (is_running && depends_on(workflow, later, index)) return true;
+  }
+  return false;
+}
+
+void Executor::start(std::size_t index, Assessment found) {
+  const Workflow& workflow = survey_.workflow();
+  const Step& step = step_at(index);
+  StepRecord& record = found.record;
+  record.run = run_;
+  record.job_name = new_job_name(step.name);
+  bool resumes = found.decision.action == Action::resume;
+  if (!resumes) disown_partial_outputs(step);
+  has_changed_files_ = true;
+  std::string notes;
+  std::string problem = file_problem_in([&] {
+    for (const std::string& output : step.outputs) {
+      bool is_kept =
+          resumes && std::ranges::count(step.resumed, output) > 0 && is_present(workflow.path_of(output));
+      std::string note = is_kept ? "it continues with " + output
+                                 : survey_.store().set_aside(output, record.prepared.contains(output));
+      if (!note.empty()) notes += "; " + note;
+      survey_.store().limit_versions(output);
+    }
+    const StepRecord* last = journal_.history().find(step.name);
+    if (last == nullptr || last->state == StepState::succeeded || last->fingerprint != record.fingerprint)
+      std::filesystem::remove(workflow.log_of(step));
+    write_attempt_file(workflow, record.job_name, step, record.prepared);
   });
   if (!problem.empty()) return settle(index, StepState::failed, problem);
-  std::random_device random;
-  std::string name = fmt::format("{}-{:06x}{:06x}", step.name, random() & 0xffffff, random() & 0xffffff);
-  journal_.record_step(step.name, {StepState::running, run_, name, fingerprint, step.outputs});
-  steps_[index] = {StepState::running};
-  JobView job = jobs_.submit(step, name);
+  journal_.record_step(step.name, record);
+  seen_.insert(step.name);
+  status_at(index) = {StepState::running};
+  JobView job = jobs_.submit(step, variables_of_step(workflow, step, record.fingerprint), record.job_name);
   if (job.id != 0)
-    print_(fmt::format("{}: submitted as job {}, because {}{}", step.name, job.id, decision.reason, kept));
+    print_(fmt::format("{}: submitted as job {}, because {}{}", step.name, job.id, found.decision.reason,
+                       notes));
   observe(index, job);
 }
 
 void Executor::settle(std::size_t index, StepState state, const std::string& message) {
-  steps_[index].state = state;
-  steps_[index].message = message;
-  print_(fmt::format("{}: {}{}{}", workflow_.steps[index].name, name_of(state), message.empty() ? "" : ": ",
-                     message));
+  status_at(index).state = state;
+  status_at(index).message = message;
+  print_(
+      fmt::format("{}: {}{}{}", step_at(index).name, name_of(state), message.empty() ? "" : ": ", message));
+}
+
+void Executor::warn(const Step& step, const std::string& warning) {
+  if (warnings_.insert(warning).second)
+    print_(fmt::format("{}: warning: {}", step.name, text::one_line(warning, 2000)));
+}
+
+// Finds what has changed since each step succeeded. Returns false if the run starts over, because an output
+// was damaged. If that happens to the same step twice in a row, a later step is the cause.
+bool Executor::verify() {
+  survey_.refresh();
+  bool is_damaged = false;
+  bool may_start_over = !has_started_over_ &&
+                        std::ranges::count(survey_.statuses(), StepState::failed, &StepStatus::state) == 0;
+  for (std::size_t index = 0; index < size(); ++index) {
+    const Step& step = step_at(index);
+    if (!step.is_job() || status_at(index).state != StepState::succeeded) continue;
+    Assessment found = survey_.assess(index);
+    for (const std::string& warning : found.evidence.warnings) warn(step, warning);
+    StepRecord record = journal_.history().steps.at(step.name);
+    bool is_news = found.is_overwritten && !record.was_overwritten;
+    if (std::exchange(record.was_overwritten, found.is_overwritten) != found.is_overwritten)
+      journal_.record_step(step.name, record);
+    std::string change = fmt::format("{} since {} succeeded", found.decision.reason, step.name);
+    if (is_news && may_start_over) {
+      print_(fmt::format("{}: {}, so the run checks all steps again", step.name, change));
+      is_damaged = true;
+    } else if (is_news) {
+      settle(index, StepState::failed, change);
+    } else if (found.decision.action != Action::keep && record.stale_reason.empty()) {
+      warn(step, change + ", so the next run repeats the step");
+    }
+  }
+  if (!is_damaged) return true;
+  has_started_over_ = true;
+  survey_.start_over();
+  return false;
 }
 
 void Executor::finish() {
+  if (has_changed_files_) {
+    if (std::string problem = file_problem_in([this] { survey_.store().limit_size(); }); !problem.empty())
+      print_("warning: cannot apply keep_size: " + problem);
+  }
+  survey_.digests().save();
+  std::vector<StepReport> reports = survey_.reports();
   std::string summary;
   for (StepState state : {StepState::succeeded, StepState::failed, StepState::closed, StepState::skipped}) {
-    if (auto count = std::ranges::count(steps_, state, &StepStatus::state); count > 0)
+    if (auto count = std::ranges::count(reports, state, &StepReport::state); count > 0)
       summary += fmt::format("{}{} {}", summary.empty() ? "" : ", ", count, name_of(state));
   }
   print_(fmt::format("the workflow has finished: {}", summary));
-  journal_.record_end(run_, reports_of(workflow_, steps_));
+  journal_.record_end(run_, reports);
 }
 
 }  // namespace troupe::workflow

@@ -7,8 +7,9 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "actors/support/checked.h"
+#include "actors/support/nonfinite_json.h"
 #include "core/text/strings.h"
-#include "troupe/errors.h"
 #include "troupe/text.h"
 
 namespace troupe::workflow {
@@ -33,9 +34,9 @@ double value_of(const std::string& operand, const nlohmann::json& object, const 
   if (auto constant = as_constant(operand)) return *constant;
   const nlohmann::json* value = find_key(object, operand);
   if (value != nullptr && value->is_number()) return *value;
-  throw_failure(
-      Error(ErrorKind::invalid_argument, fmt::format("{} must be a number in {}, got {}", operand, file,
-                                                     value == nullptr ? "no such key" : value->type_name())));
+  std::string found = value == nullptr ? "no such key" : value->type_name();
+  if (value != nullptr && value->is_string()) found = text::one_line(value->dump());
+  throw_invalid("{} must be a number in {}, got {}", operand, file, found);
 }
 
 }  // namespace
@@ -53,10 +54,8 @@ std::optional<Gate> parse_gate(const std::string& file, const std::string& condi
 }
 
 GateResult evaluate_gate(const Gate& gate, const std::string& content) {
-  auto object = nlohmann::json::parse(text::to_utf8(content), nullptr, false);
-  if (!object.is_object())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        gate.file + " must contain one JSON object, without NaN or Infinity"));
+  auto object = nlohmann::json::parse(quote_nonfinite(text::to_utf8(content)), nullptr, false);
+  if (!object.is_object()) throw_invalid(gate.file + " must contain one JSON object");
   double left = value_of(gate.left, object, gate.file);
   double right = value_of(gate.right, object, gate.file);
   char actual = left < right ? '<' : left > right ? '>' : '=';

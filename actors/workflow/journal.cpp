@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "actors/workflow/digests.h"
+#include "actors/workflow/file_view.h"
 #include "actors/workflow/report.h"
 #include "core/text/strings.h"
 #include "troupe/errors.h"
@@ -12,32 +14,58 @@ namespace {
 
 constexpr const char* kJournalKind = "troupe workflow 1";
 
-bool have_common_output(const StepRecord& first, const StepRecord& second) {
-  for (const std::string& left : first.outputs) {
-    for (const std::string& right : second.outputs) {
-      if ((left + "/").starts_with(right + "/") || (right + "/").starts_with(left + "/")) return true;
-    }
+constexpr std::string_view kEndingStart = R"({"run":")";  // The keys of a record are sorted.
+
+StepRecord read_record(const nlohmann::json& entry) {
+  StepRecord record{state_named(entry.at("state")),
+                    entry.at("run"),
+                    entry.at("job"),
+                    entry.at("fingerprint"),
+                    entry.at("outputs"),
+                    entry.at("message"),
+                    entry.at("stale_reason"),
+                    entry.value("origin", Origin::earlier_release)};
+  if (entry.contains("digests")) record.digests = entry["digests"].get<Values>();
+  if (entry.contains("prepared")) entry["prepared"].get_to(record.prepared);
+  if (entry.contains("written")) entry["written"].get_to(record.written);
+  if (entry.contains("touched")) entry["touched"].get_to(record.touched);
+  record.was_overwritten = entry.contains("was_overwritten");
+  if (!entry.contains("stamps")) return record;
+  for (const auto& [path, stamp] : entry["stamps"].items())
+    record.stamps[path] = {stamp.at(0), stamp.at(1), stamp.at(2)};
+  return record;
+}
+
+void claim_output(History& history, const std::string& output, const Writer& writer) {
+  for (const auto* other : history.writers.overlapping(output)) {
+    StepRecord& record = history.steps[other->second.step];
+    auto is_replaced = [&](const std::string& path) { return overlap(path, output); };
+    if (std::ranges::any_of(record.outputs, is_replaced))
+      record.stale_reason = "the step " + writer.step + " has replaced its outputs";
   }
-  return false;
+  for (const auto* inner : history.writers.inside(output)) history.writers.erase(std::string(inner->first));
+  history.writers.set(output, writer);
 }
 
 void replay(History& history, std::string_view text) {
-  auto entry = nlohmann::json::parse(text);
-  if (!entry.contains("step")) {
-    history.successes[entry.at("run")] = entry.at("success");
-    for (const auto& step : entry.value("steps", nlohmann::json::array()))
-      history.reports[entry.at("run")].push_back(parse_report(step.dump()));
+  if (text.starts_with(kEndingStart)) {
+    std::string_view rest = text.substr(kEndingStart.size());
+    history.endings[std::string(rest.substr(0, rest.find('"')))] = text;
     return;
   }
-  StepRecord record{state_named(entry.at("state")), entry.at("run"),     entry.at("job"),
-                    entry.at("fingerprint"),        entry.at("outputs"), entry.at("message"),
-                    entry.at("stale_reason")};
-  for (auto& [name, other] : history.steps) {
-    if (record.state == StepState::running && have_common_output(record, other))
-      other.stale_reason = "the step " + entry.at("step").get<std::string>() + " has replaced its outputs";
+  auto entry = nlohmann::json::parse(text);
+  if (entry.contains("released")) return history.writers.erase(entry["released"]);
+  std::string name = entry.at("step");
+  StepRecord record = read_record(entry);
+  if (record.state == StepState::running || record.is_result()) {
+    for (const std::string& output : record.outputs) claim_output(history, output, {name, record.origin});
   }
-  history.outputs.insert(record.outputs.begin(), record.outputs.end());
-  history.steps[entry.at("step")] = std::move(record);
+  if (record.is_result() && record.digests) {
+    history.results[key_of(record.fingerprint)] = record;
+    history.good_outputs.insert(record.digests->begin(), record.digests->end());
+  }
+  history.written.insert(record.written.begin(), record.written.end());
+  history.steps[name] = std::move(record);
 }
 
 std::string create_journal_directory(const Workflow& workflow) {
@@ -52,11 +80,41 @@ const StepRecord* History::find(const std::string& step) const {
   return found == steps.end() ? nullptr : &found->second;
 }
 
+const StepRecord* History::writer_of(const std::string& output) const {
+  const auto* writer = writers.containing(output);
+  return writer == nullptr ? nullptr : find(writer->second.step);
+}
+
+std::optional<std::vector<StepReport>> History::reports_of(const std::string& run) const {
+  auto found = endings.find(run);
+  if (found == endings.end()) return std::nullopt;
+  std::vector<StepReport> reports;
+  for (const auto& step : nlohmann::json::parse(found->second).value("steps", nlohmann::json::array()))
+    reports.push_back(parse_report(step.dump()));
+  return reports;
+}
+
 History read_history(const Workflow& workflow) {
-  History history;
-  if (std::filesystem::path path = workflow.state_directory() / "journal"; std::filesystem::exists(path))
+  std::filesystem::path path = workflow.state_directory() / "journal";
+  History history{.modified = modification_time(path)};
+  if (std::filesystem::exists(path))
     RecordFollower(path, kJournalKind).poll([&](std::string_view record) { replay(history, record); });
   return history;
+}
+
+void find_renamed_state(Workflow& workflow) {
+  if (std::filesystem::exists(workflow.state_directory())) return;
+  std::vector<std::string> candidates;
+  int ignored = 0;
+  for (const std::string& name : list_directory(workflow.path_of(Workflow::kStateDirectory), ignored)) {
+    Workflow former{workflow.path_of(name)};
+    if (std::filesystem::exists(former.file) || has_controller(former)) continue;
+    History history = read_history(former);
+    auto is_owned = [&](const std::string& output) { return history.writer_of(output) != nullptr; };
+    auto has_state = [&](const Step& step) { return std::ranges::any_of(step.outputs, is_owned); };
+    if (std::ranges::any_of(workflow.steps, has_state)) candidates.push_back(name);
+  }
+  if (candidates.size() == 1) workflow.former_name = candidates.front();
 }
 
 bool has_controller(const Workflow& workflow) {
@@ -70,7 +128,8 @@ bool has_controller(const Workflow& workflow) {
 }
 
 Journal::Journal(const Workflow& workflow)
-    : file_(create_journal_directory(workflow), kJournalKind,
+    : history_{.modified = modification_time(workflow.state_directory() / "journal")},
+      file_(create_journal_directory(workflow), kJournalKind,
             [this](std::string_view record) { replay(history_, record); }) {}
 
 void Journal::append(const std::string& record) {
@@ -87,8 +146,20 @@ void Journal::record_step(const std::string& name, const StepRecord& record) {
                           {"fingerprint", record.fingerprint},
                           {"outputs", record.outputs},
                           {"message", record.message},
-                          {"stale_reason", record.stale_reason}};
+                          {"stale_reason", record.stale_reason},
+                          {"origin", record.origin}};
+  if (record.digests) entry["digests"] = *record.digests;
+  if (!record.prepared.empty()) entry["prepared"] = record.prepared;
+  if (!record.written.empty()) entry["written"] = record.written;
+  if (!record.touched.empty()) entry["touched"] = record.touched;
+  if (record.was_overwritten) entry["was_overwritten"] = true;
+  for (const auto& [path, stamp] : record.stamps)
+    entry["stamps"][path] = {stamp.writes, stamp.attributes, stamp.changes};
   append(text::dump_json(entry));
+}
+
+void Journal::record_release(const std::string& output) {
+  append(text::dump_json(nlohmann::json{{"released", output}}));
 }
 
 void Journal::record_end(const std::string& run, const std::vector<StepReport>& steps) {

@@ -12,16 +12,32 @@
 
 namespace troupe::workflow {
 
+struct Writer {
+  std::string step;
+  Origin origin = Origin::current;
+};
+
 struct History {
   std::map<std::string, StepRecord> steps;
-  std::set<std::string> outputs;          // The paths that any start of a step has declared.
-  std::map<std::string, bool> successes;  // For each finished run, whether no step has failed.
-  std::map<std::string, std::vector<StepReport>> reports;  // For each finished run. They have no `log`.
+  std::map<std::string, StepRecord> results;  // The latest result for each key_of() a fingerprint.
+  std::set<std::pair<std::string, std::string>> good_outputs;  // The paths and digests of all results.
+  std::set<std::string> written;               // The undeclared files that any step has written.
+  PathIndex<Writer> writers;                   // The step that last wrote each path that the workflow owns.
+  std::map<std::string, std::string> endings;  // The last record of each finished run, which is not parsed.
+  std::int64_t modified = 0;                   // The time of the journal when it was read.
 
   const StepRecord* find(const std::string& step) const;
+  // Returns the record of the step that has written the path or a directory around it, or null.
+  const StepRecord* writer_of(const std::string& output) const;
+  // Returns the final states, without `log`, or nothing if the run has not finished.
+  std::optional<std::vector<StepReport>> reports_of(const std::string& run) const;
 };
 
 History read_history(const Workflow& workflow);  // It is empty if the workflow has never run.
+
+// Sets `former_name` if the workflow has no state, and exactly one file that no longer exists has left state
+// with any of its outputs.
+void find_renamed_state(Workflow& workflow);
 
 // Returns whether any process has the journal open. It takes the journal's lock for a moment.
 bool has_controller(const Workflow& workflow);
@@ -31,8 +47,9 @@ class Journal {
   explicit Journal(const Workflow& workflow);
 
   const History& history() const { return history_; }
-  // Both return when the record is on disk.
+  // All return when the record is on disk.
   void record_step(const std::string& name, const StepRecord& record);
+  void record_release(const std::string& output);  // The workflow no longer owns the path.
   void record_end(const std::string& run, const std::vector<StepReport>& steps);
 
  private:

@@ -4,6 +4,7 @@
 
 #include <fstream>
 
+#include "actors/support/checked.h"
 #include "actors/workflow/definition.h"
 #include "troupe/text.h"
 #include "troupe/workflow.h"
@@ -106,7 +107,37 @@ void write_job_settings(MappingWriter& keys, const JobSettings& job) {
   if (job.preemptible) keys.add_yaml("preemptible", "true");
 }
 
-void write_step(std::string& out, const JobStep& step) {
+void write_step_extras(MappingWriter& keys, const std::string& name, const Extras& extras) {
+  auto found = extras.steps.find(name);
+  if (found == extras.steps.end()) return;
+  const StepExtras& step = found->second;
+  keys.add("foreach", step.foreach);
+  if (!step.foreach_files.empty()) keys.add("foreach", Values{{"files", step.foreach_files}});
+  if (!step.foreach_from.empty()) keys.add("foreach", Values{{"from", step.foreach_from}});
+  keys.add("resume", step.resume);
+  if (step.restore) keys.add_yaml("restore", *step.restore ? "true" : "false");
+}
+
+void write_extras(std::string& out, const Definition& definition, const Extras& extras) {
+  for (const auto& entry : extras.steps) {
+    if (std::ranges::count(definition.steps, entry.first, &JobStep::name) == 0 &&
+        std::ranges::count(definition.gates, entry.first, &GateStep::name) == 0)
+      throw_invalid("Extras::steps must name steps or gates of the definition, got {}", to_yaml(entry.first));
+  }
+  MappingWriter keys(out, 0);
+  keys.add("untracked", extras.untracked);
+  keys.add("keep_versions", extras.keep_versions);
+  keys.add("keep_size", extras.keep_size);
+  if (extras.parameters.empty() && extras.list_parameters.empty()) return;
+  out += "parameters:\n";
+  MappingWriter parameters(out, 2);
+  for (const auto& [name, value] : extras.parameters)
+    parameters.add_yaml(to_yaml(name).c_str(), to_yaml(value));
+  for (const auto& [name, list] : extras.list_parameters)
+    parameters.add_yaml(to_yaml(name).c_str(), to_yaml(list));
+}
+
+void write_step(std::string& out, const JobStep& step, const Extras& extras) {
   if (step.command.empty() == step.shell.empty())
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("the step {} must have exactly one of command and shell, got {}",
@@ -119,22 +150,25 @@ void write_step(std::string& out, const JobStep& step) {
   keys.add("after", step.after);
   keys.add("env", step.env);
   write_job_settings(keys, step.job);
+  write_step_extras(keys, step.name, extras);
 }
 
-void write_gate(std::string& out, const GateStep& gate) {
+void write_gate(std::string& out, const GateStep& gate, const Extras& extras) {
   MappingWriter keys = begin_step(out, gate.name);
   keys.add("gate", std::map<std::string, std::string>{{"file", gate.file}, {"condition", gate.condition}});
   keys.add("after", gate.after);
+  write_step_extras(keys, gate.name, extras);
 }
 
-std::string text_of_definition(const Definition& definition) {
+std::string text_of_definition(const Definition& definition, const Extras& extras) {
   std::string out = fmt::format("{}\n", kFirstLine);
   MappingWriter keys(out, 0);
   keys.add("env", definition.env);
   keys.add("queue", definition.queue);
+  write_extras(out, definition, extras);
   out += "steps:\n";
-  for (const JobStep& step : definition.steps) write_step(out, step);
-  for (const GateStep& gate : definition.gates) write_gate(out, gate);
+  for (const JobStep& step : definition.steps) write_step(out, step, extras);
+  for (const GateStep& gate : definition.gates) write_gate(out, gate, extras);
   return out;
 }
 
@@ -150,10 +184,10 @@ void check_that_file_is_generated(const std::string& file) {
 
 }  // namespace
 
-void save(const Definition& definition, const std::string& file) {
+void save(const Definition& definition, const std::string& file, const Extras& extras) {
   if (!std::filesystem::path(file).has_filename())
     throw_failure(Error(ErrorKind::invalid_argument, fmt::format("file must name a file, got \"{}\"", file)));
-  std::string text = text_of_definition(definition);
+  std::string text = text_of_definition(definition, extras);
   parse_workflow(text, file);
   check_that_file_is_generated(file);
   write_definition(file, text);

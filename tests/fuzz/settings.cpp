@@ -120,6 +120,14 @@ steps:
   prepare: {command: cd src && ./run.sh 'a b' > $PWD/x.py, outputs: [data/]}
   train: {command: [python3, train.py], inputs: data/a, outputs: ../m.json, env: {B: c}}
   check: {gate: {file: ../m.json, condition: loss <= 0.5}, after: [prepare]}
+)"),
+          input_of(R"(parameters: {rate: 0.1, seeds: [1, 2]}
+untracked: [$HOME, "*.log"]
+keep_size: 1GiB
+steps:
+  fit: {foreach: $seeds, command: [fit, $rate, "${item}"], outputs: [out/$item], resume: true}
+  score: {foreach: {files: out/*}, command: x, outputs: [$item_stem.txt], after: [fit@1], restore: true}
+  list: {foreach: {from: l.json}, gate: {file: $item, condition: a < $rate}}
 )")};
 }
 

@@ -47,6 +47,12 @@ class OnACluster(SharedClusterCase):
         self.assertIn("exception: invalid argument: w.yaml", probe(self.cluster, "status", status=1))
         probe(self.cluster, "stop")
 
+    def test_parameters_items_targets_and_force(self):
+        probe(self.cluster, "extras")
+        for _ in range(2):
+            self.assertEqual(states_in(probe(self.cluster, "request", "2")), [(name, "succeeded") for name in ("fit@a", "fit@b", "fit")])
+        self.assertCountEqual(self.cluster.lines("starts"), ["a2", "b2", "a2"])
+
     def test_a_step_cannot_run_its_own_workflow(self):
         probe(self.cluster, "shell", "workflow_probe run w.yaml")
         self.assertIn("cannot run its own workflow", probe(self.cluster, "run", status=1))

@@ -11,7 +11,7 @@ from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobsCase
 from support.processes import prints, processes_with, read_process_file, send
 from support.waiting import wait_until
 
-from workflow_test import write_workflow
+from workflow_case import write_workflow
 
 KILLS = 50
 LEVELS, WIDTH = 25, 2
@@ -60,7 +60,7 @@ class WorkflowChaos(JobsCase):
         print("seed", seed)
         generator = random.Random(seed)
         steps, contents = lattice()
-        write_workflow(cluster, steps)
+        write_workflow(cluster, steps, untracked=["allowed-*"])
         for kill in range(KILLS):
             submitter = cluster.start("troupe", "workflow", "run", "w.yaml")
             if generator.random() < 0.8:

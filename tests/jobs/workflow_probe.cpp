@@ -51,6 +51,19 @@ workflow::Definition with_all_settings(const std::string& memory) {
   return {.steps = {{.name = "all", .shell = "true", .job = job}}};
 }
 
+void save_with_extras(const std::string& file) {
+  workflow::save(
+      {.steps = {{.name = "fit", .shell = "echo $item$rate | tee -a starts > $item", .outputs = {"$item"}},
+                 {.name = "other", .shell = "false"}}},
+      file,
+      {.parameters = {{"rate", "1"}},
+       .list_parameters = {{"names", {"a", "b"}}},
+       .steps = {{"fit", {.foreach = {{"$names"}}, .resume = {"$item"}, .restore = true}}},
+       .untracked = {"starts"},
+       .keep_versions = 2,
+       .keep_size = "1MiB"});
+}
+
 void perform(int argc, char** argv) {
   const std::string file = argv[2];
   const std::string argument = argc > 3 ? argv[3] : "";
@@ -66,6 +79,12 @@ void perform(int argc, char** argv) {
          workflow::save({.steps = {2, {.name = "a", .shell = "true"}}}, file);
        }},
       {"run", [&] { print(workflow::run(file, {argument})); }},
+      {"extras", [&] { save_with_extras(file); }},
+      {"request",
+       [&] {
+         print(workflow::run(file, {},
+                             {.parameters = {{"rate", argument}}, .targets = {"fit"}, .force = {"fit@a"}}));
+       }},
       {"submit", [&] { workflow::submit(file); }},
       {"submit_in_runtime",
        [&] {

@@ -1,11 +1,12 @@
 """Workflows: which steps run, in which order, and what their failures and gates do."""
 
-import json
 import unittest
 
-from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobCluster, JobsCase, SharedClusterCase
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobCluster, JobsCase
 from support.processes import prints
 from support.waiting import wait_until
+
+from workflow_case import WorkflowCase, write_workflow
 
 DIAMOND = {
     "join": {"command": "cat left right > both", "inputs": ["left", "right"], "outputs": ["both"]},
@@ -14,25 +15,7 @@ DIAMOND = {
 }
 
 
-def write_workflow(cluster, steps, **top):
-    """Each command first appends the name of its step to the file `starts`."""
-    logged = {name: step | {"command": f"echo {name} >> starts; {step['command']}"} if "command" in step else step for name, step in steps.items()}
-    (cluster.work / "w.yaml").write_text(json.dumps({"steps": logged, **top}, indent=1))
-
-
-class Workflows(SharedClusterCase):
-    def write(self, name, text):
-        (self.cluster.work / name).write_text(text)
-
-    def assert_runs(self, *names, status=0, command="run"):
-        self.write("starts", "")
-        text = self.cluster.text("workflow", command, "w.yaml", status=status)
-        self.assertCountEqual(self.cluster.lines("starts"), names, text)
-        return text
-
-    def states(self):
-        return {step["step"]: step["state"] for step in self.cluster.records("workflow", "status", "w.yaml")}
-
+class Workflows(WorkflowCase):
     def test_only_the_affected_steps_run_again(self):
         self.write("source", "a\nb\n")
         self.write("right.sh", "tail -n 1 source\n")
@@ -76,10 +59,10 @@ class Workflows(SharedClusterCase):
         self.assert_runs("a", "b")
         self.assertEqual(self.cluster.lines("a") + self.cluster.lines("b"), ["shared 0,1", "own"])
 
-    def test_a_failure_skips_only_its_dependents_and_a_retry_keeps_directories(self):
+    def test_a_failure_skips_only_its_dependents_and_a_retry_keeps_what_the_step_resumes(self):
         command = "mkdir -p state; echo x >> state/tries; echo x >> result; echo no luck; test -e go"
-        steps = {"flaky": {"command": command, "outputs": ["state", "result"]}, "next": {"command": "true", "after": "flaky"}, "other": {"command": "true"}}
-        write_workflow(self.cluster, steps)
+        steps = {"flaky": {"command": command, "outputs": ["state", "result"], "resume": ["state"]}, "next": {"command": "true", "after": "flaky"}, "other": {"command": "true"}}
+        write_workflow(self.cluster, steps, untracked=["go"])
         self.assertIn("has never run", self.assert_runs(status=1, command="resume"))
         self.assertIn("| no luck", self.assert_runs("flaky", "other", status=1))
         self.assertEqual(self.states(), {"flaky": "failed", "next": "skipped", "other": "succeeded"})
@@ -100,13 +83,14 @@ class Workflows(SharedClusterCase):
         self.assert_runs()
 
     def test_outputs_that_may_not_match_their_step_are_not_up_to_date(self):
-        for name in ("first", "second", "first"):
+        for name, runs in (("first", 1), ("second", 1), ("first", 0)):
             write_workflow(self.cluster, {name: {"command": f"echo {name} > model", "outputs": "model"}})
-            self.assert_runs(name)
-        write_workflow(self.cluster, {"edited": {"command": "echo 2 > source", "inputs": "source"}})
-        for _ in range(2):
+            self.assert_runs(*[name] * runs)
+            self.assertEqual(self.cluster.lines("model"), [name])
+        write_workflow(self.cluster, {"edited": {"command": "echo 2 >> source", "inputs": "source"}})
+        for runs in (2, 1):
             self.write("source", "1")
-            self.assertIn("the input source changed after the step was submitted", self.assert_runs("edited"))
+            self.assertIn("the input source changed after the step was submitted", self.assert_runs(*["edited"] * runs))
 
     def test_a_gate_decides_whether_later_steps_run(self):
         gate = {"file": "result.json", "condition": "eval.loss < base"}
@@ -125,12 +109,13 @@ class Workflows(SharedClusterCase):
         steps = {
             "lazy": {"command": "true", "outputs": ["nothing"]},
             "greedy": {"command": "true", "outputs": ["mine"]},
-            "hungry": {"command": "true", "inputs": ["absent"]},
+            "hungry": {"command": "true", "inputs": ["absent"], "after": "first"},
+            "first": {"command": "true"},
             "piped": {"command": "false | true; true"},
             "lost": {"command": "true", "queue": "nowhere"},
         }
         write_workflow(self.cluster, steps)
-        text = self.assert_runs("lazy", "piped", status=1)
+        text = self.assert_runs("lazy", "piped", "first", status=1)
         for message in ("did not create the output nothing", "this workflow has not created it", "the input absent does not exist", "nowhere", "5 failed"):
             self.assertIn(message, text)
         self.assertEqual((self.cluster.work / "mine").read_text(), "precious")

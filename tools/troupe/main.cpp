@@ -14,6 +14,7 @@
 
 #include <filesystem>
 #include "actors/serve/process/make_processes.h"
+#include "actors/workflow/attempt.h"
 #include "actors/workflow/controller.h"
 #include "core/base/version.h"
 #include "core/os/open_files.h"
@@ -183,6 +184,7 @@ int main(int argc, char** argv) {
     return troupe::supervise_replica({argv + 2, argv + argc});
   if (command == troupe::workflow::kControllerArgument)
     return troupe::workflow::control_workflow({argv + 2, argv + argc});
+  if (command == troupe::workflow::kAttemptArgument) return troupe::workflow::start_attempt(argv + 2);
   troupe::tools::program_arguments() = {argc, argv};
   // Sweeps, serving and data pipelines are programs of the cluster, and their workers are this executable
   // too.

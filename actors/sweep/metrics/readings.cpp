@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/support/named_values.h"
+#include "actors/support/nonfinite_json.h"
 #include "core/text/strings.h"
 
 namespace troupe::sweep {
@@ -148,29 +149,6 @@ void read_unusual_name(const Plan& plan, std::string_view line, Readings& to) {
   std::optional<double> value =
       rest.starts_with('=') || rest.starts_with(':') ? read_number(rest.substr(1)) : std::nullopt;
   if (value) add_metric(plan, to, Source::printed, *value);
-}
-
-// Python's json module writes NaN and Infinity, which JSON lacks.
-std::string quote_nonfinite(std::string_view text) {
-  std::string out;
-  bool in_string = false;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    std::string_view word;
-    for (std::string_view candidate : {"NaN", "Infinity", "-Infinity"})
-      if (!in_string && text.substr(at).starts_with(candidate)) word = candidate;
-    if (!word.empty()) {
-      out.append(1, '"').append(word).append(1, '"');
-      at += word.size() - 1;
-      continue;
-    }
-    out += text[at];
-    if (in_string && text[at] == '\\' && at + 1 < text.size()) {
-      out += text[++at];
-    } else if (text[at] == '"') {
-      in_string = !in_string;
-    }
-  }
-  return out;
 }
 
 void flatten(const Plan& plan, const OrderedJson& object, const std::string& prefix, int depth, Metrics& to) {

@@ -19,6 +19,7 @@ namespace {
 // Returns the script that runs the case, or an empty string.
 std::string script_of_case(const std::string& name) {
   if (name.starts_with("job_")) return "jobs";
+  if (name.starts_with("workflow_")) return "workflows";
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
@@ -51,14 +52,15 @@ Run add_bench(App& app) {
       throw Failed("the benchmark is not built: cmake --build build/release --target troupe-bench");
     if (options->list)
       replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
-                       bench, folder / "jobs", folder / "serve_llm", folder / "train_torch",
-                       folder / "data_parquet", folder / "finetune", folder / "parallel",
-                       folder / "shuffle"});
+                       bench, folder / "jobs", folder / "workflows", folder / "serve_llm",
+                       folder / "train_torch", folder / "data_parquet", folder / "finetune",
+                       folder / "parallel", folder / "shuffle"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
       throw UsageError(
-          "the job_, serve_llm, data_parquet, finetune_, parallel_, shuffle_ and libtorch cases need their "
+          "the job_, workflow_, serve_llm, data_parquet, finetune_, parallel_, shuffle_ and libtorch cases "
+          "need their "
           "own "
           "cluster; run them "
           "separately "

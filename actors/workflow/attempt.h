@@ -1,0 +1,28 @@
+// Every attempt of a step's job starts through the `troupe` command, which removes the outputs of the attempt
+// before. The head restarts jobs without asking the controller, so only the job itself can do that.
+//
+// The attempt file of a job lists those outputs, and the tasks that have started. Any thread. Errors:
+// Failure.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/workflow/definition.h"
+
+namespace troupe::workflow {
+
+inline constexpr std::string_view kAttemptArgument = "--workflow-attempt";
+
+std::filesystem::path attempt_file(const Workflow& workflow, const std::string& job_name);
+// `prepared` is as in StepRecord.
+void write_attempt_file(const Workflow& workflow, const std::string& job_name, const Step& step,
+                        const Values& prepared);
+// Returns whether the file exists, and lacks the task.
+bool lacks_task(const std::string& file, std::uint32_t attempt, std::size_t rank);
+
+// The main function. The arguments are the attempt file and the command, and it returns only after an error.
+int start_attempt(char** arguments);
+
+}  // namespace troupe::workflow

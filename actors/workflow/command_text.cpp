@@ -1,0 +1,217 @@
+#include "actors/workflow/command_text.h"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "core/text/strings.h"
+
+namespace troupe::workflow {
+namespace {
+
+using Role = Word::Role;
+
+constexpr int kMaxNesting = 3;
+constexpr std::size_t kMaxBraceWordSize = 256;
+
+bool is_name_letter(unsigned char letter) { return std::isalnum(letter) != 0 || letter == '_'; }
+bool is_among(char letter, std::string_view letters) { return letters.find(letter) != letters.npos; }
+
+std::string_view name_at(std::string_view text, std::size_t start) {
+  std::size_t end = std::min(start, text.size());
+  while (end < text.size() && is_name_letter(text[end])) ++end;
+  return end > start ? text.substr(start, end - start) : "";
+}
+
+// Splits at the spaces and operators outside of quotes.
+class WordSplitter {
+ public:
+  std::vector<Word> split(std::string_view script) && {
+    for (std::size_t at = 0; at < script.size(); ++at) {
+      char letter = script[at];
+      if (letter == '\\' && quote_ != '\'' && at + 1 < script.size()) {
+        if (script[++at] != '\n') word_.text += script[at];
+      } else if (letter == quote_ || (quote_ == 0 && is_among(letter, "\"'"))) {
+        quote_ = quote_ == 0 ? letter : '\0';
+        word_.is_quoted = true;
+      } else if (quote_ == 0 && letter == '#' && word_.text.empty()) {
+        at = std::min(script.find('\n', at), script.size()) - 1;
+      } else if (quote_ == 0 && is_among(letter, " \t\r\n;&|()`<>")) {
+        end_word();
+        if (letter == '>') next_ = Role::written;
+        if (is_among(letter, "\n;&|(`")) next_ = Role::program;
+        if (is_among(letter, "\n;&|(`<")) is_tee_ = false;
+      } else {
+        word_.text += letter;
+      }
+    }
+    end_word();
+    return std::move(words_);
+  }
+
+  std::vector<Word> classify(const std::vector<std::string>& arguments) && {
+    for (const std::string& argument : arguments) {
+      word_ = {argument, Role::argument, true};
+      end_word();
+    }
+    return std::move(words_);
+  }
+
+ private:
+  void end_word() {
+    Word word = std::exchange(word_, {});
+    if (word.text.empty()) return;
+    word.role = std::exchange(next_, Role::argument);
+    if (is_tee_) word.role = Role::written;
+    is_tee_ |= word.role == Role::program && word.text == "tee";
+    std::size_t equals = word.text.find('=');
+    if (word.role == Role::program && equals != std::string::npos &&
+        is_variable_name(word.text.substr(0, equals)))
+      word.role = Role::assignment;
+    if (word.role == Role::assignment ||
+        (word.role == Role::program &&
+         text::is_one_of(word.text, {"export", "env", "exec", "time", "if", "then", "else", "do", "{", "!"})))
+      next_ = Role::program;
+    if (word.text == "cd" || word.text == "pushd") next_ = Role::directory;
+    if (word.text == "-m") next_ = Role::module;
+    words_.push_back(std::move(word));
+  }
+
+  std::vector<Word> words_;
+  Word word_;
+  Role next_ = Role::program;
+  char quote_ = 0;
+  bool is_tee_ = false;
+};
+
+// Expands the first {a,b}, and returns nothing if there is none.
+std::vector<std::string> alternatives_of(const std::string& word) {
+  std::size_t comma = word.size() > kMaxBraceWordSize ? std::string::npos : word.find(',');
+  std::size_t open = word.rfind('{', comma);
+  std::size_t close = word.find('}', comma);
+  if (open == std::string::npos || close == std::string::npos) return {};
+  std::vector<std::string> alternatives = text::split(word.substr(open + 1, close - open - 1), ',');
+  for (std::string& one : alternatives) one.insert(0, word, 0, open).append(word, close + 1);
+  return alternatives;
+}
+
+void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words) {
+  words.push_back(word);
+  if (depth == kMaxNesting) return;
+  if (word.text.find_first_of(" \t\n\"'(<>;|") != std::string::npos) {
+    for (Word& inner : WordSplitter().split(word.text)) {
+      inner.is_quoted = true;
+      if (inner.text != word.text && word.role != Role::written)
+        add_with_inner_words(inner, depth + 1, words);
+    }
+  }
+  std::vector<std::string> alternatives =
+      depth == 0 ? alternatives_of(word.text) : std::vector<std::string>();
+  for (const std::string& one : alternatives) words.push_back({one, word.role, word.is_quoted});
+  if (word.role == Role::written || !alternatives.empty()) return;
+  // The first is the value of an option, which may contain further separators.
+  if (std::size_t equals = word.text.find('='); equals != std::string::npos)
+    words.push_back({word.text.substr(equals + 1), Role::argument, word.is_quoted});
+  std::string pieces = word.text;
+  std::ranges::replace_if(
+      pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');
+  if (pieces == word.text) return;
+  for (std::string& piece : text::split(pieces, '\0')) {
+    if (!piece.empty() && piece.find_first_of("*?") == std::string::npos)
+      words.push_back({std::move(piece), Role::argument, true});
+  }
+}
+
+std::vector<Word> with_inner_words(const std::vector<Word>& outer) {
+  std::vector<Word> words;
+  for (const Word& word : outer) add_with_inner_words(word, 0, words);
+  return words;
+}
+
+// Returns the first word of each item in a list such as "(a.b as c, d)".
+std::vector<std::string> listed_modules(std::string_view list) {
+  std::vector<std::string> modules;
+  for (const std::string& item : text::split(list, ',')) {
+    std::size_t start = item.find_first_not_of(" \t\r\n(\\");
+    if (start == std::string::npos) continue;
+    std::size_t end = start;
+    while (end < item.size() && (is_name_letter(item[end]) || item[end] == '.')) ++end;
+    if (end > start) modules.push_back(item.substr(start, end - start));
+  }
+  return modules;
+}
+
+}  // namespace
+
+std::vector<Word> words_of_script(std::string_view script) {
+  return with_inner_words(WordSplitter().split(script));
+}
+
+std::vector<Word> words_of_arguments(const std::vector<std::string>& arguments) {
+  return with_inner_words(WordSplitter().classify(arguments));
+}
+
+std::set<std::string> variables_in(std::string_view text) {
+  std::set<std::string> names;
+  for (const std::string& line : text::split(text, '\n')) {
+    bool takes_all = false;
+    for (const char* sign : {"((", "environ", "getenv", "printenv", "ENV"})
+      takes_all |= line.find(sign) != std::string::npos;
+    for (std::size_t at = 0; at < line.size(); ++at) {
+      std::string_view name = name_at(line, at);
+      std::string_view before = std::string_view(line).substr(0, at);
+      if (is_variable_name(name) && (takes_all || before.ends_with('$') || before.ends_with("${") ||
+                                     before.ends_with("${#") || before.ends_with("${!")))
+        names.emplace(name);
+      at += name.size();
+    }
+  }
+  return names;
+}
+
+std::set<std::string> imports_in(std::string_view source) {
+  constexpr std::size_t kMaxStatementSize = 4096;
+  constexpr std::size_t kMaxModuleSize = 256;
+  std::set<std::string> modules;
+  for (std::size_t start = 0, end = 0; start < source.size(); start = end + 1) {
+    end = std::min(source.find_first_of("\n;", start), source.size());
+    std::string_view statement = text::trim(source.substr(start, end - start));
+    if (statement.starts_with("import ")) {
+      for (std::string& module : listed_modules(statement.substr(7))) modules.insert(std::move(module));
+    }
+    std::size_t import = statement.starts_with("from ") ? statement.find(" import", 5) : statement.npos;
+    if (import > kMaxModuleSize) continue;
+    std::string package(text::trim(statement.substr(5, import - 5)));
+    std::string_view names = statement.substr(import + 7);
+    if (names.find('(') != names.npos && names.find(')') == names.npos) {
+      names = source.substr(names.data() - source.data(), kMaxStatementSize);
+      names = names.substr(0, names.find(')'));
+    }
+    modules.insert(package);
+    if (!package.ends_with('.')) package += '.';
+    for (const std::string& name : listed_modules(names)) modules.insert(package + name);
+  }
+  return modules;
+}
+
+bool is_variable_name(std::string_view name) {
+  return !name.empty() && name_at(name, 0) == name && !text::is_digits(name.substr(0, 1));
+}
+
+std::string expand_variables(std::string_view text, const ValueOf& value_of) {
+  std::string expanded;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    std::size_t braces = text.substr(at).starts_with("${") ? 1 : 0;
+    std::string_view name = text[at] == '$' ? name_at(text, at + 1 + braces) : "";
+    bool is_complete = !name.empty() && (braces == 0 || text.substr(at + 2 + name.size()).starts_with('}'));
+    if (std::optional<std::string> value = is_complete ? value_of(std::string(name)) : std::nullopt) {
+      expanded += *value;
+      at += name.size() + 2 * braces;
+    } else {
+      expanded += text[at];
+    }
+  }
+  return expanded;
+}
+
+}  // namespace troupe::workflow

@@ -1,0 +1,39 @@
+// Finds the names in shell commands and Python programs, without running them.
+//
+// The functions are pure and accept any text. They rather find too much than too little.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace troupe::workflow {
+
+struct Word {
+  // `directory` follows `cd`, `module` follows `-m`, and `written` follows `>` or `tee`.
+  enum class Role : std::uint8_t { argument, program, assignment, directory, module, written };
+
+  std::string text;  // Its quotes are removed.
+  Role role = Role::argument;
+  bool is_quoted = false;  // It is also true for a word inside of a quoted word.
+};
+
+// Also returns the words inside of words, as in `sh -c '...'`, `--config=a.json` and `{a,b}.csv`.
+std::vector<Word> words_of_script(std::string_view script);
+std::vector<Word> words_of_arguments(const std::vector<std::string>& arguments);
+
+// Returns the names after `$`, and all names in lines that use arithmetic or look up the environment.
+std::set<std::string> variables_in(std::string_view text);
+// Returns the modules that the import statements may load. A relative one begins with dots.
+std::set<std::string> imports_in(std::string_view source);
+
+bool is_variable_name(std::string_view name);
+// Replaces each $NAME and ${NAME} for which `value_of` returns a value.
+using ValueOf = std::function<std::optional<std::string>(const std::string& name)>;
+std::string expand_variables(std::string_view text, const ValueOf& value_of);
+
+}  // namespace troupe::workflow

@@ -1,0 +1,343 @@
+#include "actors/workflow/survey.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <random>
+
+#include "actors/support/checked.h"
+#include "actors/workflow/attempt.h"
+#include "actors/workflow/dependencies.h"
+#include "actors/workflow/evidence.h"
+#include "actors/workflow/items.h"
+
+namespace troupe::workflow {
+
+std::string file_problem_in(const std::function<void()>& work) {
+  try {
+    work();
+    return "";
+  } catch (const Failure& failure) {
+    return failure.error().message;
+  } catch (const std::filesystem::filesystem_error& error) {
+    return fmt::format("{}: {}", error.path1().string(), error.code().message());
+  }
+}
+
+std::string new_job_name(const std::string& step) {
+  std::random_device random;
+  return fmt::format("{}-{:06x}{:06x}", step, random() & 0xffffff, random() & 0xffffff);
+}
+
+Survey::Survey(Workflow workflow, const History& history)
+    : history_(history),
+      digests_(workflow),
+      store_(workflow_, history, digests_),
+      finder_(inherited_variables()) {
+  load(std::move(workflow));
+}
+
+void Survey::load(Workflow workflow) {
+  std::map<std::string, StepStatus> known;
+  for (std::size_t index = 0; index < statuses_.size(); ++index)
+    known[workflow_.steps[index].name] = std::move(statuses_[index]);
+  if (workflow.former_name.empty()) workflow.former_name = workflow_.former_name;
+  workflow_ = std::move(workflow);
+  statuses_.clear();
+  names_.clear();
+  for (const Step& step : workflow_.steps) {
+    statuses_.push_back(std::move(known[step.name]));
+    names_.insert(step.name);
+  }
+  absent_.clear();
+  for (const auto& [name, record] : history_.steps) {
+    if (!has_step(name) && record.is_result() && record.digests) absent_[key_of(record.fingerprint)] = name;
+  }
+}
+
+std::vector<StepReport> Survey::reports() const {
+  std::vector<StepReport> reports;
+  for (std::size_t index = 0; index < statuses_.size(); ++index) {
+    const StepStatus& status = statuses_[index];
+    if (workflow_.steps[index].is_selected)
+      reports.push_back({workflow_.steps[index].name, status.state,
+                         status.job == 0 ? std::nullopt : std::optional(status.job), status.message});
+  }
+  return reports;
+}
+
+void Survey::refresh() {
+  digests_.forget();
+  refresh_names();
+}
+
+void Survey::refresh_names() { finder_ = NameFinder(finder_.inherited()); }
+
+std::string Survey::expand(std::size_t index) {
+  return file_problem_in([&] {
+    ItemLists items = items_;
+    items[workflow_.steps[index].name] = find_items(workflow_, workflow_.steps[index], history_);
+    load(load_workflow(workflow_.text, workflow_.file, workflow_.request, items));
+    items_ = std::move(items);
+  });
+}
+
+void Survey::start_over() {
+  items_.clear();
+  statuses_.clear();
+  load(load_workflow(workflow_.text, workflow_.file, workflow_.request));
+}
+
+std::optional<StepStatus> Survey::find_obstacle(std::size_t index) const {
+  std::optional<StepStatus> obstacle;
+  for (std::size_t needed : workflow_.steps[index].needs) {
+    StepState state = statuses_[needed].state;
+    if (state == StepState::succeeded) continue;
+    const std::string& name = workflow_.steps[needed].name;
+    if (state != StepState::pending && state != StepState::running)
+      return StepStatus{StepState::skipped, fmt::format("it needs {} ({})", name, name_of(state))};
+    if (!obstacle) obstacle = {StepState::pending, "it waits for " + name};
+  }
+  return obstacle;
+}
+
+std::string Survey::find_hopeless_input(std::size_t index) {
+  for (const std::string& input : workflow_.steps[index].inputs) {
+    std::string path = workflow_.path_of(input);
+    if (finder_.files().kind_of(path) != FileKind::missing) continue;
+    auto is_produced = [&](const std::string& alias) {
+      auto may_produce = [&](const Step& step) {
+        return step.group && std::ranges::any_of(step.group->outputs, [&](const std::string& pattern) {
+                 return step.awaits_items() ? may_overlap(pattern, alias)
+                                            : is_within(fixed_directory_of(pattern), alias);
+               });
+      };
+      return !workflow_.producers.overlapping(alias).empty() ||
+             std::ranges::any_of(workflow_.steps, may_produce);
+    };
+    if (std::ranges::none_of(finder_.files().aliases_of(path), is_produced)) return input;
+  }
+  return "";
+}
+
+Evidence Survey::gather(std::size_t index, const std::set<std::string>& written) {
+  Evidence evidence = gather_evidence(workflow_, index, written, finder_, digests_);
+  for (std::size_t earlier : workflow_.steps[index].after) {
+    const Step& step = workflow_.steps[earlier];
+    const StepStatus& status = statuses_[earlier];
+    evidence.fingerprint[fmt::format("{} {}", kResultPart, step.name)] = status.result_id;
+    if (!step.is_job() && !status.jobs_id.empty())
+      evidence.fingerprint[fmt::format("{}s behind {}", kResultPart, step.name)] = status.jobs_id;
+  }
+  return evidence;
+}
+
+void Survey::pass_on(std::size_t index, const StepRecord& result) {
+  const Step& step = workflow_.steps[index];
+  StepStatus& status = statuses_[index];
+  status.result_id = result.job_name;
+  status.jobs_id = step.is_job() && result.origin == Origin::current ? result.job_name : "";
+  if (step.is_job()) return;
+  std::set<std::string> behind;
+  for (std::size_t needed : step.needs) {
+    if (step.gate || group_of(workflow_.steps[needed].name) == step.name)
+      behind.insert(statuses_[needed].jobs_id);
+  }
+  behind.erase("");
+  for (const std::string& id : behind) status.jobs_id = digest_of_text(status.jobs_id + id);
+}
+
+Assessment Survey::assess(std::size_t index, bool is_forced, bool may_adopt) {
+  const Step& step = workflow_.steps[index];
+  if (step.group)
+    return {{Action::keep, fmt::format("it has {} item{}", step.group->size.value_or(0),
+                                       step.group->size == 1 ? "" : "s")}};
+  Assessment found;
+  std::string problem = file_problem_in([&] {
+    const StepRecord* record = history_.find(step.name);
+    found.evidence = gather(index, record == nullptr ? std::set<std::string>() : record->written);
+    if (!found.evidence.missing_input.empty())
+      throw_invalid("the input {} does not exist", found.evidence.missing_input);
+    if (!step.gate) return assess_job(index, is_forced, may_adopt, found);
+    GateResult result = evaluate_gate(*step.gate, read_small_file(workflow_, step.gate->file));
+    found.decision = {result.is_open ? Action::keep : Action::close, result.description};
+    for (const auto& [part, digest] : found.evidence.fingerprint)
+      found.record.job_name = digest_of_text(found.record.job_name + digest);
+  });
+  if (!problem.empty()) found.decision = {Action::fail, problem};
+  return found;
+}
+
+// What release 0.3 did not track counts as unchanged, unless it is newer than the journal or its step has
+// run.
+StepRecord Survey::upgraded(StepRecord record, const Evidence& evidence) const {
+  for (const auto& [part, digest] : evidence.fingerprint) {
+    if (part.starts_with("the variable ") || part == "its name") record.fingerprint[part] = digest;
+  }
+  for (const auto& [path, input] : evidence.inputs) {
+    const StepRecord* producer = history_.find(input.producer);
+    bool is_newer = (record.is_result() && !record.digests && input.modified > history_.modified) ||
+                    (producer != nullptr && producer->origin == Origin::current);
+    if (!input.is_declared && !is_newer)
+      record.fingerprint.emplace(input_part(path), evidence.fingerprint.at(input_part(path)));
+  }
+  std::erase_if(record.fingerprint, [&](const auto& entry) {
+    return entry.first.starts_with(kInputPart) && !evidence.fingerprint.contains(entry.first) &&
+           is_present(workflow_.path_of(entry.first.substr(kInputPart.size())));
+  });
+  return record;
+}
+
+void Survey::check_outputs(Assessment& found) {
+  StepRecord& record = found.record;
+  Values digests = record.digests.value_or(Values());
+  for (const std::string& output : record.outputs) {
+    bool is_known = digests.contains(output);
+    Snapshot now =
+        digests_.of_output(workflow_.path_of(output), is_known && !digests[output].starts_with(kLinkDigest));
+    if (now.digest.empty()) {
+      found.decision = {Action::start, "the output " + output + " is missing"};
+    } else if (is_known ? now.digest != digests[output] : now.modified > history_.modified) {
+      found.decision = {Action::start, "the output " + output + " has changed"};
+      found.is_overwritten = true;
+      return;
+    }
+    digests[output] = now.digest;
+  }
+  if (found.decision.action != Action::keep || record.origin != Origin::earlier_release) return;
+  record.origin = Origin::upgraded;
+  record.digests = digests;
+  found.decision = {Action::record, "it is up to date, as far as an earlier release has tracked it"};
+}
+
+// Without the name of the step, --adopt takes neither what a failed job has left nor a step without outputs.
+bool Survey::find_adoption(const Step& step, Assessment& found) {
+  std::vector<std::string> names = workflow_.request.adopt;
+  if (!is_listed(names, step)) return false;
+  std::erase(names, kAllSteps);
+  bool is_named = is_listed(names, step);
+  const StepRecord* last = history_.find(step.name);
+  if (!is_named && (step.outputs.empty() || (last != nullptr && last->state != StepState::succeeded)))
+    return false;
+  StepRecord record{.state = StepState::succeeded,
+                    .job_name = new_job_name(step.name),
+                    .fingerprint = found.evidence.fingerprint,
+                    .outputs = step.outputs,
+                    .prepared = store_.find_prepared(step.outputs, true),
+                    .written = found.record.written};
+  record_outputs(record, 0);
+  if (record.state != StepState::succeeded && is_named)
+    throw_invalid("--adopt requires all outputs of the step, but one is missing");
+  if (record.state != StepState::succeeded) return false;
+  if (last != nullptr && last->state == StepState::succeeded && last->digests == record.digests) {
+    record.job_name = last->job_name;
+    record.origin = std::max(last->origin, Origin::upgraded);
+  }
+  found.record = std::move(record);
+  found.decision = {Action::record, "its outputs are adopted, although " + found.decision.reason};
+  return true;
+}
+
+bool Survey::find_earlier_result(const Step& step, Assessment& found) {
+  std::string key = key_of(found.evidence.fingerprint);
+  auto renamed = absent_.find(key);
+  auto earlier = history_.results.find(key);
+  if (earlier == history_.results.end()) return false;
+  const StepRecord* last = history_.find(step.name);
+  bool is_renamed = renamed != absent_.end() && history_.steps.at(renamed->second).is_result();
+  bool is_last = last != nullptr && last->is_result() && last->job_name == earlier->second.job_name;
+  bool must_move = false;
+  for (const auto& [output, digest] : earlier->second.digests.value_or(Values())) {
+    if (store_.is_in_place(output, digest)) continue;
+    if (!store_.has(output, digest)) return false;
+    must_move = true;
+  }
+  if (!step.is_restorable && (must_move || (!is_renamed && !is_last))) return false;
+  found.record = earlier->second;
+  found.record.fingerprint = found.evidence.fingerprint;
+  found.record.prepared = store_.find_prepared(step.outputs, !must_move);
+  found.record.was_overwritten = last != nullptr && last->was_overwritten;
+  if (is_renamed) found.former_name = renamed->second;
+  if (must_move) {
+    found.decision = {Action::restore, found.decision.reason};
+  } else {
+    found.decision = {Action::record, "it is up to date"};
+  }
+  return true;
+}
+
+void Survey::assess_job(std::size_t index, bool is_forced, bool may_adopt, Assessment& found) {
+  const Step& step = workflow_.steps[index];
+  const StepRecord* last = history_.find(step.name);
+  if (last != nullptr)
+    found.record = last->origin == Origin::earlier_release ? upgraded(*last, found.evidence) : *last;
+  found.decision = decide(last == nullptr ? nullptr : &found.record, found.evidence.fingerprint);
+  if (found.decision.action == Action::resume && step.resumed.empty()) found.decision.action = Action::start;
+  if (found.decision.action == Action::keep) check_outputs(found);
+  if (is_forced) found.decision = {Action::start, "it is forced"};
+  if (found.decision.action != Action::start && found.decision.action != Action::resume) return;
+  if (!is_forced && may_adopt && find_adoption(step, found)) return;
+  if (!is_forced && found.decision.action == Action::start && find_earlier_result(step, found)) return;
+  found.record = {.fingerprint = found.evidence.fingerprint,
+                  .outputs = step.outputs,
+                  .prepared = store_.find_prepared(step.outputs),
+                  .written = found.record.written,
+                  .touched = found.record.touched,
+                  .was_overwritten = found.record.was_overwritten};
+  for (const auto& [path, input] : found.evidence.inputs) found.record.stamps[path] = input.stamp;
+}
+
+// If `ended` is not 0, no output may have changed after that time.
+void Survey::record_outputs(StepRecord& record, std::int64_t ended) {
+  Values digests;
+  for (const std::string& output : record.outputs) {
+    std::string path = workflow_.path_of(output);
+    bool is_prepared = record.prepared.contains(output);
+    if (record.state == StepState::succeeded && !std::filesystem::exists(path)) {
+      record.state = StepState::failed;
+      record.message = "the command succeeded, but did not create the output " + output;
+    }
+    if (record.state != StepState::succeeded && (is_prepared || !std::filesystem::is_symlink(path))) continue;
+    Snapshot snapshot = digests_.of_output(path, is_prepared);
+    digests[output] = snapshot.digest;
+    if (ended != 0 && snapshot.changed > ended)
+      record.stale_reason = "the output " + output + " changed after the job had ended";
+  }
+  record.digests = std::move(digests);
+}
+
+Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord record,
+                            const std::optional<JobView>& job, const std::string& run, bool was_watched) {
+  record.state = job && (!job->was_stopped || record.run == run) ? job->state : StepState::pending;
+  record.message = job ? job->message : "the cluster does not know its job";
+  if (record.state == StepState::running) return {record};
+  // The attempt file has the time of the last start, by the clock of the file system.
+  std::int64_t ended = 0;
+  if (std::int64_t started = modification_time(attempt_file(workflow_, record.job_name));
+      job && record.state == StepState::succeeded && !was_watched && started != 0)
+    ended = started + job->duration_ms * 1'000'000 + resolution_of(started);
+  bool repeats = false;
+  std::string problem = file_problem_in([&] {
+    record_outputs(record, ended);
+    repeats = !record.stale_reason.empty();
+    if (record.origin == Origin::earlier_release) return;
+    if (!index) {
+      record.stale_reason = "it was not in the file when its job ended";
+      return;
+    }
+    Evidence now = gather_evidence(workflow_, *index, {}, finder_, digests_);
+    // A file that other steps write, such as a shared log, needs no second job to show who has changed it.
+    for (const auto& [path, input] : now.inputs) {
+      if (!input.is_declared && history_.written.contains(path)) record.touched.insert(path);
+    }
+    repeats |= review_inputs(record, now);
+  });
+  if (!problem.empty() && record.state == StepState::succeeded) {
+    record.state = StepState::failed;
+    record.message = problem;
+  }
+  record.stamps.clear();
+  return {record, repeats && record.state == StepState::succeeded};
+}
+
+}  // namespace troupe::workflow

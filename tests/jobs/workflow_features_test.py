@@ -1,0 +1,162 @@
+"""Workflows: parameters, foreach, targets, --force and --adopt."""
+
+import os
+import signal
+import unittest
+
+from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO, JobCluster, JobsCase
+from support.processes import prints, processes_with, read_process_file, send
+
+from workflow_case import WorkflowCase, write_workflow
+
+CHAIN = {
+    "a": {"command": "echo a > a.txt", "outputs": "a.txt"},
+    "b": {"command": "cp a.txt b.txt", "inputs": "a.txt", "outputs": "b.txt"},
+    "c": {"command": "true", "after": "b"},
+}
+FAN_OUT = {
+    "plan": {"command": "cp wanted plan.json", "outputs": "plan.json"},
+    "fit": {"foreach": {"from": "plan.json"}, "command": 'echo "$item" > "models/$item"', "outputs": "models/$item"},
+    "score": {"foreach": {"files": "models/*"}, "command": 'cp "$item" "scores/$item_stem"', "outputs": "scores/${item_stem}"},
+    "join": {"command": "ls scores > all", "inputs": "scores", "outputs": "all"},
+}
+
+
+class Parameters(WorkflowCase):
+    def test_values_reach_commands_paths_gates_and_settings_as_text(self):
+        self.write("w.yaml", """
+parameters: {text: plain, name: first, cpus: 1, limit: 5, list: [a, b], unused: 0}
+steps:
+  shell: {command: 'printf "%s|%s|%s" "$text" "$list" "$(env | grep -c ^unused=)" > out/$name || true', outputs: [out/$name], cpus: $cpus}
+  words: {command: [sh, -c, 'printf "%s|" "$@" > words', sh, "${text}!", $list], outputs: [words]}
+  gate: {gate: {file: n.json, condition: n < $limit}}
+""")
+        self.write("n.json", '{"n": 3, "other": NaN}')
+        text = "a \"b\" 'c' $(touch injected) $name; *"
+        self.assert_runs(options=["--set", f"text={text}", "--set", "name=second", "--set", "list=1,2,3", "--set", "limit=2"])
+        self.assertEqual(self.path("out/second").read_text(), f"{text}|1 2 3|0")
+        self.assertEqual(self.path("words").read_text(), f"{text}!|1|2|3|")
+        self.assertFalse(self.path("injected").exists())
+        self.assertEqual(self.states(), {"shell": "succeeded", "words": "succeeded", "gate": "closed"})
+        self.assertEqual(self.states("--set", "name=first", "--set", "limit=4"), {"shell": "pending", "words": "succeeded", "gate": "succeeded"})
+
+    def test_only_the_steps_that_name_a_parameter_depend_on_it_and_resume_keeps_it(self):
+        self.write("s.sh", "echo $rate > rate; [ -e go ]\n")
+        self.define({"uses": {"command": "sh s.sh", "outputs": "rate"}, "other": {"command": "true"}}, parameters={"rate": 1})
+        self.assert_runs("uses", "other", options=["--set", "rate=2"], status=1)
+        self.cluster.go()
+        self.assert_runs("uses", command="resume")
+        self.assertEqual(self.cluster.lines("rate"), ["2"])
+        self.assertIn("the parameter rate has changed", self.assert_runs("uses"))
+
+    def test_a_second_command_never_takes_the_result_of_other_values(self):
+        self.define({"a": {"command": f"{UNTIL_GO}; echo $RATE > rate", "outputs": "rate"}}, parameters={"n": 1})
+        self.cluster.run("workflow", "run", "w.yaml", "--detach", RATE="1")
+        self.assertIn("other parameters or steps", self.cluster.text("workflow", "run", "w.yaml", "--set", "n=2", status=1))
+        follower = self.cluster.start("troupe", "workflow", "run", "w.yaml", RATE="2")
+        self.assertTrue(prints(follower, "already running"))
+        self.cluster.go()
+        self.assertEqual(follower.wait(TIMEOUT_SECONDS), 0, follower.output())
+        self.assertEqual(self.cluster.lines("rate"), ["2"])
+
+    def test_mistakes_are_rejected(self):
+        for text, options, message in (
+            ("parameters: {rate: 1}\nsteps: {a: {command: x}}", ["--set", "rat=1"], "did you mean rate?"),
+            ("parameters: {rate: }\nsteps: {a: {command: x}}", [], "requires --set rate=VALUE"),
+            ("parameters: {a-b: 1}\nsteps: {a: {command: x}}", [], "the name of a parameter"),
+            ("steps: {train: {command: x}}", ["trian"], "did you mean train?"),
+            ("steps: {a: {command: x}}", ["--force", "b"], '--force: expected a step of w.yaml, got "b"'),
+            ("steps: {a: {command: x, outputs: $name}}", [], "variables other than parameters"),
+            ("steps: {a: {command: x, foreach: [1, 1]}}", [], 'has the item "1" twice'),
+            ("steps: {a: {command: x, foreach: [1], outputs: o}}", [], "each output must contain $item"),
+            ("steps: {a: {command: x, foreach: '*.csv'}}", [], "{files: PATTERN}"),
+            ("steps: {a: {command: x, foreach: $none}}", [], "is not under `parameters`"),
+            ("steps: {a: {command: x, outputs: o, resume: [p]}}", [], "a list of the step's outputs"),
+            (f"steps: {{a: {{command: x, foreach: {list(range(10_001))}}}}}", [], "at most 10000 items"),
+        ):
+            with self.subTest(text[:80]):
+                self.write("w.yaml", text)
+                self.assertIn(message, self.assert_runs(options=options, status=1))
+        self.assertIn("expected NAME=VALUE", self.assert_runs(options=["--set", "rate"], status=2))
+
+
+class Foreach(WorkflowCase):
+    def test_items_come_from_the_results_of_earlier_steps(self):
+        self.define(FAN_OUT)
+        self.write("wanted", '["a b", 2]')
+        self.assert_runs("plan", "fit@a b", "fit@2", "score@models/a b", "score@models/2", "join")
+        self.assertEqual(list(self.states().values()), ["succeeded"] * 8)
+        self.write("wanted", '[2, "c"]')
+        self.assertIn("no step produces scores/a b any longer", self.assert_runs("plan", "fit@c", "score@models/c", "join"))
+        self.assertEqual((self.cluster.lines("all"), sorted(os.listdir(self.path("models")))), (["2", "c"], ["2", "c"]))
+        self.write("wanted", '["a b", 2]')
+        self.assert_runs()
+        self.assertEqual(self.cluster.lines("all"), ["2", "a b"])
+        self.write("wanted", "[]")
+        self.assertIn("has no items", self.assert_runs("plan", "join"))
+        self.write("wanted", "[[1]]")
+        self.assertIn("must be strings or numbers", self.assert_runs("plan", status=1))
+
+    def test_a_new_controller_adopts_the_jobs_of_items(self):
+        self.define(FAN_OUT | {"fit": FAN_OUT["fit"] | {"command": f"{UNTIL_GO}; {FAN_OUT['fit']['command']}"}})
+        self.write("wanted", "[1, 2]")
+        self.cluster.run("workflow", "run", "w.yaml", "--detach")
+        self.cluster.wait_for_lines("starts", 3)
+        self.assertEqual(self.states()["fit@1"], "running")
+        send([pid for pid in processes_with("TEST_CLUSTER", self.cluster.directory) if b"--control-workflow\0" in read_process_file(pid, "cmdline")], signal.SIGKILL)
+        self.cluster.go()
+        self.cluster.run("workflow", "run", "w.yaml")
+        self.assertCountEqual(self.cluster.lines("starts"), ["plan", "fit@1", "fit@2", "score@models/1", "score@models/2", "join"])
+
+    def test_each_item_has_its_own_gate_and_can_be_a_target(self):
+        steps = {
+            "fit": {"foreach": "$seeds", "command": """echo "{\\"n\\": $item}" > $item.json""", "outputs": "$item.json"},
+            "good": {"foreach": "$seeds", "gate": {"file": "$item.json", "condition": "n > 1"}},
+            "ship": {"foreach": "$seeds", "command": "true", "after": "good@$item"},
+        }
+        self.define(steps, parameters={"seeds": [1, 2]})
+        self.assert_runs("fit@2", options=["fit@2"])
+        self.assert_runs("fit@1", "ship@2")
+        self.assert_runs("fit@3", "ship@3", options=["--set", "seeds=[2, 3]"])
+
+
+class Requests(WorkflowCase):
+    def test_targets_and_force(self):
+        self.define(CHAIN | {"broken": {"command": "true", "inputs": "absent"}})
+        self.assert_runs("a", "b", options=["b"])
+        self.assertEqual(self.states("b"), {"a": "succeeded", "b": "succeeded"})
+        self.define(CHAIN)
+        self.assert_runs("a", "c", options=["--force", "a"])
+        self.assert_runs("b", options=["b", "--force"])
+        self.assert_runs("a", "b", "c", options=["--force"])
+        self.assert_runs()
+
+    def test_adopting_outputs_and_harmless_edits(self):
+        self.define(CHAIN)
+        self.write("a.txt", "mine\n")
+        self.assertIn("accept it with --adopt", self.assert_runs(status=1))
+        self.assertIn("one is missing", self.assert_runs(options=["--adopt", "a", "--adopt", "b"], status=1))
+        self.assert_runs("b", "c", options=["--adopt"])
+        self.assertEqual(self.cluster.lines("b.txt"), ["mine"])
+        self.define(CHAIN | {"b": CHAIN["b"] | {"command": "cp a.txt b.txt # Harmless."}})
+        self.assert_runs(options=["--adopt", "b"])
+        self.assert_runs()
+
+    def test_partial_outputs_are_adopted_only_by_name(self):
+        self.define({"a": {"command": "echo half > a.txt; false", "outputs": "a.txt"}})
+        self.assert_runs("a", status=1)
+        self.assert_runs("a", options=["--adopt"], status=1)
+        self.assert_runs(options=["--adopt", "a"])
+
+
+class WithoutACluster(JobsCase):
+    def test_the_request_reaches_a_temporary_cluster(self):
+        cluster = self.enterContext(JobCluster())
+        write_workflow(cluster, {"a": {"command": "echo $n >> values"}, "b": {"command": "true"}}, parameters={"n": 1})
+        for _ in range(2):
+            cluster.run("workflow", "run", "w.yaml", "a", "--set", "n=x=y", "--force")
+        self.assertEqual((cluster.lines("starts"), cluster.lines("values")), (["a", "a"], ["x=y", "x=y"]))
+
+
+if __name__ == "__main__":
+    unittest.main()

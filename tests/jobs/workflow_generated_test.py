@@ -1,0 +1,339 @@
+"""Generated workflows with histories of edits, reverts, kills and damage.
+
+After each success, all outputs must equal those of a serial run in an empty directory. No run may start a step that is
+unaffected. TROUPE_SEEDS sets the number of histories, and TROUPE_FIRST_SEED the first one. Even seeds use only the keys
+and options of release 0.3."""
+
+import collections
+import concurrent.futures
+import copy
+import dataclasses
+import json
+import os
+import random
+import shutil
+import subprocess
+import unittest
+from pathlib import Path
+
+from support.job_cluster import TIMEOUT_SECONDS, SharedClusterCase
+from support.waiting import wait_until
+
+RUNS = 6
+# Each command reads these functions. They use the directory $CONTROL, which the workflow does not track.
+FUNCTIONS = """
+show() { if [ -d "$1" ]; then for file in "$1"/*; do echo "${file##*/}"; [ ! -f "$file" ] || cat "$file"; done; else cat "$1"; fi; }
+show_unnamed() { show "out/$1"; }
+begin() { name=$1; echo "$name" >> "$CONTROL/begun"; }
+finish() { echo "$name" >> "$CONTROL/finished"; }
+midway() {
+  if [ -e "$CONTROL/kill-${name%%@*}" ] && mv "$CONTROL/kill-${name%%@*}" "$CONTROL/used"; then kill -9 $$; fi
+  if [ -e "$CONTROL/stop-${name%%@*}" ]; then : > "$CONTROL/paused"; sleep 600; fi
+}
+"""
+# The bodies go wrong if they find an earlier attempt's output, except for the one that is written to resume.
+BODIES = {
+    "file": 'echo "$sum" >> OUT; midway; echo end >> OUT',
+    "directory": 'mkdir -p OUT; for n in 1 2; do [ -e OUT/$n ] || { echo "$sum" > OUT/$n; midway; echo end >> OUT/$n; }; done',
+    "resumed": 'mkdir -p OUT; for n in 1 2; do [ -e OUT/$n ] || { echo "$sum" > OUT/part; mv OUT/part OUT/$n; midway; }; done',
+    "link": 'echo "$sum" >> OUT.real; ln -s NAME.real OUT; midway',
+    "scored": 'echo "$sum" >> OUT; midway; echo "{\\"score\\": $(cat score)}" > OUT.json',
+}
+BODIES["on_disk"] = BODIES["directory"]  # Its output is a link that the user has made.
+SOURCES = ("a", "b.json", "data")
+
+
+@dataclasses.dataclass
+class Step:
+    name: str
+    kind: str
+    declared: list
+    named: list = dataclasses.field(default_factory=list)  # The command names these, but the file does not declare them.
+    variable: str = ""
+    foreach: object = None
+    gate_of: str = ""  # It runs after the gate on this step's score, and reads its output without naming it.
+    retries: int = 0
+
+    @property
+    def path(self):
+        return f"out/{self.name}"
+
+    def outputs(self):
+        path = self.path + ("/$item_stem" if self.foreach else "")
+        return [path, *([path + suffix] if (suffix := {"link": ".real", "scored": ".json"}.get(self.kind)) else [])]
+
+    def command(self, version):
+        reads = [f"show {path}" for path in self.declared + self.named] + [f"show_unnamed {self.gate_of}"] * bool(self.gate_of)
+        reads += ['show "$item"'] * (self.foreach == {"files": "items/*.in"}) + [f'echo {version} "{self.variable}"']
+        body = BODIES[self.kind].replace("OUT", self.outputs()[0]).replace("NAME", self.name)
+        member = "@$item_stem" if self.foreach else ""
+        return f'. "$CONTROL/functions"; begin {self.name}{member}; sum=$({{ {"; ".join(reads)}; }} | cksum); {body}; finish'
+
+
+@dataclasses.dataclass
+class Sources:
+    """Everything that the user edits."""
+
+    files: dict
+    versions: dict
+    rate: int = 0
+    tone: int = 0
+    names: tuple = ("x", "y")
+
+
+def generate_steps(generator, is_recent):
+    steps = []
+    has_links, has_undeclared = (generator.random() < 0.5 for _ in range(2))
+    kinds = [kind for kind in BODIES if (is_recent or kind != "resumed") and (has_links or kind not in ("link", "on_disk"))]
+    for index in range(generator.randint(2, 5)):
+        step = Step(f"s{index}", generator.choice(kinds), [], retries=int(generator.random() < 0.1))
+        scored = [earlier.name for earlier in steps if earlier.kind == "scored"]
+        if scored and generator.random() < 0.6:
+            step.kind, step.gate_of = "file", generator.choice(scored)
+        elif is_recent and generator.random() < 0.35:
+            step.kind = generator.choice(("file", "directory"))
+            step.foreach = generator.choice((["x", "y"], "$names", {"files": "items/*.in"}, {"from": "out/list"}))
+        for source in generator.sample([*SOURCES, *steps], generator.randint(0 if step.gate_of else 1, 2)):
+            path = source if source in SOURCES else generator.choice((source.path, f"alias/{source.name}" if has_links else source.path))
+            may_be_named = has_undeclared and source != "data" and (source in SOURCES or not source.foreach)
+            (step.named if may_be_named and generator.random() < 0.4 else step.declared).append(path)
+        step.variable = generator.choice(("", "", "$TONE" if has_undeclared else "", "$rate" if is_recent else ""))
+        steps.append(step)
+    return steps
+
+
+def contents_of(path):
+    if path.is_dir():
+        return {entry.name: contents_of(entry) for entry in sorted(path.iterdir())}
+    return path.read_text() if path.exists() else None
+
+
+def lines_of(path):
+    return path.read_text().split() if path.exists() else []
+
+
+class History:
+    def __init__(self, seed, cluster):
+        self.random = random.Random(seed)
+        self.is_recent = seed % 2 == 1
+        self.root = cluster.work / str(seed)
+        self.work, self.control = self.root / "work", self.root / "control"
+        self.environment = cluster.env
+        self.steps = generate_steps(self.random, self.is_recent)
+        self.order = self.random.sample(self.steps, len(self.steps))
+        files = {"a": "0", "b.json": "0", "data/1": "0", "score": "9", "items/x.in": "0", "list": "x\ny"}
+        self.sources = Sources(files, {step.name: 0 for step in self.steps})
+        self.earlier_sources = []
+        # A history has only some kinds of events, so that one kind does not hide the faults of another.
+        events = [self.edit_step, self.revert, self.kill, self.stop, self.damage] + [self.force, self.target] * self.is_recent
+        self.events = [self.edit_file, self.edit_file, *self.random.sample(events, self.random.randint(1, len(events)))]
+        self.options, self.forced = [], ""
+        self.results = collections.defaultdict(list)  # For each job, the signatures that need no further run.
+        self.finishes = collections.Counter()
+        self.log = []
+
+    def create(self, work, control):
+        for directory in (control, work / "out", work / "disk"):
+            directory.mkdir(parents=True)
+        (control / "functions").write_text(FUNCTIONS)
+        (work / "alias").symlink_to("out")
+        for step in self.steps:
+            if step.kind == "on_disk":
+                (work / "disk" / step.name).mkdir()
+                (work / step.path).symlink_to(f"../disk/{step.name}")
+
+    def write_sources(self, work):
+        for path in [*work.glob("data/*"), *work.glob("items/*")]:
+            if str(path.relative_to(work)) not in self.sources.files:
+                path.unlink()
+        for directory in ("data", "items"):
+            (work / directory).mkdir(exist_ok=True)
+        for name, content in self.sources.files.items():
+            (work / name).write_text(content + "\n")
+
+    def write_workflow(self):
+        steps = {"list": {"command": "cp list out/list", "outputs": ["out/list"]}} if self.is_recent else {}
+        for step in self.order:
+            keys = {"command": step.command(self.sources.versions[step.name]), "inputs": step.declared, "outputs": step.outputs(), "retries": step.retries}
+            if step.kind == "scored":
+                keys["inputs"] = [*step.declared, "score"]
+                steps[f"gate_{step.name}"] = {"gate": {"file": f"{step.path}.json", "condition": "score > 5"}}
+            extras = {"after": step.gate_of and f"gate_{step.gate_of}", "foreach": step.foreach, "resume": step.kind == "resumed"}
+            steps[step.name] = keys | {key: value for key, value in extras.items() if value}
+        top = {"parameters": {"rate": 0, "names": ["x"]}, "keep_versions": 2 * RUNS} if self.is_recent else {}
+        (self.work / "w.yaml").write_text(json.dumps({"steps": steps} | top, indent=1))
+
+    def items_of(self, step):
+        if step.foreach == {"files": "items/*.in"}:
+            return [name for name in self.sources.files if name.startswith("items/")]
+        if step.foreach == {"from": "out/list"}:
+            return self.sources.files["list"].split()
+        return self.sources.names if step.foreach == "$names" else step.foreach or [""]
+
+    def run_from_nothing(self):
+        """Returns the outputs of the steps that are not skipped, and a signature of all that each job depends on."""
+        work, control = self.root / "clean/work", self.root / "clean/control"
+        shutil.rmtree(work.parent, ignore_errors=True)
+        self.create(work, control)
+        self.write_sources(work)
+        outputs, signatures, skipped = {}, {}, set()
+        for step in self.steps:
+            reads = step.declared + step.named + ["score"] * (step.kind == "scored")
+            is_closed = step.gate_of and (step.gate_of in skipped or int(self.sources.files["score"]) <= 5)
+            if is_closed or skipped & {Path(path).name for path in reads}:
+                skipped.add(step.name)
+                continue
+            (work / step.path if step.foreach else work).mkdir(exist_ok=True)
+            command = step.command(self.sources.versions[step.name])
+            variables = {"TONE": str(self.sources.tone), "rate": str(self.sources.rate)}
+            for item in self.items_of(step):
+                environment = self.environment | variables | {"CONTROL": str(control), "item": item, "item_stem": Path(item).stem}
+                subprocess.run(["sh", "-ec", command], cwd=work, env=environment, check=True)
+                read = [contents_of(work / path) for path in reads + [item] * item.startswith("items/")]
+                signatures[step.name + (f"@{Path(item).stem}" if item else "")] = (command, variables.get(step.variable[1:]), read, signatures.get(step.gate_of))
+            outputs |= {path: contents_of(work / path) for path in ([step.path] if step.foreach else step.outputs())}
+        return outputs, signatures
+
+    def edit_file(self):
+        name = self.random.choice(("a", "a", "b.json", "data/1", "data/2", "score", *("items/x.in", "items/y.in", "list") * self.is_recent))
+        if "/" in name and name in self.sources.files and self.random.random() < 0.4:
+            del self.sources.files[name]
+        elif name == "list":
+            self.sources.files[name] = "\n".join(self.random.sample("xyz", self.random.randint(0, 3)))
+        else:
+            self.sources.files[name] = str(self.random.randint(3, 9))
+        return name
+
+    def edit_step(self):
+        part = self.random.choice(("command", "command", "tone", "rate", "names"))
+        if part == "command":
+            self.sources.versions[self.random.choice(self.steps).name] += 1
+        else:
+            setattr(self.sources, part, tuple(self.random.sample("xyz", self.random.randint(1, 3))) if part == "names" else self.random.randrange(3))
+        return part
+
+    def revert(self):
+        self.sources = copy.deepcopy(self.random.choice(self.earlier_sources or [self.sources]))
+
+    def interrupt(self, how):
+        step = self.random.choice(self.steps)
+        (self.control / f"{how}-{step.name}").touch()
+        self.sources.versions[step.name] += self.random.randrange(2)
+        return step.name
+
+    def kill(self):
+        return self.interrupt("kill")
+
+    def stop(self):
+        return self.interrupt("stop")
+
+    def damage(self):
+        step = self.random.choice(self.steps)
+        outputs = sorted((self.work / step.path).glob("*")) if step.foreach else [self.work / path for path in step.outputs()]
+        # A step that resumes has asked to trust its partial output.
+        if not outputs or (step.kind == "resumed" and not self.results[step.name]):
+            return None
+        path = self.random.choice(outputs)
+        if path.is_dir():
+            path /= self.random.choice(("1", "2", "stray"))
+        elif not path.exists():
+            return None
+        if path.exists() and self.random.random() < 0.5:
+            path.unlink()
+        else:
+            path.write_text("damaged\n")
+        for name in self.results:
+            if name.partition("@")[0] == step.name:
+                self.results[name] = []
+        return path.relative_to(self.work)
+
+    def force(self):
+        self.forced = self.random.choice(self.steps).name
+        self.options.append(f"--force={self.forced}")
+        return self.forced
+
+    def target(self):
+        self.options.append(self.random.choice(self.steps).name)
+        return self.options[-1]
+
+    def run_workflow(self):
+        """Returns the exit status."""
+        settings = [f"--set=rate={self.sources.rate}", "--set=names=" + ",".join(self.sources.names)] * self.is_recent
+        context = {"cwd": self.work, "env": self.environment | {"CONTROL": str(self.control), "TONE": str(self.sources.tone)}, "stderr": subprocess.STDOUT}
+        with (self.root / "output").open("w") as output, subprocess.Popen(["troupe", "workflow", "run", "w.yaml", *settings, *self.options], stdout=output, **context) as run:
+            try:
+                if any(self.control.glob("stop-*")):
+                    wait_until(lambda: run.poll() is not None or (self.control / "paused").exists(), "a step to pause")
+                    subprocess.run(["troupe", "workflow", "stop", "w.yaml"], stdout=output, check=True, **context)
+                run.wait(TIMEOUT_SECONDS)
+            finally:
+                run.kill()
+        self.log.append((self.root / "output").read_text())
+        return run.returncode
+
+    def check_jobs(self, signatures, was_stopped):
+        finished = lines_of(self.control / "finished")
+        begun = lines_of(self.control / "begun")
+        self.finishes.update(begun)
+        for step in self.steps:
+            for name in (name for name in signatures if name.partition("@")[0] == step.name):
+                signature = (signatures[name], self.finishes[step.gate_of])
+                assert name not in begun or step.name == self.forced or signature not in self.results[name], f"{name} ran, but is unaffected"
+                is_restorable = self.is_recent and not step.gate_of
+                if name in begun and (not is_restorable or name not in finished or was_stopped):
+                    self.results[name] = []
+                if name in finished and not was_stopped:
+                    self.results[name].append(signature)
+        assert set(begun) <= set(signatures), f"{begun} ran, but a run from nothing has only {list(signatures)}"
+
+    def check_run(self):
+        self.write_sources(self.work)
+        self.write_workflow()
+        self.earlier_sources.append(copy.deepcopy(self.sources))
+        expected, signatures = self.run_from_nothing()
+        status = self.run_workflow()
+        was_stopped = (self.control / "paused").exists()
+        assert status == 0 or was_stopped or (self.control / "used").exists(), "the run has failed without a cause"
+        self.check_jobs(signatures, was_stopped)
+        targets = [f"out/{option}" for option in self.options if not option.startswith("-")]
+        for path, contents in expected.items():
+            if status == 0 and (not targets or path in targets):
+                assert contents_of(self.work / path) == contents, f"{path} is {contents_of(self.work / path)}, but a run from nothing gives {contents}"
+        for step in self.steps:
+            assert step.kind != "on_disk" or (self.work / step.path).is_symlink(), f"the link {step.path} is gone"
+        for path in self.control.iterdir():
+            if path.name != "functions":
+                path.unlink()
+        self.options, self.forced = [], ""
+
+    def play(self):
+        """Returns a description of the first violation, or None."""
+        self.create(self.work, self.control)
+        try:
+            for run in range(RUNS):
+                events = self.random.choices(self.events, k=self.random.randint(1, 2)) if run > 0 else []
+                if run == RUNS - 1:
+                    events = [event for event in events if event not in (self.kill, self.stop, self.target)]
+                self.log += [f"> {event.__name__} {event() or ''}" for event in events]
+                self.check_run()
+        except AssertionError as violation:
+            return "\n".join([str(violation), *map(str, self.steps), *self.log])
+        shutil.rmtree(self.root)
+        return None
+
+
+class GeneratedWorkflows(SharedClusterCase):
+    nodes = {"a": ("--cpus", "64")}
+
+    def test_a_success_equals_a_run_from_nothing(self):
+        first = int(os.environ.get("TROUPE_FIRST_SEED", "0"))
+        seeds = range(first, first + int(os.environ.get("TROUPE_SEEDS", "12")))
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for seed, violation in zip(seeds, pool.map(lambda seed: History(seed, self.cluster).play(), seeds), strict=True):
+                with self.subTest(seed=seed):
+                    if violation:
+                        self.fail(violation)
+
+
+if __name__ == "__main__":
+    unittest.main()
