@@ -7,16 +7,18 @@ steps:
 
   sweep:
     command: |
-      if [ -e out/sweep/journal ]; then troupe sweep resume out/sweep; else troupe sweep run sweep.yaml --out out/sweep; fi
+      troupe sweep run sweep.yaml --out out/sweep
       troupe sweep best out/sweep --json > out/best.json
-    inputs: [out/data, finetune.yaml]
+    inputs: [out/data]
     outputs: [out/sweep, out/best.json]
+    resume: [out/sweep]
     cpus: 2
 
   train:
     command: python3 train_best.py finetune.yaml out/best.json
     inputs: [out/data, out/best.json]
     outputs: [out/run]
+    resume: true
     cpus: 2
 
   improved:

@@ -32,7 +32,7 @@ steps:
   gate: {gate: {file: n.json, condition: n < $limit}}
 """)
         self.write("n.json", '{"n": 3, "other": NaN}')
-        text = "a \"b\" 'c' $(touch injected) $name; *"
+        text = "a \"b\" 'c' $(touch injected) $unused; *"
         self.assert_runs(options=["--set", f"text={text}", "--set", "name=second", "--set", "list=1,2,3", "--set", "limit=2"])
         self.assertEqual(self.path("out/second").read_text(), f"{text}|1 2 3|0")
         self.assertEqual(self.path("words").read_text(), f"{text}!|1|2|3|")

@@ -31,6 +31,8 @@ class Workflows(WorkflowCase):
         self.write("right.sh", "tail -n 1 source | cat\n")
         self.assert_runs("right")
         (self.cluster.work / "left").unlink()
+        self.assertIn("left: succeeded: its earlier result was restored", self.assert_runs())
+        (self.cluster.work / "left").unlink()
         self.assert_runs("left")
         write_workflow(self.cluster, DIAMOND | {"join": DIAMOND["join"] | {"cpus": 2}})
         self.assert_runs()
@@ -52,12 +54,12 @@ class Workflows(WorkflowCase):
 
     def test_independent_steps_run_in_parallel_with_their_resources_and_variables(self):
         steps = {
-            "a": {"command": f"{UNTIL_GO}; echo $WHO $CUDA_VISIBLE_DEVICES > a", "gpus": 2, "outputs": "a"},
+            "a": {"command": f"{UNTIL_GO}; echo $WHO $CUDA_VISIBLE_DEVICES > a.txt", "gpus": 2, "outputs": "a.txt"},
             "b": {"command": "until grep -q a starts; do sleep 0.05; done; touch go; echo $WHO > b", "env": {"WHO": "own"}},
         }
         write_workflow(self.cluster, steps, env={"WHO": "shared"})
         self.assert_runs("a", "b")
-        self.assertEqual(self.cluster.lines("a") + self.cluster.lines("b"), ["shared 0,1", "own"])
+        self.assertEqual(self.cluster.lines("a.txt") + self.cluster.lines("b"), ["shared 0,1", "own"])
 
     def test_a_failure_skips_only_its_dependents_and_a_retry_keeps_what_the_step_resumes(self):
         command = "mkdir -p state; echo x >> state/tries; echo x >> result; echo no luck; test -e go"
