@@ -32,6 +32,11 @@ std::string describe_failed_job(const jobs::BatchJob& job, const std::filesystem
   return message;
 }
 
+JobView view_of_active(const jobs::BatchJob& job) {
+  return {job.id, StepState::running, job.state == JobState::waiting ? text::one_line(job.reason, 2000) : "",
+          job.wait_reason == WaitReason::infeasible};
+}
+
 // The task has failed by itself, and not through a signal, before it could record its start.
 std::string find_blind_node(const jobs::BatchJob& job, const std::string& attempt_file) {
   if (job.state != JobState::failed || job.history.empty()) return "";
@@ -82,9 +87,17 @@ std::optional<JobView> ClusterJobs::find(const std::string& name) {
                    .was_stopped = job.state == JobState::stopped,
                    .blind_node = find_blind_node(job, attempt_file(workflow_, name))};
   }
-  return JobView{job.id, StepState::running,
-                 job.state == JobState::waiting ? text::one_line(job.reason, 2000) : "",
-                 job.wait_reason == WaitReason::infeasible};
+  return view_of_active(job);
+}
+
+std::map<std::string, JobView> ClusterJobs::list_active() {
+  jobs::JobFilter filter{.states = {JobState::waiting, JobState::running}};
+  std::map<std::string, JobView> active;
+  for (const jobs::BatchJob& job :
+       session_->retry([&](HeadClient& client) { return jobs::list_batch_jobs(client, filter); })) {
+    if (job.wait_reason != WaitReason::infeasible) active[job.spec->name] = view_of_active(job);
+  }
+  return active;
 }
 
 std::uint64_t ClusterJobs::find_id(const std::string& name) {

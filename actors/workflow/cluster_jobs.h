@@ -22,6 +22,7 @@ class ClusterJobs : public Jobs {
 
   std::optional<JobView> find(const std::string& name) override;
   std::uint64_t find_id(const std::string& name) override;
+  std::map<std::string, JobView> list_active() override;
   // The calling program must be the `troupe` command.
   JobView submit(const Step& step, const Values& variables, const std::string& name) override;
 

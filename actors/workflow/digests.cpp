@@ -158,6 +158,7 @@ Snapshot Digests::examine(const std::string& path, bool is_input, bool follows_l
   if (result != 0 && (errno == ENOENT || errno == ENOTDIR)) return {};
   if (result != 0) throw_failure(system_error(errno, "cannot read " + path));
   Snapshot snapshot{"special", stamp, nanoseconds_of(status.st_mtim), nanoseconds_of(status.st_ctim)};
+  snapshot.modified = std::min(snapshot.modified, snapshot.changed);  // An archive may set a future time.
   if (S_ISDIR(status.st_mode)) {
     add_entries(path, is_input, snapshot);
   } else if (S_ISLNK(status.st_mode)) {

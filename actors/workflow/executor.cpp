@@ -13,6 +13,7 @@ namespace troupe::workflow {
 namespace {
 
 constexpr int kMaxRepeats = 2;
+constexpr int kMaxSinglePolls = 20;
 constexpr std::chrono::seconds kDigestSaveInterval{10};
 
 // A step gets only the parameters that it names, so that it cannot depend on another one unnoticed.
@@ -87,10 +88,23 @@ bool Executor::advance() {
   return false;
 }
 
+void Executor::warn_about_leftovers(const Step& step) {
+  const Workflow& workflow = survey_.workflow();
+  for (const std::string& input : step.inputs) {
+    const auto* writer = journal_.history().writers.containing(input);
+    if (writer != nullptr && !awaits_member(workflow, writer->second.step) &&
+        workflow.producers.overlapping(workflow.path_of(input)).empty() &&
+        is_present(workflow.path_of(input)))
+      warn(step, fmt::format("the input {} remains from the step {}, which no longer produces it", input,
+                             writer->second.step));
+  }
+}
+
 void Executor::check_inputs() {
   std::string culprit;
   for (std::size_t index = 0; index < size(); ++index) {
     bool is_due = status_at(index).state == StepState::pending && step_at(index).is_selected;
+    if (is_due) warn_about_leftovers(step_at(index));
     std::string input = is_due ? survey_.find_hopeless_input(index) : "";
     if (input.empty()) continue;
     std::string problem =
@@ -158,10 +172,14 @@ bool Executor::has_running_removed_step() {
 
 // The files are examined only after all jobs, so that what is remembered of them follows each job's end.
 void Executor::poll() {
+  std::map<std::string, JobView> active;
+  if (std::ranges::count(survey_.statuses(), StepState::running, &StepStatus::state) > kMaxSinglePolls)
+    active = jobs_.list_active();
   std::map<std::size_t, std::optional<JobView>> jobs;
   for (std::size_t index = 0; index < size(); ++index) {
-    if (status_at(index).state == StepState::running)
-      jobs[index] = jobs_.find(journal_.history().steps.at(step_at(index).name).job_name);
+    if (status_at(index).state != StepState::running) continue;
+    const std::string& name = journal_.history().steps.at(step_at(index).name).job_name;
+    jobs[index] = active.contains(name) ? active[name] : jobs_.find(name);
   }
   survey_.refresh();
   for (const auto& [index, job] : jobs) observe(index, job);
@@ -176,14 +194,14 @@ void Executor::record_conclusion(const std::string& name, const StepRecord& reco
 void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
   const Step& step = step_at(index);
   const StepRecord& started = journal_.history().steps.at(step.name);
-  auto [record, repeats] = survey_.conclude(index, started, job, run_, watched_.contains(started.job_name));
-  if (record.state == StepState::running) {
-    watched_.insert(record.job_name);
-    if (status_at(index).message.empty() && !record.message.empty())
-      print_(fmt::format("{}: waiting: {}", step.name, record.message));
-    status_at(index).message = record.message;
+  if (job && job->state == StepState::running) {
+    watched_.insert(started.job_name);
+    if (status_at(index).message.empty() && !job->message.empty())
+      print_(fmt::format("{}: waiting: {}", step.name, job->message));
+    status_at(index).message = job->message;
     return;
   }
+  auto [record, repeats] = survey_.conclude(index, started, job, run_, watched_.contains(started.job_name));
   if (repeats && ++repeats_[step.name] > kMaxRepeats) {
     record.state = StepState::failed;
     record.message = fmt::format("{}, in {} jobs in a row", record.stale_reason, kMaxRepeats + 1);

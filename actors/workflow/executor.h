@@ -22,6 +22,8 @@ class Jobs {
   virtual std::optional<JobView> find(const std::string& name) = 0;
   // Returns 0 in that case. It is cheaper for many names, but may miss a job that is very new.
   virtual std::uint64_t find_id(const std::string& name) = 0;
+  // Returns, by name, the unfinished jobs that can still run. It may include those of others.
+  virtual std::map<std::string, JobView> list_active() = 0;
   // Submits the job unless it exists. Returns it as failed if the cluster rejects it.
   virtual JobView submit(const Step& step, const Values& variables, const std::string& name) = 0;
 };
@@ -51,6 +53,7 @@ class Executor {
 
   void take_over();
   void check_inputs();
+  void warn_about_leftovers(const Step& step);
   void retire_orphans();
   void poll();
   bool consider(std::size_t index);

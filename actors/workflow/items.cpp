@@ -12,12 +12,12 @@
 namespace troupe::workflow {
 namespace {
 
-// `aliases` are those of the orphan.
+// `aliases` are those of the orphan. It `is_split` if steps now produce only some paths inside it.
 bool finds_orphan(const Workflow& workflow, const Step& step, const std::vector<std::string>& aliases,
-                  FileView& files) {
+                  bool is_split, FileView& files) {
   auto contains_it = [&](const std::string& input) {
     const std::string place = files.aliases_of(workflow.path_of(input)).back();
-    return is_within(parent_of(aliases.back()), place);
+    return is_within(is_split ? aliases.back() : parent_of(aliases.back()), place);
   };
   auto matches_it = [&](const std::string& pattern) { return may_overlap(pattern, aliases.front()); };
   return std::ranges::any_of(step.inputs, contains_it) || std::ranges::any_of(step.patterns, matches_it);
@@ -78,20 +78,22 @@ std::vector<Orphan> find_orphans(const Workflow& workflow, const History& histor
   FileView files;
   for (const auto& [output, writer] : history.writers.entries()) {
     std::string path = workflow.path_of(output);
-    if (writer.origin == Origin::earlier_release || !workflow.producers.overlapping(path).empty() ||
+    if (writer.origin == Origin::earlier_release || workflow.producers.containing(path) != nullptr ||
         !is_present(path))
       continue;
     std::vector<std::string> aliases = {path,
                                         join_path(files.aliases_of(parent_of(path)).back(), name_in(path))};
     Orphan orphan{output, {}};
-    bool may_return = !workflow.producers.overlapping(aliases.back()).empty();
+    bool is_split = !workflow.producers.inside(path).empty();
+    bool may_return = workflow.producers.containing(aliases.back()) != nullptr ||
+                      (is_split && !workflow.request.adopt.empty());
     for (std::size_t index = 0; index < workflow.steps.size() && !may_return; ++index) {
       const Step& step = workflow.steps[index];
       bool is_own_group = step.group && step.name == group_of(writer.step) && !names.contains(writer.step);
       auto may_claim = [&](const std::string& pattern) { return may_overlap(pattern, path); };
       may_return = step.group && !step.group->size &&
                    (is_own_group || std::ranges::any_of(step.group->outputs, may_claim));
-      if (step.is_selected && (is_own_group || finds_orphan(workflow, step, aliases, files)))
+      if (step.is_selected && (is_own_group || finds_orphan(workflow, step, aliases, is_split, files)))
         orphan.users.push_back(index);
     }
     if (!may_return && !orphan.users.empty()) orphans.push_back(std::move(orphan));

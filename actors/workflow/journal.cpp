@@ -1,5 +1,8 @@
 #include "actors/workflow/journal.h"
 
+#include <fcntl.h>
+#include <sys/stat.h>
+
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
@@ -68,6 +71,16 @@ void replay(History& history, std::string_view text) {
   history.steps[name] = std::move(record);
 }
 
+// A journal that was written all at once is a copy, whose time says nothing about the files beside it.
+std::int64_t time_of_journal(const std::string& path) {
+  std::int64_t modified = modification_time(path);
+  struct statx status {};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &status) != 0 || (status.stx_mask & STATX_BTIME) == 0)
+    return modified;
+  std::int64_t age = modified - (status.stx_btime.tv_sec * 1'000'000'000 + status.stx_btime.tv_nsec);
+  return age >= 0 && age < resolution_of(modified) ? INT64_MAX : modified;
+}
+
 std::string create_journal_directory(const Workflow& workflow) {
   std::filesystem::create_directories(workflow.state_directory() / "logs");
   return workflow.state_directory() / "journal";
@@ -96,7 +109,7 @@ std::optional<std::vector<StepReport>> History::reports_of(const std::string& ru
 
 History read_history(const Workflow& workflow) {
   std::filesystem::path path = workflow.state_directory() / "journal";
-  History history{.modified = modification_time(path)};
+  History history{.modified = time_of_journal(path)};
   if (std::filesystem::exists(path))
     RecordFollower(path, kJournalKind).poll([&](std::string_view record) { replay(history, record); });
   return history;
@@ -128,7 +141,7 @@ bool has_controller(const Workflow& workflow) {
 }
 
 Journal::Journal(const Workflow& workflow)
-    : history_{.modified = modification_time(workflow.state_directory() / "journal")},
+    : history_{.modified = time_of_journal(workflow.state_directory() / "journal")},
       file_(create_journal_directory(workflow), kJournalKind,
             [this](std::string_view record) { replay(history_, record); }) {}
 

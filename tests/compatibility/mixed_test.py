@@ -2,6 +2,7 @@
 """Combines the heads, nodes and programs of the releases with those of the current build. releases.py runs this."""
 
 import itertools
+import json
 import re
 import unittest
 import urllib.request
@@ -185,6 +186,46 @@ class Release03(Compatible):
         self.call("troupe", "job", "wait", str(self.job("running")["job"]), status=7)
         self.call("troupe", "job", "wait", str(self.job("queued")["job"]))
         self.assertEqual((len((ROOT / "pids").read_text().split()), (ROOT / "seen").read_text()), (1, "two\n"))
+
+
+class Release03Workflows(Mixed):
+    def starts(self) -> list[str]:
+        return (ROOT / "starts").read_text().split()
+
+    def test_no_finished_step_runs_again(self) -> None:
+        """The steps name files, variables and outputs that the release did not track."""
+        steps = {
+            "prepare": {"command": "mkdir data; cat conf.json > data/a; ln -s a data/b; echo $WHO > info.yaml", "outputs": ["data"]},
+            "train": {"command": "sh data/../train.sh; echo '{\"n\": 1}' > score.json", "inputs": ["data"], "outputs": ["model", "score.json"]},
+            "deploy": {"command": "cp model live", "after": ["good"]},
+            "slow": {"command": "until [ -e go ]; do sleep 0.05; done; cat conf.json > late", "after": ["deploy"], "outputs": ["late"]},
+            "last": {"command": "true", "inputs": ["late"]},
+        }
+        steps = {name: step | {"command": f"echo {name} >> starts; {step['command']}"} for name, step in steps.items()}
+        (ROOT / "w.yaml").write_text(json.dumps({"steps": steps | {"good": {"gate": {"file": "score.json", "condition": "n > 0"}}}}))
+        for name, text in {"conf.json": "1", "train.sh": "cat data/a > model", "starts": ""}.items():
+            (ROOT / name).write_text(text)
+        self.env["WHO"] = "one"
+        self.install("0.3")
+        head = self.start_head()
+        self.start_node()
+        self.call("troupe", "workflow", "run", "w.yaml", "--detach")
+        wait_until(lambda: "slow" in self.starts(), self.starts)
+        self.stop_head(head)
+
+        self.install(CURRENT)
+        self.start_head()
+        (controller,) = [job["job"] for job in self.records("job", "list") if job["name"].startswith("workflow-")]
+        self.call("troupe", "job", "requeue", controller)
+        (ROOT / "go").touch()
+        self.call("troupe", "job", "wait", controller)
+        self.call("troupe", "workflow", "run", "w.yaml")
+        self.assertEqual(self.starts(), list(steps))
+
+        (ROOT / "starts").write_text("")
+        (ROOT / "conf.json").write_text("2")
+        self.call("troupe", "workflow", "run", "w.yaml")
+        self.assertEqual((self.starts(), (ROOT / "live").read_text()), (list(steps), "2"))
 
 
 class Release02Serving(Mixed):

@@ -209,7 +209,8 @@ class Release03(Release02):
         steps = self.records("workflow", "status", "flow/workflow.yaml")
         self.assertEqual([step["state"] for step in steps], ["succeeded", "succeeded", "succeeded", "failed"])
         self.assertEqual([step["job"] for step in steps], [step["job"] for step in self.expected["workflow"]])
-        self.call("troupe", "workflow", "resume", "flow/workflow.yaml")
+        for command in ("resume", "run"):
+            self.call("troupe", "workflow", command, "flow/workflow.yaml")
         # The release ran all three commands. Only the failed one runs again.
         self.assertEqual((ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"])
 

@@ -196,6 +196,20 @@ class Outputs(WorkflowCase):
         wait_until(lambda: self.write("model", "bad\n") or self.states() == {"a": "pending"}, "the damage to be noticed")
         self.assert_runs("a")
 
+    def test_what_no_step_produces_any_longer_is_not_read_unnoticed(self):
+        join = {"join": {"command": "ls out > all", "inputs": "out", "outputs": "all"}}
+        self.define(join | {"a": {"command": "mkdir out; touch out/1 out/2", "outputs": "out"}})
+        self.assert_runs("a", "join")
+        self.define(join | {name: {"command": f"touch out/{name}", "outputs": f"out/{name}"} for name in "ab"})
+        self.assert_runs("a", "b", "join")
+        self.assertEqual(self.cluster.lines("all"), ["a", "b"])
+        self.define(join | {"a": {"command": "touch out/a", "outputs": "out/a"}})
+        self.assertEqual(self.states()["join"], "pending")
+        self.assert_runs("join")
+        self.assertEqual(self.cluster.lines("all"), ["a"])
+        self.define({"late": {"command": "true", "inputs": "all"}})
+        self.assertIn("the input all remains from the step join", self.assert_runs("late"))
+
     def test_steps_and_files_can_be_renamed_and_moved(self):
         for name, runs in (("old", ["a"]), ("new", [])):
             self.write("w.yaml", f"steps: {{{name}: {{command: echo a >> starts; date > out, outputs: out}}, next: {{command: 'true', after: {name}}}}}")
