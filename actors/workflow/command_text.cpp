@@ -23,6 +23,26 @@ std::string_view name_at(std::string_view text, std::size_t start) {
   return end > start ? text.substr(start, end - start) : "";
 }
 
+bool is_output_option(std::string_view word) {
+  return word == "-o" || word.starts_with("--out") || word.starts_with("--log") || word.starts_with("--save");
+}
+
+std::vector<Word> with_targets(std::vector<Word> words) {
+  std::string_view program;
+  for (std::size_t at = 0; at < words.size(); ++at) {
+    Word& word = words[at];
+    if (word.role == Role::program) program = word.text;
+    if (word.role != Role::argument || at == 0) continue;
+    const std::string& previous = words[at - 1].text;
+    bool is_last = at + 1 == words.size() || words[at + 1].role != Role::argument;
+    if (program == "touch" || (is_last && text::is_one_of(program, {"cp", "mv", "ln", "install", "rsync"})) ||
+        is_output_option(word.text) ||
+        (is_output_option(previous) && previous.find('=') == std::string::npos))
+      word.role = Role::target;
+  }
+  return words;
+}
+
 // Splits at the spaces and operators outside of quotes.
 class WordSplitter {
  public:
@@ -46,7 +66,7 @@ class WordSplitter {
       }
     }
     end_word();
-    return std::move(words_);
+    return with_targets(std::move(words_));
   }
 
   std::vector<Word> classify(const std::vector<std::string>& arguments) && {
@@ -54,7 +74,7 @@ class WordSplitter {
       word_ = {argument, Role::argument, true};
       end_word();
     }
-    return std::move(words_);
+    return with_targets(std::move(words_));
   }
 
  private:
@@ -111,7 +131,8 @@ void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words)
   if (word.role == Role::written || !alternatives.empty()) return;
   // The first is the value of an option, which may contain further separators.
   if (std::size_t equals = word.text.find('='); equals != std::string::npos)
-    words.push_back({word.text.substr(equals + 1), Role::argument, word.is_quoted});
+    words.push_back({word.text.substr(equals + 1), word.role == Role::target ? Role::target : Role::argument,
+                     word.is_quoted});
   std::string pieces = word.text;
   std::ranges::replace_if(
       pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');

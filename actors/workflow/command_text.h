@@ -14,8 +14,9 @@
 namespace troupe::workflow {
 
 struct Word {
-  // `directory` follows `cd`, `module` follows `-m`, and `written` follows `>` or `tee`.
-  enum class Role : std::uint8_t { argument, program, assignment, directory, module, written };
+  // `directory` follows `cd`, `module` follows `-m`, and `written` follows `>` or `tee`. A `target` is
+  // probably written.
+  enum class Role : std::uint8_t { argument, program, assignment, directory, module, written, target };
 
   std::string text;  // Its quotes are removed.
   Role role = Role::argument;

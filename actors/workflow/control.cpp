@@ -100,7 +100,7 @@ std::vector<StepReport> follow_workflow(jobs::JobSession& session, const Workflo
 WorkflowFile read_workflow_file(const std::string& path, const Request& request) {
   WorkflowFile file{path, load_workflow(read_definition(path), path, request)};
   for (const Step& step : file.workflow.steps) {
-    if (step.is_job()) jobs::make_job_spec(job_of_step(file.workflow, step));
+    if (step.is_job()) job_of_step(file.workflow, step);
   }
   find_renamed_state(file.workflow);
   return file;
@@ -120,6 +120,9 @@ Request with_last_request(const std::string& path, Request given) {
 }
 
 bool needs_temporary_cluster(const WorkflowFile& file, const HeadAddress& head, bool detaches) {
+  for (const Step& step : file.workflow.steps) {
+    if (step.is_job()) jobs::make_job_spec(job_of_step(file.workflow, step));
+  }
   std::error_code ignored;
   if (const char* own = std::getenv("TROUPE_WORKFLOW");
       own != nullptr && std::filesystem::equivalent(own, file.path, ignored))

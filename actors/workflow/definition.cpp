@@ -186,11 +186,12 @@ class DefinitionReader {
 
   Draft read_step(const YamlNode& key, const Section& section, const Values& item) {
     variables_.set_item(item);
-    Draft draft{{.name = item.empty() ? key.text : name_of_member(key.text, item.at(kItem)),
-                 .line = key.line,
-                 .item = item},
-                names_of(section, "after")};
+    Draft draft;
     Step& step = draft.step;
+    step.name = item.empty() ? key.text : name_of_member(key.text, item.at(kItem));
+    step.line = key.line;
+    step.item = item;
+    draft.after = names_of(section, "after");
     if (section.has("gate")) {
       read_gate(section, step);
     } else {

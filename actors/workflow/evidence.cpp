@@ -123,7 +123,9 @@ class EvidenceGatherer {
     }
     if (!text::is_utf8(path)) return warn("the file", path, "add its directory to inputs");
     try {
-      add_input(path, digests_.of_input(path), producer).is_match = use.is_match;
+      InputState& input = add_input(path, digests_.of_input(path), producer);
+      input.is_target = use.is_target;
+      input.is_match = use.is_match;
     } catch (const Failure& failure) {
       return warn("the file", path, failure.error().message);
     }

@@ -150,14 +150,14 @@ class NameFinder::Search {
         text.find('$') != std::string::npos && has_slash && text.find_first_of(" \n=:") == std::string::npos;
     for (const std::string& directory : directories_) {
       std::string path = join_path(directory, text);
-      add_path(path, {is_direct, is_written});
+      add_path(path, {is_direct, is_written, word.role == Word::Role::target});
       if (is_written) continue;
       if (is_direct && (is_unresolved || (is_pattern && !has_letter && directories_.size() > 1)))
         names_.unresolved.insert(path);
       if (!is_pattern || !has_letter || is_unresolved) continue;
       names_.patterns.insert(path);
       for (const std::string& match : finder_.files_.matches_of(path))
-        add_path(match, {is_direct, false, true});
+        add_path(match, {.is_direct = is_direct, .is_match = true});
     }
   }
 
@@ -177,7 +177,7 @@ class NameFinder::Search {
     auto [entry, is_new] = names_.paths.try_emplace(path);
     NamedPath& named = entry->second;
     named = {named.is_direct || use.is_direct, named.is_written || use.is_written,
-             named.is_match || use.is_match};
+             named.is_target || use.is_target, named.is_match || use.is_match};
     if (is_new && is_file(finder_.files_.kind_of(path))) found_files_.push_back(path);
   }
 

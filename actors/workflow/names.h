@@ -14,6 +14,7 @@ namespace troupe::workflow {
 struct NamedPath {
   bool is_direct = false;   // The step itself names it as an argument.
   bool is_written = false;  // Output is redirected to it.
+  bool is_target = false;   // It is probably written.
   bool is_match = false;    // A pattern matches it.
 };
 

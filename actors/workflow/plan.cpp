@@ -45,7 +45,7 @@ Change classify(const StepRecord& record, const Evidence& now, const std::string
   if (!record.touched.contains(path))
     return is_equal || input.producer.empty() ? Change::by_user : Change::by_step;
   if (is_equal) return Change::only_touched;
-  return may_be_written && !input.is_program ? Change::written : Change::by_step;
+  return may_be_written && (!input.is_program || input.is_target) ? Change::written : Change::by_step;
 }
 
 }  // namespace

@@ -35,7 +35,7 @@ struct InputState {
   Stamp stamp;
   std::int64_t modified = 0;
   std::string producer = {};  // The step that has it among its outputs.
-  bool is_declared = false, is_match = false, is_program = false;
+  bool is_declared = false, is_target = false, is_match = false, is_program = false;
 };
 
 // What a step depends on at one moment.

@@ -326,9 +326,10 @@ Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord record,
       return;
     }
     Evidence now = gather_evidence(workflow_, *index, {}, finder_, digests_);
-    // A file that other steps write, such as a shared log, needs no second job to show who has changed it.
+    // A target, or a log that other steps write, needs no second job to show who has changed it.
     for (const auto& [path, input] : now.inputs) {
-      if (!input.is_declared && history_.written.contains(path)) record.touched.insert(path);
+      if (input.is_target || (!input.is_declared && history_.written.contains(path)))
+        record.touched.insert(path);
     }
     repeats |= review_inputs(record, now);
   });

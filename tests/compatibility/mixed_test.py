@@ -203,7 +203,7 @@ class Release03Workflows(Mixed):
         }
         steps = {name: step | {"command": f"echo {name} >> starts; {step['command']}"} for name, step in steps.items()}
         (ROOT / "w.yaml").write_text(json.dumps({"steps": steps | {"good": {"gate": {"file": "score.json", "condition": "n > 0"}}}}))
-        for name, text in {"conf.json": "1", "train.sh": "cat data/a > model", "starts": ""}.items():
+        for name, text in {"conf.json": "1", "train.sh": "cat data/a > model", "info.yaml": "one\n", "starts": ""}.items():
             (ROOT / name).write_text(text)
         self.env["WHO"] = "one"
         self.install("0.3")

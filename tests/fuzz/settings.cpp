@@ -121,6 +121,7 @@ steps:
   train: {command: [python3, train.py], inputs: data/a, outputs: ../m.json, env: {B: c}}
   check: {gate: {file: ../m.json, condition: loss <= 0.5}, after: [prepare]}
 )"),
+          input_of("steps: {a: {foreach: [1], command: x, after: [[b]]}}"),
           input_of(R"(parameters: {rate: 0.1, seeds: [1, 2]}
 untracked: [$HOME, "*.log"]
 keep_size: 1GiB

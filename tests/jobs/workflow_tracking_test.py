@@ -91,6 +91,14 @@ class Inputs(WorkflowCase):
         self.assert_runs("a", "b", "c")
         self.assert_runs()
 
+    def test_a_file_that_a_step_overwrites_costs_at_most_one_more_job(self):
+        for name in ("live", "log", "other"):
+            self.write(name, "old")
+        write = "sh -c 'date +%N > ${1#*=}' sh"
+        self.define({"a": {"command": "cp w.yaml live"}, "b": {"command": f"{write} --log-file=log"}, "c": {"command": f"{write} other"}})
+        self.assertIn("the file other is not tracked", self.assert_runs(*"abcc"))
+        self.assert_runs()
+
     def test_a_missing_input_is_reported_before_any_step_starts(self):
         steps = {"train": {"command": "touch model extra", "outputs": "model"}, "score": {"command": "true", "inputs": ["model", "extra"]}}
         self.define(steps)

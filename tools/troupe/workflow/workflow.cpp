@@ -115,7 +115,6 @@ int show_workflow(const WorkflowOptions& options) {
   request.targets = options.targets;
   auto [running, steps, warnings] =
       workflow::inspect_workflow(workflow::read_workflow_file(options.file, request), options.head);
-  for (const std::string& warning : warnings) fmt::print(stderr, "{}\n", text::one_line(warning, 2000));
   if (options.json) {
     write_output(stdout, json_lines_of(steps));
     return kOk;
@@ -125,6 +124,7 @@ int show_workflow(const WorkflowOptions& options) {
     table.add({step.name, name_of(step.state), step.job ? std::to_string(*step.job) : "-",
                step.note.substr(0, step.note.find('\n'))});
   write_output(stdout, table.text());
+  for (const std::string& warning : warnings) fmt::print("{}\n", text::one_line(warning, 2000));
   if (!request.parameters.empty())
     fmt::print("the states are those for {}\n", text::quoted_command(with_request({}, {request.parameters})));
   if (running != Running::no) {
@@ -155,7 +155,7 @@ std::shared_ptr<WorkflowOptions> add_workflow_options(App& app, std::vector<std:
 void add_request_options(App& app, WorkflowOptions& options) {
   app.add_option("STEP", options.targets, "target steps, with the steps that they need (default: all)");
   app.add_option("--set", options.settings, "value of a parameter; may be repeated")
-      ->type_name("NAME=VALUE")
+      ->option_text("NAME=VALUE")
       ->allow_extra_args(false);
 }
 
@@ -179,7 +179,7 @@ Run add_workflow_run(App& app) {
   auto* detach = app.add_flag("--detach", options->detaches, "return without waiting for the workflow");
   app.add_option("--report", options->report,
                  "write the final state of each step to this file, as JSON lines")
-      ->type_name("PATH")
+      ->option_text("PATH")
       ->excludes(detach);
   return [options] { return run_workflow(*options, kResumes); };
 }
