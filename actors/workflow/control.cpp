@@ -180,7 +180,7 @@ Controller start_workflow(jobs::JobSession& session, WorkflowFile& file, const s
   return controller;
 }
 
-// A run that was already going on may have had other variables, or have seen the files before an edit.
+// A run that had already started may have had other variables, or have seen the files before an edit.
 std::vector<StepReport> run_to_end(jobs::JobSession& session, WorkflowFile file, const std::string& program,
                                    const jobs::WriteOutput& write) {
   Controller controller = start_workflow(session, file, program, false);

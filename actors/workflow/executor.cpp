@@ -407,14 +407,14 @@ bool Executor::verify() {
     Assessment found = survey_.assess(index);
     for (const std::string& warning : found.evidence.warnings) warn(step, warning);
     StepRecord record = journal_.history().steps.at(step.name);
-    bool is_news = found.is_overwritten && !record.was_overwritten;
+    bool is_first_damage = found.is_overwritten && !record.was_overwritten;
     if (std::exchange(record.was_overwritten, found.is_overwritten) != found.is_overwritten)
       journal_.record_step(step.name, record);
     std::string change = fmt::format("{} since {} succeeded", found.decision.reason, step.name);
-    if (is_news && may_start_over) {
+    if (is_first_damage && may_start_over) {
       print_(fmt::format("{}: {}, so the run checks all steps again", step.name, change));
       is_damaged = true;
-    } else if (is_news) {
+    } else if (is_first_damage) {
       settle(index, StepState::failed, change);
     } else if (found.decision.action != Action::keep && record.stale_reason.empty()) {
       warn(step, change + ", so the next run repeats the step");

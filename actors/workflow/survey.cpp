@@ -44,14 +44,16 @@ void Survey::load(Workflow workflow) {
   if (workflow.former_name.empty()) workflow.former_name = workflow_.former_name;
   workflow_ = std::move(workflow);
   statuses_.clear();
-  names_.clear();
+  std::set<std::string> names, awaiting;
   for (const Step& step : workflow_.steps) {
     statuses_.push_back(std::move(known[step.name]));
-    names_.insert(step.name);
+    names.insert(step.name);
+    if (step.awaits_items()) awaiting.insert(step.name);
   }
   absent_.clear();
   for (const auto& [name, record] : history_.steps) {
-    if (!has_step(name) && record.is_result() && record.digests) absent_[key_of(record.fingerprint)] = name;
+    if (!names.contains(name) && !awaiting.contains(group_of(name)) && record.is_result() && record.digests)
+      absent_[key_of(record.fingerprint)] = name;
   }
 }
 

@@ -58,7 +58,6 @@ class Survey {
   std::vector<StepStatus>& statuses() { return statuses_; }
   Digests& digests() { return digests_; }
   OutputStore& store() { return store_; }
-  bool has_step(const std::string& name) const { return names_.contains(name); }
   // Returns a report, without its log, for each selected step.
   std::vector<StepReport> reports() const;
 
@@ -98,7 +97,6 @@ class Survey {
   OutputStore store_;
   NameFinder finder_;
   ItemLists items_;
-  std::set<std::string> names_;
   std::map<std::string, std::string>
       absent_;  // The steps that have left the file, by the key of their result.
   std::vector<StepStatus> statuses_;
