@@ -127,7 +127,7 @@ class History:
         # A history has only some kinds of events, so that one kind does not hide the faults of another.
         events = [self.edit_step, self.revert, self.kill, self.stop, self.damage] + [self.force, self.target] * self.is_recent
         self.events = [self.edit_file, self.edit_file, *self.random.sample(events, self.random.randint(1, len(events)))]
-        self.options, self.forced = [], ""
+        self.options = []
         self.results = collections.defaultdict(list)  # For each job, the signatures that need no further run.
         self.finishes = collections.Counter()
         self.log = []
@@ -248,9 +248,8 @@ class History:
         return path.relative_to(self.work)
 
     def force(self):
-        self.forced = self.random.choice(self.steps).name
-        self.options.append(f"--force={self.forced}")
-        return self.forced
+        self.options.append(f"--force={self.random.choice(self.steps).name}")
+        return self.options[-1]
 
     def target(self):
         self.options.append(self.random.choice(self.steps).name)
@@ -278,7 +277,7 @@ class History:
         for step in self.steps:
             for name in (name for name in signatures if name.partition("@")[0] == step.name):
                 signature = (signatures[name], self.finishes[step.gate_of])
-                assert name not in begun or step.name == self.forced or signature not in self.results[name], f"{name} ran, but is unaffected"
+                assert name not in begun or f"--force={step.name}" in self.options or signature not in self.results[name], f"{name} ran, but is unaffected"
                 is_restorable = self.is_recent and not step.gate_of
                 if name in begun and (not is_restorable or name not in finished or was_stopped):
                     self.results[name] = []
@@ -304,7 +303,7 @@ class History:
         for path in self.control.iterdir():
             if path.name != "functions":
                 path.unlink()
-        self.options, self.forced = [], ""
+        self.options = []
 
     def play(self):
         """Returns a description of the first violation, or None."""
