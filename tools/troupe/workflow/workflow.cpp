@@ -179,7 +179,7 @@ Run add_workflow_run(App& app) {
   auto* detach = app.add_flag("--detach", options->detaches, "return without waiting for the workflow");
   app.add_option("--report", options->report,
                  "write the final state of each step to this file, as JSON lines")
-      ->option_text("PATH")
+      ->type_name("PATH")
       ->excludes(detach);
   return [options] { return run_workflow(*options, kResumes); };
 }
