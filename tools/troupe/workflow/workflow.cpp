@@ -154,14 +154,14 @@ std::shared_ptr<WorkflowOptions> add_workflow_options(App& app, std::vector<std:
 
 void add_request_options(App& app, WorkflowOptions& options) {
   app.add_option("STEP", options.targets, "target steps, with the steps that they need (default: all)");
-  app.add_option("--set", options.settings, "value of a parameter; may be repeated")
+  app.add_option("--set", options.settings, "value of a parameter; may be repeated (default: the file's)")
       ->option_text("NAME=VALUE")
       ->allow_extra_args(false);
 }
 
 void add_steps_option(App& app, const char* name, std::vector<std::string>& steps, const std::string& help) {
-  app.add_option(name, steps, help + "; may be repeated (default: none; without a value: the targets)")
-      ->option_text("[STEP]")
+  app.add_option(name, steps, help + "; may be repeated, and without STEP means the targets (default: none)")
+      ->option_text("STEP")
       ->expected(0, 1)
       ->allow_extra_args(false)
       ->take_all();
