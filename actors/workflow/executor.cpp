@@ -249,7 +249,7 @@ bool Executor::consider(std::size_t index) {
   if (action == Action::fail || action == Action::close) {
     settle(index, action == Action::fail ? StepState::failed : StepState::closed, found.decision.reason);
   } else if (action == Action::keep || action == Action::record) {
-    accept(index, std::move(found));
+    accept(index, found);
   } else if (has_running_dependent(index)) {
     status_at(index).message = "a job of an earlier run still uses its outputs";
     print_(fmt::format("{}: waiting: {}", step.name, status_at(index).message));
@@ -257,7 +257,7 @@ bool Executor::consider(std::size_t index) {
     start(index, std::move(found));
   } else if (restore(index, found)) {
     found.decision.reason = "its earlier result was restored, because " + found.decision.reason;
-    accept(index, std::move(found));
+    accept(index, found);
   }
   return false;
 }
@@ -272,7 +272,7 @@ bool Executor::expand(std::size_t index) {
   return true;
 }
 
-void Executor::accept(std::size_t index, Assessment found) {
+void Executor::accept(std::size_t index, const Assessment& found) {
   const Step& step = step_at(index);
   if (found.decision.action != Action::keep) journal_.record_step(step.name, found.record);
   if (!found.former_name.empty()) {

@@ -58,7 +58,7 @@ class Executor {
   void poll();
   bool consider(std::size_t index);
   bool expand(std::size_t index);
-  void accept(std::size_t index, Assessment found);
+  void accept(std::size_t index, const Assessment& found);
   bool restore(std::size_t index, const Assessment& found);
   void start(std::size_t index, Assessment found);
   void observe(std::size_t index, const std::optional<JobView>& job);

@@ -109,18 +109,16 @@ Values OutputStore::find_prepared(const std::vector<std::string>& outputs, bool 
     std::string place = resolved(path);
     bool is_safe =
         !overlap(place, resolved(workflow_.file)) && !overlap(place, resolved(workflow_.state_directory()));
-    if (is_safe && (was_prepared || holds_nothing(path) ||
-                    (!link.empty() &&
-                     history_.good_outputs.contains({output, digests_.of_output(path, true).digest})))) {
+    auto leads_to_result = [&] {
+      return adopts || history_.good_outputs.contains({output, digests_.of_output(path, true).digest});
+    };
+    if (is_safe && (was_prepared || holds_nothing(path) || (!link.empty() && leads_to_result()))) {
       prepared[output] = link;
     } else if (!adopts) {
-      throw_failure(
-          ErrorKind::already_exists,
-          fmt::format("the output {} exists{}, but this workflow has not created it; remove it, choose "
-                      "another path, or accept it with --adopt",
-                      output, link.empty() ? "" : " as a link to " + link));
-    } else if (is_safe && !link.empty()) {
-      prepared[output] = link;
+      throw_failure(ErrorKind::already_exists,
+                    fmt::format("the output {} exists{}, but this workflow has not created it; remove it, "
+                                "choose another path, or accept it with --adopt",
+                                output, link.empty() ? "" : " as a link to " + link));
     }
   }
   return prepared;
