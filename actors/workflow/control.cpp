@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <thread>
+#include <utility>
 
 #include "actors/workflow/cluster_jobs.h"
 #include "actors/workflow/dependencies.h"

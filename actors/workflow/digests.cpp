@@ -7,6 +7,7 @@
 #include <xxhash.h>
 
 #include <chrono>
+#include <utility>
 
 #include "actors/support/checked.h"
 #include "actors/workflow/file_view.h"

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/workflow/attempt.h"
 #include "actors/workflow/dependencies.h"

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "actors/jobs/environment.h"
 #include "actors/jobs/job_file.h"

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <utility>
 
 #include "actors/support/checked.h"
 #include "actors/workflow/command_text.h"
