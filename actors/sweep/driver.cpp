@@ -50,7 +50,7 @@ bool is_at_fault(const Plan& plan, const Error& death) {
 void throw_if_refused(const Error& death) {
   for (const Error* why = &death; why != nullptr; why = why->cause.get())
     if (why->kind == ErrorKind::invalid_argument || why->kind == ErrorKind::unauthenticated)
-      throw_failure(why->kind, "the trials cannot start: " + why->message);
+      throw_failure(Error(why->kind, "the trials cannot start: " + why->message));
 }
 
 }  // namespace

@@ -96,6 +96,32 @@ std::vector<StepReport> follow_workflow(jobs::JobSession& session, const Workflo
   return with_logs(file.workflow, std::move(*reports));
 }
 
+// Returns the forced steps that have not succeeded since the last request. A step's job creates its log.
+std::vector<std::string> still_forced(const Workflow& workflow, const settings::YamlNode& steps,
+                                      std::vector<std::string> forced) {
+  if (std::ranges::count(forced, kAllSteps) > 0) {
+    forced.clear();
+    for (const auto& [name, step] : steps.pairs) forced.push_back(name.text);
+  }
+  History history = read_history(workflow);
+  auto requested = std::filesystem::last_write_time(last_request_file(workflow));
+  std::erase_if(forced, [&](const std::string& wanted) {
+    const settings::YamlNode* step = steps.find(group_of(wanted));
+    if (step == nullptr || step->find("gate") != nullptr) return true;
+    bool has_run = false;
+    for (const auto& [name, record] : history.steps) {
+      if (name != wanted && group_of(name) != wanted) continue;
+      std::error_code missing;
+      if (!record.is_result() ||
+          std::filesystem::last_write_time(workflow.log_of({name}), missing) < requested)
+        return false;
+      has_run = true;
+    }
+    return has_run;
+  });
+  return forced;
+}
+
 }  // namespace
 
 WorkflowFile read_workflow_file(const std::string& path, const Request& request) {
@@ -108,8 +134,9 @@ WorkflowFile read_workflow_file(const std::string& path, const Request& request)
 }
 
 Request with_last_request(const std::string& path, Request given) {
-  Request last = read_request(last_request_file({std::filesystem::absolute(path).lexically_normal()}));
-  if (last.parameters.empty() && last.targets.empty()) return given;
+  const Workflow workflow{std::filesystem::absolute(path).lexically_normal()};
+  Request last = read_request(last_request_file(workflow));
+  if (last.parameters.empty() && last.targets.empty() && last.force.empty()) return given;
   settings::YamlNode tree = settings::parse_yaml(text::to_utf8(read_definition(path)), path);
   for (const auto& [name, value] : last.parameters) {
     if (tree.at("parameters").find(name) != nullptr) given.parameters.emplace(name, value);
@@ -117,6 +144,8 @@ Request with_last_request(const std::string& path, Request given) {
   std::erase_if(last.targets,
                 [&](const std::string& name) { return tree.at("steps").find(group_of(name)) == nullptr; });
   if (given.targets.empty()) given.targets = last.targets;
+  if (given.force.empty() && given.adopt.empty())
+    given.force = still_forced(workflow, tree.at("steps"), last.force);
   return given;
 }
 

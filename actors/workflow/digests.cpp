@@ -9,6 +9,7 @@
 #include <chrono>
 #include <utility>
 
+#include <filesystem>
 #include "actors/support/checked.h"
 #include "actors/workflow/file_view.h"
 #include "core/os/files.h"
@@ -62,6 +63,13 @@ std::string read_digest(const std::string& path, std::size_t size) {
 }
 
 std::string cache_header(std::string_view body) { return "troupe digests 1 " + digest_of_text(body); }
+
+// `troupe sweep report` adds this file to a finished sweep.
+bool is_sweep_report(const std::string& directory, const std::string& name) {
+  std::error_code ignored;
+  return name == "report.html" && std::filesystem::exists(directory + "/journal", ignored) &&
+         std::filesystem::exists(directory + "/trials", ignored);
+}
 
 }  // namespace
 
@@ -133,7 +141,7 @@ void Digests::add_entries(const std::string& path, bool is_input, Snapshot& snap
   std::string listing;
   for (const std::string& name : list_directory(path, error)) {
     std::string entry = join_path(path, name);
-    if (is_ignored_name(name) || untracked_.has_path(entry)) {
+    if (is_ignored_name(name) || is_sweep_report(path, name) || untracked_.has_path(entry)) {
       ++snapshot.stamp.attributes;
       continue;
     }

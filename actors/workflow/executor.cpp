@@ -376,7 +376,9 @@ void Executor::start(std::size_t index, Assessment found) {
   journal_.record_step(step.name, record);
   seen_.insert(step.name);
   status_at(index) = {StepState::running};
-  JobView job = jobs_.submit(step, variables_of_step(workflow, step, record.fingerprint), record.job_name);
+  Values variables = variables_of_step(workflow, step, record.fingerprint);
+  variables["TROUPE_WORKFLOW_INPUTS"] = key_of(record.fingerprint);
+  JobView job = jobs_.submit(step, variables, record.job_name);
   if (job.id != 0)
     print_(fmt::format("{}: submitted as job {}, because {}{}", step.name, job.id, found.decision.reason,
                        notes));

@@ -1,5 +1,6 @@
 // The head's calls that change jobs (core/protocol/jobs.capnp).
 #include <fmt/core.h>
+#include <kj/debug.h>
 
 #include <array>
 #include <csignal>

@@ -1,5 +1,6 @@
 """Workflows: parameters, foreach, targets, --force and --adopt."""
 
+import json
 import os
 import signal
 import unittest
@@ -130,6 +131,36 @@ class Requests(WorkflowCase):
         self.assert_runs("b", options=["b", "--force"])
         self.assert_runs("a", "b", "c", options=["--force"])
         self.assert_runs()
+
+    def test_resume_repeats_a_forced_step_until_it_succeeds(self):
+        self.write("w.yaml", """
+untracked: [remote, offline, count]
+steps:
+  first: {command: echo >> count}
+  fetch: {command: 'test ! -e offline; cat remote > data', outputs: [data], after: first}
+""")
+        for remote, options, status in (("old", [], 0), ("new", ["--force"], 1)):
+            self.write("remote", remote)
+            self.assert_runs(options=options, status=status)
+            self.write("offline", "")
+        self.path("offline").unlink()
+        self.cluster.run("workflow", "resume", "w.yaml")
+        self.assertEqual((self.path("data").read_text(), len(self.cluster.lines("count"))), ("new", 2))
+
+    def test_a_step_gets_its_own_sweep_and_never_that_of_other_inputs(self):
+        self.write("trial.sh", "#!/bin/sh\necho loss=1\n")
+        self.path("trial.sh").chmod(0o755)
+        sweep = "troupe sweep run ./trial.sh x=$item --metric loss --goal minimize --set troupe.cpus=0"
+        meet = "touch .done$item; until [ -e .done1 -a -e .done2 ]; do sleep 0.05; done"
+        steps = {"tune": {"foreach": [1, 2], "command": f"{sweep}; {meet}; troupe sweep best --json > best$item", "outputs": "best$item"}}
+        self.write("w.yaml", json.dumps({"untracked": ["sweeps", ".done*"], "steps": steps}))
+        self.assert_runs()
+        self.assertEqual([json.loads(self.path(f"best{item}").read_text())["parameters"]["x"] for item in (1, 2)], [1, 2])
+        self.write("w.yaml", json.dumps({"steps": {"tune": {"foreach": [1], "command": f"{sweep} --out kept", "inputs": "data"}}}))
+        self.write("data", "one")
+        self.assert_runs()
+        self.write("data", "two")
+        self.assertIn("add kept to the step's outputs", self.assert_runs(status=1))
 
     def test_adopting_outputs_and_harmless_edits(self):
         self.define(CHAIN)

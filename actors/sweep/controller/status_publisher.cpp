@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <span>
+
 #include <cmath>
 
 #include "actors/support/named_values.h"
@@ -45,8 +47,14 @@ std::string StatusPublisher::json_of(const TrialState& trial) {
   std::string curve;
   for (const auto& [step, value] : curves_.try_emplace(trial.number, kPoints).first->second.points())
     curve += (curve.empty() ? "[" : ",[") + std::to_string(step) + "," + few_digits(value) + "]";
-  return "{\"state\":" + quote_json(to_string(trial.status)) + ",\"best\":" + few_digits(trial.value) +
-         ",\"step\":" + std::to_string(trial.step) +
+  constexpr std::size_t kShownMetrics = 20;
+  std::string metrics;
+  for (const auto& [index, value] :
+       std::span(trial.best_metrics).first(std::min(kShownMetrics, trial.best_metrics.size())))
+    metrics += (metrics.empty() ? "[" : ",[") + telemetry::quote(state_.names()[index], 100) + "," +
+               few_digits(value) + "]";
+  return "{\"metrics\":[" + metrics + "],\"state\":" + quote_json(to_string(trial.status)) +
+         ",\"best\":" + few_digits(trial.value) + ",\"step\":" + std::to_string(trial.step) +
          ",\"parameters\":" + to_json(plan_.parameters(trial.number, trial.at)) +
          ",\"note\":" + telemetry::quote(trial.note, 300) + ",\"curve\":[" + curve + "]}";
 }

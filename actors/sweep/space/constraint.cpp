@@ -212,18 +212,24 @@ Constraint::Constraint(const std::string& text, const Space& space) {
 }
 
 bool Constraint::holds(const Parameters& parameters) const {
-  auto is_inactive = [&](const std::string& name) { return find_named(parameters, name) == nullptr; };
-  if (std::ranges::any_of(names_, is_inactive)) return true;
-  std::vector<Value> values;  // Operands precede their operations.
+  // A value is unknown if it depends on an inactive parameter. Operands precede their operations.
+  std::vector<std::optional<Value>> values;
   values.reserve(nodes_.size());
   for (const Node& node : nodes_) {
-    if (!node.operation.empty()) {
-      values.push_back(operate(node.operation, values[node.left], values[node.right]));
-    } else {
-      values.push_back(node.parameter.empty() ? node.literal : *find_named(parameters, node.parameter));
+    std::optional<Value> value;
+    if (node.operation.empty()) {
+      const Value* known = node.parameter.empty() ? &node.literal : find_named(parameters, node.parameter);
+      if (known != nullptr) value = *known;
+    } else if (const auto& left = values[node.left], &right = values[node.right]; left && right) {
+      value = operate(node.operation, *left, *right);
+    } else if (const auto& known = left ? left : right;
+               known && (node.operation == "and" || node.operation == "or")) {
+      if (std::get<bool>(*known) == (node.operation == "or")) value = known;
     }
+    values.push_back(std::move(value));
   }
-  return std::get<bool>(values.back());
+  const std::optional<Value>& result = values.back();
+  return !result || std::get<bool>(*result);
 }
 
 }  // namespace troupe::sweep

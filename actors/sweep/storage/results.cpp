@@ -40,6 +40,18 @@ std::string json_of_metrics(const SweepState& state, const IndexedMetrics& metri
   return "{" + out + "}";
 }
 
+// A mean is NaN unless every repeat of the point is complete and has the metric.
+IndexedMetrics mean_best_metrics(const SweepState& state, const TrialState& trial) {
+  Repeats repeats = state.repeats(trial);
+  IndexedMetrics means = trial.best_metrics;
+  for (auto& [index, mean] : means) {
+    mean = std::isnan(repeats.mean) ? NAN : 0;
+    for (const TrialState& one : repeats.trials)
+      mean += metric_value(one.best_metrics, index) / static_cast<double>(repeats.trials.size());
+  }
+  return means;
+}
+
 struct Column {
   std::string title;
   std::function<double(const TrialState&)> value;
@@ -80,7 +92,8 @@ std::string json_details(const Plan& plan, const SweepState& state, const TrialS
            ",\"metrics_at_best\":" + json_of_metrics(state, trial.best_metrics);
   if (plan.has_repeats())
     out += ",\"point\":" + std::to_string(plan.point_of(trial.number)) +
-           ",\"standard_error\":" + json_number(state.repeats(trial).standard_error);
+           ",\"standard_error\":" + json_number(state.repeats(trial).standard_error) +
+           ",\"mean_metrics_at_best\":" + json_of_metrics(state, mean_best_metrics(state, trial));
   if (trial.code != 0) out += ",\"code\":" + std::to_string(trial.code);
   return out;
 }

@@ -15,6 +15,7 @@
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/metadata.h"
 #include "tools/troupe/sweep/display.h"
+#include "tools/troupe/sweep/origin.h"
 #include "tools/troupe/sweep/summary.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/serve.h"
@@ -186,10 +187,11 @@ std::string sweep_directory(const std::string& named) {
     return named;
   }
   std::string newest;
-  fs::file_time_type latest{};
+  std::pair<bool, fs::file_time_type> latest;  // Jobs that run side by side each get their own sweep.
   std::error_code none;
   for (const auto& entry : fs::directory_iterator("sweeps", none)) {
-    auto time = fs::last_write_time(sweep::journal_of(entry.path().string()), none);
+    std::pair time(began_in_this_job(entry.path().string()),
+                   fs::last_write_time(sweep::journal_of(entry.path().string()), none));
     if (none || (!newest.empty() && time <= latest)) continue;
     newest = entry.path().string();
     latest = time;

@@ -18,6 +18,7 @@
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/sweep/execute.h"
+#include "tools/troupe/sweep/origin.h"
 #include "tools/troupe/sweep/sweep.h"
 #include "troupe/errors.h"
 #include "troupe/text.h"
@@ -118,6 +119,10 @@ void check_is_same_sweep(const std::string& directory, const sweep::PlanSource& 
       !fs::equivalent(stored.source().directory, source.directory, error) ||
       stored.priors().empty() == has_warm_start)
     refuse("which has other settings");
+  if (began_with_other_inputs(directory))
+    throw Failed(fmt::format(
+        "{0} contains the sweep of other inputs of this step; remove it, or add {0} to the step's outputs",
+        directory));
   const sweep::CodeHistory& code = stored.state().code();
   for (const auto& file : sweep::CodeFiles(stored.plan(), code).differences())
     if (code.digests.contains(file.first)) refuse("since whose start " + file.first + " has changed");
@@ -204,6 +209,7 @@ int run(const SweepRunOptions& options) {
     warn_if_repeated("sweeps/" + fs::path(options.what.front()).stem().string(), source, plan);
   }
   sweep::begin_sweep(directory, source, warm_start.priors);
+  record_origin(directory);
   if (!options.detaches) return execute_sweep(directory, options.head);
   print_warnings(plan);
   return detach(directory, options.head);
