@@ -7,9 +7,9 @@
 #include <xxhash.h>
 
 #include <chrono>
+#include <filesystem>
 #include <utility>
 
-#include <filesystem>
 #include "actors/support/checked.h"
 #include "actors/workflow/file_view.h"
 #include "core/os/files.h"
