@@ -1,6 +1,9 @@
 #include "actors/workflow/command_text.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <utility>
 
@@ -13,6 +16,7 @@ using Role = Word::Role;
 
 constexpr int kMaxNesting = 3;
 constexpr std::size_t kMaxBraceWordSize = 256;
+constexpr std::size_t kMaxAlternatives = 64;
 
 bool is_name_letter(unsigned char letter) { return std::isalnum(letter) != 0 || letter == '_'; }
 bool is_among(char letter, std::string_view letters) { return letters.find(letter) != letters.npos; }
@@ -35,7 +39,8 @@ std::vector<Word> with_targets(std::vector<Word> words) {
     if (word.role != Role::argument || at == 0) continue;
     const std::string& previous = words[at - 1].text;
     bool is_last = at + 1 == words.size() || words[at + 1].role != Role::argument;
-    if (program == "touch" || (is_last && text::is_one_of(program, {"cp", "mv", "ln", "install", "rsync"})) ||
+    if (program == "touch" || program == "mkdir" ||
+        (is_last && text::is_one_of(program, {"cp", "mv", "ln", "install", "rsync"})) ||
         is_output_option(word.text) ||
         (is_output_option(previous) && previous.find('=') == std::string::npos))
       word.role = Role::target;
@@ -104,15 +109,47 @@ class WordSplitter {
   bool is_tee_ = false;
 };
 
-// Expands the first {a,b}, and returns nothing if there is none.
+// Takes the text inside of {a,b} or {1..3}. A wildcard stands for a long or unusual range.
+std::vector<std::string> choices_of(const std::string& inside) {
+  constexpr std::size_t kMaxDigits = 9;
+  if (inside.find(',') != std::string::npos) return text::split(inside, ',');
+  std::size_t dots = inside.find("..");
+  if (dots == std::string::npos) return {};
+  std::array ends{inside.substr(0, dots), inside.substr(dots + 2)};
+  std::size_t width = 0;
+  for (const std::string& end : ends) {
+    if (end.empty() || end.size() > kMaxDigits || !text::is_digits(end)) return {"*"};
+    if (end.starts_with('0')) width = std::max(width, end.size());
+  }
+  auto [first, last] = std::minmax({std::stoul(ends[0]), std::stoul(ends[1])});
+  if (last - first >= kMaxAlternatives) return {"*"};
+  std::vector<std::string> choices;
+  for (auto number = first; number <= last; ++number)
+    choices.push_back(fmt::format("{:0{}}", number, std::max<std::size_t>(width, 1)));
+  return choices;
+}
+
+// Expands the braces, and returns nothing if there are none.
 std::vector<std::string> alternatives_of(const std::string& word) {
-  std::size_t comma = word.size() > kMaxBraceWordSize ? std::string::npos : word.find(',');
-  std::size_t open = word.rfind('{', comma);
-  std::size_t close = word.find('}', comma);
-  if (open == std::string::npos || close == std::string::npos) return {};
-  std::vector<std::string> alternatives = text::split(word.substr(open + 1, close - open - 1), ',');
-  for (std::string& one : alternatives) one.insert(0, word, 0, open).append(word, close + 1);
-  return alternatives;
+  if (word.size() > kMaxBraceWordSize || word.find('{') == std::string::npos) return {};
+  std::vector<std::string> starts = {""};
+  std::size_t done = 0;
+  for (std::size_t open = word.find('{'); open != std::string::npos; open = word.find('{', open + 1)) {
+    std::size_t close = word.find_first_of("{}", open + 1);
+    if (close == std::string::npos || word[close] == '{' || (open > 0 && word[open - 1] == '$')) continue;
+    std::vector<std::string> choices = choices_of(word.substr(open + 1, close - open - 1));
+    if (choices.empty()) continue;
+    if (starts.size() > 1 && starts.size() * choices.size() > kMaxAlternatives) choices = {"*"};
+    for (const std::string& start : std::exchange(starts, {})) {
+      for (const std::string& choice : choices)
+        starts.emplace_back(start).append(word, done, open - done).append(choice);
+    }
+    done = close + 1;
+  }
+  if (done == 0) return {};
+  for (std::string& start : starts) start.append(word, done);
+  std::erase(starts, "*");  // A range on its own usually counts the rounds of a loop.
+  return starts;
 }
 
 void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words) {
@@ -129,24 +166,93 @@ void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words)
       depth == 0 ? alternatives_of(word.text) : std::vector<std::string>();
   for (const std::string& one : alternatives) words.push_back({one, word.role, word.is_quoted});
   if (word.role == Role::written || !alternatives.empty()) return;
+  Role role = word.role == Role::target ? Role::target : Role::argument;
   // The first is the value of an option, which may contain further separators.
   if (std::size_t equals = word.text.find('='); equals != std::string::npos)
-    words.push_back({word.text.substr(equals + 1), word.role == Role::target ? Role::target : Role::argument,
-                     word.is_quoted});
+    words.push_back({word.text.substr(equals + 1), role, word.is_quoted});
   std::string pieces = word.text;
   std::ranges::replace_if(
       pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');
   if (pieces == word.text) return;
   for (std::string& piece : text::split(pieces, '\0')) {
     if (!piece.empty() && piece.find_first_of("*?") == std::string::npos)
-      words.push_back({std::move(piece), Role::argument, true});
+      words.push_back({std::move(piece), role, true});
   }
 }
 
 std::vector<Word> with_inner_words(const std::vector<Word>& outer) {
   std::vector<Word> words;
-  for (const Word& word : outer) add_with_inner_words(word, 0, words);
+  std::vector<std::string> texts;
+  texts.reserve(outer.size());
+  for (const Word& word : outer) {
+    add_with_inner_words(word, 0, words);
+    texts.push_back(word.text);
+  }
+  // The patterns and braces in the code of an inner shell are not quoted for that shell.
+  for (const CodeArgument& code : code_arguments_in(texts)) {
+    if (!code.is_shell) continue;
+    for (const Word& word : WordSplitter().split(texts[code.index])) {
+      if (word.role == Role::argument) add_with_inner_words(word, 0, words);
+    }
+  }
   return words;
+}
+
+// The letters are those of options.
+struct Interpreter {
+  std::string_view name, code_letters, value_letters = {};
+  bool is_shell = false;
+};
+
+std::optional<Interpreter> interpreter_named(std::string_view program) {
+  constexpr std::array<Interpreter, 11> kInterpreters = {{{"python", "c", "WX"},
+                                                          {"pypy", "c", "WX"},
+                                                          {"perl", "eE", "I"},
+                                                          {"ruby", "e", "Ir"},
+                                                          {"node", "ep", "r"},
+                                                          {"Rscript", "e"},
+                                                          {"R", "e"},
+                                                          {"julia", "eE", "tp"},
+                                                          {"lua", "e", "l"},
+                                                          {"php", "r", "d"},
+                                                          {"fish", "c"}}};
+  program.remove_prefix(program.rfind('/') + 1);
+  program = program.substr(0, program.find_last_not_of("0123456789.") + 1);
+  if (text::is_one_of(program, {"sh", "bash", "dash", "ash", "ksh", "zsh"}))
+    return Interpreter{"sh", "c", "oO", true};
+  if (text::is_one_of(program, {"awk", "gawk", "mawk"})) return Interpreter{"awk", "", "vF"};
+  auto found = std::ranges::find(kInterpreters, program, &Interpreter::name);
+  return found == kInterpreters.end() ? std::nullopt : std::optional(*found);
+}
+
+// Reads the options of the interpreter at `start`, and returns the position of the last one.
+std::size_t add_code_arguments(const std::vector<std::string>& arguments, std::size_t start,
+                               const Interpreter& interpreter, std::vector<CodeArgument>& found) {
+  bool expects_code = interpreter.code_letters.empty();
+  for (std::size_t at = start + 1; at < arguments.size(); ++at) {
+    std::string_view word = arguments[at];
+    if (word.size() < 2 || !word.starts_with('-')) {
+      if (!expects_code) return at - 1;
+      found.push_back({at, start, interpreter.is_shell});
+      if (!is_among('e', interpreter.code_letters)) return at;
+      expects_code = false;  // There may be several -e.
+    } else if (word.starts_with("--eval=") ||
+               (!interpreter.is_shell && word.size() > 2 && is_among(word[1], interpreter.code_letters) &&
+                word.find_first_of(" ($") != word.npos)) {
+      found.push_back({at, start, false});
+    } else if (word.starts_with("--")) {
+      expects_code |= word == "--eval" || word == "--print";
+    } else if (word == "-f" && interpreter.code_letters.empty()) {
+      return at;
+    } else {
+      expects_code |= interpreter.is_shell ? word.find('c') != word.npos
+                                           : is_among(word.back(), interpreter.code_letters) &&
+                                                 !is_among(word[1], interpreter.value_letters);
+      if (is_among(word.back(), interpreter.value_letters) && (interpreter.is_shell || word.size() == 2))
+        ++at;
+    }
+  }
+  return arguments.size();
 }
 
 // Returns the first word of each item in a list such as "(a.b as c, d)".
@@ -170,6 +276,15 @@ std::vector<Word> words_of_script(std::string_view script) {
 
 std::vector<Word> words_of_arguments(const std::vector<std::string>& arguments) {
   return with_inner_words(WordSplitter().classify(arguments));
+}
+
+std::vector<CodeArgument> code_arguments_in(const std::vector<std::string>& arguments) {
+  std::vector<CodeArgument> found;
+  for (std::size_t at = 0; at < arguments.size(); ++at) {
+    if (std::optional<Interpreter> interpreter = interpreter_named(arguments[at]))
+      at = add_code_arguments(arguments, at, *interpreter, found);
+  }
+  return found;
 }
 
 std::set<std::string> variables_in(std::string_view text) {
@@ -233,6 +348,41 @@ std::string expand_variables(std::string_view text, const ValueOf& value_of) {
     }
   }
   return expanded;
+}
+
+// It works from the end, so that a default may contain another one.
+std::string choose_defaults(std::string text, const ValueOf& value_of) {
+  for (std::size_t open = text.rfind("${"); open != std::string::npos;
+       open = open == 0 ? std::string::npos : text.rfind("${", open - 1)) {
+    std::string name(name_at(text, open + 2));
+    std::size_t sign = open + 2 + name.size();
+    bool has_colon = text[sign] == ':';
+    if (has_colon) ++sign;
+    if (name.empty() || !is_among(text[sign], "-=")) continue;
+    std::size_t close = sign;
+    for (int depth = 1; depth > 0 && ++close < text.size();)
+      depth += int(text[close] == '{') - int(text[close] == '}');
+    if (close == text.size()) continue;
+    std::optional<std::string> value = value_of(name);
+    bool is_set = value && !(has_colon && value->empty());
+    text.replace(open, close + 1 - open,
+                 is_set ? "${" + name + "}" : text.substr(sign + 1, close - sign - 1));
+  }
+  return text;
+}
+
+std::string with_wildcards(std::string_view text) {
+  std::string pattern;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    if (text[at] != '$') {
+      pattern += text[at];
+      continue;
+    }
+    if (!pattern.ends_with('*')) pattern += '*';
+    at = text.substr(at).starts_with("${") ? std::min(text.find('}', at), text.size())
+                                           : at + name_at(text, at + 1).size();
+  }
+  return pattern;
 }
 
 }  // namespace troupe::workflow

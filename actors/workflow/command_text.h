@@ -27,6 +27,13 @@ struct Word {
 std::vector<Word> words_of_script(std::string_view script);
 std::vector<Word> words_of_arguments(const std::vector<std::string>& arguments);
 
+// An argument that an interpreter reads as a program, as after `sh -c` or `perl -e`.
+struct CodeArgument {
+  std::size_t index = 0, interpreter = 0;  // Both are positions among the arguments.
+  bool is_shell = false;
+};
+std::vector<CodeArgument> code_arguments_in(const std::vector<std::string>& arguments);
+
 // Returns the names after `$`, and all names in lines that use arithmetic or look up the environment.
 std::set<std::string> variables_in(std::string_view text);
 // Returns the modules that the import statements may load. A relative one begins with dots.
@@ -36,5 +43,9 @@ bool is_variable_name(std::string_view name);
 // Replaces each $NAME and ${NAME} for which `value_of` returns a value.
 using ValueOf = std::function<std::optional<std::string>(const std::string& name)>;
 std::string expand_variables(std::string_view text, const ValueOf& value_of);
+// Replaces each ${NAME:-DEFAULT} and its variants by ${NAME} or the default, as the shell would choose.
+std::string choose_defaults(std::string text, const ValueOf& value_of);
+// Replaces each $NAME and ${...} by `*`.
+std::string with_wildcards(std::string_view text);
 
 }  // namespace troupe::workflow

@@ -21,8 +21,30 @@ constexpr std::size_t kMaxSteps = 1000;
 constexpr std::size_t kMaxMembers = 10'000;  // Of all groups together.
 constexpr std::size_t kMaxNameLength = 64;
 constexpr std::size_t kMaxItemSize = 4096;
-// It stands for the item while the items of a group are unknown.
+// These stand for $item and $item_stem while the items of a group are unknown.
 constexpr const char* kAnyItem = "\x01";
+constexpr const char* kAnyStem = "\x02";
+
+bool varies(const std::string& text) {
+  return text.find(*kAnyItem) != text.npos || text.find(*kAnyStem) != text.npos;
+}
+
+// An item may contain slashes, unlike its stem.
+std::string pattern_of_output(const std::string& output, const Group& group) {
+  std::string pattern;
+  for (char letter : output) {
+    if (letter == *kAnyStem) {
+      if (!pattern.ends_with('*')) pattern += '*';
+    } else if (letter != *kAnyItem) {
+      pattern += letter;
+    } else if (group.source == Group::Source::files) {
+      pattern.append(group.path).append(group.path.ends_with("**") ? "/*" : "");
+    } else {
+      pattern.erase(pattern.rfind('/') + 1).append("**/*");
+    }
+  }
+  return pattern;
+}
 
 bool is_step_name(const std::string& name) {
   auto is_allowed = [](unsigned char letter) {
@@ -163,6 +185,38 @@ class DefinitionReader {
     return resumed;
   }
 
+  // No value may become part of code. A shell finds the values in its environment, unless a program such as
+  // `ssh` or `docker` starts it.
+  YamlNode read_arguments(const Section& section) {
+    YamlNode command = section.node("command");
+    std::vector<std::string> words;
+    std::map<std::size_t, const YamlNode*> templates;  // By the position of the word that each has become.
+    command.items.clear();
+    for (const YamlNode& item : section.node("command").items) {
+      YamlNode list = variables_.applied_to({.kind = YamlNode::Kind::list, .items = {item}});
+      if (list.items.size() == 1 && list.items.front().text != item.text) templates[words.size()] = &item;
+      for (YamlNode& word : list.items) {
+        words.push_back(word.text);
+        command.items.push_back(std::move(word));
+      }
+    }
+    for (const CodeArgument& code : code_arguments_in(words)) {
+      auto found = templates.find(code.index);
+      if (found == templates.end()) continue;
+      bool inherits =
+          code.interpreter == 0 ||
+          text::is_one_of(name_in(words.front()), {"env", "nice", "nohup", "stdbuf", "time", "timeout"});
+      if (!code.is_shell || !inherits)
+        section.fail(
+            fmt::format("command must not insert parameters or items into the code for {}, got {}; pass "
+                        "them as further arguments",
+                        words[code.interpreter], text::one_line(text::quote_json(found->second->text))),
+            *found->second);
+      command.items[code.index] = *found->second;
+    }
+    return command;
+  }
+
   // The shell expands the variables of a shell command, so that their values are never read as code.
   YamlNode read_job_keys(const Section& section) {
     YamlNode job = section.all();
@@ -181,6 +235,7 @@ class DefinitionReader {
     }
     job = variables_.applied_to(std::move(job));
     if (section.node("command").kind == YamlNode::Kind::scalar) job.at("command") = section.node("command");
+    if (section.node("command").kind == YamlNode::Kind::list) job.at("command") = read_arguments(section);
     return job;
   }
 
@@ -239,17 +294,15 @@ class DefinitionReader {
     Draft draft{{.name = key.text, .line = key.line}};
     Group group;
     std::optional<std::vector<std::string>> items = read_source(section, draft.step, group);
-    Draft sample = read_step(key, section, variables_of_item(kAnyItem));
-    auto varies = [](const std::string& text) { return text.find(kAnyItem) != std::string::npos; };
+    Draft sample = read_step(key, section, {{kItem, kAnyItem}, {kItemStem, kAnyStem}});
     std::ranges::remove_copy_if(sample.step.inputs, std::back_inserter(draft.step.inputs), varies);
     std::ranges::remove_copy_if(sample.after, std::back_inserter(draft.after), varies, &YamlNode::text);
-    for (std::string output : sample.step.outputs) {
+    for (const std::string& output : sample.step.outputs) {
       if (!varies(output))
         section.fail(
             fmt::format("with foreach, each output must contain $item or $item_stem, got \"{}\"", output),
             section.node("outputs"));
-      std::ranges::replace(output, *kAnyItem, '*');
-      group.outputs.push_back(workflow_.path_of(output));
+      group.outputs.push_back(workflow_.path_of(pattern_of_output(output, group)));
     }
     if (items) {
       group.size = items->size();
@@ -272,6 +325,15 @@ class DefinitionReader {
     Draft member = read_step(key, section, variables_of_item(item));
     if (indexes_.contains(member.step.name))
       section.fail(fmt::format("foreach has the item {} twice", text::quote_json(item)));
+    for (std::size_t at = 0; at < std::min(group.outputs.size(), member.step.outputs.size()); ++at) {
+      const std::string& output = member.step.outputs[at];
+      std::string directory = fixed_directory_of(group.outputs[at]);
+      if (!is_within(parent_of(workflow_.path_of(output)), directory))
+        section.fail(
+            fmt::format("the output of the item {} must be inside the directory {}, got {}",
+                        text::quote_json(item), workflow_.shortened(directory), text::quote_json(output)),
+            section.node("outputs"));
+    }
     if (group.source == Group::Source::files) member.step.inputs.push_back(item);
     add(std::move(member));
     return drafts_.size() - 1;

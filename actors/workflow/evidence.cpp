@@ -10,6 +10,8 @@
 namespace troupe::workflow {
 namespace {
 
+constexpr const char* kPathAdvice = "add its files or directory to inputs or untracked";
+
 // Unlike settings::to_value, this keeps "1.0" and "1" apart, as the command does.
 std::string text_of(const settings::YamlNode& node) {
   std::string text = text::quote_json(node.text);
@@ -50,7 +52,12 @@ class EvidenceGatherer {
     }
     for (const std::string& path : names_.unresolved) {
       if (!is_covered(path) && !has_own_path_in(fixed_directory_of(path.substr(0, path.find('$')) + "*")))
-        warn("the path", path, "add its directory to inputs or untracked");
+        warn("the path", path, kPathAdvice);
+    }
+    for (const auto& [path, pattern] : names_.guesses) {
+      auto is_known = [this](const std::string& match) { return is_accounted_for(match); };
+      if (!is_covered(path) && !std::ranges::all_of(finder_.files().matches_of(pattern), is_known))
+        warn("the path", path, kPathAdvice);
     }
     return std::move(found_);
   }
@@ -73,6 +80,19 @@ class EvidenceGatherer {
     auto is_inside = [&](const std::string& own) { return is_within(workflow_.path_of(own), directory); };
     return is_within(workflow_.directory(), directory) || std::ranges::any_of(step_.inputs, is_inside) ||
            std::ranges::any_of(step_.outputs, is_inside);
+  }
+
+  // Returns whether the step declares or names the path, or else all entries of this directory.
+  bool is_accounted_for(const std::string& path) {
+    if (is_covered(path) || is_within(workflow_.directory(), path)) return true;
+    if (finder_.files().kind_of(path) != FileKind::directory) return names_.paths.contains(path);
+    if (found_.inputs.contains(workflow_.shortened(path))) return true;
+    if (!has_own_path_in(path)) return false;
+    int error = 0;
+    std::vector<std::string> names = list_directory(path, error);
+    return error == 0 && std::ranges::all_of(names, [&](const std::string& name) {
+             return is_ignored_name(name) || is_accounted_for(join_path(path, name));
+           });
   }
 
   std::optional<std::size_t> producer_of(const std::string& path) {
@@ -118,7 +138,11 @@ class EvidenceGatherer {
       return skip("the path", fmt::format("the step {} writes it, but not before this step",
                                           workflow_.steps[*producer].name));
     if (kind == FileKind::directory && !producer) {
-      if (!has_own_path_in(path)) skip("the directory", "add it to inputs or untracked");
+      if (!has_own_path_in(path)) {
+        skip("the directory", "add it to inputs or untracked");
+      } else if (use.is_read && !is_accounted_for(path)) {
+        skip("the directory", "add its other entries to inputs or untracked");
+      }
       return;
     }
     if (!text::is_utf8(path)) return warn("the file", path, "add its directory to inputs");

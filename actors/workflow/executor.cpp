@@ -42,6 +42,21 @@ void remove_empty_parents(const Workflow& workflow, const std::string& output) {
     path = parent_of(path);
 }
 
+// Changes of outputs do not count: they are the concern of their own step, and a later step may clean them
+// up.
+bool has_edited_input(const Workflow& workflow, const StepRecord& record, const Evidence& now) {
+  return std::ranges::any_of(now.inputs, [&](const auto& entry) {
+    const auto& [path, input] = entry;
+    auto before = record.fingerprint.find(input_part(path));
+    auto after = now.fingerprint.find(input_part(path));
+    if (!input.producer.empty() || after == now.fingerprint.end()) return false;
+    if (before == record.fingerprint.end()) return input.is_match;
+    return before->second != after->second &&
+           std::ranges::all_of(workflow.producers.inside(workflow.path_of(path)),
+                               [](const auto* output) { return is_present(output->first); });
+  });
+}
+
 }  // namespace
 
 Executor::Executor(const Workflow& workflow, std::string run, Jobs& jobs, Print print)
@@ -89,24 +104,22 @@ bool Executor::advance() {
   return false;
 }
 
-void Executor::warn_about_leftovers(const Step& step) {
+void Executor::warn_about_leftover(const Step& step, const std::string& input) {
   const Workflow& workflow = survey_.workflow();
-  for (const std::string& input : step.inputs) {
-    const auto* writer = journal_.history().writers.containing(input);
-    if (writer != nullptr && !awaits_member(workflow, writer->second.step) &&
-        workflow.producers.overlapping(workflow.path_of(input)).empty() &&
-        is_present(workflow.path_of(input)))
-      warn(step, fmt::format("the input {} remains from the step {}, which no longer produces it", input,
-                             writer->second.step));
-  }
+  const auto* writer = journal_.history().writers.containing(input);
+  if (writer != nullptr && !awaits_member(workflow, writer->second.step) &&
+      workflow.producers.overlapping(workflow.path_of(input)).empty() && is_present(workflow.path_of(input)))
+    warn(step, fmt::format("the input {} remains from the step {}, which no longer produces it", input,
+                           writer->second.step));
 }
 
 void Executor::check_inputs() {
   std::string culprit;
   for (std::size_t index = 0; index < size(); ++index) {
     bool is_due = status_at(index).state == StepState::pending && step_at(index).is_selected;
-    if (is_due) warn_about_leftovers(step_at(index));
-    std::string input = is_due ? survey_.find_hopeless_input(index) : "";
+    if (!is_due) continue;
+    for (const std::string& declared : step_at(index).inputs) warn_about_leftover(step_at(index), declared);
+    std::string input = survey_.find_hopeless_input(index);
     if (input.empty()) continue;
     std::string problem =
         fmt::format("the input {} does not exist, and is not the output of any step", input);
@@ -130,9 +143,11 @@ void Executor::retire_orphans() {
     auto is_due = [this](std::size_t user) { return status_at(user).state == StepState::pending; };
     if (std::ranges::none_of(orphan.users, is_due)) continue;
     std::string note;
+    bool is_from_job = false;
     std::string problem = file_problem_in([&] {
-      note = survey_.store().set_aside(output, false);
-      survey_.store().limit_versions(output);
+      is_from_job = survey_.store().is_from_job(output);
+      if (!is_from_job) return;
+      note = survey_.store().set_aside(output, false, false);
       remove_empty_parents(workflow, output);
     });
     if (!problem.empty()) {
@@ -141,10 +156,18 @@ void Executor::retire_orphans() {
     }
     journal_.record_release(output);
     has_changed_files_ = true;
-    print_(fmt::format(
-        "no step produces {} any longer, so {}", output,
-        !note.empty() ? note
-                      : "it was moved to " + workflow.shortened(workflow.state_directory() / "previous")));
+    if (is_from_job) {
+      print_(fmt::format(
+          "no step produces {} any longer, so {}", output,
+          note.empty() ? "it was moved to " + workflow.shortened(workflow.state_directory() / "previous")
+                       : note));
+    } else {
+      warn(step_at(orphan.users.front()),
+           fmt::format(
+               "no step produces {} any longer, but it differs from what its step has left, so it stays "
+               "as your own file; remove it unless steps should read it",
+               output));
+    }
   }
   survey_.refresh();
 }
@@ -246,6 +269,7 @@ bool Executor::consider(std::size_t index) {
       is_listed(workflow.request.force, step) && (!has_run || last->state != StepState::succeeded);
   Assessment found = survey_.assess(index, is_forced, !has_run);
   for (const std::string& warning : found.evidence.warnings) warn(step, warning);
+  for (const auto& input : found.evidence.inputs) warn_about_leftover(step, input.first);
   Action action = found.decision.action;
   if (action == Action::fail || action == Action::close) {
     settle(index, action == Action::fail ? StepState::failed : StepState::closed, found.decision.reason);
@@ -395,11 +419,11 @@ void Executor::warn(const Step& step, const std::string& warning) {
     print_(fmt::format("{}: warning: {}", step.name, text::one_line(warning, 2000)));
 }
 
-// Finds what has changed since each step succeeded. Returns false if the run starts over, because an output
-// was damaged. If that happens to the same step twice in a row, a later step is the cause.
+// Finds what has changed since each step succeeded. Returns false if the run starts over, because an input
+// was edited or an output damaged. If an output is damaged twice in a row, a later step is the cause.
 bool Executor::verify() {
   survey_.refresh();
-  bool is_damaged = false;
+  bool starts_over = false;
   bool may_start_over = !has_started_over_ &&
                         std::ranges::count(survey_.statuses(), StepState::failed, &StepStatus::state) == 0;
   for (std::size_t index = 0; index < size(); ++index) {
@@ -408,20 +432,22 @@ bool Executor::verify() {
     Assessment found = survey_.assess(index);
     for (const std::string& warning : found.evidence.warnings) warn(step, warning);
     StepRecord record = journal_.history().steps.at(step.name);
-    bool is_first_damage = found.is_overwritten && !record.was_overwritten;
+    bool must_repeat =
+        (found.is_overwritten && !record.was_overwritten) ||
+        (record.stale_reason.empty() && has_edited_input(survey_.workflow(), record, found.evidence));
     if (std::exchange(record.was_overwritten, found.is_overwritten) != found.is_overwritten)
       journal_.record_step(step.name, record);
     std::string change = fmt::format("{} since {} succeeded", found.decision.reason, step.name);
-    if (is_first_damage && may_start_over) {
+    if (must_repeat && may_start_over) {
       print_(fmt::format("{}: {}, so the run checks all steps again", step.name, change));
-      is_damaged = true;
-    } else if (is_first_damage) {
+      starts_over = true;
+    } else if (must_repeat) {
       settle(index, StepState::failed, change);
     } else if (found.decision.action != Action::keep && record.stale_reason.empty()) {
       warn(step, change + ", so the next run repeats the step");
     }
   }
-  if (!is_damaged) return true;
+  if (!starts_over) return true;
   has_started_over_ = true;
   survey_.start_over();
   return false;
@@ -429,7 +455,10 @@ bool Executor::verify() {
 
 void Executor::finish() {
   if (has_changed_files_) {
-    if (std::string problem = file_problem_in([this] { survey_.store().limit_size(); }); !problem.empty())
+    auto report = [this](const std::string& version) {
+      print_(fmt::format("the saved output {} was deleted because of keep_size", version));
+    };
+    if (std::string problem = file_problem_in([&] { survey_.store().limit_size(report); }); !problem.empty())
       print_("warning: cannot apply keep_size: " + problem);
   }
   survey_.digests().save();

@@ -53,7 +53,7 @@ class Executor {
 
   void take_over();
   void check_inputs();
-  void warn_about_leftovers(const Step& step);
+  void warn_about_leftover(const Step& step, const std::string& input);
   void retire_orphans();
   void poll();
   bool consider(std::size_t index);

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "actors/workflow/digests.h"
 #include "actors/workflow/file_view.h"
@@ -18,6 +19,7 @@ namespace {
 constexpr const char* kJournalKind = "troupe workflow 1";
 
 constexpr std::string_view kEndingStart = R"({"run":")";  // The keys of a record are sorted.
+constexpr std::string_view kTimeKey = R"(,"upgraded_from":)";
 
 StepRecord read_record(const nlohmann::json& entry) {
   StepRecord record{state_named(entry.at("state")),
@@ -32,6 +34,7 @@ StepRecord read_record(const nlohmann::json& entry) {
   if (entry.contains("prepared")) entry["prepared"].get_to(record.prepared);
   if (entry.contains("written")) entry["written"].get_to(record.written);
   if (entry.contains("touched")) entry["touched"].get_to(record.touched);
+  if (entry.contains("targets")) entry["targets"].get_to(record.targets);
   record.was_overwritten = entry.contains("was_overwritten");
   if (!entry.contains("stamps")) return record;
   for (const auto& [path, stamp] : entry["stamps"].items())
@@ -51,6 +54,11 @@ void claim_output(History& history, const std::string& output, const Writer& wri
 }
 
 void replay(History& history, std::string_view text) {
+  if (!history.has_stored_time && text.find(kTimeKey) != text.npos) {
+    auto entry = nlohmann::json::parse(text);
+    history.has_stored_time = entry.contains("upgraded_from");
+    history.modified = entry.value("upgraded_from", history.modified);
+  }
   if (text.starts_with(kEndingStart)) {
     std::string_view rest = text.substr(kEndingStart.size());
     history.endings[std::string(rest.substr(0, rest.find('"')))] = text;
@@ -143,9 +151,16 @@ bool has_controller(const Workflow& workflow) {
 Journal::Journal(const Workflow& workflow)
     : history_{.modified = time_of_journal(workflow.state_directory() / "journal")},
       file_(create_journal_directory(workflow), kJournalKind,
-            [this](std::string_view record) { replay(history_, record); }) {}
+            [this](std::string_view record) { replay(history_, record); }),
+      must_store_time_(!history_.has_stored_time &&
+                       std::ranges::any_of(history_.steps, [](const auto& entry) {
+                         return entry.second.origin == Origin::earlier_release;
+                       })) {}
 
-void Journal::append(const std::string& record) {
+// The time is a key of the first new record, because release 0.3 knows no other kinds of records.
+void Journal::append(std::string record) {
+  if (std::exchange(must_store_time_, false))
+    record.insert(record.size() - 1, std::string(kTimeKey) + std::to_string(history_.modified));
   file_.add(record);
   file_.sync();
   replay(history_, record);
@@ -165,6 +180,7 @@ void Journal::record_step(const std::string& name, const StepRecord& record) {
   if (!record.prepared.empty()) entry["prepared"] = record.prepared;
   if (!record.written.empty()) entry["written"] = record.written;
   if (!record.touched.empty()) entry["touched"] = record.touched;
+  if (!record.targets.empty()) entry["targets"] = record.targets;
   if (record.was_overwritten) entry["was_overwritten"] = true;
   for (const auto& [path, stamp] : record.stamps)
     entry["stamps"][path] = {stamp.writes, stamp.attributes, stamp.changes};

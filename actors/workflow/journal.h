@@ -24,7 +24,8 @@ struct History {
   std::set<std::string> written;               // The undeclared files that any step has written.
   PathIndex<Writer> writers;                   // The step that last wrote each path that the workflow owns.
   std::map<std::string, std::string> endings;  // The last record of each finished run, which is not parsed.
-  std::int64_t modified = 0;                   // The time of the journal when it was read.
+  std::int64_t modified = 0;     // When release 0.3 last wrote the journal, if it has such records.
+  bool has_stored_time = false;  // A record has that time, which the file itself has lost.
 
   const StepRecord* find(const std::string& step) const;
   // Returns the record of the step that has written the path or a directory around it, or null.
@@ -53,10 +54,11 @@ class Journal {
   void record_end(const std::string& run, const std::vector<StepReport>& steps);
 
  private:
-  void append(const std::string& record);
+  void append(std::string record);
 
   History history_;
   RecordFile file_;
+  bool must_store_time_;
 };
 
 }  // namespace troupe::workflow

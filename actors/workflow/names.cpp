@@ -28,6 +28,10 @@ bool is_system_path(const std::string& path) {
                              [&](const char* directory) { return is_within(path, directory); });
 }
 
+bool has_alphanumeric(const std::string& text) {
+  return std::ranges::any_of(text, [](unsigned char letter) { return std::isalnum(letter) != 0; });
+}
+
 void add_once(std::vector<std::string>& list, const std::string& item) {
   if (list.size() < kMaxDirectories && std::ranges::count(list, item) == 0) list.push_back(item);
 }
@@ -116,9 +120,10 @@ class NameFinder::Search {
 
   void add_word(const Word& word, bool is_direct) {
     if (word.text.size() > kMaxPathSize) return;
-    std::string text =
-        expand_variables(word.text.starts_with("~/") ? "$HOME" + word.text.substr(1) : word.text,
-                         [this](const std::string& name) { return value_of(name); });
+    ValueOf lookup = [this](const std::string& name) { return value_of(name); };
+    std::string text = expand_variables(
+        choose_defaults(word.text.starts_with("~/") ? "$HOME" + word.text.substr(1) : word.text, lookup),
+        lookup);
     if (text.empty() || text.size() > kMaxPathSize || text.find('\0') != std::string::npos) return;
     names_.uses_chmod |= text == "chmod";
     runs_troupe_ |= name_in(text) == "troupe";
@@ -143,16 +148,22 @@ class NameFinder::Search {
   void add_argument(const std::string& text, const Word& word, bool is_direct) {
     bool is_written = word.role == Word::Role::written;
     bool has_slash = text.find('/') != std::string::npos;
-    bool is_pattern = text.find_first_of("*?") != std::string::npos && (has_slash || !word.is_quoted);
+    bool is_pattern = (text.find_first_of("*?") != std::string::npos && (has_slash || !word.is_quoted)) ||
+                      (!word.is_quoted && text.find(']', text.find('[')) != std::string::npos);
     // A `*` without any letter is more often an operator.
-    bool has_letter =
-        std::ranges::any_of(text, [](unsigned char letter) { return std::isalnum(letter) != 0; });
+    bool has_letter = has_alphanumeric(text);
+    std::string guess = with_wildcards(text);
+    bool is_guess =
+        is_direct && word.role != Word::Role::target &&
+        (guess != text ? has_alphanumeric(guess) : is_pattern && !has_letter && has_slash && !word.is_quoted);
     bool is_unresolved =
         text.find('$') != std::string::npos && has_slash && text.find_first_of(" \n=:") == std::string::npos;
     for (const std::string& directory : directories_) {
       std::string path = join_path(directory, text);
-      add_path(path, {is_direct, is_written, word.role == Word::Role::target});
+      bool is_target = word.role == Word::Role::target;
+      add_path(path, {is_direct, is_written, is_target, false, is_direct && !is_target});
       if (is_written) continue;
+      if (is_guess) names_.guesses[path] = join_path(directory, guess);
       if (is_direct && (is_unresolved || (is_pattern && !has_letter && directories_.size() > 1)))
         names_.unresolved.insert(path);
       if (!is_pattern || !has_letter || is_unresolved) continue;
@@ -178,7 +189,7 @@ class NameFinder::Search {
     auto [entry, is_new] = names_.paths.try_emplace(path);
     NamedPath& named = entry->second;
     named = {named.is_direct || use.is_direct, named.is_written || use.is_written,
-             named.is_target || use.is_target, named.is_match || use.is_match};
+             named.is_target || use.is_target, named.is_match || use.is_match, named.is_read || use.is_read};
     if (is_new && is_file(finder_.files_.kind_of(path))) found_files_.push_back(path);
   }
 

@@ -16,12 +16,15 @@ struct NamedPath {
   bool is_written = false;  // Output is redirected to it.
   bool is_target = false;   // It is probably written.
   bool is_match = false;    // A pattern matches it.
+  bool is_read = false;     // It is direct, in a place where it does not look like a target.
 };
 
 struct Names {
   std::map<std::string, NamedPath> paths;  // They are absolute, and need not exist.
   std::set<std::string> patterns;
   std::set<std::string> unresolved;  // Absolute paths in the command with a part that only the shell knows.
+  std::map<std::string, std::string>
+      guesses;                     // Patterns of what the command may read, by the path as written.
   std::set<std::string> programs;  // Programs in PATH that belong neither to the system nor to the workflow.
   std::set<std::string> variables;
   bool uses_chmod = false;

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 
 #include "actors/support/checked.h"
@@ -128,12 +129,21 @@ bool OutputStore::is_in_place(const std::string& output, const std::string& dige
   return digests_.of_output(workflow_.path_of(output), !digest.starts_with(kLinkDigest)).digest == digest;
 }
 
+bool OutputStore::is_from_job(const std::string& output) const {
+  const StepRecord* writer = history_.writer_of(output);
+  Values last = writer == nullptr ? Values() : writer->digests.value_or(Values());
+  return std::ranges::any_of(std::array{false, true}, [&](bool follows_link) {
+    std::string digest = digests_.of_output(workflow_.path_of(output), follows_link).digest;
+    return !digest.empty() && (history_.good_outputs.contains({output, digest}) || last[output] == digest);
+  });
+}
+
 // A version is a directory that is named after the digest, and contains the output.
 bool OutputStore::has(const std::string& output, const std::string& digest) const {
   return is_present(versions_of(output) / digest_of_text(digest) / name_in(output));
 }
 
-std::string OutputStore::set_aside(const std::string& output, bool is_prepared) {
+std::string OutputStore::set_aside(const std::string& output, bool is_prepared, bool may_delete) {
   std::string path = workflow_.path_of(output);
   fs::create_directories(parent_of(path));
   digests_.forget(path);
@@ -153,7 +163,7 @@ std::string OutputStore::set_aside(const std::string& output, bool is_prepared) 
   fs::create_directories(version);
   std::string place = is_prepared ? resolved(path) : path;
   auto move = is_prepared && fs::is_directory(place) ? move_entries : move_tree;
-  if (move(place, version / name_in(output), workflow_.keep_bytes)) return note;
+  if (move(place, version / name_in(output), may_delete ? workflow_.keep_bytes : UINTMAX_MAX)) return note;
   remove_entirely(version);
   remove_output(path, is_prepared);
   return fmt::format("it deletes the output {}, which is on another file system and larger than keep_size",
@@ -191,13 +201,20 @@ void OutputStore::limit_versions(const std::string& output) {
   }
 }
 
-void OutputStore::limit_size() {
+void OutputStore::limit_size(const std::function<void(const std::string& version)>& on_deleted) {
   std::vector<fs::path> versions;
   for (const fs::path& output : entries_of(workflow_.state_directory() / "previous")) {
     std::ranges::move(entries_of(output), std::back_inserter(versions));
   }
+  // Release 0.3 has saved its outputs in STEP/NUMBER, and no record tells which of them are good.
+  std::erase_if(versions, [digest_size = digest_of_text("").size()](const fs::path& version) {
+    return version.filename() != kPartialVersion && version.filename().native().size() != digest_size;
+  });
+  std::set<std::string> outputs;
+  for (const auto& entry : history_.writers.entries()) outputs.insert(entry.first);
+  for (const auto& entry : history_.good_outputs) outputs.insert(entry.first);
   std::set<fs::path> last_good;
-  for (const auto& entry : history_.writers.entries()) last_good.insert(last_good_version(entry.first));
+  for (const std::string& output : outputs) last_good.insert(last_good_version(output));
   std::uintmax_t total = 0;
   for (const fs::path& version : newest_first(std::move(versions))) {
     // The user has a day to take back what a run has moved away.
@@ -207,6 +224,7 @@ void OutputStore::limit_size() {
     std::uintmax_t size = size_of_tree(version);
     if (total + size > workflow_.keep_bytes) {
       remove_entirely(version);
+      on_deleted(workflow_.shortened(version));
     } else {
       total += size;
     }

@@ -4,6 +4,8 @@
 // std::filesystem::filesystem_error, which name the path.
 #pragma once
 
+#include <functional>
+
 #include "actors/workflow/digests.h"
 #include "actors/workflow/journal.h"
 
@@ -22,15 +24,17 @@ class OutputStore {
   // that the workflow has not created.
   Values find_prepared(const std::vector<std::string>& outputs, bool adopts = false) const;
   bool is_in_place(const std::string& output, const std::string& digest) const;
+  // Returns whether the output has the contents that some job has left there.
+  bool is_from_job(const std::string& output) const;
   bool has(const std::string& output, const std::string& digest) const;
 
   // Also creates the directory that contains the output. Returns what the user should know, or nothing.
-  std::string set_aside(const std::string& output, bool is_prepared);
+  std::string set_aside(const std::string& output, bool is_prepared, bool may_delete = true);
   // The output must have been set aside.
   void bring_back(const std::string& output, const std::string& digest, bool is_prepared);
   // These apply keep_versions to one output, and keep_size to all.
   void limit_versions(const std::string& output);
-  void limit_size();
+  void limit_size(const std::function<void(const std::string& version)>& on_deleted);
 
  private:
   std::filesystem::path versions_of(const std::string& output) const;

@@ -61,7 +61,7 @@ struct StepRecord {
   std::string message = {};
   std::string stale_reason = {};  // If it is set, the outputs do not belong to the fingerprint.
   Origin origin = Origin::current;
-  // By output, once the job has ended. After a failure, it has only the links.
+  // By output, once the job has ended. After a failure, they describe the partial outputs.
   std::optional<std::map<std::string, std::string>> digests = {};
   // The outputs whose place the user has prepared, with the text of the link, or none for a directory.
   std::map<std::string, std::string> prepared = {};
@@ -69,6 +69,8 @@ struct StepRecord {
   std::set<std::string> written = {};        // Files that it names and writes, which are not inputs.
   std::set<std::string> touched = {};        // Inputs that changed during its last successful job.
   bool was_overwritten = false;              // An output changed between its success and the end of that run.
+  // The digests of what the links among its outputs lead to, by path, unless that is an output itself.
+  std::map<std::string, std::string> targets = {};
 
   bool is_result() const { return state == StepState::succeeded && stale_reason.empty(); }
 };

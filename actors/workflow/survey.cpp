@@ -197,7 +197,7 @@ void Survey::check_outputs(Assessment& found) {
     bool is_known = digests.contains(output);
     Snapshot now =
         digests_.of_output(workflow_.path_of(output), is_known && !digests[output].starts_with(kLinkDigest));
-    if (now.digest.empty()) {
+    if (now.digest.empty() || !std::filesystem::exists(workflow_.path_of(output))) {
       found.decision = {Action::start, "the output " + output + " is missing"};
     } else if (is_known ? now.digest != digests[output] : now.modified > history_.modified) {
       found.decision = {Action::start, "the output " + output + " has changed"};
@@ -206,9 +206,16 @@ void Survey::check_outputs(Assessment& found) {
     }
     digests[output] = now.digest;
   }
-  if (found.decision.action != Action::keep || record.origin != Origin::earlier_release) return;
+  if (found.decision.action != Action::keep) return;
+  if (std::string target = find_changed_target(record); !target.empty()) {
+    found.decision = {Action::start, "the target " + target + " of an output has changed"};
+    found.is_overwritten = true;
+    return;
+  }
+  if (record.origin != Origin::earlier_release) return;
   record.origin = Origin::upgraded;
   record.digests = digests;
+  record.targets = find_targets(record);
   found.decision = {Action::record, "it is up to date, as far as an earlier release has tracked it"};
 }
 
@@ -231,7 +238,8 @@ bool Survey::find_adoption(const Step& step, Assessment& found) {
   if (record.state != StepState::succeeded && is_named)
     throw_invalid("--adopt requires all outputs of the step, but one is missing");
   if (record.state != StepState::succeeded) return false;
-  if (last != nullptr && last->state == StepState::succeeded && last->digests == record.digests) {
+  if (last != nullptr && last->state == StepState::succeeded && last->digests == record.digests &&
+      last->targets == record.targets) {
     record.job_name = last->job_name;
     record.origin = std::max(last->origin, Origin::upgraded);
   }
@@ -244,7 +252,7 @@ bool Survey::find_earlier_result(const Step& step, Assessment& found) {
   std::string key = key_of(found.evidence.fingerprint);
   auto renamed = absent_.find(key);
   auto earlier = history_.results.find(key);
-  if (earlier == history_.results.end()) return false;
+  if (earlier == history_.results.end() || !find_changed_target(earlier->second).empty()) return false;
   const StepRecord* last = history_.find(step.name);
   bool is_renamed = renamed != absent_.end() && history_.steps.at(renamed->second).is_result();
   bool is_last = last != nullptr && last->is_result() && last->job_name == earlier->second.job_name;
@@ -254,6 +262,10 @@ bool Survey::find_earlier_result(const Step& step, Assessment& found) {
     if (!store_.has(output, digest)) return false;
     must_move = true;
   }
+  auto exists = [this](const std::string& output) {
+    return std::filesystem::exists(workflow_.path_of(output));
+  };
+  if (!must_move && !std::ranges::all_of(step.outputs, exists)) return false;
   if (!step.is_restorable && (must_move || (!is_renamed && !is_last))) return false;
   found.record = earlier->second;
   found.record.fingerprint = found.evidence.fingerprint;
@@ -289,6 +301,37 @@ void Survey::assess_job(std::size_t index, bool is_forced, bool may_adopt, Asses
   for (const auto& [path, input] : found.evidence.inputs) found.record.stamps[path] = input.stamp;
 }
 
+Values Survey::find_targets(const StepRecord& record) {
+  auto is_output = [this](const std::string& path) {
+    const auto* producer = workflow_.producers.containing(path);
+    auto contains_path = [&](const std::string& output) {
+      return is_within(path, workflow_.path_of(output));
+    };
+    return producer != nullptr &&
+           std::ranges::any_of(workflow_.steps[producer->second].outputs, contains_path);
+  };
+  Values targets;
+  FileView files;
+  for (const std::string& output : record.outputs) {
+    std::string path = workflow_.path_of(output);
+    if (record.prepared.contains(output) || !std::filesystem::is_symlink(path)) continue;
+    std::vector<std::string> aliases = files.aliases_of(path);
+    std::string target = join_path(parent_of(path), std::filesystem::read_symlink(path).native());
+    // The text of the link misleads if ".." follows another link.
+    if (std::error_code missing; !std::filesystem::equivalent(target, path, missing)) target = aliases.back();
+    if (!is_output(target) && !is_output(aliases.back()))
+      targets[workflow_.shortened(target)] = digests_.of_output(target, true).digest;
+  }
+  return targets;
+}
+
+std::string Survey::find_changed_target(const StepRecord& record) {
+  for (const auto& [target, digest] : record.targets) {
+    if (digests_.of_output(workflow_.path_of(target), true).digest != digest) return target;
+  }
+  return "";
+}
+
 // If `ended` is not 0, no output may have changed after that time.
 void Survey::record_outputs(StepRecord& record, std::int64_t ended) {
   Values digests;
@@ -299,13 +342,13 @@ void Survey::record_outputs(StepRecord& record, std::int64_t ended) {
       record.state = StepState::failed;
       record.message = "the command succeeded, but did not create the output " + output;
     }
-    if (record.state != StepState::succeeded && (is_prepared || !std::filesystem::is_symlink(path))) continue;
     Snapshot snapshot = digests_.of_output(path, is_prepared);
     digests[output] = snapshot.digest;
     if (ended != 0 && snapshot.changed > ended)
       record.stale_reason = "the output " + output + " changed after the job had ended";
   }
   record.digests = std::move(digests);
+  if (record.state == StepState::succeeded) record.targets = find_targets(record);
 }
 
 Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord record,

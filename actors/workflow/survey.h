@@ -89,6 +89,8 @@ class Survey {
   void check_outputs(Assessment& found);
   bool find_adoption(const Step& step, Assessment& found);
   bool find_earlier_result(const Step& step, Assessment& found);
+  Values find_targets(const StepRecord& record);
+  std::string find_changed_target(const StepRecord& record);
   void record_outputs(StepRecord& record, std::int64_t ended);
 
   Workflow workflow_;

@@ -214,6 +214,13 @@ class Release03(Release02):
         # The release ran all three commands. Only the failed one runs again.
         self.assertEqual((ROOT / "flow" / "steps.log").read_text().split(), ["count", "rate", "publish", "publish"])
 
+    def test_an_edit_before_the_upgrade_is_found_after_a_run_of_other_steps(self) -> None:
+        self.start_cluster()
+        (ROOT / "flow" / "score.json").write_text("edited")
+        for step in ("count", "rate"):
+            self.call("troupe", "workflow", "run", "flow/workflow.yaml", step)
+        self.assertEqual(json.loads((ROOT / "flow" / "score.json").read_text()), {"n": 3})
+
     def check_record_dataset(self) -> None:
         for name, options in (("dataset", ()), ("dataset_row", ("--row", "1"))):
             (old,), (now,) = self.expected[name], self.records("data", "show", "notes", *options)

@@ -14,6 +14,8 @@ void run(std::span<const std::uint8_t> input) {
     require(workflow::may_overlap(path, path), "a pattern overlaps itself");
   }
   workflow::words_of_arguments({text});
+  workflow::with_wildcards(
+      workflow::choose_defaults(text, [](const std::string&) { return std::optional<std::string>(); }));
   workflow::imports_in(text);
   for (const std::string& name : workflow::variables_in(text))
     require(workflow::is_variable_name(name), "a variable has a valid name");

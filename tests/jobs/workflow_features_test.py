@@ -71,6 +71,10 @@ steps:
             ("steps: {a: {command: x, foreach: [1], outputs: o}}", [], "each output must contain $item"),
             ("steps: {a: {command: x, foreach: '*.csv'}}", [], "{files: PATTERN}"),
             ("steps: {a: {command: x, foreach: $none}}", [], "is not under `parameters`"),
+            ("steps: {a: {command: x, foreach: [../../x], outputs: out/$item}}", [], "must be inside the directory out"),
+            ("steps: {a: {command: [python3, -B, -c, 'print($item)'], foreach: [1]}}", [], "into the code for python3"),
+            ("steps: {a: {command: [env, perl, -ne, 'print $item'], foreach: [1]}}", [], "into the code for perl"),
+            ("steps: {a: {command: [wrapper, sh, -c, 'echo $item'], foreach: [1]}}", [], "into the code for sh"),
             ("steps: {a: {command: x, outputs: o, resume: [p]}}", [], "a list of the step's outputs"),
             (f"steps: {{a: {{command: x, foreach: {list(range(10_001))}}}}}", [], "at most 10000 items"),
         ):
@@ -96,6 +100,30 @@ class Foreach(WorkflowCase):
         self.assertIn("has no items", self.assert_runs("plan", "join"))
         self.write("wanted", "[[1]]")
         self.assertIn("must be strings or numbers", self.assert_runs("plan", status=1))
+
+    def test_an_item_is_never_read_as_code(self):
+        name = "$(touch injected).csv"
+        self.write(f"data/{name}", "rows\n")
+        self.write("s.py", "")
+        self.write("w.yaml", """
+steps:
+  copy: {foreach: {files: data/*.csv}, command: [bash, -euo, pipefail, -c, 'cp "$item" "$item.copy"'], outputs: [$item.copy]}
+  script: {foreach: [1], command: [python3, s.py, -c, $item]}
+""")
+        self.assert_runs()
+        self.assertEqual(self.cluster.lines(f"data/{name}.copy"), ["rows"])
+        self.assertFalse(self.path("injected").exists())
+
+    def test_readers_wait_for_items_with_slashes(self):
+        for directory, source in (("one", {"files": "one/*.csv"}), ("two", {"from": "list"})):
+            self.write(f"{directory}/a.csv", "rows\n")
+            self.write("list", f"{directory}/a.csv\n")
+            self.define({
+                "declared": {"command": "true", "inputs": f"{directory}/a.csv.gz"},
+                "pattern": {"command": f"cat {directory}/*.gz"},
+                "pack": {"foreach": source, "command": 'cp "$item" "$item.gz"', "outputs": "$item.gz"},
+            })
+            self.assert_runs("declared", "pattern", f"pack@{directory}/a.csv")
 
     def test_a_new_controller_adopts_the_jobs_of_items(self):
         self.define(FAN_OUT | {"fit": FAN_OUT["fit"] | {"command": f"{UNTIL_GO}; {FAN_OUT['fit']['command']}"}})

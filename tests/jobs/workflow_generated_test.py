@@ -130,6 +130,7 @@ class History:
         self.options = []
         self.results = collections.defaultdict(list)  # For each job, the signatures that need no further run.
         self.finishes = collections.Counter()
+        self.damaged_members = {}  # Maps the names of jobs to their outputs.
         self.log = []
 
     def create(self, work, control):
@@ -234,6 +235,8 @@ class History:
         if not outputs or (step.kind == "resumed" and not self.results[step.name]):
             return None
         path = self.random.choice(outputs)
+        if step.foreach:
+            self.damaged_members[f"{step.name}@{path.name}"] = path
         if path.is_dir():
             path /= self.random.choice(("1", "2", "stray"))
         elif not path.exists():
@@ -285,11 +288,20 @@ class History:
                     self.results[name].append(signature)
         assert set(begun) <= set(signatures), f"{begun} ran, but a run from nothing has only {list(signatures)}"
 
+    def remove_damaged_leftovers(self):
+        """Once its item is gone, an output that the user has changed is the user's own file, which a run leaves alone."""
+        members = {f"{step.name}@{Path(item).stem}" for step in self.steps for item in self.items_of(step)}
+        for name in self.damaged_members.keys() - members:
+            path = self.damaged_members.pop(name)
+            shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
+            self.results[name] = []
+
     def check_run(self):
         self.write_sources(self.work)
         self.write_workflow()
         self.earlier_sources.append(copy.deepcopy(self.sources))
         expected, signatures = self.run_from_nothing()
+        self.remove_damaged_leftovers()
         status = self.run_workflow()
         was_stopped = (self.control / "paused").exists()
         assert status == 0 or was_stopped or (self.control / "used").exists(), "the run has failed without a cause"

@@ -23,6 +23,10 @@ class Inputs(WorkflowCase):
             "sourced": ("sh outer.sh", "inner.txt"),
             "pattern": ("cat parts/*.csv", "parts/1.csv"),
             "braces": ("cat {left,right}.txt || true", "right.txt"),
+            "class": ("cat class[12].csv", "class2.csv"),
+            "range": ("cat {a,b}{08..10}.csv || true", "b09.csv"),
+            "default": ("cat ${UNSET:-default.json}", "default.json"),
+            "inner": ("bash -c 'cat *.inner'", "a.inner"),
             "assigned": ("D=folder; cat $D/x", "folder/x"),
             "in_path": ("PATH=bin:$PATH tool", "bin/tool"),
             "sweep": ("true troupe sweep run sweep.yaml", "trial.py"),
@@ -57,6 +61,29 @@ class Inputs(WorkflowCase):
         self.assertIn("the directory data is not tracked", self.cluster.text("workflow", "status", "w.yaml"))
         self.define({"a": {"command": "ls data"}}, untracked=["data", "starts"])
         self.assertNotIn("warning", self.assert_runs("a"))
+
+    def test_computed_names_and_undeclared_neighbors_are_reported(self):
+        for name in ("part1.csv", "data/rows", "own/rows"):
+            self.write(name, "")
+        steps = {
+            "loop": {"command": "for i in 1; do cat part$i.csv; done"},
+            "stars": {"command": "cat */*"},
+            "train": {"command": "true --data data; touch data/model", "outputs": "data/model"},
+            "quiet": {"command": "mkdir -p data; ls own; touch own/model data/other", "inputs": "own/rows", "outputs": ["own/model", "data/other"]},
+        }
+        self.define(steps)
+        text = self.assert_runs(*steps)
+        for warning in ("loop: warning: the path part$i.csv", "stars: warning: the path */*", "train: warning: the directory data"):
+            self.assertIn(f"{warning} is not tracked", text)
+        self.assertNotIn("quiet: warning: the directory", text)
+
+    def test_an_input_of_a_finished_step_is_edited_during_the_run(self):
+        first = {"a": {"command": "cp source copy", "inputs": "source", "outputs": "copy"}}
+        for edit, status in (("echo new > source", 0), ("echo more >> source", 1)):
+            self.write("source", f"{status}\n")
+            self.define(first | {"b": {"command": edit, "inputs": "copy"}})
+            self.assertIn("the input source has changed since a succeeded", self.assert_runs(*"abab", status=status))
+            self.assertEqual(self.cluster.lines("copy"), ["1", "more"] if status else ["new"])
 
     def test_a_named_output_orders_the_steps_unless_that_makes_a_cycle(self):
         self.path("links").mkdir()
@@ -163,6 +190,37 @@ class Outputs(WorkflowCase):
             self.assert_runs(*names, options=[f"--set=n={n}"])
             self.assertEqual((disk / "model").read_text(), f"{n}\n")
 
+    def test_a_link_that_a_step_creates_stands_for_its_target(self):
+        self.define({"a": {"command": "mkdir -p runs/x; echo $n > runs/x/w; ln -s runs/x model", "outputs": "model"}}, parameters={"n": 0})
+        for n in (1, 2, 1):
+            self.assert_runs("a", options=[f"--set=n={n}"])
+            self.assertEqual(self.cluster.lines("model/w"), [str(n)])
+        self.assert_runs(options=["--set=n=1"])
+        shutil.rmtree(self.path("runs"))
+        self.assertIn("the output model is missing", self.assert_runs("a", options=["--set=n=1"]))
+
+    def test_leftovers_are_never_deleted_and_files_of_the_user_stay(self):
+        reader = {"read": {"command": "ls data > all", "inputs": "data", "outputs": "all"}}
+        steps = {name: {"command": f"echo {name} > data/{name}; [ {name} != partial ]", "outputs": f"data/{name}"} for name in ("good", "partial", "labels")}
+        self.define(reader | steps, keep_versions=0)
+        self.assert_runs(*steps, status=1)
+        self.write("data/labels", "mine\n")
+        self.define(reader, keep_versions=0)
+        self.assertIn("warning: no step produces data/labels any longer", self.assert_runs("read"))
+        self.assertEqual((self.cluster.lines("all"), self.cluster.lines("data/labels"), self.saved()), (["labels"], ["mine"], ["good", "partial"]))
+        self.assertEqual(self.states(), {"read": "succeeded"})
+
+    def test_keep_size_spares_the_last_good_versions_and_reports_the_others(self):
+        self.define({"a": {"foreach": "$items", "command": "echo $item$n > out/$item", "outputs": "out/$item"}}, parameters={"items": ["x"], "n": 0}, keep_size="1B")
+        self.assert_runs("a@x")
+        self.assert_runs("a@x", options=["--set=n=1"])
+        previous = self.path(".troupe-workflow/w.yaml/previous")
+        self.write(previous / "step/0/model", "old layout")
+        for version in previous.glob("*/*"):
+            os.utime(version, (0, 0))
+        self.assertIn("was deleted because of keep_size", self.assert_runs("a@y", options=["--set=items=y"]))
+        self.assertEqual(self.saved(), ["old layout", "x1"])
+
     def test_the_target_of_a_new_link_is_not_cleared(self):
         self.define({"a": {"command": "mkdir -p out", "outputs": "out"}})
         self.assert_runs("a")
@@ -217,6 +275,8 @@ class Outputs(WorkflowCase):
         self.assertEqual(self.cluster.lines("all"), ["a"])
         self.define({"late": {"command": "true", "inputs": "all"}})
         self.assertIn("the input all remains from the step join", self.assert_runs("late"))
+        self.define({"named": {"command": "cat all"}})
+        self.assertIn("the input all remains from the step join", self.assert_runs("named"))
 
     def test_steps_and_files_can_be_renamed_and_moved(self):
         for name, runs in (("old", ["a"]), ("new", [])):
