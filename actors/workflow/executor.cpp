@@ -426,8 +426,14 @@ bool Executor::verify() {
   bool starts_over = false;
   bool may_start_over = !has_started_over_ &&
                         std::ranges::count(survey_.statuses(), StepState::failed, &StepStatus::state) == 0;
+  auto repeat = [&](std::size_t index, const std::string& change) {
+    if (!may_start_over) return settle(index, StepState::failed, change);
+    print_(fmt::format("{}: {}, so the run checks all steps again", step_at(index).name, change));
+    starts_over = true;
+  };
   for (std::size_t index = 0; index < size(); ++index) {
     const Step& step = step_at(index);
+    if (std::string change = survey_.find_outdated_decision(index); !change.empty()) repeat(index, change);
     if (!step.is_job() || status_at(index).state != StepState::succeeded) continue;
     Assessment found = survey_.assess(index);
     for (const std::string& warning : found.evidence.warnings) warn(step, warning);
@@ -438,11 +444,8 @@ bool Executor::verify() {
     if (std::exchange(record.was_overwritten, found.is_overwritten) != found.is_overwritten)
       journal_.record_step(step.name, record);
     std::string change = fmt::format("{} since {} succeeded", found.decision.reason, step.name);
-    if (must_repeat && may_start_over) {
-      print_(fmt::format("{}: {}, so the run checks all steps again", step.name, change));
-      starts_over = true;
-    } else if (must_repeat) {
-      settle(index, StepState::failed, change);
+    if (must_repeat) {
+      repeat(index, change);
     } else if (found.decision.action != Action::keep && record.stale_reason.empty()) {
       warn(step, change + ", so the next run repeats the step");
     }

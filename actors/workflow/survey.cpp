@@ -170,6 +170,25 @@ Assessment Survey::assess(std::size_t index, bool is_forced, bool may_adopt) {
   return found;
 }
 
+std::string Survey::find_outdated_decision(std::size_t index) {
+  const Step& step = workflow_.steps[index];
+  StepState state = statuses_[index].state;
+  if (state != StepState::succeeded && state != StepState::closed) return "";
+  if (step.gate) {
+    Action opposite = state == StepState::closed ? Action::keep : Action::close;
+    return assess(index).decision.action == opposite ? "its file has changed since it was evaluated" : "";
+  }
+  auto known = items_.find(step.name);
+  if (!step.group || known == items_.end()) return "";
+  bool may_shrink = step.group->source == Group::Source::files;
+  std::vector<std::string> now = known->second;
+  file_problem_in([&] { now = find_items(workflow_, step, history_); });
+  std::set<std::string> before(known->second.begin(), known->second.end());
+  bool is_same = (may_shrink || now.size() == before.size()) &&
+                 std::ranges::all_of(now, [&](const std::string& item) { return before.contains(item); });
+  return is_same ? "" : "its items have changed since they were read";
+}
+
 // What release 0.3 did not track counts as unchanged, unless it is newer than the journal or its step has
 // run.
 StepRecord Survey::upgraded(StepRecord record, const Evidence& evidence) const {

@@ -73,6 +73,9 @@ class Survey {
   std::string find_hopeless_input(std::size_t index);
   // All steps that this one needs must have succeeded.
   Assessment assess(std::size_t index, bool is_forced = false, bool may_adopt = false);
+  // Returns why a gate or group that has been decided would now be decided differently, or an empty string.
+  // Files that are gone do not count, because a later step may clean them up.
+  std::string find_outdated_decision(std::size_t index);
   // Sets the identifiers that later steps depend on, once the step has succeeded.
   void pass_on(std::size_t index, const StepRecord& result);
   // Returns the record of a running step, updated from the state of its job. There is no index for a step

@@ -85,6 +85,17 @@ class Inputs(WorkflowCase):
             self.assertIn("the input source has changed since a succeeded", self.assert_runs(*"abab", status=status))
             self.assertEqual(self.cluster.lines("copy"), ["1", "more"] if status else ["new"])
 
+    def test_the_file_of_a_gate_or_group_is_edited_during_the_run(self):
+        self.write("n.json", '{"n": 0}')
+        self.write("list", "x\n")
+        self.define({
+            "gate": {"gate": {"file": "n.json", "condition": "n > 0"}},
+            "ship": {"command": "true", "after": "gate"},
+            "each": {"foreach": {"from": "list"}, "command": "touch out/$item", "outputs": "out/$item"},
+            "edit": {"command": """echo '{"n": 1}' > n.json; printf 'x\\ny\\n' > list""", "inputs": "out/x"},
+        })
+        self.assert_runs("each@x", "edit", "each@y", "ship")
+
     def test_a_named_output_orders_the_steps_unless_that_makes_a_cycle(self):
         self.path("links").mkdir()
         self.path("links/rows").symlink_to("../rows")
