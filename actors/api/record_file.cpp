@@ -122,8 +122,9 @@ RecordFile::RecordFile(const std::string& path, const std::string& kind, const O
     if (::pwrite(fd, &head, sizeof head, 0) != sizeof head) fail("cannot write", path);
   }
   take_records(fd, state_->position, path, on_record);
-  // Removes an incomplete last block.
-  if (::ftruncate(fd, static_cast<off_t>(state_->position.size)) != 0) fail("cannot write", path);
+  // Removes an incomplete last block. An intact file keeps its modification time.
+  auto size = static_cast<off_t>(state_->position.size);
+  if (::lseek(fd, 0, SEEK_END) != size && ::ftruncate(fd, size) != 0) fail("cannot write", path);
 }
 
 RecordFile::~RecordFile() = default;
