@@ -18,7 +18,7 @@ namespace {
 
 // Returns the script that runs the case, or an empty string.
 std::string script_of_case(const std::string& name) {
-  if (name.starts_with("job_")) return "jobs";
+  if (name.starts_with("job_") && name != "job_usage") return "jobs";  // That one needs no cluster.
   if (name.starts_with("workflow_")) return "workflows";
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
   if (name.starts_with("finetune_")) return "finetune";
