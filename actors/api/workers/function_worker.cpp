@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/one_shot_timer.h"
@@ -82,6 +83,25 @@ bool wait_with_extra_cpu(CallState& state, std::int64_t limit) {
   bool is_done = state.lane().wait(state, limit);
   if (Process::running()) Process::get().lend_cpus(ActorId(), false);
   return is_done;
+}
+
+// malloc_trim() leaves the free top of a thread's heap, which only free() returns, above a threshold. Setting
+// that threshold stops glibc from adapting it, so both thresholds get the values at which its adaptation
+// ends.
+void release_free_heap() {
+  constexpr int kMaxMmapThreshold = 32 << 20;
+  constexpr std::size_t kTrimmingBlockBytes = 96 << 10;  // free() trims only after a block of 64 KiB or more.
+  static const bool is_tuned = std::getenv("GLIBC_TUNABLES") != nullptr ||
+                               std::getenv("MALLOC_TRIM_THRESHOLD_") != nullptr ||
+                               std::getenv("MALLOC_MMAP_THRESHOLD_") != nullptr;
+  if (!is_tuned) {
+    ::mallopt(M_MMAP_THRESHOLD, kMaxMmapThreshold);
+    ::mallopt(M_TRIM_THRESHOLD, 0);
+    void* volatile block = ::operator new(kTrimmingBlockBytes);
+    ::operator delete(block);
+    ::mallopt(M_TRIM_THRESHOLD, 2 * kMaxMmapThreshold);
+  }
+  ::malloc_trim(0);
 }
 
 bool is_idle(Lane& lane) {
@@ -236,7 +256,7 @@ void FunctionWorker::on_finish(const Invocation* call) {
   if (std::erase(submitted_, call) == 0) return;
   update_local_slots();
   // The next function may run on another thread, which cannot reuse what this thread's heap has retained.
-  if (!is_in_process_ && steady_ns() - started_at_ >= kTrimHeapAfter) ::malloc_trim(0);
+  if (!is_in_process_ && steady_ns() - started_at_ >= kTrimHeapAfter) release_free_heap();
 }
 
 // Children that their parent has left behind inherit its resources.
