@@ -10,6 +10,7 @@
 #include "actors/serve/openai/event_relay.h"
 #include "actors/serve/openai/json_object.h"
 #include "actors/serve/openai/request.h"
+#include "actors/serve/openai/rerank.h"
 #include "core/http/message.h"
 #include "tests/fuzz/target.h"
 
@@ -69,11 +70,23 @@ void complete(const serve::ApiRequest& request, const std::string& body, std::st
 void embed(const serve::ApiRequest& request, const std::string& body) {
   static const serve::Signature signature{
       {{"text", "BYTES", {-1}}}, {{"embedding", "FP32", {-1, 2}}}, true, true};
-  serve::EmbeddingRequest asked = serve::read_embedding_request(body, signature);
+  serve::EmbeddingRequest asked =
+      serve::read_embedding_request(body, signature, request.route == ApiRoute::tei_embedding);
   require(asked.texts > 0 && asked.texts == std::ssize(asked.inputs[0].texts), "the texts are counted");
   serve::Values outputs{{"embedding", {asked.texts, 2}, Tensor::zeros(DType::f32, {asked.texts, 2}), {}}};
   Json response = Json::parse(serve::write_embeddings(asked, outputs, request.model).body);
-  require(std::ssize(response.at("data")) == asked.texts, "each text has an embedding");
+  require(std::ssize(asked.is_tei ? response : response.at("data")) == asked.texts,
+          "each text has an embedding");
+}
+
+void rerank(const serve::ApiRequest& request, const std::string& body) {
+  static const serve::Signature signature{{}, {}, true, true};
+  serve::RerankRequest asked = serve::read_rerank_request(request.route, body, signature, false);
+  std::int64_t pairs = std::ssize(asked.documents);
+  require(asked.inputs[0].shape == asked.inputs[1].shape, "each document has a query");
+  serve::Values outputs{{"scores", {pairs}, Tensor::zeros(DType::f32, {pairs}), {}}};
+  require(Json::accept(serve::write_ranking(asked, outputs, request.model, "id", 1).body),
+          "a ranking is valid JSON");
 }
 
 void answer(ApiRoute route, const std::string& body, std::string_view chunks) {
@@ -81,17 +94,16 @@ void answer(ApiRoute route, const std::string& body, std::string_view chunks) {
     serve::ApiRequest request = serve::read_api_request(route, body);
     mark_accepted();
     rename_model(body);
-    if (route == ApiRoute::embedding)
-      embed(request, body);
-    else
-      complete(request, body, chunks);
+    if (route == ApiRoute::embedding || route == ApiRoute::tei_embedding) embed(request, body);
+    if (route == ApiRoute::rerank || route == ApiRoute::score) rerank(request, body);
+    if (request.is_completion()) complete(request, body, chunks);
   } catch (const ApiError& error) {
     check_error(error, 400, 499);
   }
 }
 
 std::string relay_in_pieces(std::string_view events, std::size_t piece) {
-  serve::EventRelay relay("model", events.size() % 2 == 0);
+  serve::EventRelay relay("model", events.size() % 2 == 0, !events.starts_with("event"));
   std::string output;
   for (std::size_t at = 0; at < events.size(); at += piece) {
     relay.feed(events.substr(at, piece));
@@ -107,8 +119,10 @@ void run(std::span<const std::uint8_t> input) {
   std::string_view rest = text_of(input);
   std::string body(take_line(rest));
   body.reserve(body.size() + kHttpPadding);
-  for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding})
+  for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding, ApiRoute::tei_embedding,
+                         ApiRoute::rerank, ApiRoute::score, ApiRoute::other})
     answer(route, body, rest);
+  serve::read_form_request(text_of(input));
   require(relay_in_pieces(rest, rest.size()) == relay_in_pieces(rest, 1 + input.size() % 16),
           "the relayed events do not depend on how they arrive");
   check_error(serve::read_engine_error(500, rest), 400, 599);
@@ -140,6 +154,12 @@ data: [DONE]
 )"),
       input_of(R"({"model":"m","input":["a","b"],"encoding_format":"base64","dimensions":2,"truncation":true}
 {"error":{"message":"Jinja Exception","type":"exceed_context_size_error","param":"p","code":500}})"),
+      input_of(
+          R"({"query":"q","documents":["a",{"text":"b"}],"top_n":1,"text_1":"a","text_2":["b"],"inputs":"a","truncate":true}
+event: response.completed
+data: {"type":"response.completed","response":{"model":"x","usage":{"input_tokens":1}}}
+
+)"),
       input_of(R"({"model":"m","input":"a","prompt":"b","encoding_format":"float"}
 data: {"object":"error","detail":[{"msg":"bad"}],"code":422}
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from support import TOP, serving
 from support.processes import troupe
+from support.waiting import wait_until
 
 DECLARED = 'INPUTS, OUTPUTS = {"x": ("FP32", [-1, 1])}, {"y": ("FP32", [-1, 2])}'
 TIMES = """
@@ -21,7 +22,8 @@ def predict(model, inputs, parameters):
     if -3 in rows: os._exit(3)
     return {"y": [[x * parameters.get("times", 1), len(rows)] for x in rows]}
 """
-FULL = "batching: {size: 4, delay: 20s}"  # With this delay, only full batches run.
+# With this delay, only full batches run. The model shows their size, which would not pass the verification.
+FULL = "batching: {size: 4, delay: 20s, verify: false}"
 
 
 def serve(name: str, *lines: str, declared: str = DECLARED) -> str:
@@ -65,6 +67,20 @@ class Batching(unittest.TestCase):
             address = serve("mortal", FULL, placement)
             self.assertEqual(together(address, rows(1, 2, 3), rows(-3)), [500, 500])
             self.assertEqual(together(address, rows(1, 1, 1, 1)), [[1, 4] * 4])
+
+    def test_a_model_whose_rows_depend_on_each_other_is_not_batched(self) -> None:
+        for name, declared in (("tested", DECLARED), ("observed", "")):
+            address = serve(name, "batching: {size: 4, delay: 500ms}", declared=declared)
+            self.assertEqual("batching is turned off" in serving.status_of(name)["note"], bool(declared))
+            wait_until(lambda name=name, address=address: self.assertEqual(together(address, *map(rows, range(4))), [[x, 1] for x in range(4)]) or serving.status_of(name)["note"])
+            self.assertIn("'y' has other values in a batch than alone", serving.status_of(name)["note"])
+
+    def test_an_embedding_request_may_exceed_a_batch(self) -> None:
+        code = 'INPUTS, OUTPUTS = {"text": ("BYTES", [-1])}, {"embedding": ("FP32", [-1, 1])}\n'
+        serving.push("lengths", {"model.py": code + 'def predict(model, inputs): return [[len(text)] for text in inputs["text"][:4]]'})
+        address = serving.deploy(serving.python_config("lengths", "batching: {size: 4}"), "--port", "0")
+        response = serving.fetch(address.replace("/v2/models/lengths", "/v1/embeddings"), {"model": "lengths", "input": ["x" * size for size in range(10)]})
+        self.assertEqual([one["embedding"] for one in json.loads(response[1])["data"]], [[size] for size in range(10)])
 
     def test_a_raw_request(self) -> None:
         response = serving.fetch(serve("raw") + "/infer", struct.pack("<2f", 2, 8), **{"Inference-Header-Content-Length": "0"})[1]

@@ -16,7 +16,7 @@ troupe_batch(troupe-bench runtime FILES * EXCEPT calls.cpp functions.cpp raw.cpp
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_parquet
-               finetune finetune_peer.py parallel shuffle shuffle_peer.py workflows)
+               finetune finetune_peer.py parallel shuffle serve_embeddings shuffle_peer.py workflows)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()
 add_subdirectory(sweeps)

@@ -5,6 +5,7 @@ Token i is the text "i ". The request field `fake` controls the response:
   delay          seconds between tokens
   padding        bytes added to each token
   status, body   respond with this error
+  events         stream these named events, as the routes other than the completions do
   end            "exit" kills the server, "cut" closes the connection, and "error" sends an error event, after the tokens
 """
 
@@ -74,15 +75,23 @@ class Response:
             await self.send_event("[DONE]")
         self.writer.write(b"0\r\n\r\n")
 
+    async def stream_named(self) -> None:
+        self.writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/event-stream\r\n\r\n")
+        for event in self.fake["events"]:
+            self.writer.write(f"event: {event['type']}\ndata: {json.dumps(event)}\n\n".encode())
+        await self.writer.drain()
+
     async def send(self) -> None:
         if "status" in self.fake:
             self.send_json(self.fake["status"], self.fake.get("body"))
+        elif "events" in self.fake:
+            await self.stream_named()
         elif self.request.get("stream"):
             await self.stream()
         else:
             message = {"role": "assistant", "content": "".join([token async for token in tokens(self.request)])}
             choice = {"index": 0, "message": message, "finish_reason": "length"}
-            self.send_json(200, {**self.head, "choices": [choice], "usage": self.usage, "request": self.request, "argv": sys.argv[1:]})
+            self.send_json(200, {**self.head, "choices": [choice], "usage": self.usage, "request": self.request, "argv": sys.argv[1:], "gpus": os.environ.get("CUDA_VISIBLE_DEVICES")})
 
 
 def log(options: argparse.Namespace, event: str, request: Json) -> None:
@@ -97,7 +106,8 @@ async def serve(options: argparse.Namespace, reader: asyncio.StreamReader, write
         if not length:
             Response({}, writer).send_json(503 if options.healthy_if and not options.healthy_if.exists() else 200, {})
             return
-        request = json.loads(await reader.readexactly(int(length[1])))
+        body = await reader.readexactly(int(length[1]))
+        request = {"form": body.decode()} if body.startswith(b"--") else json.loads(body)
         if options.broken:
             request["fake"] = {"status": 500, "body": {"detail": "this version is broken"}}
         log(options, "started", request)

@@ -58,7 +58,13 @@ void Controller::open_gateway(const std::string& node, const std::optional<Gatew
   }
 }
 
-void Controller::close_gateway(const std::string& node) { gateways_.erase(node); }
+void Controller::close_gateway(const std::string& node) {
+  if (!gateways_.contains(node)) return;
+  closed_[name_of(node)] = node;
+  gateways_.erase(node);
+}
+
+void Controller::forget_gateway(const std::string& actor) { closed_.erase(actor); }
 
 void Controller::set_movable(const std::string& node, bool is_movable) {
   if (auto found = gateways_.find(node); found != gateways_.end())
@@ -69,7 +75,7 @@ void Controller::move_gateway(const std::string& from, std::uint64_t number, con
   auto found = gateways_.find(from);
   if (found == gateways_.end() || found->second.number != number || gateways_.contains(to)) return;
   gateways_[to] = {found->second.options, ++openings_};
-  gateways_.erase(found);
+  close_gateway(from);
 }
 
 std::uint64_t Controller::deploy(const Deployment& what) { return state_.deploy(what); }
@@ -116,26 +122,37 @@ std::string Controller::name_of(const std::string& node) const {
   return std::string(kControllerName) + "/" + node + "." + std::to_string(gateways_.at(node).number);
 }
 
-// A gateway's port is free only after its process has exited.
-bool Controller::has_closed(Known& one) {
-  if (!one.gateway) return true;
-  if (!one.end.valid()) {
-    one.end = one.gateway.ended();
-    (void)one.gateway.kill();
+// A gateway restarts without limit, so it is remembered until the head has confirmed its end.
+void Controller::kill_closed_gateways() {
+  std::erase_if(exits_, [this](const auto& exit) { return !closed_.contains(exit.first); });
+  for (const auto& [actor, node] : closed_) {
+    try {
+      if (auto exit = exits_.find(actor); exit != exits_.end()) {
+        if (exit->second.ready()) exits_.erase(exit);
+        continue;
+      }
+      Handle<Gateway> gateway = find<Gateway>(actor);
+      exits_[actor] = gateway.ended();
+      (void)gateway.kill();
+    } catch (const NotFound&) {
+      (void)self_.call<&Controller::forget_gateway>(actor);
+    } catch (const Failure&) {
+      return;  // The head is unavailable, and a later poll tries again.
+    }
   }
-  return one.end.ready();
 }
 
 void Controller::poll_gateways() {
-  for (auto one = known_.begin(); one != known_.end();) {
-    auto wanted = gateways_.find(one->first);
-    bool is_wanted = wanted != gateways_.end() && wanted->second.number == one->second.number;
-    one = !is_wanted && has_closed(one->second) ? known_.erase(one) : std::next(one);
-  }
+  kill_closed_gateways();
+  std::erase_if(known_, [this](const auto& one) {
+    auto wanted = gateways_.find(one.first);
+    return wanted == gateways_.end() || wanted->second.number != one.second.number;
+  });
   for (const auto& [node, opened] : gateways_) {
     Known& one = known_[node];
-    if (one.number == 0) one.number = opened.number;
-    if (one.number != opened.number) continue;  // The previous gateway is still exiting.
+    one.number = opened.number;
+    // A gateway's port is free only after its process has exited.
+    if (std::ranges::find(closed_, node, &decltype(closed_)::value_type::second) != closed_.end()) continue;
     try {
       if (!one.gateway)
         one.gateway = spawn<Gateway>(
@@ -167,10 +184,8 @@ void Controller::move_drained_gateways() try {
   if (now < next_drain_check_) return;
   std::vector<std::string> stopped;
   for (const auto& [node, opened] : gateways_) {
-    // Only a gateway whose handle is known can be killed after its move.
     const Known& one = known_.at(node);
-    bool is_known = one.number == opened.number && one.gateway;
-    if (is_known && can_move(opened.options) && now - one.last_seen_listening > kDrainCheckInterval)
+    if (one.gateway && can_move(opened.options) && now - one.last_seen_listening > kDrainCheckInterval)
       stopped.push_back(node);
   }
   if (stopped.empty()) return;
@@ -291,6 +306,7 @@ void Controller::save(Writer& to) const {
   encode(to, openings_);
   encode(to, gateways_);
   encode(to, state_);
+  if (!closed_.empty()) encode(to, closed_);
 }
 
 void Controller::load(Reader& from) {
@@ -301,6 +317,7 @@ void Controller::load(Reader& from) {
   decode(from, openings_);
   decode(from, gateways_);
   decode(from, state_);
+  if (from.remaining() > 0) decode(from, closed_);
 }
 
 }  // namespace troupe::serve

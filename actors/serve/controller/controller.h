@@ -70,6 +70,7 @@ class Controller {
   void revert(const std::string& name, std::uint64_t generation, const std::string& why);
   // Replaces the keys of a gateway that requires a key.
   void set_keys(const std::string& node, const ApiKeys& keys);
+  void forget_gateway(const std::string& actor);  // Records that a closed gateway has exited.
   ControllerView view() const;
 
   void save(Writer& to) const;
@@ -82,7 +83,6 @@ class Controller {
   };
   struct Known {  // The last known state of a gateway.
     std::uint64_t number = 0;
-    Future<Error> end;  // It is valid while the gateway is being stopped.
     Handle<Gateway> gateway;
     GatewayView view;
     std::string failure;
@@ -90,7 +90,7 @@ class Controller {
     std::chrono::steady_clock::time_point last_seen_listening = std::chrono::steady_clock::now();
   };
   std::string name_of(const std::string& node) const;
-  static bool has_closed(Known& one);
+  void kill_closed_gateways();
   void poll_gateways();
   void handle_view(const std::string& node, Known& from, GatewayView view);
   void confirm_live_ones();
@@ -99,8 +99,11 @@ class Controller {
   std::uint64_t openings_ = 0;
   std::map<std::string, Opened> gateways_;  // By node.
   ServeState state_;
+  std::map<std::string, std::string>
+      closed_;  // The actors of closed gateways that may still run, and their nodes.
   // This is not persisted. Polling the gateways rebuilds it.
   std::map<std::string, Known> known_;
+  std::map<std::string, Future<Error>> exits_;  // Of the closed gateways that have been killed.
   std::chrono::steady_clock::time_point next_drain_check_;
   std::set<std::string> moved_to_;  // The nodes whose gateway has left a drained node.
   Handle<Controller> self_;
@@ -120,4 +123,4 @@ inline constexpr auto troupe::actor<troupe::serve::Controller> =
                  &troupe::serve::Controller::view, &troupe::serve::Controller::scale,
                  &troupe::serve::Controller::confirm, &troupe::serve::Controller::revert,
                  &troupe::serve::Controller::set_keys, &troupe::serve::Controller::set_movable,
-                 &troupe::serve::Controller::move_gateway>();
+                 &troupe::serve::Controller::move_gateway, &troupe::serve::Controller::forget_gateway>();

@@ -6,14 +6,18 @@
 #include <cmath>
 #include <cstdlib>
 #include <filesystem>
+#include <nlohmann/json.hpp>
+#include <set>
 
 #include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/model/probe.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
+#include "actors/serve/registry/triton.h"
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 #include "core/os/files.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -163,6 +167,40 @@ void read_environment(const Section& all, DeploymentConfig& out) {
     to.requirements = installs ? "requirements.txt" : all.text("requirements", "requirements.txt");
 }
 
+std::string read_text_options(const Section& all) {
+  nlohmann::json out = nlohmann::json::object();
+  if (all.has("truncation")) out["truncation"] = all.boolean("truncation", false);
+  if (all.has("prompt") && all.has("prompt_name"))
+    all.fail("prompt and prompt_name exclude each other", all.node("prompt"));
+  for (const char* key : {"prompt", "prompt_name"})
+    if (all.has(key)) out[key] = all.text(key);
+  if (all.has("dimensions")) out["dimensions"] = all.integer("dimensions", 1, 1, 1'000'000);
+  if (all.has("pooling")) out["pooling"] = all.choice("pooling", {"mean", "cls", "max", "lasttoken"});
+  return out.empty() ? "" : text::dump_json(out);
+}
+
+// The settings of a Triton repository follow from its config.pbtxt files.
+void apply_triton_configs(const DeploymentConfig& plan, Deployment& to, Blobs& blobs) {
+  std::set<std::string> names;
+  std::optional<std::pair<std::int64_t, std::int64_t>> batching;
+  for (const VersionShare& share : to.versions) {
+    if (share.format != kTritonFormat) continue;
+    ModelVersion version = Registry(blobs).read(share.record);
+    auto repository = TritonRepository::read(version.files, version.model, blobs);
+    for (const TritonModel& model : repository.models) names.insert(model.name);
+    if (!plan.has_replicas) to.replicas = std::max(to.replicas, repository.instances);
+    batching = std::max(batching.value_or(std::pair<std::int64_t, std::int64_t>()),
+                        std::pair(repository.batch_rows, repository.batch_delay_us));
+  }
+  names.erase(to.name);
+  to.models.assign(names.begin(), names.end());
+  if (!batching) return;
+  if (to.batch_rows > 0 && batching->first == 0)
+    throw_invalid(
+        "`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
+  if (to.batch_rows == 0) std::tie(to.batch_rows, to.batch_delay_us) = *batching;
+}
+
 void check_backend(const DeploymentConfig& plan, const ModelVersion& version, const ModelChoice& choice) {
   bool python_reads_it =
       choice.format != "dense" && choice.format != "program" && choice.format != kEngineFormat;
@@ -186,12 +224,40 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
     throw_invalid("{} is too large for a deployment file (maximum: 1MiB)", file);
   YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
   Section all(tree, file, "a deployment");
-  all.expect({"name",        "model",        "traffic",        "shadow",       "replicas",
-              "autoscaling", "batching",     "queue",          "timeout",      "backend",
-              "python",      "cpus",         "gpus",           "memory",       "node",
-              "file",        "env",          "requirements",   "warmup",       "replay",
-              "rollback",    "load_timeout", "warmup_timeout", "hang_timeout", "stream_timeout",
-              "engine",      "adapters",     "max_concurrency"});
+  all.expect({"name",
+              "model",
+              "traffic",
+              "shadow",
+              "replicas",
+              "autoscaling",
+              "batching",
+              "queue",
+              "timeout",
+              "backend",
+              "python",
+              "cpus",
+              "gpus",
+              "memory",
+              "node",
+              "file",
+              "env",
+              "requirements",
+              "warmup",
+              "replay",
+              "rollback",
+              "load_timeout",
+              "warmup_timeout",
+              "hang_timeout",
+              "stream_timeout",
+              "engine",
+              "adapters",
+              "max_concurrency",
+              "ignore",
+              "truncation",
+              "prompt",
+              "prompt_name",
+              "dimensions",
+              "pooling"});
   DeploymentConfig out;
   out.model = all.text("model");
   if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
@@ -212,9 +278,11 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   to.replicas = static_cast<std::uint32_t>(all.integer("replicas", 1, 1, 1000));
   if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
   if (all.has("backend"))
-    out.backend = all.choice(
-        "backend", {"dense", "program", "python", "torchscript", "onnx", "pt2", "huggingface", "xgboost"});
-  out.file = all.text("file");
+    out.backend = all.choice("backend", {"dense", "program", "python", "torchscript", "onnx", "pt2",
+                                         "huggingface", "xgboost", "triton"});
+  to.file = all.text("file");
+  to.ignore = all.texts("ignore");
+  to.text_options = read_text_options(all);
   read_environment(all, out);
   if (std::optional<bool> warms_up = boolean_at(all, "warmup"))
     to.warms_up = *warms_up;
@@ -236,10 +304,13 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
   read_timeouts(all, to);
   out.has_timeout = all.has("timeout");
+  out.has_replicas = all.has("replicas");
+  out.has_gpus = all.has("gpus");
   read_engine_config(all, out);
   if (all.has("batching")) {
     Section batching = all.section("batching", "batching");
-    batching.expect({"size", "delay"});
+    batching.expect({"size", "delay", "verify"});
+    to.verifies_batches = batching.boolean("verify", true);
     to.batch_rows = batching.integer("size", 32, 1, 1'000'000);
     to.batch_delay_us = std::llround(batching.seconds("delay") * 1e6);
     if (to.batch_delay_us / 1000 >= to.timeout_ms)
@@ -259,6 +330,12 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
     ModelVersion version = registry.find(which);
     ModelChoice choice = choose_for_config(plan, version, blobs);
     check_backend(plan, version, choice);
+    if (!out.text_options.empty() && choice.format != "huggingface") {
+      throw_invalid(
+          "truncation, prompt, prompt_name, dimensions and pooling need a Hugging Face model without an "
+          "engine, but {} has the format {}",
+          version.name(), choice.format);
+    }
     if (plan.requires_requirements && find_file(version.files, ".", out.requirements) == nullptr) {
       throw_invalid("requirements must name a file of {}, got \"{}\"", version.name(), out.requirements);
     }
@@ -279,7 +356,16 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
   add(plan.traffic, out.versions);
   add(plan.shadow, out.shadows);
   resolve_engine(plan, out, blobs);
+  apply_triton_configs(plan, out, blobs);
   return out;
+}
+
+bool wants_gpu(const Deployment& deployment, Blobs& blobs) {
+  return std::ranges::any_of(deployment.versions, [&](const VersionShare& share) {
+    if (share.format != kTritonFormat) return share.format == kEngineFormat;
+    ModelVersion version = Registry(blobs).read(share.record);
+    return TritonRepository::read(version.files, version.model, blobs).wants_gpu;
+  });
 }
 
 }  // namespace troupe::serve

@@ -14,16 +14,20 @@
 
 namespace troupe::serve {
 
+inline constexpr std::int64_t kEngineTimeoutMs = 600'000;  // The default of the OpenAI client.
+
 struct DeploymentConfig {
-  Deployment deployment;  // Its versions are not set.
-  std::string model;      // In the syntax of Registry::find().
-  std::string backend;    // If it is empty, the model's files determine it.
-  std::string file;       // The model among the files of each version, or empty if there is only one.
+  Deployment deployment;                     // Its versions are not set.
+  std::string model;                         // In the syntax of Registry::find().
+  std::string backend;                       // If it is empty, the model's files determine it.
   bool requires_requirements = false;        // The user has named the requirements file.
   std::vector<std::string> warmup_requests;  // As JSON.
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;
   Shares traffic, shadow;  // Version labels or numbers, with percentages.
+  // These tell whether the user has set the key.
   bool has_timeout = false;
+  bool has_replicas = false;
+  bool has_gpus = false;
   bool names_engine = false;
   std::map<std::string, std::string> adapters;  // From the name that clients use to the model.
 };
@@ -34,5 +38,7 @@ std::string program_path(const std::string& name, const std::string& file);
 DeploymentConfig read_config(const std::string& text, const std::string& file);
 // It adds the warm-up requests to the blobs.
 Deployment resolve(const DeploymentConfig& plan, Blobs& blobs);
+// Returns whether the deployment runs on a GPU unless its file or the cluster rules that out.
+bool wants_gpu(const Deployment& deployment, Blobs& blobs);
 
 }  // namespace troupe::serve

@@ -5,8 +5,10 @@
 #include <algorithm>
 
 #include "actors/serve/engine/presets.h"
+#include "actors/serve/openai/request.h"
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
+#include "actors/serve/registry/unused_files.h"
 #include "actors/support/checked.h"
 
 namespace troupe::serve {
@@ -14,8 +16,6 @@ namespace {
 
 using settings::Section;
 using settings::YamlNode;
-
-constexpr std::int64_t kEngineTimeoutMs = 600'000;  // The default of the OpenAI client.
 
 std::vector<std::string> read_words(const Section& from, const char* key) {
   if (!from.has(key)) return {};
@@ -83,8 +83,8 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
     return out;
   }
   Section from = all.section("engine", "engine");
-  from.expect(
-      {"name", "executable", "args", "command", "health", "model_name", "context_length", "stream_usage"});
+  from.expect({"name", "executable", "args", "command", "health", "model_name", "context_length",
+               "stream_usage", "routes"});
   out.name = read_preset(from, "name");
   out.executable = program_path(from.text("executable"), all.file());
   out.args = read_words(from, "args");
@@ -95,6 +95,11 @@ EngineOptions read_engine(const Section& all, const Deployment& deployment) {
   if (!out.health.starts_with('/') || !std::ranges::all_of(out.health, [](char c) { return c > ' '; }))
     from.fail(fmt::format("health must be a path such as /health, got \"{}\"", out.health),
               from.node("health"));
+  out.routes = from.texts("routes");
+  for (const std::string& route : out.routes)
+    if (!is_plain_path(route))
+      from.fail(fmt::format("routes must be paths such as /v1/score, got \"{}\"", route),
+                from.node("routes"));
   out.model_name = from.text("model_name");
   out.context_length = static_cast<std::uint32_t>(from.integer("context_length", 0, 1, 100'000'000));
   out.stream_usage = from.boolean("stream_usage", true);
@@ -123,8 +128,8 @@ void read_adapters(const Section& all, DeploymentConfig& plan) {
 
 // A command may serve files of any format.
 std::string file_for_command(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs) {
-  if (const ModelFile* named = find_file(version.files, ".", plan.file)) return named->path;
-  if (!plan.file.empty()) return choose_model(version, plan.file, blobs).file;
+  if (const ModelFile* named = find_file(version.files, ".", plan.deployment.file)) return named->path;
+  if (!plan.deployment.file.empty()) return choose_model(version, plan.deployment.file, blobs).file;
   if (version.files.size() == 1) return version.files.front().path;
   std::vector<ModelChoice> candidates = recognize(version.files, blobs).candidates;
   bool is_known =
@@ -163,12 +168,18 @@ void read_engine_config(const Section& all, DeploymentConfig& plan) {
 ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs) {
   const std::string engine(kEngineFormat);
   if (!plan.deployment.engine.command.empty()) return {engine, file_for_command(plan, version, blobs)};
-  ModelChoice choice = choose_model(version, plan.file, blobs);
+  ModelChoice choice = choose_model(version, plan.deployment.file, blobs);
+  std::vector<std::string> ignored = plan.deployment.ignore;
+  if (std::ranges::count(plan.deployment.engine.args, "--trust-remote-code") > 0)
+    ignored.emplace_back("*.py");
+  if (auto unused = unused_files(version, choice, !plan.deployment.file.empty(), ignored, blobs);
+      !unused.empty())
+    throw_invalid("{} cannot be served: {}", version.name(), describe_unused(unused));
   bool is_directory = choice.format == "huggingface";
   if (choice.format == "gguf" ||
       (is_directory && (plan.names_engine || generates_text(version.files, choice.file, blobs))))
     return {engine, choice.file};
-  if (plan.names_engine || !plan.adapters.empty()) {
+  if (plan.names_engine || !plan.adapters.empty() || !plan.deployment.engine.adapters.empty()) {
     throw_invalid(
         "`{}` needs a .gguf file or a language model in a Hugging Face directory, but {} has the format {}",
         plan.names_engine ? "engine" : "adapters", version.name(), choice.format);
@@ -192,16 +203,6 @@ void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs&
     if (plan.has_timeout) continue;
     std::int64_t hang = deployment.hang_timeout_ms;
     deployment.timeout_ms = hang > 0 ? std::min(hang, kEngineTimeoutMs) : kEngineTimeoutMs;
-  }
-}
-
-void check_distinct_names(const Deployment& deployment, const Deployment& other) {
-  if (deployment.name == other.name) return;
-  if (other.engine.has_adapter(deployment.name))
-    throw_invalid("the name {} is used by an adapter of the deployment {}", deployment.name, other.name);
-  for (const LoraAdapter& adapter : deployment.engine.adapters) {
-    if (adapter.name == other.name || other.engine.has_adapter(adapter.name))
-      throw_invalid("the adapter name {} is used by the deployment {}", adapter.name, other.name);
   }
 }
 

@@ -15,7 +15,5 @@ void read_engine_config(const settings::Section& all, DeploymentConfig& plan);
 ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs);
 // Adds the adapters and the defaults of engines to a deployment that has its versions.
 void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs& blobs);
-// Throws if clients could not tell a name or an adapter of the deployment from those of the other one.
-void check_distinct_names(const Deployment& deployment, const Deployment& other);
 
 }  // namespace troupe::serve

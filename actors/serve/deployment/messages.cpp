@@ -35,6 +35,7 @@ void visit_fields(EngineOptions& self, const auto& visit) {
   visit("context_length", self.context_length);
   visit("stream_usage", self.stream_usage);
   visit("adapters", self.adapters);
+  visit("routes", self.routes);
 }
 
 void visit_fields(Deployment& self, const auto& visit) {
@@ -73,6 +74,11 @@ void visit_fields(Deployment& self, const auto& visit) {
   visit("rollback_window_ms", self.rollback.window_ms);
   visit("engine", self.engine);
   visit("max_concurrency", self.max_concurrency);
+  visit("verifies_batches", self.verifies_batches);
+  visit("file", self.file);
+  visit("ignore", self.ignore);
+  visit("text_options", self.text_options);
+  visit("models", self.models);
 }
 
 void visit_fields(GatewayOptions& self, const auto& visit) {
@@ -139,7 +145,15 @@ bool Deployment::is_served_like(const Deployment& other) const {
   here.scaling = other.scaling;
   here.replay = other.replay;
   here.rollback = other.rollback;
+  here.file = other.file;
+  here.models = other.models;
   return here == other;
+}
+
+std::vector<std::string> Deployment::aliases() const {
+  std::vector<std::string> out = models;
+  for (const LoraAdapter& adapter : engine.adapters) out.push_back(adapter.name);
+  return out;
 }
 
 std::string to_text(Deployment& message) { return text::dump_json(write_field(message)); }

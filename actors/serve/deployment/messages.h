@@ -67,7 +67,13 @@ struct Deployment {
   RollbackRule rollback;
   EngineOptions engine;
   std::uint32_t max_concurrency = 0;  // For each replica. 0 selects the default of its engine.
+  bool verifies_batches = true;
+  std::string file;                 // The model among the files of each version, if the user has named it.
+  std::vector<std::string> ignore;  // Shell patterns of the files and weights that may stay unused.
+  std::string text_options;         // The defaults of a Hugging Face model's parameters as JSON, or empty.
+  std::vector<std::string> models;  // The other names under which the models of a Triton repository answer.
 
+  std::vector<std::string> aliases() const;  // Its adapters and its models.
   bool is_placed() const { return cpus > 0 || gpus > 0 || memory > 0 || !node.empty(); }
   // Returns whether a version that is loaded for this deployment can serve the other without a reload.
   bool is_served_like(const Deployment& other) const;

@@ -1,5 +1,7 @@
 #include "actors/serve/deployment/model_options.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "actors/serve/registry/companions.h"
@@ -15,6 +17,9 @@ std::vector<std::string> environment_of(const Deployment& deployment) {
   if (auto threads = variables.find("OMP_NUM_THREADS"); threads != variables.end())
     for (const char* name : {"MKL_NUM_THREADS", "OPENBLAS_NUM_THREADS", "RAYON_NUM_THREADS"})
       variables.emplace(name, threads->second);
+  if (!deployment.ignore.empty())
+    variables["TROUPE_MODEL_IGNORE"] = fmt::format("{}", fmt::join(deployment.ignore, "\n"));
+  if (!deployment.text_options.empty()) variables["TROUPE_MODEL_TEXT"] = deployment.text_options;
   std::vector<std::string> out;
   out.reserve(variables.size());
   for (const auto& [name, value] : variables) out.push_back(std::string(name).append("=").append(value));
@@ -27,13 +32,19 @@ ProcessLimits limits_of(const Deployment& deployment) {
   std::int64_t hang = deployment.hang_timeout_ms > 0 ? deployment.hang_timeout_ms
                                                      : std::max(3 * deployment.timeout_ms, kMinDefaultHangMs);
   HangLimits engine{milliseconds(hang), milliseconds(hang), milliseconds(hang)};
+  HangLimits compiling = engine;
   if (deployment.hang_timeout_ms == 0) {
+    constexpr milliseconds kCompilation = std::chrono::minutes(6);  // SGLang's own watchdog allows 5 minutes.
+    compiling = {kCompilation, kCompilation, std::max(engine.silent, kCompilation)};
     engine.unhealthy = std::min(engine.unhealthy, HangLimits().unhealthy);
     engine.stalled = std::min(engine.stalled, HangLimits().stalled);
   }
-  return {milliseconds(deployment.load_timeout_ms), milliseconds(deployment.warmup_timeout_ms),
-          milliseconds(hang), milliseconds(std::max(deployment.stream_timeout_ms, deployment.timeout_ms)),
-          engine};
+  return {milliseconds(deployment.load_timeout_ms),
+          milliseconds(deployment.warmup_timeout_ms),
+          milliseconds(hang),
+          milliseconds(std::max(deployment.stream_timeout_ms, deployment.timeout_ms)),
+          engine,
+          compiling};
 }
 
 }  // namespace

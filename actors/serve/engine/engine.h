@@ -19,6 +19,7 @@ struct EngineRequest {
   std::string adapter{};  // The name of a LoRA adapter, or empty for the base model.
   std::string id{};       // For the header X-Request-Id.
   bool is_stream = false;
+  std::string type{};  // The content type of a body that is not JSON.
 };
 
 // The next bytes of a response.
@@ -33,6 +34,7 @@ struct EnginePart {
   int status = 0;
   std::string type{};  // The content type.
   std::string data{};
+  bool is_replica_lost = false;  // The replica's actor was lost, and not only its engine.
 };
 
 // One request in progress. The destructor cancels it. One thread at a time may use it.

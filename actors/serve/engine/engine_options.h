@@ -28,6 +28,7 @@ struct EngineOptions {
   std::uint32_t context_length = 0;  // The tokens of one request. 0 selects the preset's default.
   bool stream_usage = true;          // The engine is asked for token counts at the end of each stream.
   std::vector<LoraAdapter> adapters;
+  std::vector<std::string> routes;  // Further paths that clients may reach.
 
   bool has_adapter(std::string_view adapter) const {
     for (const LoraAdapter& known : adapters)

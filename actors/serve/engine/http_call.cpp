@@ -72,7 +72,8 @@ std::string format_request(const EngineAddress& address, const EngineRequest& re
                                 request.body.empty() ? "GET" : "POST", request.path, address.port);
   if (!request.id.empty()) out += fmt::format("X-Request-Id: {}\r\n", request.id);
   if (!request.body.empty())
-    out += fmt::format("Content-Type: application/json\r\nContent-Length: {}\r\n", request.body.size());
+    out += fmt::format("Content-Type: {}\r\nContent-Length: {}\r\n",
+                       request.type.empty() ? "application/json" : request.type, request.body.size());
   return out.append("\r\n").append(request.body);
 }
 

@@ -29,7 +29,7 @@ std::string EngineDialect::adapt(const EngineRequest& request) const {
   body->set("model", model);
   if (!selection->second.lora.empty()) body->set("lora", selection->second.lora);
   std::string stream_options;
-  if (stream_usage && request.is_stream) {
+  if (stream_usage && request.is_stream && request.path.ends_with("/completions")) {
     JsonObject options = JsonObject::parse(body->get("stream_options")).value_or(JsonObject());
     options.set("include_usage", "true");
     stream_options = options.dump();
@@ -83,7 +83,8 @@ EngineActivity LocalEngine::activity() const {
 }
 
 std::unique_ptr<EngineCall> LocalEngine::open(const EngineRequest& request) {
-  auto call = start_http_call(address_, {request.path, dialect_.adapt(request), "", request.id});
+  auto call = start_http_call(
+      address_, {request.path, dialect_.adapt(request), "", request.id, request.is_stream, request.type});
   return std::make_unique<WatchedCall>(std::move(call), counters_, request.is_stream);
 }
 

@@ -20,7 +20,8 @@ constexpr std::uint64_t kLlamaCacheBytes = std::uint64_t{4} << 30;  // It decide
 constexpr std::uint32_t kGpuEngineConcurrency = 256;                // The default of vLLM's --max-num-seqs.
 constexpr std::uint32_t kTransformersConcurrency = 8;
 constexpr std::uint32_t kCommandConcurrency = 2048;
-constexpr double kUsableGpuMemory = 0.9;  // The default of vLLM's --gpu-memory-utilization.
+constexpr std::size_t kMaxAdaptersInBatch = 8;  // Each of them takes GPU memory.
+constexpr double kUsableGpuMemory = 0.9;        // The default of vLLM's --gpu-memory-utilization.
 
 void append(Words& to, const Words& more) { to.insert(to.end(), more.begin(), more.end()); }
 
@@ -79,16 +80,17 @@ std::string llama_scales(const EngineModel& model, const std::string& active) {
 }
 
 // Returns the number that follows one of these options, if the user has passed it.
-std::optional<std::uint64_t> given_number(const Words& args, std::string_view name, std::string_view alias) {
+std::optional<std::int64_t> given_number(const Words& args, std::string_view name, std::string_view alias) {
   for (std::size_t i = 0; i + 1 < args.size(); ++i)
-    if (args[i] == name || args[i] == alias) return std::max(std::atoll(args[i + 1].c_str()), 0LL);
+    if (args[i] == name || args[i] == alias) return std::atoll(args[i + 1].c_str());
   return std::nullopt;
 }
 
 // By default, the slots of llama-server share one context, and all of their requests fail when it is full.
 // Returns the number of slots.
 std::uint64_t add_llama_context(Words& command, const EngineOptions& options, const EngineModel& model) {
-  std::uint64_t slots = given_number(options.args, "--parallel", "-np").value_or(0);
+  std::uint64_t slots =
+      std::max<std::int64_t>(given_number(options.args, "--parallel", "-np").value_or(0), 0);
   if (given_number(options.args, "--ctx-size", "-c")) return slots > 0 ? slots : kMaxLlamaSlots;
   std::uint64_t context = options.context_length > 0 ? options.context_length : kDefaultLlamaContext;
   if (options.context_length == 0 && model.context.max_tokens > 0)
@@ -121,31 +123,41 @@ void plan_llama_server(EngineLaunch& launch, const EngineOptions& options, const
     paths.push_back(adapter.path);
     launch.dialect.selections[adapter.name] = {model.name, llama_scales(model, adapter.name)};
   }
-  if (!paths.empty()) append(launch.command, {"--lora", fmt::format("{}", fmt::join(paths, ","))});
+  if (paths.empty()) return;
+  // The prompt cache in main memory does not tell the adapters apart. The caches of the slots do.
+  if (given_number(options.args, "--cache-ram", "-cram").value_or(0) != 0)
+    throw_invalid(
+        "args must not enable --cache-ram with adapters, which would answer from each other's cache");
+  append(launch.command, {"--lora", fmt::format("{}", fmt::join(paths, ",")), "--cache-ram", "0"});
 }
 
-void add_gpu_options(Words& command, double gpus, const char* count_option, const char* fraction_option) {
+// The engine's fraction refers to the share `available` of the GPU's memory.
+void add_gpu_options(Words& command, double gpus, double available, const char* count_option,
+                     const char* fraction_option) {
   if (gpus > 1) append(command, {count_option, std::to_string(std::lround(gpus))});
   if (gpus > 0 && gpus < 1)
-    append(command, {fraction_option, fmt::format("{:.4g}", kUsableGpuMemory * gpus)});
+    append(command,
+           {fraction_option, fmt::format("{:.4g}", kUsableGpuMemory * std::min(gpus / available, 1.0))});
 }
 
 void plan_vllm(EngineLaunch& launch, const EngineModel& model) {
   append(launch.command, {model.path, "--served-model-name", model.name, "--enable-prompt-tokens-details"});
-  add_gpu_options(launch.command, model.gpus, "--tensor-parallel-size", "--gpu-memory-utilization");
+  add_gpu_options(launch.command, model.gpus, 1, "--tensor-parallel-size", "--gpu-memory-utilization");
   select_by_name(launch, model, model.name);
   if (model.adapters.empty()) return;
   int max_rank = 16;  // vLLM takes only certain values.
   for (const EngineModel::Adapter& adapter : model.adapters)
     while (max_rank < std::min(adapter.rank, 512)) max_rank *= 2;
-  append(launch.command, {"--enable-lora", "--max-lora-rank", std::to_string(max_rank), "--lora-modules"});
+  append(launch.command, {"--enable-lora", "--max-lora-rank", std::to_string(max_rank), "--max-loras",
+                          std::to_string(std::min(model.adapters.size(), kMaxAdaptersInBatch)),
+                          "--max-cpu-loras", std::to_string(model.adapters.size()), "--lora-modules"});
   append(launch.command, named_adapters(model));
 }
 
 void plan_sglang(EngineLaunch& launch, const EngineModel& model) {
   append(launch.command,
          {"--model-path", model.path, "--served-model-name", model.name, "--enable-cache-report"});
-  add_gpu_options(launch.command, model.gpus, "--tp-size", "--mem-fraction-static");
+  add_gpu_options(launch.command, model.gpus, model.free_gpu_share, "--tp-size", "--mem-fraction-static");
   if (model.is_embedding) launch.command.emplace_back("--is-embedding");
   select_by_name(launch, model, model.name, model.name + ":");
   if (model.adapters.empty()) return;

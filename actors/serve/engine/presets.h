@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "actors/serve/engine/engine_options.h"
@@ -32,6 +33,7 @@ struct EngineModel {
   bool sees_gpu = false;              // It may be true without a reservation.
   std::string threads{};              // Empty for the engine's default.
   std::uint32_t max_concurrency = 0;  // 0 for the preset's default.
+  double free_gpu_share = 1;          // Of the memory of its GPU.
 };
 
 // The start of the command line of each preset that is installed.
@@ -48,6 +50,8 @@ struct EngineLaunch {
 // Returns the preset that the options name, or else the best installed one for the model.
 std::string choose_preset(const EngineOptions& options, const EngineModel& model,
                           const InstalledEngines& installed);
+// Such an engine may be busy for minutes without answering, at its start and later.
+inline bool compiles_kernels(std::string_view preset) { return preset == "vllm" || preset == "sglang"; }
 // Throws if the options cannot serve such a model on any machine. Only the kinds of the files matter.
 void check_engine(const EngineOptions& options, bool is_gguf);
 EngineLaunch plan_launch(const EngineOptions& options, const EngineModel& model,

@@ -39,18 +39,22 @@ void ApiCall::count_usage(const std::optional<TokenUsage>& usage) {
   count_key_usage(model, key_, counted);
 }
 
-void ApiCall::succeed(std::string_view body, const std::optional<TokenUsage>& usage) {
+void ApiCall::succeed(std::string_view body, const std::optional<TokenUsage>& usage, std::string_view type) {
   count_usage(usage);
   start_response();
-  if (!request.is_stream) return exchange->send_json(200, body);
-  write_events(std::string(body) + "data: [DONE]\n\n");
+  if (!request.is_stream) return exchange->send(200, body, type);
+  write_events(std::string(body) + (request.is_completion() ? "data: [DONE]\n\n" : ""));
   end_stream();
 }
 
 void ApiCall::fail(const ApiError& error, const std::optional<TokenUsage>& usage) {
   if (!has_stream()) return send_api_error(*exchange, error);
   count_usage(usage);
-  write_events("data: " + error.to_json() + "\n\n");
+  // The clients of responses and messages look at the event's name or its type.
+  std::string json = error.to_json();
+  write_events(request.is_completion()
+                   ? "data: " + json + "\n\n"
+                   : "event: error\ndata: {\"type\":\"error\"," + json.substr(1) + "\n\n");
   end_stream();
 }
 

@@ -22,7 +22,9 @@ class ApiCall : public StreamingCall {
   // `tokens` is the number of tokens in these events.
   void send_events(std::string_view events, std::uint64_t tokens);
   // One of these ends the request. Without `usage`, the events that were sent count as its tokens.
-  void succeed(std::string_view body, const std::optional<TokenUsage>& usage);  // A stream ends with `body`.
+  // A stream ends with `body`.
+  void succeed(std::string_view body, const std::optional<TokenUsage>& usage,
+               std::string_view type = "application/json");
   void fail(const ApiError& error, const std::optional<TokenUsage>& usage = std::nullopt);
   void fail(const Outcome& outcome, const std::optional<TokenUsage>& usage = std::nullopt);
 
@@ -43,5 +45,6 @@ void send_api_error(Exchange& exchange, const ApiError& error);
 void relay_to_engine(const std::shared_ptr<ApiCall>& call);
 void complete_with_generate(const std::shared_ptr<ApiCall>& call);
 void compute_embeddings(const std::shared_ptr<ApiCall>& call);
+void compute_ranking(const std::shared_ptr<ApiCall>& call);
 
 }  // namespace troupe::serve

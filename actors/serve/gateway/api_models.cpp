@@ -1,4 +1,5 @@
-// Serves the OpenAI API from models that do not speak it: those with generate(), and embedding models.
+// Serves the OpenAI API from models that do not speak it: those with generate(), embedding models and
+// rerankers.
 #include <fmt/core.h>
 
 #include <ctime>
@@ -7,6 +8,7 @@
 #include "actors/serve/gateway/api_call.h"
 #include "actors/serve/openai/completion.h"
 #include "actors/serve/openai/embeddings.h"
+#include "actors/serve/openai/rerank.h"
 
 namespace troupe::serve {
 namespace {
@@ -63,6 +65,26 @@ class GeneratedCompletion final : public GenerationClient,
   std::optional<ApiError> error_;
 };
 
+bool truncates_by_default(const Host& host) {
+  return JsonObject::parse(host.deployment().text_options).value_or(JsonObject()).get("truncation") == "true";
+}
+
+using WriteResponse = std::function<ApiResponse(const Values& outputs, const std::string& model)>;
+
+void answer_with_inference(const std::shared_ptr<ApiCall>& call, Values inputs, WriteResponse write) {
+  call->host->predict_in_slices(
+      std::move(inputs), [call] { return call->is_unwanted(); },
+      [call, write = std::move(write)](const Outcome& outcome) {
+        if (outcome.status != 200) return call->fail(outcome);
+        try {
+          ApiResponse response = write(outcome.outputs, call->model);
+          call->succeed(response.body, response.usage);
+        } catch (const ApiError& error) {
+          call->fail(error);
+        }
+      });
+}
+
 }  // namespace
 
 void complete_with_generate(const std::shared_ptr<ApiCall>& call) {
@@ -70,19 +92,24 @@ void complete_with_generate(const std::shared_ptr<ApiCall>& call) {
 }
 
 void compute_embeddings(const std::shared_ptr<ApiCall>& call) {
-  EmbeddingRequest request = read_embedding_request(call->exchange->body(), call->host->signature());
+  EmbeddingRequest request = read_embedding_request(call->exchange->body(), call->host->signature(),
+                                                    call->request.route == ApiRoute::tei_embedding,
+                                                    truncates_by_default(*call->host));
   Values inputs = std::exchange(request.inputs, {});
-  call->host->predict(
-      std::move(inputs), 0, {}, [call] { return call->is_unwanted(); },
-      [call, request](const Outcome& outcome) {
-        if (outcome.status != 200) return call->fail(outcome);
-        try {
-          EmbeddingResponse response = write_embeddings(request, outcome.outputs, call->model);
-          call->succeed(response.body, response.usage);
-        } catch (const ApiError& error) {
-          call->fail(error);
-        }
-      });
+  answer_with_inference(call, std::move(inputs), [request](const Values& outputs, const std::string& model) {
+    return write_embeddings(request, outputs, model);
+  });
+}
+
+void compute_ranking(const std::shared_ptr<ApiCall>& call) {
+  RerankRequest request = read_rerank_request(call->request.route, call->exchange->body(),
+                                              call->host->signature(), truncates_by_default(*call->host));
+  Values inputs = std::exchange(request.inputs, {});
+  answer_with_inference(call, std::move(inputs),
+                        [request = std::move(request)](const Values& outputs, const std::string& model) {
+                          return write_ranking(request, outputs, model, new_completion_id(),
+                                               std::time(nullptr));
+                        });
 }
 
 }  // namespace troupe::serve

@@ -1,14 +1,22 @@
-// The OpenAI API under /v1. Thread: any.
+// The OpenAI API, the routes for reranking and embeddings, and the further routes of engines. Thread: any.
 #pragma once
 
 #include <memory>
+#include <string>
+#include <string_view>
 
 #include "actors/serve/gateway/routes.h"
 
 namespace troupe::serve {
 
-// Answers a request whose path starts with /v1/, and returns true. If a deployment named v1 handles plain
-// HTTP requests, it returns false instead, unless the request names a model that an engine serves.
-bool answer_openai(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table);
+// Answers a request to one of these routes, and returns true. A plain handler keeps the paths below its name,
+// unless the request names a model that an engine serves.
+bool answer_api(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table);
+// The same for /DEPLOYMENT/PATH, which selects the model for clients that send no name.
+bool answer_api_of(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table,
+                   const std::string& deployment, std::string_view path);
+
+// Returns whether the deployment with this name is the user's code, or may be.
+bool has_handler(const Table& table, const std::string& name);
 
 }  // namespace troupe::serve

@@ -50,10 +50,7 @@ void StreamingCall::write_events(std::string_view events) {
     stream_ = exchange->http_reply()->stream("text/event-stream",
                                              {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
   }
-  if (host->dispatcher() != nullptr)
-    stream_->append(events);
-  else
-    stream_->write(events);
+  stream_->append(events);
 }
 
 void StreamingCall::end_stream() {
@@ -62,8 +59,9 @@ void StreamingCall::end_stream() {
 }
 
 bool StreamingCall::is_congested() const {
-  constexpr std::size_t kMaxUnsentBytes = std::size_t{16} << 10;
-  return stream_ && stream_->unsent() > kMaxUnsentBytes;
+  // A replica that takes one request at a time should not wait for a client that is merely behind.
+  std::size_t max_unsent_bytes = std::size_t{1} << (host->dispatcher() != nullptr ? 14 : 20);
+  return stream_ && stream_->unsent() > max_unsent_bytes;
 }
 
 const Served* find_served(const Table& table, const std::string& name) {

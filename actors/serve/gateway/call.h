@@ -32,7 +32,7 @@ class StreamingCall : public Call {
  public:
   using Call::Call;
 
-  // Starts the stream if necessary. On the engine loop it never waits, and is_congested() applies instead.
+  // Starts the stream if necessary. It never waits, so the caller must heed is_congested().
   void write_events(std::string_view events);
   void end_stream();
   // Once this is true, the status has been sent, so an error must be an event too.

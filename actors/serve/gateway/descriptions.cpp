@@ -1,5 +1,6 @@
 #include "actors/serve/gateway/descriptions.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "core/text/strings.h"
@@ -51,24 +52,31 @@ std::string server_json() {
          "binary_tensor_data", "parameters"}}});
 }
 
-std::string model_json(const std::string& name, const Served& served, const Host& host) {
+std::string model_json(const Target& target) {
   ordered_json versions = ordered_json::array();
-  for (const auto& version : served.versions) versions.push_back(std::to_string(version.number));
-  return text::dump_json<ordered_json>({{"name", name},
-                                        {"versions", versions},
-                                        {"platform", host.options().choice.format},
-                                        {"inputs", ports(host.signature().inputs)},
-                                        {"outputs", ports(host.signature().outputs)}});
+  if (target.triton != nullptr)
+    for (std::uint32_t number : target.triton->versions) versions.push_back(std::to_string(number));
+  else
+    for (const auto& version : target.served->versions) versions.push_back(std::to_string(version.number));
+  return text::dump_json<ordered_json>(
+      {{"name", target.model},
+       {"versions", versions},
+       {"platform",
+        target.triton != nullptr ? target.triton->platform : target.chosen->host->options().choice.format},
+       {"inputs", ports(target.signature().inputs)},
+       {"outputs", ports(target.signature().outputs)}});
 }
 
 std::string model_ready_json(const std::string& name, bool is_ready) {
   return text::dump_json<ordered_json>({{"name", name}, {"ready", is_ready}});
 }
 
-std::string config_json(const std::string& name, const Host& host) {
+std::string config_json(const Target& target) {
+  if (target.triton != nullptr) return target.triton->config;
+  const Host& host = *target.chosen->host;
   bool takes_rows = host.signature().takes_rows();
   std::int64_t rows = host.deployment().batch_rows;
-  return text::dump_json<ordered_json>({{"name", name},
+  return text::dump_json<ordered_json>({{"name", target.model},
                                         {"platform", host.options().choice.format},
                                         {"backend", host.options().choice.format},
                                         {"max_batch_size", takes_rows ? (rows > 0 ? rows : INT32_MAX) : 0},
@@ -110,8 +118,16 @@ std::string index_json(const Table& table, bool only_ready) {
       all.push_back(
           {{"name", model}, {"version", version}, {"state", is_ready ? "READY" : otherwise}, {"reason", ""}});
   };
-  for (const auto& [model, served] : table.served)
-    for (const auto& one : served.versions) add(model, std::to_string(one.number), one.host->is_ready());
+  for (const auto& [name, served] : table.served) {
+    const Host& first = *served.versions.front().host;
+    for (const RepositoryModel& model : first.description().models) {
+      bool has_own_name = model.name == name || std::ranges::count(first.deployment().models, model.name) > 0;
+      for (std::uint32_t number : model.versions)
+        add(has_own_name ? model.name : name + "/" + model.name, std::to_string(number), first.is_ready());
+    }
+    if (!first.description().models.empty()) continue;
+    for (const auto& one : served.versions) add(name, std::to_string(one.number), one.host->is_ready());
+  }
   for (const std::string& model : table.pending) add(model, "", false);
   return text::dump_json(all);
 }

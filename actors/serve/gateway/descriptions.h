@@ -3,14 +3,14 @@
 
 #include <string>
 
-#include "actors/serve/scheduler/table.h"
+#include "actors/serve/gateway/target.h"
 
 namespace troupe::serve {
 
 std::string server_json();
-std::string model_json(const std::string& name, const Served& served, const Host& host);
+std::string model_json(const Target& target);
 std::string model_ready_json(const std::string& name, bool is_ready);
-std::string config_json(const std::string& name, const Host& host);
+std::string config_json(const Target& target);
 std::string statistics_json(const Table& table, std::string_view name, std::string_view version);
 std::string index_json(const Table& table, bool only_ready);
 

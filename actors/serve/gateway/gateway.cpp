@@ -19,7 +19,6 @@ namespace {
 
 const LibraryClasses<Gateway> known;
 
-constexpr int kLoaders = 4;  // A model that loads for minutes does not block the others.
 constexpr auto kCleanupInterval = std::chrono::milliseconds(100);
 constexpr std::size_t kMaxKept = 10;  // The number of generations whose files are kept for a rollback.
 constexpr auto kFinalDrainTimeout = std::chrono::seconds(5);
@@ -44,6 +43,10 @@ void describe_replicas(const Served& served, DeploymentState& state) {
                                needs.empty() ? "" : " or waiting for resources (" + needs + ")");
     }
   }
+  for (const Served::Version& version : served.versions) {
+    for (const std::string& warning : {version.host->description().warning, version.host->batching_refusal()})
+      if (!warning.empty()) state.note += (state.note.empty() ? "" : "; ") + warning;
+  }
 }
 
 }  // namespace
@@ -56,7 +59,10 @@ struct Gateway::Eviction {
 
 Gateway::Gateway(const GatewayOptions& options, bool handles_preemption)
     : options_(options), eviction_(std::make_shared<Eviction>()), listeners_(options, router_) {
-  for (int i = 0; i < kLoaders; ++i) loaders_.emplace_back([this] { load_all(); });
+  {
+    std::lock_guard lock(mutex_);
+    add_loader();
+  }
   if (!handles_preemption) return;
   eviction_->gateway = this;
   on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
@@ -130,12 +136,11 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       auto next = std::make_shared<Table>(*table_);
       next->is_configured = true;
       next->pending.clear();
-      next->adapter_bases.clear();
+      next->aliases.clear();
       std::set<std::string> names;
       for (const Deployment& deployment : wanted.deployments) {
         names.insert(deployment.name);
-        for (const LoraAdapter& adapter : deployment.engine.adapters)
-          next->adapter_bases[adapter.name] = deployment.name;
+        for (const std::string& alias : deployment.aliases()) next->aliases[alias] = deployment.name;
         auto& now = wanted_[deployment.name];
         if (now == deployment && states_[deployment.name].failure.empty()) continue;
         now = deployment;
@@ -169,6 +174,17 @@ void Gateway::schedule_load(const Deployment& deployment) {
   loading_.push_back({deployment, generation_, unwanted});
 }
 
+void Gateway::add_loader() {
+  ++idle_loaders_;
+  loaders_.emplace_back([this] { load_all(); });
+}
+
+void Gateway::occupy_loader(const std::function<void()>& step) {
+  if (--idle_loaders_ == 0 && !ends_) add_loader();
+  step();
+  ++idle_loaders_;
+}
+
 void Gateway::load_all() {
   std::unique_lock lock(mutex_);
   while (!ends_) {
@@ -179,7 +195,7 @@ void Gateway::load_all() {
       Loading one = std::move(*next);
       loading_.erase(next);
       busy_.insert(one.deployment.name);
-      change(one, lock);
+      occupy_loader([&] { change(one, lock); });
       busy_.erase(one.deployment.name);
       has_update_.notify_all();
       continue;
@@ -188,9 +204,14 @@ void Gateway::load_all() {
       has_update_.wait(lock);
     else
       has_update_.wait_for(lock, kCleanupInterval);
-    lock.unlock();
-    destroy_unused_hosts();
-    lock.lock();
+    if (std::vector<std::shared_ptr<Host>> unused = take_unused_hosts(); !unused.empty()) {
+      has_update_.notify_all();
+      occupy_loader([&] {
+        lock.unlock();
+        unused.clear();
+        lock.lock();
+      });
+    }
   }
 }
 
@@ -301,7 +322,8 @@ std::string Gateway::find_regression(const std::string& name) const {
 // Binds the model's blobs to a name, so that this machine's garbage collection keeps them.
 void Gateway::keep_files(const Loading& done, const Served* served) try {
   Blobs blobs;
-  std::string directory = "serving/" + std::to_string(options_.port) + "/" + done.deployment.name;
+  std::string directory =
+      "serving/" + std::to_string(options_.port) + "/" + stored_name(done.deployment.name);
   if (served != nullptr) {
     std::vector<std::string> needed;
     for (const std::string& blob : done.deployment.warmup_blobs)
@@ -342,10 +364,10 @@ void Gateway::show(const std::string& name, const Served* served) {
   publish(std::move(next));
 }
 
-// Requests keep their host alive. It drains its queue and is destroyed here, never on one of its own threads.
-void Gateway::destroy_unused_hosts() {
-  std::vector<std::shared_ptr<Host>> unused;  // They are destroyed after the lock is released.
-  std::lock_guard lock(mutex_);
+// Requires the lock. Requests keep their host alive. It drains its queue and is destroyed on a loader, never
+// on one of its own threads.
+std::vector<std::shared_ptr<Host>> Gateway::take_unused_hosts() {
+  std::vector<std::shared_ptr<Host>> unused;
   for (const auto& table : std::exchange(old_, {})) retired_.merge(table->hosts());
   for (const auto& host : table_->hosts()) retired_.erase(host);
   std::erase_if(retired_, [&](const auto& host) {
@@ -353,6 +375,7 @@ void Gateway::destroy_unused_hosts() {
     if (is_unused) unused.push_back(host);
     return is_unused;
   });
+  return unused;
 }
 
 GatewayView Gateway::view() const {

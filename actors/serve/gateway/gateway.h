@@ -8,6 +8,7 @@
 #include <chrono>
 #include <condition_variable>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -54,7 +55,10 @@ class Gateway {
 
   void leave_node(std::chrono::milliseconds left);
   void abort_dispatched();
+  void add_loader();
   void load_all();
+  // Runs a step that may take long on a loader. Both require the lock.
+  void occupy_loader(const std::function<void()>& step);
   std::string roll_out(const Loading& next);  // Returns why it has failed, or an empty string.
   bool is_latest(const Loading& loading) const;
   void watch_errors(const Deployment& deployment, const Served& previous, const Served& next);
@@ -65,7 +69,7 @@ class Gateway {
   void change(const Loading& next, std::unique_lock<std::mutex>& lock);
   void show(const std::string& name, const Served* served);  // Null removes the deployment.
   std::shared_ptr<const Table> table() const;
-  void destroy_unused_hosts();  // Destroying a model can take a while.
+  std::vector<std::shared_ptr<Host>> take_unused_hosts();  // Destroying a model can take a while.
 
   const Router router_{[this] { return table(); }};
   StatusPublisher status_publisher_;
@@ -86,7 +90,8 @@ class Gateway {
   std::map<std::string, std::shared_ptr<SpareReservations>> spare_;
   mutable std::multimap<std::string, Watch> watches_;
   std::shared_ptr<Eviction> eviction_;
-  std::vector<std::thread> loaders_;
+  std::vector<std::thread> loaders_;  // One is always idle, so that no change waits for another.
+  std::size_t idle_loaders_ = 0;
   Listeners listeners_;  // It is last, because its threads use the other members.
 };
 

@@ -14,6 +14,12 @@ namespace {
 constexpr auto kListenInterval = std::chrono::milliseconds(200);
 constexpr auto kKeyFileInterval = std::chrono::seconds(1);
 
+// Anthropic's clients send their key in a header of its own.
+std::string authorization_of(const Exchange& exchange) {
+  std::string_view usual = exchange.header("authorization");
+  return usual.empty() ? "Bearer " + std::string(exchange.header("x-api-key")) : std::string(usual);
+}
+
 class HttpExchange final : public Exchange {
  public:
   HttpExchange(const HttpRequest& request, HttpReply reply, bool hides_authorization)
@@ -30,6 +36,7 @@ class HttpExchange final : public Exchange {
 
   std::string_view api_key() const override {
     std::string_view authorization = hides_authorization_ ? header("authorization") : "";
+    if (hides_authorization_ && authorization.empty()) return header("x-api-key");
     return authorization.substr(authorization.find(' ') + 1);
   }
 
@@ -39,7 +46,8 @@ class HttpExchange final : public Exchange {
     std::erase_if(all, [&](const auto& header) {
       auto is = [&](const char* name) { return equals_ignoring_case(header.first, name); };
       return is("content-encoding") || is("transfer-encoding") ||
-             (hides_authorization_ && is("authorization"));
+             (hides_authorization_ &&
+              is(this->header("authorization").empty() ? "x-api-key" : "authorization"));
     });
     return all;
   }
@@ -139,7 +147,7 @@ void Listeners::describe(GatewayView& view) const {
 }
 
 bool Listeners::admit(Exchange& exchange) const {
-  if (!keys_.is_required() || is_health_check(exchange) || keys_.admits(exchange.header("authorization")))
+  if (!keys_.is_required() || keys_.admits(authorization_of(exchange)) || router_.is_health_check(exchange))
     return true;
   exchange.add_header("WWW-Authenticate", "Bearer");
   ApiError error{401, "this server requires an API key: send Authorization: Bearer KEY", "",

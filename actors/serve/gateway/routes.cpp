@@ -9,9 +9,11 @@
 #include "actors/serve/gateway/api_routes.h"
 #include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/descriptions.h"
+#include "actors/serve/gateway/target.h"
 #include "actors/serve/openai/errors.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/text.h"
+#include "actors/serve/registry/registry.h"
 #include "core/text/strings.h"
 #include "troupe/http.h"
 
@@ -22,40 +24,6 @@ constexpr std::string_view kModels = "/v2/models";
 constexpr std::string_view kRepository = "/v2/repository";
 
 constinit ByteBudget shadow_budget(std::size_t{256} << 20);  // Shadows must not use the clients' budget.
-
-// Returns the next segment of the path, percent-decoded, or an empty string at the end.
-std::string next_part(std::string_view& path) {
-  path.remove_prefix(std::min<std::size_t>(path.empty() ? 0 : 1, path.size()));
-  std::string_view part = path.substr(0, path.find('/'));
-  path.remove_prefix(part.size());
-  return part.find('%') == part.npos ? std::string(part) : decode_url(part);
-}
-
-struct Target {
-  std::string model, version, action;
-  const Served* served = nullptr;
-  const Served::Version* chosen = nullptr;
-};
-
-// "/M[/versions/V][/ACTION]"
-Target find_target(const Table& table, std::string_view path) {
-  Target out;
-  out.model = next_part(path);
-  out.action = next_part(path);
-  if (out.action == "versions") {
-    out.version = next_part(path);
-    out.action = next_part(path);
-  }
-  if (!path.empty() && path != "/") throw BadRequest("no such route", 404);
-  out.served = find_served(table, out.model);
-  if (out.served == nullptr)
-    throw BadRequest("Request for unknown model: '" + out.model + "' is not found", 404);
-  out.chosen = out.version.empty() ? &out.served->any() : out.served->numbered(out.version);
-  if (out.chosen == nullptr)
-    throw BadRequest(
-        "Request for unknown model: '" + out.model + "' version " + out.version + " is not found", 404);
-  return out;
-}
 
 void send_answer(Exchange& exchange, const InferRequest& request, const Outcome& outcome,
                  const std::string& model, std::uint32_t version) {
@@ -101,7 +69,8 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
   try {
     call = std::make_shared<Inference>(router, exchange, target.chosen->host, target.model);
     call->request =
-        read_infer(exchange->body(), exchange->header("inference-header-content-length"), host.signature());
+        read_infer(exchange->body(), exchange->header("inference-header-content-length"), target.signature());
+    if (target.triton != nullptr) target.triton->address(call->request, target.number);
     match(call->request, host.signature(), target.model);
   } catch (const BadRequest& wrong) {
     host.traffic().count(wrong.status);
@@ -115,7 +84,7 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
   host.predict(
       std::move(call->request.inputs), call->request.priority, timeout,
       [&client = *exchange] { return client.is_unwanted(); },
-      [call, number = target.chosen->number](const Outcome& outcome) {
+      [call, number = target.number](const Outcome& outcome) {
         if (!call->handle_failure(outcome))
           send_answer(*call->exchange, call->request, outcome, call->model, number);
       });
@@ -179,16 +148,22 @@ Request plain_request(const Exchange& exchange, std::string_view path) {
 void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table) {
   std::string_view rest = exchange->path();
   std::string name = next_part(rest);
-  if (table.is_configured && table.find(name) == nullptr && table.pending.count(name) == 0)
-    throw BadRequest(
-        "no such route; see /v2 for server metadata, or end the base URL of an OpenAI client with /v1", 404);
+  while (table.is_configured && table.find(name) == nullptr && !table.pending.contains(name)) {
+    if (rest.empty() || name.size() > kMaxNameBytes) {
+      throw BadRequest(
+          "no such route; see /v2 for server metadata, or end the base URL of an OpenAI client with /v1",
+          404);
+    }
+    name += "/" + next_part(rest);
+  }
+  if (answer_api_of(router, exchange, table, name, rest)) return;
   struct Plain : Call {
     using Call::Call;
     Response response;
   };
-  Target target = find_target(table, "/" + encode_url(name));
-  if (target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes), 404);
-  auto call = std::make_shared<Plain>(router, exchange, target.chosen->host, target.model);
+  const Served::Version& version = find_served(table, name)->any();
+  if (version.host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes), 404);
+  auto call = std::make_shared<Plain>(router, exchange, version.host, name);
   call->host->handle(
       plain_request(*exchange, rest), call->response, [call] { return call->exchange->is_unwanted(); },
       [call](const Outcome& outcome) {
@@ -211,11 +186,10 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
                       std::string_view path) {
   if (path == "/stats" && table.find("stats") == nullptr)
     return exchange->send_json(200, statistics_json(table, "", ""));
-  if (std::string_view rest = path; is_health_check(*exchange)) {
-    if (std::string name = next_part(rest); !table.is_configured || table.pending.contains(name))
-      return exchange->send_json(503, model_ready_json(name, false));
-  }
-  Target target = find_target(table, path);
+  ModelPath parts = ModelPath::parse(path);
+  if (parts.action == "ready" && (!table.is_configured || table.pending.contains(parts.model)))
+    return exchange->send_json(503, model_ready_json(parts.model, false));
+  Target target = find_target(table, parts);
   bool runs_model = target.action == "infer" || target.action.starts_with("generate");
   if (runs_model && target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes));
   if (target.action == "infer") return infer(router, exchange, target);
@@ -223,13 +197,14 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
     return generate(router, exchange, target);
   expect_method(*exchange, "GET");
   if (target.action.empty())
-    exchange->send_json(200, model_json(target.model, *target.served, *target.chosen->host));
+    exchange->send_json(200, model_json(target));
   else if (target.action == "ready")
     send_readiness(*exchange, target);
   else if (target.action == "config")
-    exchange->send_json(200, config_json(target.model, *target.chosen->host));
+    exchange->send_json(200, config_json(target));
   else if (target.action == "stats")
-    exchange->send_json(200, statistics_json(table, target.model, target.version));
+    exchange->send_json(
+        200, statistics_json(table, target.deployment, target.triton != nullptr ? "" : target.version));
   else
     throw BadRequest(fmt::format("unknown model endpoint '{}'", target.action), 404);
 }
@@ -241,27 +216,25 @@ void answer_for_repository(Exchange& exchange, const Table& table, std::string_v
   std::string models = next_part(rest);
   std::string model = next_part(rest);
   std::string action = next_part(rest);
+  while (rest.size() > 1) model += "/" + std::exchange(action, next_part(rest));
   if (models != "models" || (action != "load" && action != "unload")) throw BadRequest("no such route", 404);
-  if (action == "load" && table.find(model) != nullptr) return exchange.send_json(200, "");
+  if (action == "load" &&
+      table.find(table.aliases.contains(model) ? table.aliases.at(model) : model) != nullptr)
+    return exchange.send_json(200, "");
   throw BadRequest(
       fmt::format("failed to {} '{}': use `troupe serve` to deploy and remove models", action, model));
 }
 
 }  // namespace
 
-bool is_health_check(const Exchange& exchange) {
+bool Router::is_health_check(const Exchange& exchange) const {
   if (exchange.method() != "GET" && exchange.method() != "HEAD") return false;
   std::string_view path = exchange.path();
   if (path == "/v2/health/live" || path == "/v2/health/ready") return true;
-  if (!path.starts_with(kModels) || !path.ends_with("/ready") ||
-      !path.substr(kModels.size()).starts_with('/'))
-    return false;
-  path.remove_prefix(kModels.size());
-  next_part(path);
-  if (path == "/ready") return true;
-  if (next_part(path) != "versions") return false;
-  next_part(path);
-  return path == "/ready";
+  if (path == "/health") return !has_handler(*table_(), "health");
+  if (!path.starts_with("/v2/models/") || !path.ends_with("/ready")) return false;
+  ModelPath parts = ModelPath::parse(path.substr(kModels.size()));
+  return parts.action == "ready" && !parts.has_more;
 }
 
 void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
@@ -279,7 +252,9 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
     } else if (path == "/v2/health/ready") {
       bool is_ready = table->is_ready();
       exchange->send_json(is_ready ? 200 : 400, is_ready ? R"({"ready":true})" : R"({"ready":false})");
-    } else if (!path.starts_with("/v1/") || !answer_openai(*this, exchange, *table)) {
+    } else if (path == "/health" && !has_handler(*table, "health")) {
+      exchange->send_json(table->is_ready() ? 200 : 503, "");
+    } else if (!answer_api(*this, exchange, *table)) {
       answer_plainly(*this, exchange, *table);
     }
   } catch (const BadRequest& wrong) {

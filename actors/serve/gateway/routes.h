@@ -18,12 +18,11 @@ class Router {
 
   explicit Router(CurrentTable table) : table_(std::move(table)) {}
   void answer(const std::shared_ptr<Exchange>& exchange) const;
+  // Returns whether the request asks for the liveness or readiness of the gateway or of a model.
+  bool is_health_check(const Exchange& exchange) const;
 
  private:
   CurrentTable table_;
 };
-
-// Returns whether the request asks for the liveness or readiness of the gateway or of a model.
-bool is_health_check(const Exchange& exchange);
 
 }  // namespace troupe::serve

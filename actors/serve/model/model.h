@@ -22,7 +22,11 @@ struct ProcessLimits {
   std::chrono::milliseconds hang{90'000};     // For any later call, or one chunk of a generation.
   std::chrono::milliseconds drain{0};  // For the concurrent requests of a replica that is being stopped.
   HangLimits engine_hang{};
+  HangLimits compiling_engine_hang{};  // It replaces engine_hang for an engine that compiles GPU kernels.
+  bool extends_load =
+      false;  // The limit `load` counts from the process's last output, up to kMaxLoadExtension times.
 };
+inline constexpr int kMaxLoadExtension = 4;
 
 struct WarmupOptions {
   bool sends_zeros = true;            // It applies only if there are no requests.

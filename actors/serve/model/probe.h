@@ -14,8 +14,9 @@ namespace troupe::serve {
 enum class Route : unsigned char { infer, generate, plain };
 
 struct Probe {
-  Values inputs;         // The tensors, or a plain request (protocol/plain.h).
-  std::string prompt{};  // The JSON of a generation request, or empty.
+  Values inputs;              // The tensors, or a plain request (protocol/plain.h).
+  std::string prompt{};       // The JSON of a generation request, or empty.
+  bool is_synthetic = false;  // No client has sent it.
 
   Route route() const;
 };

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "actors/serve/engine/engine.h"
 #include "troupe/errors.h"
@@ -19,6 +20,11 @@ namespace troupe::serve {
 // An error in the code of a model that does not depend on the request, such as Python's NameError.
 struct ProgrammingError : ActorError {
   explicit ProgrammingError(const std::string& why) : ActorError(Error(ErrorKind::actor_error, why)) {}
+};
+
+// The actor of a replica was lost, or no node has the resources for one.
+struct ClusterFault : Failure {
+  explicit ClusterFault(Error why) : Failure(std::move(why)) {}
 };
 
 class Worker {

@@ -39,11 +39,13 @@ void WorkerPool::make_one() {
   background_.push_back(std::async(std::launch::async, [this, unwanted = unwanted_.get_token()] {
     std::unique_ptr<Worker> made;  // A surplus worker is destroyed after the lock.
     std::string failure;
+    bool is_cluster_fault = false;
     try {
       made = make_(unwanted);
       warm_up_worker(*made, warmup_, limits_.hang);
     } catch (const Failure& error) {
       failure = error.error().message;
+      is_cluster_fault = dynamic_cast<const ClusterFault*>(&error) != nullptr;
     } catch (...) {
       failure = exception_text();
     }
@@ -55,6 +57,7 @@ void WorkerPool::make_one() {
       free_.push_back(std::move(made));
     if (!unwanted.stop_requested()) {
       failure_ = failure;
+      is_cluster_fault_ = is_cluster_fault;
       if (!failure.empty()) next_attempt_ = Clock::now() + kRetryPause;
     }
     changed_.notify_all();
@@ -111,8 +114,11 @@ std::unique_ptr<Worker> WorkerPool::take() {
     }
     if (busy_.empty() && making_ == 0) {
       // The reason is not for clients, because it may show the model's code.
-      if (has_tried && !failure_.empty())
-        throw_failure(Error(ErrorKind::unavailable, "no replica could be loaded; see the server log"));
+      if (has_tried && !failure_.empty()) {
+        Error why(ErrorKind::unavailable, "no replica could be loaded; see the server log");
+        if (is_cluster_fault_) throw ClusterFault(why);
+        throw_failure(why);
+      }
       make_one();
     }
     has_tried = making_ > 0;
@@ -162,6 +168,11 @@ bool WorkerPool::is_ready() const {
 std::string WorkerPool::failure() const {
   std::lock_guard lock(mutex_);
   return failure_;
+}
+
+bool WorkerPool::has_cluster_fault() const {
+  std::lock_guard lock(mutex_);
+  return !failure_.empty() && is_cluster_fault_;
 }
 
 std::vector<std::string> WorkerPool::nodes() const {

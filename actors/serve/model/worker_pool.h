@@ -39,6 +39,7 @@ class WorkerPool final : public Model {
   std::size_t size() const;  // The number of loaded workers.
   bool is_growing() const;
   std::string failure() const;             // Why the last attempt to make a worker failed, or empty.
+  bool has_cluster_fault() const;          // That attempt has failed for a reason other than the model.
   std::vector<std::string> nodes() const;  // The node of each loaded worker.
   // These two are those of the first worker.
   bool generates() const { return generates_; }
@@ -71,6 +72,7 @@ class WorkerPool final : public Model {
   std::size_t wanted_ = 1;
   std::size_t making_ = 0;
   std::string failure_;
+  bool is_cluster_fault_ = false;
   Clock::time_point next_attempt_{};
   std::vector<std::future<void>> background_;  // It is last, because its threads use the other members.
 };

@@ -6,35 +6,16 @@
 #include <algorithm>
 #include <cmath>
 #include <nlohmann/json.hpp>
+#include <numeric>
 #include <span>
 
 #include "actors/serve/openai/errors.h"
+#include "actors/serve/openai/text_fields.h"
 #include "actors/serve/protocol/values.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
 namespace {
-
-constexpr std::size_t kMaxEmbeddingInputs = 2048;  // As in OpenAI's service.
-
-std::vector<std::string> read_embedding_texts(const nlohmann::json& input) {
-  if (input.empty() || input.size() > kMaxEmbeddingInputs) {
-    throw ApiError{400,
-                   fmt::format("input must have 1 to {} strings, got {}", kMaxEmbeddingInputs, input.size()),
-                   "input"};
-  }
-  std::vector<std::string> texts;
-  for (const nlohmann::json& text : input) {  // A string counts as a list of one.
-    if (!text.is_string()) {
-      throw ApiError{400,
-                     "input must be a string or an array of strings, because token ids depend on the "
-                     "tokenizer; with LangChain, set check_embedding_ctx_length=False",
-                     "input"};
-    }
-    texts.push_back(text);
-  }
-  return texts;
-}
 
 std::string encode_embedding(std::span<const float> row, bool is_base64) {
   if (!is_base64) return fmt::format("[{}]", fmt::join(row, ","));
@@ -45,13 +26,19 @@ std::string encode_embedding(std::span<const float> row, bool is_base64) {
   return '"' + text + '"';
 }
 
-TokenUsage embedding_usage(const Values& outputs) {
-  TokenUsage usage;
-  auto counts = std::ranges::find(outputs, "token_count", &Value::name);
-  if (counts == outputs.end() || datatype_of(*counts) != "INT64") return usage;
-  for (std::int64_t count : counts->numbers.span<std::int64_t>())
-    usage.prompt += static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0));
-  return usage;
+double length_of(std::span<const float> vector) {
+  return std::sqrt(std::inner_product(vector.begin(), vector.end(), vector.begin(), 0.0));
+}
+
+// A shortened vector keeps the length 1 if the whole one has it.
+std::vector<float> finish_embedding(std::span<const float> whole, const EmbeddingRequest& request) {
+  constexpr double kUnitTolerance = 1e-2;
+  std::vector<float> out(whole.begin(), whole.begin() + request.dimensions.value_or(std::ssize(whole)));
+  if (!request.normalizes && (out.size() == whole.size() || std::abs(length_of(whole) - 1) >= kUnitTolerance))
+    return out;
+  if (double length = length_of(out); length > 0)
+    for (float& value : out) value = static_cast<float>(value / length);
+  return out;
 }
 
 }  // namespace
@@ -63,16 +50,24 @@ bool computes_embeddings(const Signature& signature) {
          output != signature.outputs.end() && output->datatype == "FP32";
 }
 
-EmbeddingRequest read_embedding_request(const std::string& body, const Signature& signature) {
+EmbeddingRequest read_embedding_request(const std::string& body, const Signature& signature, bool is_tei,
+                                        bool truncates) {
   auto fields = nlohmann::json::parse(body);
   EmbeddingRequest out;
-  std::vector<std::string> texts = read_embedding_texts(fields["input"]);
+  std::vector<std::string> texts = read_texts(fields, is_tei ? "inputs" : "input");
   out.texts = std::ssize(texts);
   out.inputs.push_back({"text", {out.texts}, {}, std::move(texts)});
-  // Troupe's own loaders take these parameters. By default, they reject a text that exceeds the context.
-  nlohmann::json parameters = nlohmann::json::object();
-  if (signature.is_informational)
-    parameters = {{"count_tokens", true}, {"truncation", fields["truncation"] == true}};
+  out.is_tei = is_tei;
+  out.normalizes = read_boolean(fields, "normalize").value_or(is_tei);
+  nlohmann::json parameters =
+      signature.is_informational ? loader_parameters(fields, truncates) : nlohmann::json::object();
+  for (const char* name : {"prompt", "prompt_name"}) {
+    if (fields[name].is_null()) continue;
+    if (!signature.takes_parameters)
+      refuse_value(fields, name, "absent, because this model takes no parameters");
+    if (!fields[name].is_string()) refuse_value(fields, name, "a string");
+    parameters[name] = fields[name];
+  }
   if (signature.takes_parameters) out.inputs.push_back(parameters_value(parameters.dump()));
   const nlohmann::json& format = fields["encoding_format"];
   out.is_base64 = format == "base64";
@@ -80,33 +75,35 @@ EmbeddingRequest read_embedding_request(const std::string& body, const Signature
     throw ApiError{400, fmt::format("encoding_format must be float or base64, got {:.100}", format.dump()),
                    "encoding_format"};
   }
-  const nlohmann::json& dimensions = fields["dimensions"];
-  if (!dimensions.is_null())
-    out.dimensions = dimensions.is_number_integer() ? dimensions.get<std::int64_t>() : 0;
+  out.dimensions = read_integer(fields, "dimensions", 1);
   return out;
 }
 
-EmbeddingResponse write_embeddings(const EmbeddingRequest& request, const Values& outputs,
-                                   const std::string& model) {
+ApiResponse write_embeddings(const EmbeddingRequest& request, const Values& outputs,
+                             const std::string& model) {
   auto embedding = std::ranges::find(outputs, "embedding", &Value::name);
   if (embedding == outputs.end() || datatype_of(*embedding) != "FP32" ||
       !fits(embedding->shape, {request.texts, -1}))
     throw ApiError{500, "the model failed: its output `embedding` must have one FP32 row for each text"};
   auto size = static_cast<std::size_t>(embedding->shape[1]);
-  if (request.dimensions && *request.dimensions != embedding->shape[1]) {
-    throw ApiError{400,
-                   fmt::format("dimensions must be {} for this model, got {}", size, *request.dimensions),
-                   "dimensions"};
+  if (request.dimensions && *request.dimensions > embedding->shape[1]) {
+    throw ApiError{
+        400, fmt::format("dimensions must be at most {} for this model, got {}", size, *request.dimensions),
+        "dimensions"};
   }
   std::span<const float> values = embedding->numbers.span<float>();
   if (!std::ranges::all_of(values, [](float value) { return std::isfinite(value); }))
     throw ApiError{500, "the model failed: an embedding contains NaN or infinity"};
   std::vector<std::string> rows;
   for (std::size_t row = 0; row < static_cast<std::size_t>(request.texts); ++row) {
-    rows.push_back(fmt::format(R"({{"object":"embedding","index":{},"embedding":{}}})", row,
-                               encode_embedding(values.subspan(row * size, size), request.is_base64)));
+    std::string vector =
+        encode_embedding(finish_embedding(values.subspan(row * size, size), request), request.is_base64);
+    rows.push_back(request.is_tei
+                       ? vector
+                       : fmt::format(R"({{"object":"embedding","index":{},"embedding":{}}})", row, vector));
   }
-  TokenUsage usage = embedding_usage(outputs);
+  TokenUsage usage = usage_of(outputs);
+  if (request.is_tei) return {fmt::format("[{}]", fmt::join(rows, ",")), usage};
   return {fmt::format(R"({{"object":"list","data":[{0}],"model":{1},)"
                       R"("usage":{{"prompt_tokens":{2},"total_tokens":{2}}}}})",
                       fmt::join(rows, ","), text::quote_json(model), usage.prompt),

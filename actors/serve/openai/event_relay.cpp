@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
@@ -37,8 +38,10 @@ bool has_only_role(std::string_view choices) {
 
 }  // namespace
 
-EventRelay::EventRelay(std::string_view model, bool includes_usage)
-    : quoted_model_(text::quote_json(model)), includes_usage_(includes_usage) {}
+EventRelay::EventRelay(std::string_view model, bool includes_usage, bool is_completion)
+    : quoted_model_(text::quote_json(model)),
+      includes_usage_(includes_usage),
+      is_completion_(is_completion) {}
 
 void EventRelay::feed(std::string_view bytes) {
   for (std::size_t end = 0; !is_done_ && (end = bytes.find('\n')) != std::string_view::npos;) {
@@ -73,36 +76,74 @@ void EventRelay::read_line(std::string_view line) {
   }
 }
 
+// The buffers keep their memory, because this runs for each token.
 void EventRelay::end_event() {
-  std::string data = std::exchange(data_, {});
-  std::string other_fields = std::exchange(other_fields_, {});
-  if (data.empty()) {
-    if (!other_fields.empty()) output_.append(other_fields).append("\n");
-    return;
-  }
-  if (data == "[DONE]") {
+  std::optional<JsonObject> event = JsonObject::parse(data_);
+  if (data_.empty()) {
+    if (!other_fields_.empty()) output_.append(other_fields_).append("\n");
+  } else if (event && (event->has("error") || event->get("object") == "\"error\"" ||
+                       event->get("type") == "\"error\"")) {
+    error_ = read_engine_error(0, data_);
     is_done_ = true;
+  } else if (event) {
+    is_completion_ ? relay_choices(*event) : pass_event(*event);
+  } else if (data_ == "[DONE]" || !is_completion_) {
+    is_done_ = data_ == "[DONE]";
     has_started_ = true;
-    return;
-  }
-  std::optional<JsonObject> event = JsonObject::parse(data);
-  if (!event || event->has("error") || event->get("object") == "\"error\"") {
-    error_ = event ? read_engine_error(0, data) : ApiError{502, "the engine sent an event that is not JSON"};
+    has_finished_ = true;
+    if (!is_completion_) append_event(data_);
+  } else {
+    error_ = ApiError{502, "the engine sent an event that is not JSON"};
     is_done_ = true;
-    return;
   }
-  std::string_view choices = event->get("choices");
+  data_.clear();
+  other_fields_.clear();
+}
+
+void EventRelay::append_event(std::string_view data) {
+  output_.append(other_fields_).append("data: ").append(data).append("\n\n");
+}
+
+void EventRelay::relay_choices(JsonObject& event) {
+  std::string_view choices = event.get("choices");
   bool has_choice = choices.find('{') != std::string_view::npos;
-  if (event->has("usage")) {
-    usage_ = TokenUsage::parse(event->get("usage"));
+  if (event.has("usage")) {
+    usage_ = TokenUsage::parse(event.get("usage"));
     if (!has_choice && !includes_usage_) return;  // Clients that read choices[0] would fail on it.
   }
   bool finishes = has_finish_reason(choices);
   has_finished_ |= finishes;
   has_started_ = has_started_ || finishes || !has_only_role(choices);
   if (has_started_ && has_choice && (!finishes || token_events_ == 0)) ++token_events_;
-  event->set("model", quoted_model_);
-  output_.append(other_fields).append("data: ").append(event->dump()).append("\n\n");
+  event.set("model", quoted_model_);
+  append_event(event.dump());
+}
+
+// OpenAI's responses and Anthropic's messages nest the model and the usage, and have a last event.
+void EventRelay::pass_event(JsonObject& event) {
+  std::string_view type = event.get("type");
+  has_started_ = true;
+  has_last_event_ |= type.starts_with("\"response.") || type.starts_with("\"message_");
+  has_finished_ =
+      !has_last_event_ || text::is_one_of(type, {R"("response.completed")", R"("response.incomplete")",
+                                                 R"("response.failed")", R"("message_stop")"});
+  is_done_ = has_last_event_ && has_finished_;
+  if (type.ends_with("delta\"")) ++token_events_;
+  auto edit = [this](JsonObject& object) {
+    if (object.has("model")) object.set("model", quoted_model_);
+    if (std::optional<TokenUsage> usage = TokenUsage::parse(object.get("usage"))) {
+      usage->prompt = std::max(usage->prompt, usage_.value_or(TokenUsage()).prompt);
+      usage_ = usage;
+    }
+  };
+  edit(event);
+  const char* key = event.has("response") ? "response" : "message";
+  std::string nested;
+  if (std::optional<JsonObject> object = JsonObject::parse(event.get(key))) {
+    edit(*object);
+    event.set(key, nested = object->dump());
+  }
+  append_event(event.dump());
 }
 
 }  // namespace troupe::serve

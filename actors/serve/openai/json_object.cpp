@@ -9,7 +9,8 @@ namespace {
 constexpr std::size_t kNoEnd = std::string_view::npos;
 
 void skip_space(std::string_view& text) {
-  text.remove_prefix(std::min(text.find_first_not_of(" \t\r\n"), text.size()));
+  while (!text.empty() && (text[0] == ' ' || text[0] == '\t' || text[0] == '\r' || text[0] == '\n'))
+    text.remove_prefix(1);
 }
 
 bool skip_symbol(std::string_view& text, char symbol) {
@@ -58,6 +59,8 @@ std::string_view take_json_value(std::string_view& text) {
 std::optional<JsonObject> JsonObject::parse(std::string_view text) {
   JsonObject out;
   if (!skip_symbol(text, '{')) return std::nullopt;
+  constexpr std::size_t kUsualFields = 8;
+  out.fields_.reserve(kUsualFields);
   while (!skip_symbol(text, '}')) {
     if (!out.fields_.empty() && !skip_symbol(text, ',')) return std::nullopt;
     std::string_view name = take_json_value(text);
@@ -103,7 +106,10 @@ void JsonObject::erase(std::string_view name) {
 }
 
 std::string JsonObject::dump() const {
+  std::size_t size = 2;
+  for (const auto& [name, value] : fields_) size += name.size() + value.size() + 4;
   std::string out = "{";
+  out.reserve(size);
   for (const auto& [name, value] : fields_)
     out.append(out.size() == 1 ? "\"" : ",\"").append(name).append("\":").append(value);
   out += '}';

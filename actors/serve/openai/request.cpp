@@ -4,6 +4,7 @@
 #include <simdjson.h>
 
 #include <algorithm>
+#include <cctype>
 #include <vector>
 
 #include "actors/serve/openai/errors.h"
@@ -16,6 +17,27 @@ using JsonValue = simdjson::dom::element;
 // Parsing takes a thread that also serves other clients.
 constexpr std::size_t kMaxApiBodyBytes = std::size_t{64} << 20;
 constexpr std::size_t kMaxApiDepth = 100;
+
+struct ApiPath {
+  const char* path;
+  ApiRoute route;
+};
+constexpr ApiPath kApiPaths[] = {{"/v1/chat/completions", ApiRoute::chat},
+                                 {"/v1/completions", ApiRoute::completion},
+                                 {"/v1/embeddings", ApiRoute::embedding},
+                                 {"/embed", ApiRoute::tei_embedding},
+                                 {"/v1/rerank", ApiRoute::rerank},
+                                 {"/v2/rerank", ApiRoute::rerank},
+                                 {"/rerank", ApiRoute::rerank},
+                                 {"/v1/score", ApiRoute::score},
+                                 {"/score", ApiRoute::score},
+                                 {"/tokenize", ApiRoute::other},
+                                 {"/detokenize", ApiRoute::other},
+                                 {"/apply-template", ApiRoute::other},
+                                 {"/completion", ApiRoute::other},
+                                 {"/infill", ApiRoute::other},
+                                 {"/classify", ApiRoute::other},
+                                 {"/pooling", ApiRoute::other}};
 
 // A null counts as absent.
 std::optional<JsonValue> field_of(const JsonValue& object, std::string_view name) {
@@ -89,18 +111,37 @@ JsonValue read_text_or_array(const JsonValue& body, const char* name) {
 }  // namespace
 
 const char* path_of(ApiRoute route) {
-  if (route == ApiRoute::chat) return "/v1/chat/completions";
-  return route == ApiRoute::completion ? "/v1/completions" : "/v1/embeddings";
+  return route == ApiRoute::other ? "" : std::ranges::find(kApiPaths, route, &ApiPath::route)->path;
+}
+
+bool is_plain_path(std::string_view path) {
+  auto is_plain = [](char c) {
+    return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '/' || c == '_' || c == '-';
+  };
+  return path.starts_with('/') && path.find("//") == path.npos && std::ranges::all_of(path, is_plain);
 }
 
 std::optional<ApiRoute> api_route_of(std::string_view path) {
-  for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding})
-    if (path == path_of(route)) return route;
-  return std::nullopt;
+  for (const ApiPath& known : kApiPaths)
+    if (path == known.path) return known.route;
+  // vLLM loads and unloads adapters under /v1.
+  bool is_for_clients =
+      path.starts_with("/v1/") && !path.starts_with("/v1/models") && path.find("lora") == path.npos;
+  return is_for_clients && is_plain_path(path) ? std::optional(ApiRoute::other) : std::nullopt;
 }
 
 bool is_openai_path(std::string_view path) {
   return api_route_of(path) || path == "/v1/models" || path.starts_with("/v1/models/");
+}
+
+ApiRequest read_form_request(std::string_view body) {
+  auto field = [&](const char* name) {
+    std::size_t at = body.find(fmt::format("; name=\"{}\"\r\n", name));
+    at = at == body.npos ? at : body.find("\r\n\r\n", at);
+    std::string_view rest = at == body.npos ? "" : body.substr(at + 4);
+    return rest.substr(0, rest.find("\r\n"));
+  };
+  return {ApiRoute::other, std::string(field("model")), field("stream") == "true", false, {}};
 }
 
 ApiRequest read_api_request(ApiRoute route, const std::string& body) {
@@ -115,10 +156,19 @@ ApiRequest read_api_request(ApiRoute route, const std::string& body) {
   if (!top.is_object()) throw ApiError{400, "the body must be a JSON object"};
   check_unique_fields(top);
   std::optional<JsonValue> model = field_of(top, "model");
-  if (!model || !model->is_string()) refuse_field("model", "the name of a model in /v1/models", model);
   ApiRequest out;
   out.route = route;
-  out.model = model->get_string().value_unsafe();
+  bool needs_model = out.is_completion() || route == ApiRoute::embedding;
+  if (model ? !model->is_string() : needs_model)
+    refuse_field("model", "the name of a model in /v1/models", model);
+  if (model) out.model = model->get_string().value_unsafe();
+  if (route == ApiRoute::other) {
+    out.is_stream = read_flag(top, "stream");
+    out.prefixes.add_label(out.model);
+    for (const char* name : {"tools", "instructions", "system", "messages", "input", "prompt"})
+      add_to_prompt(out.prefixes, field_of(top, name));
+  }
+  if (!needs_model) return out;
   if (route == ApiRoute::embedding) {
     read_text_or_array(top, "input");
     return out;

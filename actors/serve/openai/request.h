@@ -1,4 +1,5 @@
-// The fields of an OpenAI request that the gateway needs. The model gets all other fields as they are.
+// The fields of a request to the OpenAI API and its relatives that the gateway needs. The model gets all
+// other fields as they are.
 //
 // Pure; any thread. Errors: ApiError.
 #pragma once
@@ -11,22 +12,39 @@
 
 namespace troupe::serve {
 
-enum class ApiRoute : unsigned char { chat, completion, embedding };
+enum class ApiRoute : unsigned char {
+  chat,
+  completion,
+  embedding,
+  tei_embedding,  // The route /embed of Text Embeddings Inference.
+  rerank,
+  score,
+  other,  // Only an engine can answer it.
+};
 
+// Returns nothing for a path that clients must not reach, such as one that changes an engine's state.
 std::optional<ApiRoute> api_route_of(std::string_view path);
-const char* path_of(ApiRoute route);
+const char* path_of(ApiRoute route);  // Returns an empty string for `other`.
 // Returns whether the path is one of these routes, or lists or describes models.
 bool is_openai_path(std::string_view path);
+// Returns whether the path has no escape or relative part, by which it could name another route.
+bool is_plain_path(std::string_view path);
 
 struct ApiRequest {
   ApiRoute route = ApiRoute::chat;
-  std::string model;
+  std::string model;  // It may be empty unless the route is one of OpenAI's first three.
   bool is_stream = false;
   bool includes_usage = false;  // A stream ends with an event that has the token counts.
   PromptPrefixes prefixes;
+  std::string path{};  // For an engine.
+
+  // The events of these routes have choices, and end with [DONE].
+  bool is_completion() const { return route == ApiRoute::chat || route == ApiRoute::completion; }
 };
 
 // kHttpPadding bytes after the body may be read.
 ApiRequest read_api_request(ApiRoute route, const std::string& body);
+inline bool is_form(std::string_view content_type) { return content_type.starts_with("multipart/form-data"); }
+ApiRequest read_form_request(std::string_view body);
 
 }  // namespace troupe::serve

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "actors/serve/openai/json_object.h"
@@ -19,10 +20,17 @@ struct TokenUsage {
     std::optional<JsonObject> usage = JsonObject::parse(json);
     if (!usage) return std::nullopt;
     std::optional<JsonObject> details = JsonObject::parse(usage->get("prompt_tokens_details"));
-    return TokenUsage{usage->get_count("prompt_tokens").value_or(0),
-                      usage->get_count("completion_tokens").value_or(0),
-                      details ? details->get_count("cached_tokens") : std::nullopt};
+    if (!details) details = JsonObject::parse(usage->get("input_tokens_details"));
+    return TokenUsage{
+        usage->get_count("prompt_tokens").value_or(usage->get_count("input_tokens").value_or(0)),
+        usage->get_count("completion_tokens").value_or(usage->get_count("output_tokens").value_or(0)),
+        details ? details->get_count("cached_tokens") : std::nullopt};
   }
+};
+
+struct ApiResponse {
+  std::string body;
+  TokenUsage usage;
 };
 
 }  // namespace troupe::serve

@@ -67,7 +67,7 @@ EnginePart EngineProcess::check_health(const std::function<bool()>& gives_up) {
 }
 
 void EngineProcess::wait_until_healthy(const std::stop_token& unwanted) {
-  for (auto end = Clock::now() + limits_.load;;) {
+  for (const auto begin = Clock::now();;) {
     EnginePart health = check_health([&] { return !program_.runs() || unwanted.stop_requested(); });
     if (health.state != EnginePart::State::unreachable && port_->is_exposed()) {
       fail_to_start(
@@ -78,7 +78,8 @@ void EngineProcess::wait_until_healthy(const std::stop_token& unwanted) {
     for (auto next = Clock::now() + kStartupCheckInterval; Clock::now() < next;)
       if (!program_.runs(kStartupCheckInterval)) fail_to_start(program_.ending());
     if (unwanted.stop_requested()) fail_to_start("is no longer needed");
-    if (Clock::now() > end) {
+    auto counts_from = std::min(program_.last_output_time(), begin + (kMaxLoadExtension - 1) * limits_.load);
+    if (Clock::now() > (limits_.extends_load ? counts_from : begin) + limits_.load) {
       fail_to_start(fmt::format("was not healthy at http://127.0.0.1:{}{} within {} (load_timeout); {}",
                                 port_->number(), health_path_, text::format_limit(limits_.load),
                                 describe_response(health)));

@@ -10,6 +10,7 @@
 #include "actors/serve/process/model_directory.h"
 #include "actors/serve/process/model_process.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/serve/registry/triton.h"
 #include "core/os/process.h"
 #include "troupe/errors.h"
 #include "troupe/program.h"
@@ -98,6 +99,11 @@ ProcessOptions process_options(const std::vector<std::string>& command, const Mo
 WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const ModelOptions& options) {
   auto directory = std::make_shared<ModelDirectory>(
       version, blobs, options.choice.format == "program" ? options.choice.file : "");
+  if (options.choice.format == kTritonFormat) {
+    auto repository = TritonRepository::read(version.files, version.model, blobs);
+    directory->add_file(ModelDirectory::kTritonModels,
+                        repository.to_json(repository.main_model(options.deployment, options.choice.file)));
+  }
   std::vector<ProcessOptions> attempts;
   for (const auto& command : commands_for(options, directory->path()))
     attempts.push_back(process_options(command, version, directory->path(), options));

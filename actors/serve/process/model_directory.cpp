@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <set>
@@ -47,6 +48,14 @@ std::set<std::string> files_that_must_be_copies(const ModelVersion& version, Blo
     }
   }
   return out;
+}
+
+void restore_file(const fs::path& at, std::string_view text) {
+  std::error_code missing;
+  if (fs::file_size(at, missing) == text.size()) return;
+  fs::create_directories(at.parent_path());
+  if (!(std::ofstream(at) << text << std::flush))
+    throw_failure(system_error(errno, "cannot write " + at.string()));
 }
 
 }  // namespace
@@ -96,14 +105,34 @@ void ModelDirectory::restore_model() {
 }
 
 void ModelDirectory::restore_runner() const {
-  for (const auto& [name, text] : python_files()) {
-    fs::path at = (fs::path(path()) / kPythonScript).parent_path() / name;
-    std::error_code missing;
-    if (fs::file_size(at, missing) == text.size()) continue;
-    fs::create_directories(at.parent_path());
-    if (!(std::ofstream(at) << text << std::flush))
-      throw_failure(system_error(errno, "cannot write " + at.string()));
+  for (const auto& [name, text] : python_files())
+    restore_file((fs::path(path()) / kPythonScript).parent_path() / name, text);
+  for (const auto& [name, text] : added_) restore_file(fs::path(path()) / name, text);
+}
+
+void ModelDirectory::add_file(std::string_view path, std::string text) {
+  added_[std::string(path)] = std::move(text);
+}
+
+// Each link is replaced atomically, because other replicas may be reading through it.
+std::string ModelDirectory::stable_path() try {
+  const char* cache = std::getenv("XDG_CACHE_HOME");
+  const char* home = std::getenv("HOME");
+  bool has_cache = cache != nullptr && *cache == '/';
+  if (!has_cache && home == nullptr) return path();
+  fs::path directory =
+      (has_cache ? fs::path(cache) : fs::path(home) / ".cache") / "troupe" / "models" / version_.id;
+  fs::path temporary = directory / ("." + fs::path(path()).filename().string());
+  std::lock_guard lock(mutex_);
+  for (const ModelFile& file : version_.files) {
+    fs::path link = model_file_path(directory, file);
+    fs::create_directories(link.parent_path());
+    fs::create_symlink(blobs_.path(file.blob), temporary);
+    fs::rename(temporary, link);
   }
+  return directory;
+} catch (const fs::filesystem_error&) {
+  return path();
 }
 
 }  // namespace troupe::serve

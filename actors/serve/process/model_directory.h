@@ -3,6 +3,7 @@
 // Owner: the function that starts them. Thread: any. Errors: Failure.
 #pragma once
 
+#include <map>
 #include <mutex>
 #include <string>
 #include <string_view>
@@ -19,6 +20,7 @@ class ModelDirectory {
   static constexpr std::string_view kProgram = ".program";
   static constexpr std::string_view kPythonScript = ".troupe/serve_model.py";
   static constexpr std::string_view kFindEnginesScript = ".troupe/find_engines.py";
+  static constexpr std::string_view kTritonModels = ".troupe/triton.json";
 
   // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
   ModelDirectory(ModelVersion version, Blobs blobs, std::string program);
@@ -29,6 +31,11 @@ class ModelDirectory {
   const std::string& path() const { return directory_.path(); }
   // Creates the files that are missing. Call it before each start, because cleaners remove old files.
   void restore();
+  // Makes restore() write this file too. Call it before the directory is shared.
+  void add_file(std::string_view path, std::string text);
+  // Returns a directory of links to the model's files, whose path depends only on those files. It returns
+  // path() if that directory cannot be created.
+  std::string stable_path();
 
  private:
   void lock_against_cleaners();
@@ -38,6 +45,7 @@ class ModelDirectory {
   ModelVersion version_;
   Blobs blobs_;
   std::string program_;
+  std::map<std::string, std::string> added_;
   directories::TemporaryDirectory directory_;
   std::mutex mutex_;
   int lock_ = -1;

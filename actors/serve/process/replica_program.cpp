@@ -12,6 +12,7 @@ ReplicaProgram::ReplicaProgram(const ProcessOptions& options)
 bool ReplicaProgram::runs(std::chrono::milliseconds limit) {
   constexpr std::size_t kKeptBytes = 4096;
   return program_.runs(limit, [&](std::string_view text) {
+    last_output_time_ = std::chrono::steady_clock::now();
     last_output_ += text;
     last_output_.erase(0, last_output_.size() - std::min(last_output_.size(), std::size_t{kKeptBytes}));
     line_ += text;

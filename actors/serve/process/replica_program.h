@@ -35,12 +35,16 @@ class ReplicaProgram {
   void stop();  // Terminates the process and waits for its exit.
   std::string ending() const { return program_.ending(); }
   const std::string& last_output() const { return last_output_; }
+  std::chrono::steady_clock::time_point last_output_time() const {
+    return last_output_time_;
+  }  // Or its start.
 
  private:
   ChildProgram program_;
   std::string title_;
   std::string line_;  // The last one, while it is incomplete.
   std::string last_output_;
+  std::chrono::steady_clock::time_point last_output_time_ = std::chrono::steady_clock::now();
 };
 
 }  // namespace troupe::serve

@@ -19,6 +19,9 @@ struct WantedOutput {
   std::string name;
   bool is_binary = false;
   std::int64_t classes = 0;  // The number of top classes to return as text, or 0 for the raw values.
+  // These apply to the classes of a Triton model. The labels must outlive the request.
+  const std::vector<std::string>* labels = nullptr;
+  std::optional<std::size_t> batch_dimensions{};  // The classes are all elements of the other dimensions.
 };
 
 struct InferRequest {

@@ -256,7 +256,7 @@ void refuse_shared_memory(const element& tensor, const std::string& name) {
 void check_input_names(const Values& inputs) {
   std::set<std::string_view> names;
   for (const Value& input : inputs) {
-    if (input.name == kParametersName || input.name == kPlainName)
+    if (input.name == kParametersName || input.name == kPlainName || input.name == kSeparatorName)
       throw BadRequest(fmt::format("the input name {} is reserved", in_quotes(input.name)));
     if (inputs.size() > 1 && !names.insert(input.name).second)
       throw BadRequest(fmt::format("input {} is given more than once", in_quotes(input.name)));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include <utility>
 
 namespace troupe::serve {
 namespace {
@@ -105,6 +106,27 @@ std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows
       at += rows[i];
       out[i].push_back(std::move(part));
     }
+  }
+  return out;
+}
+
+Values pack_requests(const std::vector<const Values*>& parts) {
+  Values out;
+  for (const Values* part : parts) {
+    out.insert(out.end(), part->begin(), part->end());
+    out.push_back({std::string(kSeparatorName), {0}, {}, {}});
+  }
+  return out;
+}
+
+std::vector<Values> unpack_responses(Values all) {
+  std::vector<Values> out;
+  Values response;
+  for (Value& value : all) {
+    if (value.name == kSeparatorName)
+      out.push_back(std::exchange(response, {}));
+    else
+      response.push_back(std::move(value));
   }
   return out;
 }

@@ -22,6 +22,12 @@ std::int64_t count_of(const Shape& shape);  // Returns the number of elements, o
 Values join_rows(const std::vector<const Values*>& parts);
 std::vector<Values> split_rows(Values all, const std::vector<std::int64_t>& rows);
 
+// Troupe's own loaders take the requests of a batch one by one. A value with this name follows each request,
+// and each response.
+inline constexpr std::string_view kSeparatorName = ".end";  // The Python runner uses it too.
+Values pack_requests(const std::vector<const Values*>& parts);
+std::vector<Values> unpack_responses(Values all);
+
 // The last input of a model that takes parameters.
 inline constexpr std::string_view kParametersName = ".parameters";  // The Python runner uses it too.
 Value parameters_value(std::string json);

@@ -72,14 +72,17 @@ std::size_t binary_size(const Value& value) {
   return size;
 }
 
-// Returns the top classes of each row as value and index, such as "0.93:7".
-Value classify(const Value& from, std::int64_t classes) {
+// Returns the top classes of each row as value and index, such as "0.93:7", and the label if there is one.
+Value classify(const Value& from, const WantedOutput& wanted) {
   Value out{from.name, from.shape, {}, {}};
   if (!from.numbers.defined() || from.shape.empty())
     throw BadRequest("classification requires a numeric output with at least one dimension");
   Tensor numbers = from.numbers.to(DType::f32);
-  std::int64_t width = out.shape.back();
-  out.shape.back() = std::min(classes, width);
+  std::size_t kept = std::min(wanted.batch_dimensions.value_or(SIZE_MAX), out.shape.size() - 1);
+  std::int64_t width =
+      count_of(Shape(out.shape.begin() + static_cast<std::ptrdiff_t>(kept), out.shape.end()));
+  out.shape.resize(kept);
+  out.shape.push_back(std::min(wanted.classes, width));
   auto all = numbers.span<const float>();
   std::vector<std::int64_t> order(static_cast<std::size_t>(width));
   for (std::size_t row = 0; width > 0 && row < all.size(); row += static_cast<std::size_t>(width)) {
@@ -94,6 +97,8 @@ Value classify(const Value& from, std::int64_t classes) {
       int size = std::snprintf(text, sizeof text, "%f",
                                static_cast<double>(all[row + static_cast<std::size_t>(place)]));
       out.texts.push_back(std::string(text, static_cast<std::size_t>(size)) + ":" + std::to_string(place));
+      if (wanted.labels != nullptr && place < std::ssize(*wanted.labels))
+        out.texts.back() += ":" + (*wanted.labels)[static_cast<std::size_t>(place)];
     }
   }
   return out;
@@ -144,8 +149,7 @@ InferAnswer write_answer(const InferRequest& request, const Values& outputs, std
     if (value == outputs.end())
       throw BadRequest("unexpected inference output " + in_quotes(wanted.name) + " for model " +
                        in_quotes(model));
-    wanted.classes > 0 ? add(classify(*value, wanted.classes), wanted.is_binary)
-                       : add(*value, wanted.is_binary);
+    wanted.classes > 0 ? add(classify(*value, wanted), wanted.is_binary) : add(*value, wanted.is_binary);
   }
   out += "]}";
   if (!has_binary) return {std::move(out), {}};

@@ -177,13 +177,18 @@ void check_hugging_face(CompanionCheck& check) {
         "the tokenizer is missing (tokenizer.json); save it in the same directory with "
         "tokenizer.save_pretrained()");
   }
-  nlohmann::json modules = check.read_json("modules.json");
-  if (!modules.is_array()) return;
-  for (const auto& module : modules) {
-    if (!module.is_object() || !module.contains("type") || !module.contains("path")) continue;
-    if (module["path"].is_string() && module["type"].dump().ends_with(".Pooling\""))
-      check.require(module["path"].get<std::string>() + "/config.json", "modules.json");
+}
+
+std::vector<std::string> check_sentence_modules(const std::vector<SentenceModule>& modules,
+                                                const std::vector<ModelFile>& files, Blobs& blobs) {
+  std::vector<std::string> problems;
+  for (const SentenceModule& module : modules) {
+    CompanionCheck check(files, blobs, module.kind == "Pooling" ? "." : module.directory);
+    if (module.kind == "Pooling") check.require(module.directory + "/config.json", "modules.json");
+    if (module.kind == "Transformer") check_hugging_face(check);
+    problems.insert(problems.end(), check.problems.begin(), check.problems.end());
   }
+  return problems;
 }
 
 }  // namespace
@@ -209,10 +214,29 @@ std::set<std::string> external_data_of(const std::string& onnx_path) {
   return error ? std::set<std::string>() : OnnxScanner(onnx_path).scan(size);
 }
 
+std::vector<SentenceModule> sentence_modules(const std::vector<ModelFile>& files,
+                                             const std::string& directory, Blobs& blobs) {
+  std::vector<SentenceModule> out;
+  nlohmann::json modules = CompanionCheck(files, blobs, directory).read_json("modules.json");
+  if (!modules.is_array()) return out;
+  for (nlohmann::json& module : modules) {
+    if (!module.is_object() || !module["type"].is_string() || !module["path"].is_string()) continue;
+    std::string type = module["type"];
+    std::string path =
+        (fs::path(directory) / module["path"].get<std::string>() / "").lexically_normal().parent_path();
+    out.push_back({type.substr(type.rfind('.') + 1), path.empty() ? "." : path});
+  }
+  return out;
+}
+
 std::vector<std::string> missing_companions(const ModelChoice& choice, const std::vector<ModelFile>& files,
                                             Blobs& blobs) {
+  if (choice.format == "triton") return {};  // TritonRepository::read() checks its files.
   fs::path path(choice.file);
   bool is_directory = choice.format == "huggingface";
+  if (auto modules = is_directory ? sentence_modules(files, path, blobs) : std::vector<SentenceModule>();
+      !modules.empty())
+    return check_sentence_modules(modules, files, blobs);
   CompanionCheck check(files, blobs, is_directory ? path : path.parent_path());
   if (is_directory)
     check_hugging_face(check);

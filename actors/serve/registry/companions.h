@@ -20,6 +20,14 @@ std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset,
 // of the file, and ignores anything that it cannot parse.
 std::set<std::string> external_data_of(const std::string& onnx_path);
 
+struct SentenceModule {
+  std::string kind;       // The name of its class, such as Pooling.
+  std::string directory;  // Relative to the top directory.
+};
+// Returns the entries of the directory's modules.json, which sentence-transformers writes.
+std::vector<SentenceModule> sentence_modules(const std::vector<ModelFile>& files,
+                                             const std::string& directory, Blobs& blobs);
+
 // Returns one sentence for each file that is missing or is a Git LFS pointer.
 std::vector<std::string> missing_companions(const ModelChoice& choice, const std::vector<ModelFile>& files,
                                             Blobs& blobs);

@@ -7,6 +7,7 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/language_model.h"
+#include "actors/serve/registry/triton.h"
 #include "actors/support/checked.h"
 #include "core/text/strings.h"
 
@@ -84,15 +85,24 @@ std::string directory_of(const std::string& path) {
   return directory.empty() ? "." : directory;
 }
 
-// Returns the directories that have a config.json and weights.
-std::vector<std::string> hugging_face_directories(const std::vector<ModelFile>& files) {
+// Returns the directories that have a modules.json, or a config.json and weights that are not one of its
+// modules.
+std::vector<std::string> hugging_face_directories(const std::vector<ModelFile>& files, Blobs& blobs) {
   std::vector<std::string> out;
+  std::vector<std::string> modules;
+  for (const ModelFile& file : files) {
+    if (fs::path(file.path).filename() != "modules.json") continue;
+    std::size_t before = modules.size();
+    for (const SentenceModule& module : sentence_modules(files, directory_of(file.path), blobs))
+      modules.push_back(module.directory);
+    if (modules.size() > before) out.push_back(directory_of(file.path));
+  }
   for (const ModelFile& file : files) {
     std::string name = fs::path(file.path).filename();
     bool is_weights = (name.starts_with("model") && contains(name, ".safetensors")) ||
                       (name.starts_with("pytorch_model") && contains(name, ".bin"));
     std::string directory = directory_of(file.path);
-    if (is_weights && std::ranges::find(out, directory) == out.end() &&
+    if (is_weights && std::ranges::count(out, directory) + std::ranges::count(modules, directory) == 0 &&
         find_file(files, directory, "config.json") != nullptr)
       out.push_back(directory);
   }
@@ -135,6 +145,10 @@ ModelChoice choose_named(const ModelVersion& version, const std::string& file, R
         text::is_one_of(fs::path(wanted).filename().string(), {"config.json", "model.safetensors"});
     if (choice.file == wanted || is_part) return choice;
   }
+  auto is_inside = [&](const ModelFile& one) { return one.path.starts_with(wanted + "/"); };
+  if (!found.candidates.empty() && found.candidates.front().format == kTritonFormat &&
+      !contains(wanted, "/") && std::ranges::any_of(version.files, is_inside))
+    return {std::string(kTritonFormat), wanted};
   if (wanted.ends_with(".py") && find_file(version.files, ".", wanted) != nullptr) return {"python", wanted};
   refuse_version(version,
                  fmt::format("file must be a model among its files ({}), got \"{}\"",
@@ -154,8 +168,20 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
   out.candidates = own_code(files, blobs);
   std::vector<ModelChoice> certain;
   std::vector<ModelChoice> possible;
-  for (const std::string& directory : hugging_face_directories(files))
+  for (const std::string& directory : hugging_face_directories(files, blobs))
     certain.push_back({"huggingface", directory});
+  // Without weights, a directory only describes the exports in it.
+  if (std::ranges::none_of(files, [](const ModelFile& file) {
+        return contains(file.path, ".safetensors") || file.path.ends_with(".bin");
+      }))
+    certain.clear();
+  auto is_at_top = [&](const ModelFile& file) {
+    return !contains(file.path, "/") && !classify_file(file, blobs).format.empty();
+  };
+  if (out.candidates.empty() && is_triton_repository(files) &&
+      std::ranges::find(certain, ".", &ModelChoice::file) == certain.end() &&
+      std::ranges::none_of(files, is_at_top))
+    out.candidates.push_back({std::string(kTritonFormat), "."});
   bool is_repository = std::ranges::find(certain, ".", &ModelChoice::file) != certain.end();
   for (const ModelFile& file : files) {
     if (is_library(file)) continue;
@@ -205,12 +231,13 @@ std::string list_files(const std::vector<ModelChoice>& choices) {
 ModelChoice choose_model(const ModelVersion& version, const std::string& file, Blobs& blobs) {
   Recognition found = recognize(version.files, blobs);
   if (file.empty() && found.candidates.empty()) {
-    refuse_version(version,
-                   !found.hint.empty()
-                       ? found.hint
-                       : "no file has a supported format (model.py, .onnx, .pt2, .gguf, TorchScript, a "
-                         "Hugging Face directory, XGBoost, scikit-learn, a dense network, or a "
-                         "program that calls troupe::serve::run_model)");
+    refuse_version(
+        version,
+        !found.hint.empty()
+            ? found.hint
+            : "no file has a supported format (model.py, .onnx, .pt2, .gguf, TorchScript, a "
+              "Hugging Face directory, a Triton repository, XGBoost, scikit-learn, a dense network, or a "
+              "program that calls troupe::serve::run_model)");
   }
   if (file.empty() && found.candidates.size() > 1) {
     refuse_version(version, fmt::format("several files could be the model ({}); choose one with the key "

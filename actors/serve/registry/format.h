@@ -16,10 +16,10 @@ namespace troupe::serve {
 inline constexpr std::string_view kDenseMagic = "troupe dense 1\n";
 
 struct ModelChoice {
-  // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost and gguf. In a deployment, it
-  // is kEngineFormat for a model that an engine serves.
+  // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost, gguf and triton. In a
+  // deployment, it is kEngineFormat for a model that an engine serves.
   std::string format;
-  // The path in the model's directory. For huggingface it is a directory, and the top one is ".".
+  // The path in the model's directory. For huggingface and triton it is a directory, and the top one is ".".
   std::string file;
 };
 

@@ -14,6 +14,7 @@
 #include "actors/serve/registry/format.h"
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
+#include "core/text/strings.h"
 #include "troupe/program.h"
 #include "troupe/serve.h"
 
@@ -28,7 +29,17 @@ constexpr std::size_t kIdDigits = 12;
 constexpr std::size_t kMaxFiles = 100'000;
 constexpr int kTries = 100;
 
-std::string model_prefix(const std::string& model) { return "models/" + model; }
+void check_characters(const std::string& name, const char* what, const char* forbidden) {
+  bool is_plain = !name.empty() && name.size() <= kMaxNameBytes &&
+                  name.find_first_of(forbidden) == name.npos &&
+                  std::ranges::none_of(name, [](char c) { return static_cast<unsigned char>(c) < 0x20; });
+  if (!is_plain) {
+    throw_invalid("{} must be 1 to 100 bytes long, without control characters or any of \"{}\", got \"{}\"",
+                  what, forbidden, name);
+  }
+}
+
+std::string model_prefix(const std::string& model) { return "models/" + stored_name(model); }
 std::string version_name(const std::string& model, std::uint32_t number) {
   return model_prefix(model) + "/versions/" + std::to_string(number);
 }
@@ -37,9 +48,9 @@ std::string label_name(const std::string& model, const std::string& label) {
 }
 
 // It exists for the highest number that was deleted.
-std::string deleted_numbers_of(const std::string& model) { return "deleted-models/" + model; }
+std::string deleted_numbers_of(const std::string& model) { return "deleted-models/" + stored_name(model); }
 // Its content is "1 CURRENT HIGHEST": the format, the version pushed last, and the highest version then.
-std::string current_name(const std::string& model) { return "current-models/" + model; }
+std::string current_name(const std::string& model) { return "current-models/" + stored_name(model); }
 
 std::uint32_t highest_deleted(Blobs& blobs, const std::string& model) {
   std::uint32_t highest = 0;
@@ -94,14 +105,26 @@ bool names(Blobs& blobs, const std::string& name, const std::string& blob) {
 
 }  // namespace
 
+bool is_route_word(std::string_view word) {
+  return text::is_one_of(word,
+                         {"versions", "infer", "generate", "generate_stream", "ready", "config", "stats"});
+}
+
+// No name has these two characters.
+std::string stored_name(std::string name) {
+  std::ranges::replace(name, '/', '@');
+  std::ranges::replace(name, ':', '#');
+  return name;
+}
+
 void check_name(const std::string& name, const char* what) {
-  bool is_plain =
-      !name.empty() && name.size() <= 100 && name.find_first_of("/@%?#:") == name.npos &&
-      std::none_of(name.begin(), name.end(), [](char c) { return static_cast<unsigned char>(c) < 0x20; });
-  if (!is_plain)
-    throw_invalid(
-        "{} must be 1 to 100 bytes long, without control characters or any of \"/@%?#:\", got \"{}\"", what,
-        name);
+  check_characters(name, what, "@%?#");
+  if (name.find('/') == name.npos) return;
+  std::vector<std::string> parts = text::split(name + "/", '/');
+  for (const std::string& part : parts) {
+    if (text::is_one_of(part, {"", ".", ".."}) || (&part != &parts.front() && is_route_word(part)))
+      throw_invalid("{} must not have the part \"{}\" beside a slash, got \"{}\"", what, part, name);
+  }
 }
 
 std::string model_file_path(const std::string& directory, const ModelFile& file) {
@@ -245,7 +268,10 @@ std::vector<std::string> Registry::models() const {
   std::set<std::string> names;
   for (const auto& [name, blob] : blobs_.list("models")) {
     std::string rest = name.substr(std::string("models/").size());
-    names.insert(rest.substr(0, rest.find('/')));
+    rest.erase(std::min(rest.find('/'), rest.size()));
+    std::ranges::replace(rest, '@', '/');
+    std::ranges::replace(rest, '#', ':');
+    names.insert(rest);
   }
   return {names.begin(), names.end()};
 }
@@ -296,7 +322,7 @@ ModelVersion Registry::find(const std::string& which) const {
 }
 
 void Registry::label(const ModelVersion& version, const std::string& label) {
-  check_name(label, "a label");
+  check_characters(label, "a label", "/@%?#:");
   if (label.find_first_not_of("0123456789") == label.npos)
     throw_invalid("a label must not be a number, because numbers identify versions, got \"{}\"", label);
   blobs_.bind(label_name(version.model, label), version.record);

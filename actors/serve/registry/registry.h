@@ -4,6 +4,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -12,8 +13,14 @@
 
 namespace troupe::serve {
 
-// Throws InvalidArgument if the name is not valid for `what`.
+inline constexpr std::size_t kMaxNameBytes = 100;
+
+// Throws InvalidArgument if the name is not valid for `what`, which is a model, a deployment or an adapter.
 void check_name(const std::string& name, const char* what);
+// Returns whether the word ends a model's name in a path of the Open Inference Protocol.
+bool is_route_word(std::string_view word);
+// Returns the name as one component of a blob's name.
+std::string stored_name(std::string name);
 
 class Registry {
  public:

@@ -16,7 +16,8 @@ std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, con
     return std::make_unique<DenseModel>(DenseNetwork::load(blobs.path(file->blob)));
   if (options.choice.format == kEngineFormat)
     return std::make_unique<WorkerPool>(make_engines(version, blobs, options), unwanted, options);
-  for (const char* format : {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost"})
+  for (const char* format :
+       {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost", "triton"})
     if (options.choice.format == format)
       return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);
   throw_invalid("{} has the format \"{}\", which this version of Troupe cannot serve", version.name(),

@@ -21,7 +21,7 @@ void throw_if_unwanted(const std::stop_token& unwanted) {
 }
 
 std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservations& spare,
-                                     std::chrono::milliseconds timeout, const std::stop_token& unwanted) {
+                                     std::chrono::milliseconds timeout, const std::stop_token& unwanted) try {
   std::unique_ptr<Reservation> own;
   for (auto end = Reservation::Clock::now() + timeout; Reservation::Clock::now() < end;) {
     throw_if_unwanted(unwanted);
@@ -30,6 +30,8 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
     if (own->wait_until_placed(kPlacementPollInterval)) return own;
   }
   throw_failure(no_capacity(needs, timeout));
+} catch (const Failure& failure) {
+  throw ClusterFault(failure.error());
 }
 
 class PlacedReplica final : public Worker {
@@ -48,9 +50,9 @@ class PlacedReplica final : public Worker {
   PlacedReplica(const PlacedReplica&) = delete;
   PlacedReplica& operator=(const PlacedReplica&) = delete;
 
-  void load(const std::string& record, const ModelOptions& options, const std::stop_token& unwanted) {
+  void load(const std::string& record, const ModelOptions& options, const std::stop_token& unwanted) try {
     // The actor enforces these limits itself, and may have to restart the model's process within a call.
-    call_timeout_ = options.limits.load + options.limits.warmup + options.limits.hang;
+    call_timeout_ = kMaxLoadExtension * options.limits.load + options.limits.warmup + options.limits.hang;
     is_near_ = reservation_->location().machine == this_machine();
     auto loaded = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::load>(record, options);
     while (!loaded.wait_for(kPlacementPollInterval)) {
@@ -63,8 +65,10 @@ class PlacedReplica final : public Worker {
     drain_timeout_ = options.limits.drain;
     if (!state.has_engine) return;
     if (state.max_concurrency == 0)
-      throw_failure(Error(ErrorKind::actor_died, "the engine exited after its start"));
+      throw_failure(Error(ErrorKind::actor_error, "the engine exited after its start"));
     engine_ = std::make_shared<RemoteEngine>(actor(), state.max_concurrency);
+  } catch (const ActorDied& lost) {
+    throw ClusterFault(lost.error());
   }
 
   const Signature& signature() const override { return signature_; }
@@ -130,12 +134,15 @@ class PlacedReplica final : public Worker {
       if (!is("troupe::Unavailable")) throw;
       has_died_ = true;  // The pool then loads a replica itself, and learns why that fails.
       throw_failure(Error(ErrorKind::unavailable, error.message));
-    } catch (const ActorDied&) {
-      has_died_ = true;  // The head may report it later.
-      throw;
-    } catch (const DeadlineExceeded&) {
+    } catch (const Failure& failure) {
+      // The actor enforces the model's limits itself, so these concern the actor. The head may report it
+      // later.
+      ErrorKind kind = failure.kind();
+      if (kind != ErrorKind::actor_died && kind != ErrorKind::deadline_exceeded &&
+          kind != ErrorKind::unavailable)
+        throw;
       has_died_ = true;
-      throw;
+      throw ClusterFault(failure.error());
     }
   }
 

@@ -19,7 +19,7 @@ class PendingPart {
   PendingPart(const PendingPart&) = delete;
   PendingPart& operator=(const PendingPart&) = delete;
 
-  EnginePart part{EnginePart::State::lost};
+  EnginePart part{.state = EnginePart::State::lost, .is_replica_lost = true};
 
  private:
   EngineCall::OnPart on_part_;

@@ -26,7 +26,7 @@ Outcome try_probe(Host& host, const Probe& probe) {
 }
 
 std::string send_zeros(Host& host) {
-  Probe zeros{zeros_for(host.signature())};
+  Probe zeros{.inputs = zeros_for(host.signature()), .is_synthetic = true};
   Outcome outcome;
   try {
     outcome.why = check_outputs(host.model().predict(zeros.inputs), host.signature());
@@ -90,9 +90,11 @@ class Replay {
  private:
   std::optional<Outcome> send_inference(const Probe& sample) {
     const std::string& name = host_.deployment().name;
-    Signature strict = host_.signature();
+    const RepositoryModel* addressed = host_.description().addressed_by(sample.inputs);
+    Signature strict = addressed != nullptr ? addressed->signature : host_.signature();
     strict.is_informational = false;
     std::optional<Probe> probe = matched(sample, host_.signature(), name);
+    if (addressed == nullptr && !host_.description().models.empty()) probe.reset();
     std::optional<Outcome> outcome;
     if (probe) outcome = try_probe(host_, *probe);
     // A version that declares other inputs is meant to take other requests.
@@ -138,7 +140,9 @@ std::string warm_up(Host& host) {
     }
     if (!why.empty()) reject(host, fmt::format("failed warmup request {}: {}", i + 1, why));
   }
-  return options.needs_zeros(host.signature()) ? send_zeros(host) : "";
+  std::string warning = options.needs_zeros(host.signature()) ? send_zeros(host) : "";
+  if (options.sends_zeros) host.test_batching();
+  return warning;
 }
 
 std::string replay(Host& host, const Served& previous, const std::string& mode) {
@@ -147,16 +151,12 @@ std::string replay(Host& host, const Served& previous, const std::string& mode) 
   if (host.uses_engine() != previous.versions.front().host->uses_engine()) return "";
   std::vector<Probe> samples = previous.samples();
   Replay replay(host, previous, mode == "all" || host.uses_engine());
-  for (Route route : {Route::infer, Route::generate, Route::plain}) {
-    std::string why;
-    for (const Probe& sample : samples) {
-      std::optional<Outcome> outcome = sample.route() == route ? replay.send(sample) : std::nullopt;
-      if (!outcome) continue;
-      why = outcome->why;
-      if (outcome->status == 200) break;
-    }
-    if (!why.empty())
-      reject(host, "fails on all replayed recent requests (`replay: none` skips them): " + why);
+  for (const Probe& sample : samples) {
+    std::optional<Outcome> outcome = replay.send(sample);
+    if (!outcome || outcome->status == 200) continue;
+    reject(host,
+           "fails on a recent request that the previous version has answered (`replay: none` skips it): " +
+               outcome->why);
   }
   if (std::ranges::find(samples, Route::generate, &Probe::route) == samples.end()) try_default_prompt(host);
   // The next update may come before the next client.

@@ -11,7 +11,7 @@
 namespace troupe::serve {
 
 std::string warm_up(Host& host);
-// `mode` is Deployment::replay. The version fails if it answers none of the samples of a route.
+// `mode` is Deployment::replay. The version fails unless it answers all samples that it is meant to take.
 std::string replay(Host& host, const Served& previous, const std::string& mode);
 
 }  // namespace troupe::serve

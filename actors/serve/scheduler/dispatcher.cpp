@@ -42,18 +42,18 @@ void Dispatcher::submit(EngineRequest request, PromptPrefixes prompt,
   post_to_engine_loop([self = shared_from_this(), job = std::move(job)] { self->admit(job); });
 }
 
-void Dispatcher::set_engines(std::vector<std::shared_ptr<Engine>> engines, bool is_unavailable) {
-  post_to_engine_loop(
-      [this, self = shared_from_this(), engines = std::move(engines), is_unavailable]() mutable {
-        std::erase_if(targets_, [&](const auto& entry) {
-          bool is_gone = std::erase(engines, entry.second.engine) == 0;
-          if (is_gone) router_.forget(entry.first);
-          return is_gone;
-        });
-        for (auto& engine : engines) targets_[++last_replica_].engine = std::move(engine);
-        is_unavailable_ = is_unavailable;
-        start_waiting();
-      });
+void Dispatcher::set_engines(std::vector<std::shared_ptr<Engine>> engines, std::optional<Outcome> refusal) {
+  post_to_engine_loop([this, self = shared_from_this(), engines = std::move(engines),
+                       refusal = std::move(refusal)]() mutable {
+    std::erase_if(targets_, [&](const auto& entry) {
+      bool is_gone = std::erase(engines, entry.second.engine) == 0;
+      if (is_gone) router_.forget(entry.first);
+      return is_gone;
+    });
+    for (auto& engine : engines) targets_[++last_replica_].engine = std::move(engine);
+    refusal_ = std::move(refusal);
+    start_waiting();
+  });
 }
 
 void Dispatcher::set_rerouting(bool reroutes) {
@@ -69,7 +69,9 @@ void Dispatcher::abort_all() {
   post_to_engine_loop([this, done] {
     for (auto* jobs : {&queue_, &running_})
       while (!jobs->empty())
-        finish(JobPointer(jobs->begin()->second), {{}, 503, "the gateway is shutting down"});
+        finish(
+            JobPointer(jobs->begin()->second),
+            {.outputs = {}, .status = 503, .why = "the gateway is shutting down", .is_cluster_fault = true});
     done->set_value();
   });
   result.wait();
@@ -109,8 +111,8 @@ void Dispatcher::start_waiting() {
     JobPointer job = queue_.begin()->second;
     if (reroutes_)
       finish(job, rerouted_outcome());
-    else if (is_unavailable_)
-      finish(job, {{}, 503, "no replica could be loaded; see the server log"});
+    else if (refusal_)
+      finish(job, *refusal_);
     else if (std::vector<ReplicaId> candidates = candidates_for(*job); !candidates.empty())
       start_attempt(job, router_.choose(job->prompt, candidates));
     else
@@ -161,8 +163,12 @@ void Dispatcher::on_part(const JobPointer& job, const EnginePart& part) {
 void Dispatcher::on_failure(const JobPointer& job, const EnginePart& part,
                             const std::optional<Outcome>& outcome) {
   job->failed_on.insert(job->replica);
-  if (auto target = targets_.find(job->replica); target != targets_.end() && !outcome)
-    target->second.avoided_until = Clock::now() + kAvoidFailedReplica;
+  if (auto target = targets_.find(job->replica); target != targets_.end() && !outcome) {
+    bool is_first =
+        Clock::now() >= std::exchange(target->second.avoided_until, Clock::now() + kAvoidFailedReplica);
+    if (is_first && part.state != EnginePart::State::unreachable && !part.is_replica_lost)
+      options_.count_exit();
+  }
   if (part.state != EnginePart::State::unreachable) ++job->retries;
   if (job->reader->has_output() || job->retries > kMaxRetries ||
       (outcome && !(options_.retries_errors && has_untried_replica(*job))))
@@ -183,7 +189,7 @@ void Dispatcher::finish(const JobPointer& job, const Outcome& outcome) {
   queue_.erase(job->ticket);
   publish_queue_length();
   --in_progress_;
-  if (!outcome.is_rerouted) options_.count(outcome.status, Clock::now() - job->arrived);
+  if (!outcome.is_rerouted) options_.count(outcome, Clock::now() - job->arrived);
   std::exchange(job->reader, nullptr)->finish(outcome);
 }
 

@@ -51,16 +51,17 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
     std::chrono::milliseconds timeout{0};
     std::chrono::milliseconds stream_timeout{0};
     bool retries_errors = false;  // An error response is retried too, and not only a lost connection.
-    // The reader of a request keeps these two valid.
+    // The reader of a request keeps these valid.
     const Traffic* traffic = nullptr;
-    std::function<void(int status, Clock::duration)> count;
+    std::function<void(const Outcome&, Clock::duration)> count;
+    std::function<void()> count_exit;  // Once for each exit of an engine whose node is alive.
   };
 
   explicit Dispatcher(Options options) : options_(std::move(options)) {}
 
   void submit(EngineRequest request, PromptPrefixes prompt, std::shared_ptr<ResponseReader> reader);
-  // A request in progress stays with its engine. With `is_unavailable`, requests do not wait for an engine.
-  void set_engines(std::vector<std::shared_ptr<Engine>> engines, bool is_unavailable);
+  // A request in progress stays with its engine. With a refusal, requests do not wait for an engine.
+  void set_engines(std::vector<std::shared_ptr<Engine>> engines, std::optional<Outcome> refusal);
   void set_rerouting(bool reroutes);  // As in Host.
   // Fails all requests, and returns when their readers are destroyed. It must not be called on the loop.
   void abort_all();
@@ -100,7 +101,7 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
   std::map<std::uint64_t, JobPointer> queue_;    // By ticket, so a retried request keeps its position.
   std::map<std::uint64_t, JobPointer> running_;  // By ticket.
   std::uint64_t last_ticket_ = 0;
-  bool is_unavailable_ = false;
+  std::optional<Outcome> refusal_;
   bool reroutes_ = false;
   bool is_check_scheduled_ = false;
 };

@@ -4,15 +4,14 @@
 
 #include <algorithm>
 #include <ctime>
-#include <numeric>
 
 #include "actors/serve/deployment/model_options.h"
 #include "actors/serve/protocol/plain.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/load_model.h"
 #include "actors/serve/replica/place_replicas.h"
-#include "actors/serve/scheduler/rows.h"
-#include "troupe/http.h"
+#include "actors/serve/scheduler/host_work.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -21,31 +20,9 @@ using namespace std::chrono_literals;
 
 constexpr auto kAdaptInterval = 100ms;
 constexpr auto kIdleAdaptInterval = 500ms;
-constexpr std::uint64_t kDefaultPriority = UINT64_MAX / 2;  // 1 is the highest.
-
-std::uint64_t ns(std::chrono::nanoseconds time) {
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
-}
+constexpr auto kCongestionPollInterval = 2ms;
 
 }  // namespace
-
-struct Host::Work {
-  std::uint64_t ticket = 0;
-  std::uint64_t priority = kDefaultPriority;
-  Values inputs;
-  std::int64_t rows = 1;
-  std::uint64_t kind = 0;  // As in BatchQueue.
-  Clock::time_point arrived = Clock::now();
-  IsUnwanted is_unwanted;
-  OnOutcome on_outcome;
-  Task task;  // If it is set, it runs instead of an inference.
-  // These are guarded by the host's lock.
-  Clock::time_point deadline;
-  Clock::time_point started = Clock::time_point::max();
-  bool is_late = false;
-  bool has_left = false;
-  std::atomic<bool> is_answered{false};  // The timer thread may answer while the request runs.
-};
 
 Host::Host(const VersionShare& share, const Deployment& deployment,
            const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted)
@@ -58,8 +35,17 @@ Host::Host(const VersionShare& share, const Deployment& deployment,
                  : load_model(version_, blobs_, options_, unwanted)),
       pool_(dynamic_cast<WorkerPool*>(model_.get())),
       computes_here_(model_->is_quick() && deployment.batch_rows == 0),
+      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "triton"})
+                       ? ModelDescription::of(*model_)
+                       : ModelDescription()),
+      takes_requests_(text::is_one_of(options_.choice.format, {"huggingface", "triton"})),
+      // Dense networks are independent by construction, and the Hugging Face loader tests its own batches.
+      is_audited_(deployment.verifies_batches &&
+                  !text::is_one_of(options_.choice.format, {"dense", "huggingface"})),
       queue_(
-          {deployment.batch_rows, std::chrono::microseconds(deployment.batch_delay_us), deployment.queue}) {}
+          {deployment.batch_rows, std::chrono::microseconds(deployment.batch_delay_us), deployment.queue}) {
+  if (deployment.batch_rows > 0) refuse_batching(description_.unbatched);
+}
 
 Host::~Host() {
   {
@@ -78,7 +64,8 @@ std::shared_ptr<Dispatcher> Host::make_dispatcher() {
   return std::make_shared<Dispatcher>(Dispatcher::Options{
       deployment_.name, deployment_.queue, std::chrono::milliseconds(deployment_.timeout_ms),
       std::chrono::milliseconds(deployment_.stream_timeout_ms), uses_engine(), &traffic_,
-      [this](int status, Clock::duration time) { count(status, time); }});
+      [this](const Outcome& outcome, Clock::duration time) { count(outcome, time); },
+      [this] { ++counts_.errors; }});
 }
 
 TokenMeter& Host::tokens() {
@@ -164,8 +151,16 @@ void Host::adapt() {
     // Without replicas, one thread tries to load one, and reports a failure to the clients.
     active_ = loaded == 0 && target > 0 && !pool_->is_growing() ? 1 : loaded;
   }
-  if (pool_ != nullptr && dispatcher_)
-    dispatcher_->set_engines(pool_->engines(), is_unavailable() && !pool_->is_growing());
+  if (pool_ != nullptr && dispatcher_) {
+    std::optional<Outcome> refusal;
+    if (is_unavailable() && !pool_->is_growing()) {
+      refusal = Outcome{.outputs = {},
+                        .status = 503,
+                        .why = "no replica could be loaded; see the server log",
+                        .is_cluster_fault = pool_->has_cluster_fault()};
+    }
+    dispatcher_->set_engines(pool_->engines(), std::move(refusal));
+  }
   replicas_ = loaded;
   while (threads_.size() < active_)
     threads_.emplace_back(
@@ -178,40 +173,31 @@ void Host::queue_changed() {
   traffic_.set_queue_length(queue_.waiting());
 }
 
-Outcome Host::run(const Values& inputs) {
-  auto begin = Clock::now();
-  Outcome out;
-  try {
-    out.outputs = model_->predict(inputs);
-    if (std::string wrong = check_outputs(out.outputs, signature()); !wrong.empty()) out = {{}, 500, wrong};
-  } catch (const std::exception& failure) {
-    out = outcome_of(failure);
-  }
-  auto end = Clock::now();
-  counts_.computed_ns += ns(end - begin);
-  ++counts_.batches;
-  if (out.status != 200) return out;
-  auto rows = static_cast<std::size_t>(rows_of(inputs, signature()).value_or(1));
-  counts_.rows += rows;
-  traffic_.count_batch(rows);
-  if (rows < counts_.by_rows.size()) {
-    ++counts_.by_rows[rows].batches;
-    counts_.by_rows[rows].ns += ns(end - begin);
-  }
-  if (samples_.is_due(Route::infer, end)) samples_.add({inputs});
-  return out;
+void Host::keep_sample(const Values& inputs) {
+  if (samples_.is_due(Route::infer, Clock::now())) samples_.add({inputs});
 }
 
-void Host::count(int status, Clock::duration time) {
+void Host::count(int status, Clock::duration time, bool is_error) {
   ++(status == 200 ? counts_.answered : counts_.failed);
-  if (status >= 500 && status != 504) ++counts_.errors;
+  if (is_error) ++counts_.errors;
   counts_.last_unix_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
   traffic_.count(status, time);
 }
 
+// The exit of a replica is one error, however many requests it has cut off, so it is counted elsewhere.
+void Host::count(const Outcome& outcome, Clock::duration time) {
+  count(outcome.status, time,
+        outcome.status >= 500 && outcome.status != 504 && !outcome.is_cluster_fault &&
+            !outcome.is_model_exit());
+}
+
 void Host::finish(Work& work, Outcome outcome, std::optional<int> counted_status) {
+  if (!outcome.is_lost && work.is_slow.exchange(false)) ++counts_.errors;
   if (work.is_answered.exchange(true)) return;
-  if (!outcome.is_rerouted) count(counted_status.value_or(outcome.status), Clock::now() - work.arrived);
+  if (counted_status)
+    count(*counted_status, Clock::now() - work.arrived, *counted_status >= 500 && *counted_status != 504);
+  else if (!outcome.is_rerouted)
+    count(outcome, Clock::now() - work.arrived);
   work.on_outcome(std::move(outcome));
 }
 
@@ -220,15 +206,12 @@ void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseco
   if (computes_here_) {
     auto arrived = Clock::now();
     Outcome out = run(inputs);
-    count(out.status, Clock::now() - arrived);
+    count(out, Clock::now() - arrived);
     return on_outcome(std::move(out));
   }
   auto work = std::make_shared<Work>();
-  if (auto rows = rows_of(inputs, signature()); rows && deployment_.batch_rows > 0) {
-    work->rows = *rows;
-    work->kind = batch_kind_of(inputs);
-  }
   work->inputs = std::move(inputs);
+  classify(*work);
   if (priority > 0) work->priority = priority;
   work->is_unwanted = std::move(is_unwanted);
   work->on_outcome = std::move(on_outcome);
@@ -248,6 +231,7 @@ void Host::generate(std::string request, const std::shared_ptr<GenerationClient>
   }
   auto task = [this, client, keep_sample = std::move(keep_sample), request = std::move(request)](Work& work) {
     model_->generate(request, [&](const std::string& chunk) { return pass_chunk(work, *client, chunk); });
+    if (work.has_expired) throw BadRequest("the stream has reached its time limit (stream_timeout)", 504);
     if (!work.is_answered) keep_sample();
     return 200;
   };
@@ -270,8 +254,12 @@ bool Host::pass_chunk(Work& work, GenerationClient& client, const std::string& c
   lock.unlock();
   bool wants_more = client.add(chunk);
   if (client.is_stream()) {
-    deadline = std::min(Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms),
-                        work.arrived + std::chrono::milliseconds(deployment_.stream_timeout_ms));
+    auto end = work.arrived + std::chrono::milliseconds(deployment_.stream_timeout_ms);
+    while (client.is_congested() && !client.is_unwanted() && Clock::now() < end)
+      std::this_thread::sleep_for(kCongestionPollInterval);
+    work.has_expired = wants_more && Clock::now() >= end;
+    if (work.has_expired) return false;
+    deadline = std::min(Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms), end);
   }
   lock.lock();
   set_deadline(work, deadline);
@@ -385,52 +373,10 @@ void Host::run_task(Work& work) {
     int status = work.task(work);
     finish(work, {}, status);
   } catch (const std::exception& failure) {
-    finish(work, outcome_of(failure));
+    Outcome outcome = outcome_of(failure);
+    if (outcome.is_model_exit()) ++counts_.errors;
+    finish(work, std::move(outcome));
   }
-}
-
-void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
-  telemetry::Span computing("batch", "serve");
-  if (computing) computing.describe(std::to_string(batch.size()) + " requests to " + version_.name());
-  std::vector<Work*> together;
-  auto now = Clock::now();
-  for (const auto& work : batch) {
-    counts_.waited_ns += ns(now - work->arrived);
-    traffic_.count_queue_time(now - work->arrived);
-    if (work->has_left)
-      finish(*work, {{}, 499, "the client disconnected"});
-    else if (work->task)
-      run_task(*work);
-    else
-      together.push_back(work.get());
-  }
-  // The kind of a batch is only a hash.
-  auto is_alike = [&](const Work* work) { return are_alike(work->inputs, together[0]->inputs); };
-  if (together.size() > 1 && std::ranges::all_of(together, is_alike) && answer_together(together)) return;
-  for (Work* work : together)
-    if (!work->is_answered) finish(*work, run(work->inputs));
-}
-
-// Returns false if the batch has failed, which a single request may have caused.
-bool Host::answer_together(std::span<Work* const> alike) {
-  std::vector<const Values*> parts;
-  std::vector<std::int64_t> rows;
-  for (Work* work : alike) {
-    parts.push_back(&work->inputs);
-    rows.push_back(work->rows);
-  }
-  Outcome all = run(join_rows(parts));
-  if (all.is_lost) {  // A retry would crash the next replica too.
-    for (Work* work : alike) finish(*work, all);
-    return true;
-  }
-  std::int64_t total = std::accumulate(rows.begin(), rows.end(), std::int64_t{0});
-  auto has_rows = [&](const Value& value) { return !value.shape.empty() && value.shape[0] == total; };
-  if (all.status != 200 || !std::all_of(all.outputs.begin(), all.outputs.end(), has_rows)) return false;
-  auto outputs = split_rows(std::move(all.outputs), rows);
-  HttpBurst burst;
-  for (std::size_t i = 0; i < alike.size(); ++i) finish(*alike[i], {std::move(outputs[i]), 200, {}});
-  return true;
 }
 
 void Host::run_timer_thread() {
@@ -454,14 +400,18 @@ void Host::end_late_ones(std::unique_lock<std::mutex>& lock) {
     for (const auto& [ticket, work] : *all)
       if (now >= work->deadline && !std::exchange(work->is_late, true)) late.push_back(work);
   if (late.empty()) return;
+  std::vector<bool> is_slow;
   for (const auto& work : late) {
     if (waiting_.erase(work->ticket) > 0) queue_.remove(work->ticket, work->priority);
     // A long queue, or a client's own short deadline, is not the fault of the version.
-    if (work->started <= now - std::chrono::milliseconds(deployment_.timeout_ms) / 2) ++counts_.errors;
+    is_slow.push_back(work->started <= now - std::chrono::milliseconds(deployment_.timeout_ms) / 2);
   }
   queue_changed();
   lock.unlock();
-  for (const auto& work : late) finish(*work, {{}, 504, "the request timed out waiting for the model"});
+  for (std::size_t i = 0; i < late.size(); ++i) {
+    finish(*late[i], {{}, 504, "the request timed out waiting for the model"});
+    late[i]->is_slow = is_slow[i];
+  }
   lock.lock();
 }
 

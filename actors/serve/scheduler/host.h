@@ -22,9 +22,11 @@
 #include "actors/serve/deployment/messages.h"
 #include "actors/serve/model/worker_pool.h"
 #include "actors/serve/scheduler/autoscaler.h"
+#include "actors/serve/scheduler/batch_audit.h"
 #include "actors/serve/scheduler/batch_queue.h"
 #include "actors/serve/scheduler/chunk_reader.h"
 #include "actors/serve/scheduler/outcome.h"
+#include "actors/serve/scheduler/repository.h"
 #include "actors/serve/scheduler/samples.h"
 #include "actors/serve/scheduler/token_meter.h"
 #include "actors/serve/scheduler/traffic.h"
@@ -51,6 +53,10 @@ class Host {
   const ModelOptions& options() const { return options_; }
   const Signature& signature() const { return model_->signature(); }
   Model& model() { return *model_; }  // Calls to it bypass the queue and the statistics.
+  const ModelDescription& description() const { return description_; }
+  // Compares generated requests alone and in a batch, if the deployment has batching.
+  void test_batching();
+  std::string batching_refusal() const;  // Why batching has been turned off, or empty.
   Samples& samples() { return samples_; }
 
   void scale(std::uint32_t replicas, const Scaling& scaling);
@@ -71,6 +77,8 @@ class Host {
   // one. `is_unwanted` is called before the work starts.
   void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                IsUnwanted is_unwanted, OnOutcome on_outcome);
+  // Like predict(), but divides a request that has more rows than a batch.
+  void predict_in_slices(Values inputs, IsUnwanted is_unwanted, OnOutcome on_outcome);
   // The client must keep this host alive. It gets no chunk during or after its finish().
   void generate(std::string request, const std::shared_ptr<GenerationClient>& client,
                 PromptPrefixes prompt = {});
@@ -114,7 +122,9 @@ class Host {
   struct Work;
   using Task = std::function<int(Work&)>;  // Returns the status that the client receives.
 
-  void count(int status, Clock::duration time);
+  void count(int status, Clock::duration time, bool is_error = false);
+  void count(const Outcome& outcome, Clock::duration time);
+  void count_model_call(const Outcome& outcome, std::int64_t rows, Clock::duration time);
   void run_replica_thread(std::uint32_t number);
   void run_timer_thread();
   void end_late_ones(std::unique_lock<std::mutex>& lock);
@@ -122,10 +132,20 @@ class Host {
   void queue_changed();             // Requires the lock.
   std::size_t in_progress() const;  // Requires the lock.
   std::shared_ptr<Dispatcher> make_dispatcher();
-  void compute(const std::vector<std::shared_ptr<Work>>& batch);
   void run_task(Work& work);
+  void keep_sample(const Values& inputs);
+  // host_batches.cpp
+  struct Batch;
+  void classify(Work& work) const;
+  void compute(const std::vector<std::shared_ptr<Work>>& batch);
   bool answer_together(std::span<Work* const> alike);
-  Outcome run(const Values& inputs);
+  Outcome call_model(const Values& inputs);
+  Outcome run(const Values& inputs, std::uint64_t kind = 0);
+  Outcome run_batch(Batch& batch);
+  void observe_form(std::uint64_t kind, const Values& outputs, std::int64_t rows);
+  void audit(Batch& batch);
+  void refuse_batching(const std::string& why);
+
   bool pass_chunk(Work& work, GenerationClient& client, const std::string& chunk);
   void set_deadline(Work& work, Clock::time_point deadline);  // Requires the lock.
   void finish(Work& work, Outcome outcome, std::optional<int> counted_status = std::nullopt);
@@ -140,6 +160,11 @@ class Host {
   std::unique_ptr<Model> model_;
   WorkerPool* pool_;          // It is model_, if that runs in workers.
   const bool computes_here_;  // Inference runs on the calling thread, without a queue.
+  const ModelDescription description_;
+  // The loader takes the requests of a batch one by one, so the gateway does not join their rows.
+  const bool takes_requests_;
+  const bool is_audited_;
+  BatchAudit audit_;
   Counts counts_;
   Traffic traffic_{deployment_.name, version_.number};
   Samples samples_;

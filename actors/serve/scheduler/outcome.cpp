@@ -19,6 +19,14 @@ Outcome outcome_of(const std::exception& failure) {
   const auto* ours = dynamic_cast<const Failure*>(&failure);
   if (ours == nullptr) return {{}, 500, std::string("the model failed: ") + failure.what()};
   const Error& error = ours->error();
+  if (dynamic_cast<const ClusterFault*>(ours) != nullptr) {
+    bool is_unavailable = error.kind == ErrorKind::unavailable;
+    return {.outputs = {},
+            .status = is_unavailable ? 503 : 500,
+            .why = error.message,
+            .is_lost = true,
+            .is_cluster_fault = true};
+  }
   if (error.kind == ErrorKind::unavailable) return {{}, 503, error.message, true};
   bool is_lost = error.kind == ErrorKind::actor_died || error.kind == ErrorKind::deadline_exceeded;
   return {{},      500,   "the model failed: " + error.message,

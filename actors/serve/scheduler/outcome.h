@@ -17,6 +17,11 @@ struct Outcome {
   // The version has given its replicas to another one, and has not started the request. Route it again.
   bool is_rerouted = false;
   bool is_programming_error = false;
+  bool is_cluster_fault =
+      false;  // A node was lost or had no resources, which says nothing about the version.
+
+  // The model's process has exited or hung on a node that is alive.
+  bool is_model_exit() const { return is_lost && status != 503 && !is_cluster_fault; }
 };
 using OnOutcome = std::function<void(Outcome)>;
 

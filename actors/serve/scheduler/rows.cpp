@@ -7,15 +7,31 @@
 namespace troupe::serve {
 
 std::optional<std::int64_t> rows_of(const Values& inputs, const Signature& signature) {
-  if (!signature.takes_rows() && !signature.inputs.empty()) return {};
+  auto is_open = [](const Port& port) { return !port.shape.empty() && port.shape[0] == -1; };
+  if (!std::ranges::all_of(signature.inputs, is_open)) return {};
   auto end = inputs.end() - (signature.takes_parameters ? 1 : 0);
   if (inputs.begin() == end) return {};
-  std::size_t min_rank = signature.takes_rows() ? 1 : 2;
+  std::size_t min_rank = signature.inputs.empty() ? 2 : 1;
   auto has_rows = [&](const Value& one) {
     return one.shape.size() >= min_rank && one.shape[0] == inputs[0].shape[0];
   };
   if (!std::all_of(inputs.begin(), end, has_rows)) return {};
   return inputs[0].shape[0];
+}
+
+std::vector<Values> slice_rows(Values inputs, std::int64_t max_rows) {
+  std::optional<Value> parameters;
+  if (inputs.back().name == kParametersName) {
+    parameters = std::move(inputs.back());
+    inputs.pop_back();
+  }
+  std::vector<std::int64_t> rows;
+  for (std::int64_t left = inputs[0].shape[0]; left > 0; left -= max_rows)
+    rows.push_back(std::min(left, max_rows));
+  std::vector<Values> out = split_rows(std::move(inputs), rows);
+  for (Values& part : out)
+    if (parameters) part.push_back(*parameters);
+  return out;
 }
 
 std::uint64_t batch_kind_of(const Values& inputs) {

@@ -21,6 +21,8 @@ std::size_t bytes_of(const Probe& probe) {
 }  // namespace
 
 bool Samples::is_due(Route route, Clock::time_point now) {
+  auto& taken = taken_.at(static_cast<std::size_t>(route));
+  if (taken.load(std::memory_order_relaxed) < kMaxSamples && taken++ < kMaxSamples) return true;
   auto& next = next_.at(static_cast<std::size_t>(route));
   Clock::duration due = next.load(std::memory_order_relaxed);
   return now.time_since_epoch() >= due &&
@@ -31,6 +33,8 @@ void Samples::add(Probe probe) {
   if (bytes_of(probe) > kMaxSampleBytes) return;
   std::lock_guard lock(mutex_);
   auto& kept = kept_.at(static_cast<std::size_t>(probe.route()));
+  std::erase_if(kept, [](const Probe& one) { return one.is_synthetic; });
+  if (probe.is_synthetic && !kept.empty()) return;
   kept.insert(kept.begin(), std::move(probe));
   if (kept.size() > kMaxSamples) kept.pop_back();
 }

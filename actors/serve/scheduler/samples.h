@@ -18,15 +18,18 @@ class Samples {
  public:
   using Clock = std::chrono::steady_clock;
 
-  // Returns true at most once per second for each route. The caller then adds its request.
+  // Returns true for the first requests of each route, and then once per second. The caller then adds its
+  // request.
   bool is_due(Route route, Clock::time_point now);
-  void add(Probe probe);           // It replaces the oldest one of its route.
+  // It replaces the oldest one of its route. A synthetic request is kept only until a client has sent one.
+  void add(Probe probe);
   std::vector<Probe> all() const;  // Within each route, the latest comes first.
 
  private:
   static constexpr std::size_t kRoutes = 3;
 
   std::array<std::atomic<Clock::duration>, kRoutes> next_{};  // Since the epoch of the clock.
+  std::array<std::atomic<std::size_t>, kRoutes> taken_{};
   mutable std::mutex mutex_;
   std::array<std::vector<Probe>, kRoutes> kept_;
 };

@@ -31,11 +31,12 @@ struct Served {
 
 struct Table {
   std::map<std::string, Served, std::less<>> served;
-  std::set<std::string, std::less<>> pending;        // The deployments whose first version is being loaded.
-  std::set<std::string, std::less<>> failed;         // The pending deployments whose load is being retried.
-  std::map<std::string, std::string> adapter_bases;  // The deployment of each adapter, even while it loads.
-  bool is_configured = false;                        // The controller has sent the deployments.
-  bool has_started = false;  // It has served a model without waiting for any other one.
+  std::set<std::string, std::less<>> pending;  // The deployments whose first version is being loaded.
+  std::set<std::string, std::less<>> failed;   // The pending deployments whose load is being retried.
+  // The deployment of each adapter and of each model of a Triton repository, even while it loads.
+  std::map<std::string, std::string> aliases;
+  bool is_configured = false;  // The controller has sent the deployments.
+  bool has_started = false;    // It has served a model without waiting for any other one.
   bool is_draining = false;
 
   bool is_loading() const { return pending.size() > failed.size(); }

@@ -71,6 +71,11 @@ class OpenAiCase(gateway.GatewayCase):
         text = engine.completions.create(model=model, prompt="1, 2, 3,", **GREEDY).choices[0].text
         self.assertEqual(self.client.completions.create(model="chat", prompt="1, 2, 3,", **GREEDY).choices[0].text, text)
         self.assertEqual("".join(chunk.choices[0].text for chunk in self.client.completions.create(model="chat", prompt="1, 2, 3,", stream=True, **GREEDY)), text)
+        asked = {"input": "What is the capital of France?", "temperature": 0, "max_output_tokens": 16}
+        response, text = self.client.responses.create(model="chat", **asked), engine.responses.create(model=model, **asked).output_text
+        self.assertEqual((response.model, response.output_text), ("chat", text))
+        events = list(self.client.responses.create(model="chat", stream=True, **asked))
+        self.assertEqual((events[-1].response.model, "".join(event.delta for event in events if event.type == "response.output_text.delta")), ("chat", text))
         self.assertEqual([model.id for model in self.client.models.list()], ["chat"])
         with self.assertRaises(openai.NotFoundError) as caught:
             self.client.chat.completions.create(model="gpt-4", messages=QUESTION)

@@ -27,6 +27,12 @@ class Exported(gateway.GatewayCase):
             self.assert_serves({"pixel_values": images.numpy()}, {"logits": network(images).logits.detach().numpy()})
         self.assert_rejects({"pixel_values": np.zeros((1, 3, 100, 100), np.float32)}, "224")
 
+    def test_the_training_mode_is_reported(self):
+        import torch
+
+        torch.export.save(torch.export.export(torch.nn.Dropout(), (torch.ones(2),)), self.work / "net.pt2")
+        self.assertIn("net.pt2 runs dropout in training mode", self.deploy(self.work / "net.pt2"))
+
     def test_nested_arguments_and_results_beside_a_checkpoint(self):
         import torch
 
@@ -49,7 +55,7 @@ class Exported(gateway.GatewayCase):
         torch.export.save(torch.export.export(ranker, example, {"normalize": True}, dynamic_shapes=shapes), directory / "ranker.pt2")
         torch.save(ranker.state_dict(), directory / "best.pt")
         (directory / "train.py").write_text("raise SystemExit('this is not the model')")
-        self.deploy(directory)
+        self.deploy(directory, "ignore: best.pt")
         query, ids, bias = torch.randn(4), torch.tensor([9, 1, 4, 2, 7]), torch.randn(5)
         with torch.no_grad():
             result = ranker(query, {"ids": ids, "bias": bias}, normalize=True)

@@ -38,7 +38,7 @@ class Tabular(gateway.GatewayCase):
             directory.mkdir()
             (directory / "config.json").write_text(booster.save_config())
             (joblib.dump if name.endswith(".pkl") else xgboost.Booster.save_model)(booster, directory / name)
-            self.assertIn(f"recognized {name}", self.deploy(directory))
+            self.assertIn(f"recognized {name}", self.deploy(directory, "ignore: config.json"))
             self.assert_serves({"input": matrix}, {"output": booster.predict(xgboost.DMatrix(matrix))})
         self.assert_rejects({"input": matrix[:, :1]}, "[-1,2]")
 
@@ -56,6 +56,20 @@ class Tabular(gateway.GatewayCase):
         for some in rows:
             self.assert_serves(columns(some), {"output": model.predict(some), "probabilities": model.predict_proba(some)})
 
+    def test_categories_inside_a_search(self):
+        import joblib
+        import xgboost
+        from sklearn import model_selection, pipeline
+
+        table, labels = people()
+        table = table.astype({"city": "category"})
+        steps = pipeline.make_pipeline(xgboost.XGBClassifier(enable_categorical=True, n_estimators=3))
+        model = model_selection.GridSearchCV(steps, {"xgbclassifier__max_depth": [2]}, cv=2).fit(table, labels)
+        joblib.dump(model, self.work / "model.joblib")
+        self.deploy(self.work / "model.joblib")
+        self.assert_serves(columns(table[:2]), {"output": model.predict(table[:2]), "probabilities": model.predict_proba(table[:2])})
+        self.assert_rejects({**columns(table[:1]), "city": np.array([1])}, "column city must have the datatype BYTES")
+
     def test_a_pipeline_with_named_columns_beside_its_label_encoder(self):
         import joblib
         from sklearn import compose, impute, linear_model, pipeline, preprocessing
@@ -68,7 +82,8 @@ class Tabular(gateway.GatewayCase):
         directory.mkdir()
         joblib.dump(model, directory / "pipeline.joblib")
         joblib.dump(preprocessing.LabelEncoder().fit(labels), directory / "labels.pkl")
-        self.deploy(directory)
+        self.assertIn("would be served without labels.pkl", self.deploy(directory, status=1))
+        self.deploy(directory, "file: pipeline.joblib")
         described = [(port["name"], port["datatype"]) for port in self.http.get_model_metadata("m")["inputs"]]
         self.assertEqual(described, [("age", "FP64"), ("city", "BYTES"), ("visits", "FP64")])
         self.assert_serves(columns(table), {"output": model.predict(table), "probabilities": model.predict_proba(table)})

@@ -74,6 +74,12 @@ TEST(EnginePresets, SelectAdaptersAsEachEngineExpects) {
             R"({"model":"chat","lora":[{"id":0,"scale":0},{"id":1,"scale":1}]})");
   EXPECT_EQ(body_for("llama-server", ""),
             R"({"model":"chat","lora":[{"id":0,"scale":0},{"id":1,"scale":0}]})");
+  options.name = "llama-server";
+  EXPECT_THAT(command_line(options, model), HasSubstr("--lora /a,/b --cache-ram 0 "));
+  options.args = {"--cache-ram", "-1"};
+  EXPECT_THROW(command_line(options, model), InvalidArgument);
+  options.name = "vllm";
+  EXPECT_THAT(command_line(options, model), HasSubstr("--max-loras 2 "));
   options = {};
   options.command = {"server", "-p${port}", "${model}/w", "${HOME}", "${adapters}"};
   EXPECT_EQ(command_line(options, model), "server -p20001 /m/w ${HOME} a=/a b=/b");

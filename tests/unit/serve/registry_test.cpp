@@ -1,5 +1,6 @@
 #include "actors/serve/registry/registry.h"
 
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -14,6 +15,7 @@
 #include <thread>
 
 #include "actors/serve/registry/format.h"
+#include "actors/serve/registry/unused_files.h"
 #include "troupe/errors.h"
 #include "troupe/serve.h"
 
@@ -147,6 +149,34 @@ TEST_F(RegistryTest, TheModelIsFoundAmongOtherFiles) {
   EXPECT_EQ(choice(repository, "last/"), "huggingface last");
 }
 
+TEST_F(RegistryTest, FilesThatNoLoaderReadsAreNamed) {
+  auto unused = [&](const std::map<std::string, std::string>& files,
+                    const std::vector<std::string>& ignored = {}) {
+    std::string chosen = choice(files);
+    ModelVersion version = registry_->find("m");
+    return fmt::format(
+        "{}: {}", chosen,
+        fmt::join(unused_files(version, choose_model(version, "", *blobs_), false, ignored, *blobs_), " "));
+  };
+  EXPECT_EQ(
+      unused({{"README.md", ""}, {"net.onnx", ""}, {"train.py", ""}, {"scale.npy", ""}, {"code/run.py", ""}},
+             {"code"}),
+      "onnx net.onnx: scale.npy");
+  EXPECT_EQ(unused({{"model.py", ""}, {"any.json", ""}}), "python model.py: ");
+  EXPECT_EQ(unused({{"config.json", "{}"},
+                    {"model.safetensors", ""},
+                    {"pytorch_model.bin", ""},
+                    {"onnx/model.onnx", ""},
+                    {"adapter_config.json", ""}}),
+            "huggingface .: adapter_config.json");
+  EXPECT_EQ(unused({{"config.pbtxt", "backend: 'onnxruntime'"},
+                    {"1/old.py", ""},
+                    {"2/model.onnx", ""},
+                    {"2/model.py", ""}}),
+            "triton .: 2/model.py");
+  EXPECT_EQ(unused({{"config.pbtxt", ""}, {"model.onnx", ""}}), "onnx model.onnx: config.pbtxt");
+}
+
 TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRejected) {
   EXPECT_THAT(choice({{"a.onnx", ""}, {"b.pt2", ""}}),
               HasSubstr("several files could be the model (a.onnx, b.pt2)"));
@@ -178,7 +208,7 @@ TEST_F(RegistryTest, ErrorsNameTheProblem) {
   registry_->push("digits", write("a", "one"), {});
   EXPECT_THAT(why([&] { (void)registry_->find("digit"); }), HasSubstr("did you mean digits"));
   EXPECT_THAT(why([&] { (void)registry_->find("digits@7"); }), HasSubstr("no version or label 7"));
-  EXPECT_THAT(why([&] { registry_->push("a/b", write("a", "one"), {}); }), HasSubstr("a model name must be"));
+  EXPECT_THAT(why([&] { registry_->push("a@b", write("a", "one"), {}); }), HasSubstr("a model name must be"));
   EXPECT_THAT(why([&] { registry_->push("..", write("a", "one"), {}); }), HasSubstr("nothing was thrown"));
   EXPECT_THAT(why([&] { registry_->push("x", "/nowhere", {}); }), HasSubstr("/nowhere does not exist"));
   EXPECT_THAT(why([&] { registry_->label(registry_->find("digits"), "3"); }),

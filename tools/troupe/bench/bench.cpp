@@ -24,7 +24,7 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
   if (name.starts_with("shuffle_")) return "shuffle";
-  if (name == "sweep_quality") return name;
+  if (name == "sweep_quality" || name == "serve_embeddings") return name;
   if (name.starts_with("data_parquet")) return "data_parquet";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
@@ -55,17 +55,12 @@ Run add_bench(App& app) {
       replace_process({"/bin/sh", "-c", R"(for program in "$0" "$@"; do "$program" --list || exit; done)",
                        bench, folder / "jobs", folder / "workflows", folder / "serve_llm",
                        folder / "train_torch", folder / "data_parquet", folder / "finetune",
-                       folder / "parallel", folder / "sweep_quality", folder / "shuffle"});
+                       folder / "parallel", folder / "sweep_quality", folder / "shuffle",
+                       folder / "serve_embeddings"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
-      throw UsageError(
-          "the job_, workflow_, serve_llm, data_parquet, finetune_, parallel_, shuffle_ and libtorch cases "
-          "need their "
-          "own "
-          "cluster; run them "
-          "separately "
-          "from the other cases");
+      throw UsageError("these cases need different clusters; run them in separate commands");
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {
         {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},

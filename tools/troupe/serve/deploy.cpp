@@ -1,6 +1,6 @@
 // troupe serve deploy
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <signal.h>
 #include <sys/stat.h>
 
@@ -16,7 +16,7 @@
 #include <thread>
 
 #include "actors/serve/deployment/config.h"
-#include "actors/serve/deployment/engine_config.h"
+#include "actors/serve/deployment/update.h"
 #include "actors/serve/gateway/listening.h"
 #include "actors/support/checked.h"
 #include "core/auth/token.h"
@@ -49,7 +49,7 @@ using Clock = std::chrono::steady_clock;
 struct DeployOptions {
   std::optional<std::string> head;
   std::string what, name, file, host = "127.0.0.1", key_file, certificate, certificate_key, access_log;
-  std::vector<std::string> nodes, cors_origins;
+  std::vector<std::string> nodes, cors_origins, ignore;
   std::uint16_t port = 8000;
   std::optional<std::uint16_t> grpc_port;
   bool json = false;
@@ -142,14 +142,60 @@ bool is_deployment_file(const std::string& source, Blobs& blobs) {
   return ("\n" + text::to_utf8(head)).find("\nmodel:") != std::string::npos;
 }
 
-serve::Deployment deployment_of(const DeployOptions& options) {
+struct Source {
+  serve::DeploymentConfig plan;
+  bool is_file = false;
+};
+
+Source read_source(const DeployOptions& options) {
   Blobs blobs;
-  auto plan = is_deployment_file(options.what, blobs)
-                  ? serve::read_config(checked(read_file(options.what)), options.what)
-                  : serve::read_config("model: " + ordered_json(options.what).dump(), "the command");
-  if (!options.name.empty()) plan.deployment.name = options.name;
-  if (!options.file.empty()) plan.file = options.file;
-  return serve::resolve(plan, blobs);
+  bool is_file = is_deployment_file(options.what, blobs);
+  Source out{is_file ? serve::read_config(checked(read_file(options.what)), options.what)
+                     : serve::read_config("model: " + ordered_json(options.what).dump(), "the command"),
+             is_file};
+  serve::Deployment& deployment = out.plan.deployment;
+  if (!options.name.empty()) serve::check_name(deployment.name = options.name, "--name");
+  if (!options.file.empty()) deployment.file = options.file;
+  deployment.ignore.insert(deployment.ignore.end(), options.ignore.begin(), options.ignore.end());
+  serve::Registry(blobs).find(out.plan.model);
+  return out;
+}
+
+// A node gives a worker only the GPUs that it has reserved.
+void reserve_gpu(serve::Deployment& deployment) {
+  auto has_gpu = [&](const NodeDescription& node) {
+    return node.alive && node.total.units("gpu") > 0 &&
+           (deployment.node.empty() || deployment.node == node.name);
+  };
+  if (std::ranges::none_of(nodes(), has_gpu)) return;
+  deployment.gpus = 1;
+  fmt::print(stderr, "each replica reserves one GPU; set `gpus` in a deployment file to change that\n");
+}
+
+// Resolves the source against the cluster and its deployments, and reports what it has changed.
+serve::Deployment deployment_of(const Source& source, const ControllerView& existing) {
+  Blobs blobs;
+  auto previous = std::ranges::find(existing.deployments, source.plan.deployment.name,
+                                    [](const auto& one) { return one.deployment.name; });
+  bool is_update = previous != existing.deployments.end();
+  serve::DeploymentConfig plan = is_update && !source.is_file
+                                     ? serve::with_settings_of(previous->deployment, source.plan, blobs)
+                                     : source.plan;
+  serve::Deployment out = serve::resolve(plan, blobs);
+  if (!plan.has_gpus && serve::wants_gpu(out, blobs)) reserve_gpu(out);
+  for (const auto& other : existing.deployments) {
+    for (const std::string& name : serve::settle_names(out, other.deployment)) {
+      fmt::print(
+          stderr,
+          "warning: the deployment {0} uses the name {1}, so this repository's model answers as {2}/{1}\n",
+          other.deployment.name, name, out.name);
+    }
+  }
+  if (auto dropped =
+          is_update ? serve::dropped_settings(previous->deployment, out) : std::vector<std::string>();
+      !dropped.empty())
+    fmt::print(stderr, "warning: this update drops the previous settings {}\n", fmt::join(dropped, ", "));
+  return out;
 }
 
 Handle<Controller> controller() {
@@ -266,8 +312,10 @@ void open_gateways(HeadClient& client, const Handle<Controller>& all, const Depl
 void share_files(const serve::Deployment& deployment) {
   Blobs blobs;
   serve::Registry registry(blobs);
+  std::string prefix = "serving/" + serve::stored_name(deployment.name) + "/";
+  // Warm-up requests that were kept from an earlier deployment have been shared already.
   for (const std::string& blob : deployment.warmup_blobs)
-    blobs.share("serving/" + deployment.name + "/" + blob, {blob});
+    if (blobs.has(blob)) blobs.share(prefix + blob, {blob});
   std::vector<std::string> records;
   for (const auto* all : {&deployment.versions, &deployment.shadows})
     for (const auto& share : *all) records.push_back(share.record);
@@ -275,7 +323,7 @@ void share_files(const serve::Deployment& deployment) {
   for (const std::string& record : records) {
     std::vector<std::string> files = registry.read(record).blobs();
     files.insert(files.begin(), record);
-    blobs.share("serving/" + deployment.name + "/" + record, files);
+    blobs.share(prefix + record, files);
   }
 }
 
@@ -383,6 +431,8 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
       fmt::print("its adapter {} is served under that name\n", adapter.name);
   } else {
     fmt::print("{} is serving at {}\n", name, model_address(address.http, name));
+    if (!deployment.models.empty())
+      fmt::print("its models answer under their own names: {}\n", fmt::join(deployment.models, ", "));
     if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
     if (is_own_code(deployment) && name != "v1")
       fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
@@ -397,16 +447,20 @@ int deploy(const DeployOptions& options) {
   if (options.no_key && !options.key_file.empty())
     throw UsageError("--no-key and --key-file exclude each other");
   std::FILE* json_output = options.json ? reserve_standard_output() : nullptr;
-  auto deployment = deployment_of(options);
+  Source source = read_source(options);
   std::optional<TemporaryCluster> temporary;
-  if (needs_cluster(options.head)) temporary.emplace();
+  // An invalid model is reported before anything starts, unless the settings of its deployment may mend it.
+  if (Blobs blobs; source.is_file) serve::resolve(source.plan, blobs);
+  if (needs_cluster(options.head)) {
+    if (Blobs blobs; !source.is_file) serve::resolve(source.plan, blobs);
+    temporary.emplace();
+  }
   ::setenv(kAttributesVariable, "", 1);  // Gateways are shared, so they must not inherit this environment.
   auto runtime = std::make_unique<Runtime>(program_arguments().count, program_arguments().values, classes<>,
                                            RuntimeOptions().head(options.head.value_or("")));
   auto all = controller();
   connect_to(all);
-  ControllerView before = all.call<&Controller::view>().get();
-  for (const auto& other : before.deployments) serve::check_distinct_names(deployment, other.deployment);
+  serve::Deployment deployment = deployment_of(source, all.call<&Controller::view>().get());
   {
     HeadClient client(options.head);
     open_gateways(client, all, options);
@@ -448,6 +502,8 @@ Run add_deploy(App& app) {
              "the name in the file, or the model's name"});
   add_value(app, options->file,
             {"--file", "FILE", "model file to serve, if the version has several", "the only one"});
+  add_repeated(app, options->ignore,
+               {"--ignore", "PATTERN", "files or weights that the model does not need", "none"});
   auto* host = add_value(app, options->host, {"--host", "HOST", "address on which the gateway listens"});
   auto* port =
       add_integer(app, options->port,
@@ -473,10 +529,14 @@ Run add_deploy(App& app) {
       app, options->nodes,
       {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or one that accepts work"});
   app.add_flag("--json", options->json, "print JSON");
-  set_help(app, {.notes = {"The certificate, its key and the access log are files on the gateway's node.",
-                           "If no cluster is running, a temporary one serves until the command exits."},
-                 .examples = {"troupe serve deploy digits@stable --port 8080",
-                              "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
+  set_help(
+      app,
+      {.notes =
+           {"A model version keeps the settings of the deployment that it updates. A file replaces them.",
+            "The certificate, its key and the access log are files on the gateway's node.",
+            "If no cluster is running, a temporary one serves until the command exits."},
+       .examples = {"troupe serve deploy digits@stable --port 8080",
+                    "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
   return [options, host, port, grpc, cors, certificate, log] {
     options->has_terms =
         host->count() + grpc->count() + cors->count() + certificate->count() + log->count() > 0;

@@ -43,11 +43,7 @@ T await_controller(Future<T> result) {
 
 // The controller starts it again, with its own release.
 void restart_gateway(const Handle<serve::Controller>& controller, const serve::GatewayStatus& gateway) {
-  try {
-    await_controller(find<serve::Gateway>(gateway.actor).kill());
-  } catch (const NotFound&) {
-    // It has not been started yet.
-  }
+  kill_gateway(gateway);
   for (auto end = std::chrono::steady_clock::now() + kGatewayTimeout;
        std::chrono::steady_clock::now() < end;) {
     serve::ControllerView view = await_controller(controller.call<&serve::Controller::view>());
@@ -60,6 +56,14 @@ void restart_gateway(const Handle<serve::Controller>& controller, const serve::G
 }
 
 }  // namespace
+
+void kill_gateway(const serve::GatewayStatus& gateway) {
+  try {
+    await_controller(find<serve::Gateway>(gateway.actor).kill());
+  } catch (const NotFound&) {
+    // It has not been started yet, or has already ended.
+  }
+}
 
 void connect_to(const Handle<serve::Controller>& controller) {
   try {

@@ -25,4 +25,7 @@ std::string model_address(const std::string& gateway, const std::string& name);
 
 Run add_deploy(App& app);
 
+// The controller starts it again unless it has been closed.
+void kill_gateway(const serve::GatewayStatus& gateway);
+
 }  // namespace troupe::tools

@@ -7,6 +7,7 @@
 
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
+#include "actors/serve/registry/unused_files.h"
 #include "core/text/strings.h"
 #include "core/text/units.h"
 #include "tools/client/job_views.h"
@@ -62,8 +63,16 @@ void print(const ordered_json& json) { std::printf("%s\n", text::dump_json(json)
 std::vector<std::string> problems_of(const serve::ModelVersion& version, const serve::Recognition& found,
                                      Blobs& blobs) {
   if (found.is_adapter) return {};
-  if (found.candidates.size() == 1)
-    return serve::missing_companions(found.candidates[0], version.files, blobs);
+  if (found.candidates.size() == 1) {
+    std::vector<std::string> problems = serve::missing_companions(found.candidates[0], version.files, blobs);
+    try {
+      if (auto unused = serve::unused_files(version, found.candidates[0], false, {}, blobs); !unused.empty())
+        problems.push_back(serve::describe_unused(unused));
+    } catch (const InvalidArgument& invalid) {
+      problems.push_back(invalid.error().message);
+    }
+    return problems;
+  }
   if (found.candidates.size() > 1)
     return {"several files could be the model: " + serve::list_files(found.candidates)};
   return {found.hint.empty() ? "no file has a format that can be served; see the serving guide" : found.hint};

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 #include <set>
 
+#include "actors/serve/registry/registry.h"
 #include "runtime/worker/inherited_attributes.h"
 #include "tools/client/observer_queries.h"
 #include "tools/client/table.h"
@@ -258,15 +259,17 @@ int remove(const ServeOptions& options) {
   Visit visit(options);
   visit.controller.call<&Controller::remove>(options.name).get();
   record_action(options.head, "delete", "deployment " + options.name);
-  Blobs().unshare("serving/" + options.name);
+  Blobs().unshare("serving/" + serve::stored_name(options.name));
   return kOk;
 }
 
 int stop(const ServeOptions& options) {
   Visit visit(options);
-  for (const auto& gateway : visit.controller.call<&Controller::view>().get().gateways)
-    if (options.node.empty() || gateway.node == options.node)
-      visit.controller.call<&Controller::close_gateway>(gateway.node).get();
+  for (const auto& gateway : visit.controller.call<&Controller::view>().get().gateways) {
+    if (!options.node.empty() && gateway.node != options.node) continue;
+    visit.controller.call<&Controller::close_gateway>(gateway.node).get();
+    kill_gateway(gateway);  // The controller would do it too, but it may go down with the node.
+  }
   record_action(options.head, "stop",
                 options.node.empty() ? "all gateways" : "the gateway on " + options.node);
   return kOk;

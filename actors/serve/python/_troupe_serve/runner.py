@@ -19,7 +19,9 @@ import numpy as np
 
 from . import formats, results
 from .chunks import ChunkEncoder, Message, as_iterable, converting_result, encode, report
-from .tensors import Array, SharedMemory
+from .tensors import SEPARATOR, Array, SharedMemory
+
+Outputs = list[tuple[str, Array]]
 
 
 class UndefinedFunction(Exception):
@@ -87,6 +89,8 @@ def is_async(function: Any) -> bool:
 def check_functions(code: Any) -> None:
     """Exits unless the model has a function that can be called."""
     problem = "model.py must define predict(model, inputs), generate(model, request) or handle(model, request)"
+    if hasattr(code, "TritonPythonModel"):
+        problem += "; a Triton model needs its config.pbtxt beside the numbered directory that has model.py"
     for name in ("predict", "generate", "handle"):
         options: dict[str, Any] = {"parameters": {}} if name == "predict" and takes_parameters(code) else {}
         try:
@@ -127,17 +131,31 @@ class Replica:
             raise UndefinedFunction(name)
         return getattr(self.code, name)
 
-    def predict(self, request: Message) -> dict[str, Array]:
-        inputs = {tensor["name"]: self.memory.read(tensor) for tensor in request["inputs"]}
-        options = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
-        result = awaited(self.function("predict")(self.model, inputs, **options))
-        with converting_result():
-            return results.to_outputs(result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {}))
+    def read_request(self, tensors: list[Message]) -> formats.Request:
+        inputs = {tensor["name"]: self.memory.read(tensor) for tensor in tensors}
+        parameters = json.loads(inputs.pop(".parameters")[0]) if ".parameters" in inputs else {}
+        return formats.Request(inputs, parameters)
 
-    def handle(self, request: Message) -> dict[str, Array]:
+    def to_outputs(self, result: Any) -> Outputs:
+        with converting_result():
+            return list(results.to_outputs(result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {})).items())
+
+    def predict(self, request: Message) -> Outputs:
+        tensors = request["inputs"]
+        if ends := [index for index, tensor in enumerate(tensors) if tensor["name"] == SEPARATOR]:
+            batch = [self.read_request(tensors[begin + 1 : end]) for begin, end in zip([-1, *ends], ends)]
+            separator = (SEPARATOR, np.empty(0, object))
+            return [output for result in self.code.predict_batch(batch) for output in (*self.to_outputs(result), separator)]
+        inputs, parameters = self.read_request(tensors)
+        options = {"parameters": parameters} if len(inputs) < len(tensors) else {}
+        return self.to_outputs(awaited(self.function("predict")(self.model, inputs, **options)))
+
+    def handle(self, request: Message) -> Outputs:
         result: Any = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
-        if hasattr(self.code, "handle"):
-            texts = self.memory.read(request["plain"][0])
+        texts = self.memory.read(request["plain"][0])
+        if self.is_informational and texts[0] == b"DESCRIBE":  # scheduler/repository.h
+            result = self.code.describe()
+        elif hasattr(self.code, "handle"):
             fields = dict(zip(("method", "path", "query", "type"), (text.decode(errors="replace") for text in texts)))
             headers: dict[str, str] = {}
             for name, value in zip(texts[5::2], texts[6::2]):
@@ -145,7 +163,7 @@ class Replica:
                 headers[key] = f"{headers[key]}{'; ' if key == 'cookie' else ', '}{text}" if key in headers else text
             result = awaited(self.code.handle(self.model, {**fields, "body": texts[4], "headers": headers}))
         with converting_result():
-            return {".plain": np.array(to_response(result), object)}
+            return [(".plain", np.array(to_response(result), object))]
 
     def generate(self, request: Message) -> None:
         encoder = ChunkEncoder()

@@ -6,6 +6,7 @@ import math
 import mmap
 import os
 import struct
+from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
@@ -19,6 +20,7 @@ DTYPES = {
 DATATYPES = {dtype: datatype for datatype, dtype in DTYPES.items()}
 ALIGNMENT = 64
 MISSING_TEXT = b"\xff"  # A null in the JSON data of a BYTES input (kMissingText in protocol/values.h).
+SEPARATOR = ".end"  # It follows each request of a batch, and each response (kSeparatorName).
 
 
 class BFloat16:
@@ -61,9 +63,9 @@ class SharedMemory:
             flat = np.frombuffer(self.map, DTYPES[tensor["datatype"]], count, offset).copy()
         return flat.reshape(tensor["shape"])
 
-    def write(self, outputs: dict[str, Array], offset: int) -> list[dict[str, Any]]:
+    def write(self, outputs: Iterable[tuple[str, Array]], offset: int) -> list[dict[str, Any]]:
         tensors = []
-        for name, output in outputs.items():
+        for name, output in outputs:
             array = output.bits if isinstance(output, BFloat16) else output
             datatype = "BF16" if isinstance(output, BFloat16) else datatype_of(array)
             if datatype == "BYTES":

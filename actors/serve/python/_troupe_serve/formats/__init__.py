@@ -7,10 +7,10 @@ import pathlib
 import sys
 from typing import Any
 
-from . import hugging_face, onnx, pytorch, tabular
-from .library import LibraryModel
+from . import hugging_face, onnx, pytorch, tabular, triton
+from .library import LibraryModel, Request
 
-__all__ = ["LibraryModel", "load"]
+__all__ = ["LibraryModel", "Request", "load"]
 
 
 def load_module(file: pathlib.Path) -> Any:
@@ -31,6 +31,7 @@ def load(model_format: str, file: pathlib.Path) -> Any:
         "onnx": onnx.OnnxModel,
         "pt2": pytorch.ExportedModel,
         "torchscript": pytorch.ScriptedModel,
+        "triton": triton.Repository,
         "xgboost": tabular.load_xgboost,
     }
     return loaders[model_format](file)

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import contextlib
+import fnmatch
+import os
 import re
 from collections.abc import Collection, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -27,6 +29,31 @@ class LibraryModel:
 
     INPUTS: Ports = {}
     OUTPUTS: Ports = {}
+
+    def describe(self) -> dict[str, Any]:
+        """Returns a ModelDescription (scheduler/repository.h)."""
+        return {}
+
+
+class Request(NamedTuple):
+    inputs: dict[str, Array]
+    parameters: dict[str, Any]
+
+
+class BatchModel(LibraryModel):
+    """Takes the requests of a batch one by one, and gives each the response that it gets alone."""
+
+    def predict_batch(self, requests: list[Request]) -> list[dict[str, Any]]:
+        """If it raises an exception, the gateway sends each request alone."""
+        raise NotImplementedError
+
+    def predict(self, _: Any, inputs: dict[str, Array], parameters: dict[str, Any]) -> dict[str, Any]:
+        return self.predict_batch([Request(inputs, parameters)])[0]
+
+
+def is_ignored(name: str) -> bool:
+    """Returns whether the key `ignore` of the deployment file matches the name."""
+    return any(fnmatch.fnmatchcase(name, pattern) for pattern in os.environ.get("TROUPE_MODEL_IGNORE", "").splitlines())
 
 
 @contextlib.contextmanager
@@ -64,3 +91,10 @@ def decode(name: str, array: Array, *, missing: Any = ValueError) -> Array:
         except UnicodeDecodeError as error:
             raise ValueError(f"input {name} must contain UTF-8 text, but element {index} does not: {error}") from error
     return texts.reshape(array.shape)
+
+
+def read_texts(inputs: dict[str, Array], name: str) -> list[str]:
+    array = inputs[name]
+    if array.ndim == 0 or array.shape[1:] not in ((), (1,)) or array.size == 0:
+        raise ValueError(f"input {name} must have the shape [N] or [N,1] with N >= 1, got {list(array.shape)}")
+    return list(decode(name, array).ravel())

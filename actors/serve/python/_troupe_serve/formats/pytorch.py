@@ -50,6 +50,20 @@ def import_container_types(file: pathlib.Path) -> None:
                     importlib.import_module(module)
 
 
+def training_operators(program: Any) -> list[str]:
+    """Returns the operators of the program that behave as in training."""
+    found = set()
+    for node in (node for module in program.graph_module.modules() if hasattr(module, "graph") for node in module.graph.nodes):
+        if (schema := getattr(node.target, "_schema", None)) is None:
+            continue
+        values = {**dict(zip((argument.name for argument in schema.arguments), node.args)), **node.kwargs}
+        is_random = values.get("train") is True and values.get("p", values.get("dropout", 1)) != 0
+        updates_statistics = values.get("training") is True and values.get("running_mean") is not None
+        if is_random or updates_statistics or values.get("dropout_p", 0) != 0:
+            found.add(schema.name.rpartition(":")[2])
+    return sorted(found)
+
+
 class ExportedModel(LibraryModel):
     def __init__(self, file: pathlib.Path) -> None:
         self.torch = require("torch")
@@ -58,6 +72,7 @@ class ExportedModel(LibraryModel):
         import_container_types(file)
         with file.open("rb") as stream:  # The loader refuses paths that do not end in .pt2.
             program = self.torch.export.load(stream)
+        self.name, self.training_operators = file.name, training_operators(program)
         self.device = "cuda" if self.torch.cuda.is_available() else "cpu"
         if self.device != "cpu":
             program = importlib.import_module("torch.export.passes").move_to_device_pass(program, self.device)
@@ -70,6 +85,12 @@ class ExportedModel(LibraryModel):
         returned = [spec.arg for spec in signature.output_specs if spec.kind.name == "USER_OUTPUT"]
         example = program.call_spec.out_spec.unflatten([one.value if hasattr(one, "value") else examples[one.name] for one in returned])
         self.OUTPUTS = {name: port(value) for name, value in name_outputs(example).items()}
+
+    def describe(self) -> dict[str, Any]:
+        if not self.training_operators:
+            return {}
+        operators = ", ".join(self.training_operators)
+        return {"warning": f"{self.name} runs {operators} in training mode, so its results vary; call eval() before the export"}
 
     def to_library(self, argument: Any, inputs: dict[str, Array]) -> Any:
         if hasattr(argument, "value"):

@@ -12,44 +12,85 @@ from typing import Any
 import numpy as np
 
 from ..environment import require
-from ..tensors import Array
-from .library import LibraryModel, check_names, decode, widen
+from ..tensors import Array, datatype_of
+from .library import LibraryModel, check_names, decode, read_texts, widen
+
+Kinds = dict[str, str]  # For each column that a model is known to read as "text" or as a "number".
 
 
-def first_step(estimator: Any) -> Any:
+def steps_of(estimator: Any) -> list[Any]:
+    """Returns the estimators that the data passes, in order, inside any searches and pipelines."""
     if hasattr(estimator, "best_estimator_"):
-        return first_step(estimator.best_estimator_)
-    steps = getattr(estimator, "steps", None) or getattr(estimator, "transformer_list", None)
-    return first_step(steps[0][1]) if isinstance(steps, (list, tuple)) else estimator
+        return steps_of(estimator.best_estimator_)
+    if isinstance(union := getattr(estimator, "transformer_list", None), (list, tuple)):
+        return steps_of(union[0][1])
+    if isinstance(steps := getattr(estimator, "steps", None), (list, tuple)):
+        return [inner for _, step in steps if step not in (None, "passthrough") for inner in steps_of(step)] or [estimator]
+    return [estimator]
 
 
 def reads_documents(estimator: Any) -> bool:
-    return hasattr(first_step(estimator), "build_analyzer")
+    return hasattr(steps_of(estimator)[0], "build_analyzer")
 
 
-def text_columns(estimator: Any, columns: list[str]) -> set[str]:
-    """Returns the columns that the estimator is known to read as text. They are only used to describe the model."""
-    step = first_step(estimator)
-    found: set[str] = set()
-    for _, transformer, selected in getattr(step, "transformers_", []):
-        keys = [selected] if isinstance(selected, (str, int)) else selected
-        if isinstance(keys, (list, tuple)) or getattr(keys, "ndim", 0) == 1:
-            found |= text_columns(transformer, [key if isinstance(key, str) else columns[int(key)] for key in keys])
-    if reads_documents(step):
-        return set(columns)
-    fitted = getattr(step, "categories_", getattr(step, "statistics_", []))
-    return found | {name for name, values in zip(columns, fitted) if any(isinstance(value, str) for value in np.ravel(values))}
+def selected_columns(selected: Any, columns: list[str]) -> list[str]:
+    """Takes a selection of a ColumnTransformer. Returns nothing for one that it cannot resolve."""
+    keys = [selected] if isinstance(selected, (str, int)) else selected
+    if callable(keys) or (isinstance(keys, slice) and any(isinstance(end, str) for end in (keys.start, keys.stop))):
+        return []
+    if not isinstance(keys, slice) and all(isinstance(key, str) for key in keys):
+        return list(keys)
+    return [str(name) for name in np.array(columns, object)[keys if isinstance(keys, slice) else np.asarray(keys)]]
+
+
+def column_kinds(estimator: Any, columns: list[str]) -> Kinds:
+    """The first step that has fitted a column decides. Later steps count only for the columns that they name."""
+    kinds: Kinds = {}
+    for index, step in enumerate(steps_of(estimator)):
+        names = columns if index == 0 else [str(name) for name in getattr(step, "feature_names_in_", [])]
+        if not names:
+            continue
+        found = dict.fromkeys(names, "text") if reads_documents(step) else {}
+        for name, values in zip(names, getattr(step, "categories_", getattr(step, "statistics_", []))):
+            found[name] = "text" if any(isinstance(value, str) for value in np.ravel(values)) else "number"
+        if hasattr(step, "get_booster"):
+            found = booster_kinds(step.get_booster())
+        # Histogram gradient boosting encodes its categories in a ColumnTransformer of its own.
+        for _, transformer, selected in getattr(getattr(step, "_preprocessor", step), "transformers_", []):
+            found = {**column_kinds(transformer, selected_columns(selected, names)), **found}
+        kinds = {**found, **kinds}
+    return kinds
+
+
+def to_numbers(name: str, texts: Array) -> Array:
+    """A table with mixed columns is sent as one BYTES tensor, so its numbers are text."""
+    words = {"true": 1, "false": 0, "": np.nan}
+    try:
+        return np.array([words.get(str(text).lower(), text) for text in texts], object).astype("float64")
+    except ValueError as error:
+        raise ValueError(f"column {name} must contain numbers: {error}") from error
 
 
 class TableModel(LibraryModel):
     """Takes a matrix named `input`. A model that was fitted on named columns also takes one input per column."""
 
-    def __init__(self, columns: list[str], width: int, datatype: str, texts: set[str]) -> None:
-        self.columns, self.datatype = columns, datatype
-        self.INPUTS = {name: ("BYTES" if name in texts else datatype, [-1]) for name in columns} or {"input": (datatype, [-1, width])}
+    def __init__(self, columns: list[str], width: int, datatype: str, kinds: Kinds) -> None:
+        """Without names, the keys of `kinds` are the indices of the columns."""
+        self.columns, self.datatype, self.kinds = columns, datatype, kinds
+        matrix = {"input": ("BYTES" if "text" in kinds.values() else datatype, [-1, width])}
+        self.INPUTS = {name: ("BYTES" if kinds.get(name) == "text" else datatype, [-1]) for name in columns} or matrix
 
     def to_library(self, name: str, array: Array) -> Array:
         return decode(name, array, missing=np.nan) if array.dtype.kind == "O" else widen(array, self.datatype)
+
+    def to_column(self, name: str, values: Array) -> Array:
+        """An encoder would take a value of the wrong type for an unknown category."""
+        kind, is_text = self.kinds.get(name), values.dtype.kind == "O"
+        if kind == "text" and not is_text and not np.isnan(values).all():
+            raise ValueError(f"column {name} must have the datatype BYTES, got {datatype_of(values)}")
+        if kind == "text":
+            return values.astype(object)
+        return to_numbers(name, values) if kind == "number" and is_text else values
 
     def read_table(self, inputs: dict[str, Array]) -> Any:
         """Returns a matrix, or a dictionary of columns if the model knows their names."""
@@ -57,15 +98,17 @@ class TableModel(LibraryModel):
             check_names(inputs, ["input"])
             matrix = self.to_library("input", inputs["input"])
             if not self.columns:
+                for index, column in enumerate(matrix.T if self.kinds and matrix.ndim == 2 else []):
+                    column[:] = self.to_column(str(index), column)
                 return matrix
             if matrix.ndim != 2 or matrix.shape[1] != len(self.columns):
                 raise ValueError(f"input must have the shape [-1,{len(self.columns)}], got {list(matrix.shape)}")
-            return dict(zip(self.columns, matrix.T))
+            return {name: self.to_column(name, column) for name, column in zip(self.columns, matrix.T)}
         check_names(inputs, self.columns)
         for name, array in inputs.items():
             if array.ndim == 0 or array.shape[1:] not in ((), (1,)):
                 raise ValueError(f"column {name} must have the shape [-1] or [-1,1], got {list(array.shape)}")
-        return {name: self.to_library(name, inputs[name].reshape(-1)) for name in self.columns}
+        return {name: self.to_column(name, self.to_library(name, inputs[name].reshape(-1))) for name in self.columns}
 
 
 def as_table(columns: dict[str, Array]) -> Any:
@@ -79,18 +122,19 @@ def categorical_columns(booster: Any) -> set[str]:
     return {name for name, kind in zip(booster.feature_names or [], booster.feature_types or []) if kind == "c"}
 
 
-def string_categories(booster: Any) -> set[str]:
-    """Returns the categorical columns whose categories are not integers."""
-    if not (names := categorical_columns(booster)):
-        return set()
-    trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
-    encodings = trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])
-    return names - {name for name, encoding in zip(booster.feature_names, encodings) if "offsets" not in encoding}
+def booster_kinds(booster: Any) -> Kinds:
+    """Only the categorical columns whose categories are not integers have text."""
+    kinds = dict.fromkeys(booster.feature_names or [], "number")
+    if names := categorical_columns(booster):
+        trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
+        encodings = trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])
+        names -= {name for name, encoding in zip(booster.feature_names, encodings) if "offsets" not in encoding}
+    return {**kinds, **dict.fromkeys(names, "text")}
 
 
 def with_categories(table: Any, booster: Any) -> Any:
     """XGBoost reads categorical features from columns of the dtype `category`."""
-    names = categorical_columns(booster)
+    names = categorical_columns(booster) & set(getattr(table, "columns", categorical_columns(booster)))
     if not names:
         return table
     pandas = require("pandas")
@@ -111,20 +155,20 @@ def with_categories(table: Any, booster: Any) -> Any:
 class Estimator(TableModel):
     def __init__(self, estimator: Any) -> None:
         self.estimator = estimator
-        self.booster = estimator.get_booster() if hasattr(estimator, "get_booster") else None
+        steps = steps_of(estimator)
+        self.booster = steps[-1].get_booster() if hasattr(steps[-1], "get_booster") else None
         columns = [str(name) for name in getattr(estimator, "feature_names_in_", [])]
-        texts = text_columns(estimator, columns) if self.booster is None else string_categories(self.booster)
         width = estimator.num_feature() if hasattr(estimator, "num_feature") else getattr(estimator, "n_features_in_", -1)
-        super().__init__(columns, width, "FP64", texts)
+        super().__init__(columns, width, "FP64", column_kinds(estimator, columns or [str(index) for index in range(width)]))
         if reads_documents(estimator):
+            if (source := getattr(steps[0], "input", "content")) != "content":
+                sys.exit(f"the vectorizer's input must be 'content', because clients send texts, got '{source}'")
             self.INPUTS = {"input": ("BYTES", [-1])}
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
-        if reads_documents(self.estimator):  # The vectorizers decode bytes themselves.
+        if reads_documents(self.estimator):
             check_names(inputs, ["input"])
-            table = inputs["input"]
-            if table.dtype.kind != "O" or table.ndim != 1:
-                raise ValueError(f"input must be BYTES with the shape [-1], got {table.dtype} with the shape {list(table.shape)}")
+            table: Any = read_texts(inputs, "input")
         elif isinstance(table := self.read_table(inputs), dict):
             table = as_table(table) if self.booster is None else with_categories(as_table(table), self.booster)
         try:
@@ -142,7 +186,7 @@ class Estimator(TableModel):
 class Booster(TableModel):
     def __init__(self, booster: Any) -> None:
         self.booster = booster
-        super().__init__(list(booster.feature_names or []), booster.num_features(), "FP32", string_categories(booster))
+        super().__init__(list(booster.feature_names or []), booster.num_features(), "FP32", booster_kinds(booster))
 
     def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
         table = self.read_table(inputs)
@@ -182,9 +226,10 @@ def load_xgboost(file: pathlib.Path) -> TableModel:
     data = bytearray(file.read_bytes())  # XGBoost would take the format from the file's extension.
     booster = xgboost.Booster(model_file=data)
     kind = json.loads(booster.attr("scikit_learn") or "{}").get("_estimator_type")
-    if kind not in ("classifier", "regressor"):
+    classes = {"classifier": "XGBClassifier", "regressor": "XGBRegressor", "ranker": "XGBRanker"}
+    if kind not in classes:
         return Booster(booster)
     require("sklearn", "scikit-learn")
-    estimator = (xgboost.XGBClassifier if kind == "classifier" else xgboost.XGBRegressor)(enable_categorical=True)
+    estimator = getattr(xgboost, classes[kind])(enable_categorical=True)
     estimator.load_model(data)
     return Estimator(estimator)

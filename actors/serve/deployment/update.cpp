@@ -1,0 +1,119 @@
+#include "actors/serve/deployment/update.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "actors/serve/registry/language_model.h"
+#include "actors/serve/registry/triton.h"
+#include "actors/support/checked.h"
+
+namespace troupe::serve {
+namespace {
+
+// Returns the keys whose values are not the defaults.
+std::vector<std::string> settings_of(const Deployment& of) {
+  const Deployment usual;
+  const EngineOptions& engine = of.engine;
+  bool is_engine = of.versions.front().format == kEngineFormat;
+  std::vector<std::string> out;
+  auto add = [&](const char* key, bool is_set) {
+    if (is_set) out.emplace_back(key);
+  };
+  add("traffic", of.versions.size() > 1);
+  add("shadow", !of.shadows.empty());
+  add("replicas", of.replicas != usual.replicas);
+  add("autoscaling", of.scaling != usual.scaling);
+  add("batching", of.batch_rows > 0);
+  add("queue", of.queue != usual.queue);
+  add("timeout", of.timeout_ms != (is_engine ? kEngineTimeoutMs : usual.timeout_ms));
+  add("python", !of.python.empty());
+  add("cpus", of.cpus > 0);
+  add("gpus", of.gpus > 0);
+  add("memory", of.memory > 0);
+  add("node", !of.node.empty());
+  add("file", !of.file.empty());
+  add("ignore", !of.ignore.empty());
+  add("requirements", of.revision > 1 && of.requirements != "requirements.txt");
+  add("load_timeout", of.load_timeout_ms != usual.load_timeout_ms);
+  add("warmup_timeout", of.warmup_timeout_ms != std::max(usual.warmup_timeout_ms, of.timeout_ms));
+  add("stream_timeout", of.stream_timeout_ms != std::max(usual.stream_timeout_ms, of.timeout_ms));
+  add("hang_timeout", of.hang_timeout_ms > 0);
+  add("warmup", !of.warms_up || !of.warmup_blobs.empty());
+  add("replay", of.replay != usual.replay);
+  add("rollback", of.rollback != usual.rollback);
+  add("max_concurrency", of.max_concurrency > 0);
+  add("engine.name", !engine.name.empty());
+  add("engine.executable", !engine.executable.empty());
+  add("engine.command", !engine.command.empty());
+  add("engine.args", !engine.args.empty());
+  add("engine.health", engine.health != usual.engine.health);
+  add("engine.model_name", !engine.model_name.empty());
+  add("engine.context_length", engine.context_length > 0);
+  add("engine.stream_usage", !engine.stream_usage);
+  add("engine.routes", !engine.routes.empty());
+  for (const LoraAdapter& adapter : engine.adapters) out.push_back("adapters." + adapter.name);
+  for (const auto& [name, value] : of.env) out.push_back("env." + name);
+  nlohmann::json text_options = nlohmann::json::parse(of.text_options.empty() ? "{}" : of.text_options);
+  for (const auto& option : text_options.items()) out.push_back(option.key());
+  return out;
+}
+
+}  // namespace
+
+DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig plan, Blobs& blobs) {
+  const Deployment given = std::exchange(plan.deployment, previous);
+  Deployment& to = plan.deployment;
+  to.versions.clear();
+  to.shadows.clear();
+  if (previous.revision < given.revision) to.requirements = given.requirements;
+  to.revision = given.revision;
+  if (!given.file.empty()) to.file = given.file;
+  for (const std::string& pattern : given.ignore)
+    if (std::ranges::count(to.ignore, pattern) == 0) to.ignore.push_back(pattern);
+
+  const std::string& old_format = previous.versions.front().format;
+  ModelVersion version = Registry(blobs).find(plan.model);
+  bool was_engine = old_format == kEngineFormat;
+  bool is_engine = !to.engine.command.empty();
+  if (!is_engine) {
+    ModelChoice choice = choose_model(version, to.file, blobs);
+    is_engine = choice.format == "gguf" ||
+                (choice.format == "huggingface" &&
+                 (!to.engine.name.empty() || generates_text(version.files, choice.file, blobs)));
+    if (choice.format != "huggingface" || is_engine) to.text_options.clear();
+    if (choice.format == kTritonFormat) to.batch_rows = to.batch_delay_us = 0;
+  }
+  if (is_engine || old_format == kTritonFormat) to.batch_rows = to.batch_delay_us = 0;
+  if (!is_engine) to.engine = {};
+  if (was_engine && !is_engine) to.timeout_ms = given.timeout_ms;
+  plan.names_engine = !to.engine.name.empty() || !to.engine.command.empty();
+  plan.has_timeout = was_engine == is_engine || to.timeout_ms != given.timeout_ms;
+  plan.has_replicas = true;
+  plan.has_gpus = was_engine == is_engine || to.gpus > 0;
+  return plan;
+}
+
+std::vector<std::string> dropped_settings(const Deployment& previous, const Deployment& next) {
+  std::vector<std::string> out = settings_of(previous);
+  for (const std::string& kept : settings_of(next)) std::erase(out, kept);
+  return out;
+}
+
+std::vector<std::string> settle_names(Deployment& deployment, const Deployment& other) {
+  if (deployment.name == other.name) return {};
+  std::vector<std::string> taken = other.aliases();
+  if (std::ranges::count(taken, deployment.name) > 0) {
+    throw_invalid("the name {} is used by {} of the deployment {}", deployment.name,
+                  other.engine.has_adapter(deployment.name) ? "an adapter" : "a model", other.name);
+  }
+  taken.push_back(other.name);
+  std::vector<std::string> removed;
+  for (const std::string& name : taken) {
+    if (deployment.engine.has_adapter(name))
+      throw_invalid("the adapter name {} is used by the deployment {}", name, other.name);
+    if (std::erase(deployment.models, name) > 0) removed.push_back(name);
+  }
+  return removed;
+}
+
+}  // namespace troupe::serve

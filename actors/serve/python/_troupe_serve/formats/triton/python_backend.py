@@ -1,0 +1,135 @@
+"""Triton's Python backend: a model.py with the class TritonPythonModel."""
+
+from __future__ import annotations
+
+import atexit
+import concurrent.futures
+import contextlib
+import importlib
+import importlib.util
+import inspect
+import json
+import os
+import sys
+from collections.abc import Iterator
+from typing import Any
+
+from . import backend_utils
+from .backend_utils import InferenceRequest, ModelConfig, Tensor, TritonError
+from .models import Call, Model, Tensors
+
+
+class OwnModules:
+    """Triton gives each model a process, so two models may have modules of the same name. Only the running one sees its own."""
+
+    active: list[OwnModules] = []
+
+    def __init__(self, directories: list[str]) -> None:
+        self.path, self.modules = directories, dict[str, Any]()
+        self.prefix, self.module_count = directories[-1] + "/", 0
+
+    def show(self) -> None:
+        sys.modules.update(self.modules)
+        sys.path[:0] = self.path
+
+    def hide(self) -> None:
+        if len(sys.modules) != self.module_count:
+            self.module_count = len(sys.modules)
+            self.modules = {name: module for name, module in list(sys.modules.items()) if self.is_own(module)}
+        for name in self.modules:
+            sys.modules.pop(name, None)
+        self.path = [entry for entry in sys.path if self.contains(f"{entry}/")]
+        sys.path[:] = [entry for entry in sys.path if entry not in self.path]
+
+    def contains(self, path: str) -> bool:
+        """The runner itself is in the top directory too."""
+        return path.startswith(self.prefix) and not path.startswith(self.prefix + ".troupe/")
+
+    def is_own(self, module: Any) -> bool:
+        spec = inspect.getattr_static(module, "__spec__", None)  # Some modules import others when an attribute is read.
+        with contextlib.suppress(AttributeError, KeyError, TypeError):
+            locations = [spec.origin] if spec.origin else list(spec.submodule_search_locations)
+            return any(map(self.contains, locations))
+        return False
+
+    @contextlib.contextmanager
+    def visible(self) -> Iterator[None]:
+        for outer in self.active[-1:]:
+            outer.hide()
+        self.active.append(self)
+        self.show()
+        try:
+            yield
+        finally:
+            self.active.pop().hide()
+            for outer in self.active[-1:]:
+                outer.show()
+
+
+class Python(Model):
+    def load_backend(self) -> None:
+        self.modules = OwnModules([str(self.file.parent), str(self.directory)])
+        self.loop: Any = None
+        with self.running():
+            spec = importlib.util.spec_from_file_location(self.file.stem, self.file)
+            if spec is None or spec.loader is None:
+                self.refuse(f"{self.file.name} must be a .py file")
+            module = sys.modules[self.file.stem] = importlib.util.module_from_spec(spec)
+            spec.loader.exec_module(module)
+            if not hasattr(getattr(module, "TritonPythonModel", None), "execute"):
+                self.refuse(f"{self.file.name} must define the class TritonPythonModel with the method execute()")
+            self.model = module.TritonPythonModel()
+            if hasattr(self.model, "auto_complete_config"):
+                self.config = self.model.auto_complete_config(ModelConfig(json.dumps(self.config))).as_dict()
+            self.complete_ports()
+            if hasattr(self.model, "initialize"):
+                self.model.initialize(self.initialization())
+        if hasattr(self.model, "finalize"):
+            atexit.register(self.finalize)
+
+    @contextlib.contextmanager
+    def running(self) -> Iterator[None]:
+        backend_utils.directories.append(str(self.file.parent))
+        try:
+            with self.modules.visible():
+                yield
+        finally:
+            backend_utils.directories.pop()
+
+    def initialization(self) -> dict[str, str]:
+        wants_gpu = any(group.get("kind") == "KIND_GPU" for group in self.config["instance_group"])
+        defaults = {"model_transaction_policy": {"decoupled": False}}
+        return {
+            "model_config": json.dumps({**defaults, **self.config}),
+            "model_instance_kind": "GPU" if wants_gpu and os.environ.get("CUDA_VISIBLE_DEVICES") else "CPU",
+            "model_instance_name": f"{self.name}_0",
+            "model_instance_device_id": "0",
+            "model_repository": str(self.directory),
+            "model_version": str(self.version),
+            "model_name": self.name,
+        }
+
+    def finalize(self) -> None:
+        with self.running():
+            self.model.finalize()
+
+    def wait_for(self, coroutine: Any) -> Any:
+        """Another thread runs it, because an async model may have called this one."""
+        self.loop = self.loop or importlib.import_module("asyncio").new_event_loop()
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            return thread.submit(self.loop.run_until_complete, coroutine).result()
+
+    def run(self, calls: list[Call]) -> list[Tensors]:
+        requests = [
+            InferenceRequest(call.id, 0, [Tensor(*one) for one in call.inputs.items()], call.outputs, self.name, self.version, parameters=call.parameters)
+            for call in calls
+        ]
+        with self.running():
+            responses = self.model.execute(requests)
+            if inspect.isawaitable(responses):
+                responses = self.wait_for(responses)
+        if not isinstance(responses, list) or len(responses) != len(calls):
+            raise RuntimeError(f"execute() of the model '{self.name}' must return a list with one response for each of its {len(calls)} requests")
+        for error in (response.error() for response in responses if response.has_error()):
+            raise (ValueError if error.code() == TritonError.INVALID_ARG else RuntimeError)(error.message())
+        return [{tensor.name(): tensor.as_numpy() for tensor in response.output_tensors()} for response in responses]

@@ -1,0 +1,96 @@
+"""Generated requests and model directories, for each format and task.
+
+A response equals that of the library, alone and in any batch. A weight, a configuration file or a script that the loader
+does not know stops the deployment. TROUPE_SEEDS sets the number of batches for each kind of model."""
+
+import json
+import os
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import numpy as np
+
+from support.ecosystem import slow
+
+from . import gateway, model_kinds
+
+SEEDS = int(os.environ.get("TROUPE_SEEDS", "25"))
+UNKNOWN_FILES = {
+    "weight": ["head.safetensors", "adapter_model.bin", "calibration.npz"],
+    "configuration": ["thresholds.json", "adapter_config.json", "normalization.yaml"],
+    "script": ["handler.py", "code/inference.py", "postprocess.py"],
+}
+
+
+@slow
+class Rules(gateway.GatewayCase):
+    def assert_equal_outputs(self, outputs, expected, message):
+        for name, value in expected.items():
+            wanted = np.asarray(value)
+            self.assertEqual(outputs[name].shape, wanted.shape, f"{name} {message}")
+            if wanted.dtype.kind in "OSU":
+                np.testing.assert_array_equal(gateway.as_text(outputs[name]), gateway.as_text(wanted), f"{name} {message}")
+            else:
+                self.assertEqual(outputs[name].dtype, wanted.dtype, f"{name} {message}")
+                np.testing.assert_allclose(outputs[name], wanted, rtol=1e-4, atol=1e-4, err_msg=f"{name} {message}")
+
+    def check_responses(self, directory, kind):
+        self.deploy(directory, "batching: {size: 16, delay: 30ms}")
+        for seed in range(SEEDS):
+            random = np.random.default_rng(seed)
+            requests = [kind.request(random) for _ in range(random.integers(2, 5))]
+            with ThreadPoolExecutor(len(requests)) as clients:
+                together = list(clients.map(lambda inputs: self.infer("grpc", inputs), requests))
+            for inputs, outputs in zip(requests, together):
+                alone = self.infer("grpc", inputs)
+                self.assert_equal_outputs(alone, kind.library(inputs), f"alone, seed {seed}")
+                self.assertEqual(list(outputs), list(alone))
+                self.assert_equal_outputs(outputs, alone, f"in a batch, seed {seed}")
+        note = json.loads(self.call("troupe", "serve", "status", "--json"))["note"]
+        counts = self.http.get_inference_statistics("m")["model_stats"][0]
+        if kind.refusal:
+            self.assertRegex(note, f"batching is turned off.*{kind.refusal}")
+        else:
+            self.assertEqual(note, "")
+            self.assertLess(counts["execution_count"], counts["inference_stats"]["success"]["count"])
+
+    def check_unknown_files(self, directory, kind, random):
+        for names in UNKNOWN_FILES.values():
+            changed, name = shutil.copytree(directory, self.work / "changed"), random.choice(names)
+            (changed / name).parent.mkdir(exist_ok=True)
+            (changed / name).write_text("{}")
+            self.assertRegex(self.deploy(changed, status=1), f"cannot be served: .*{name}")
+            shutil.rmtree(changed)
+        if kind.file:
+            from safetensors.numpy import load_file, save_file
+
+            save_file({**load_file(directory / kind.file), "reward.weight": np.ones(2, "float32")}, directory / kind.file, {"format": "pt"})
+            self.assertIn("does not use the weights reward.weight", self.deploy(directory, status=1))
+
+    def create(self, name):
+        (self.work / name).mkdir()
+        return self.work / name, model_kinds.KINDS[name](self.work / name)
+
+    def test_an_ignored_file_or_weight_stops_nothing(self):
+        directory, kind = self.create("text_classifier")
+        self.check_unknown_files(directory, kind, np.random.default_rng(SEEDS))
+        (directory / "handler.py").touch()
+        self.deploy(directory, "ignore: [reward.*, '*.py']")
+        inputs = kind.request(np.random.default_rng(0))
+        self.assert_equal_outputs(self.infer("http", inputs), kind.library(inputs), "")
+
+
+def add_tests(index, name):
+    def test_responses(self):
+        self.check_responses(*self.create(name))
+
+    def test_unknown_files(self):
+        self.check_unknown_files(*self.create(name), np.random.default_rng([SEEDS, index]))
+
+    setattr(Rules, f"test_responses_of_{name}", test_responses)
+    if not name.startswith(("own_code", "classifier_", "decoder_", "text_classifier")):  # Own code reads what it likes, and the rest are alike.
+        setattr(Rules, f"test_unknown_files_of_{name}", test_unknown_files)
+
+
+for numbered in enumerate(model_kinds.KINDS):
+    add_tests(*numbered)
