@@ -104,9 +104,9 @@ class Changes(AttachedCase):
 
     def test_a_new_version_must_answer_each_recent_request(self):
         code = DECLARED + "def predict(model, inputs): return [list(range({}))[int(inputs['x'][0])]]"
-        address = serve("lookup", code.format(100))
+        address = serve("lookup", code.replace('{}', '100'))
         self.assertEqual([serving.fetch(address + "/infer", number(value))[0] for value in (1, 42, 2)], [200] * 3)
-        self.assertIn("IndexError", refuse("lookup", code.format(10)))
+        self.assertIn("IndexError", refuse("lookup", code.replace('{}', '10')))
 
     def test_a_model_keeps_the_settings_and_a_file_lists_those_that_it_drops(self):
         code = "import os\ndef predict(model, inputs): return os.environ.get('LEVEL', 'none')"
