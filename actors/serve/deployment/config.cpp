@@ -188,7 +188,7 @@ void apply_triton_configs(const DeploymentConfig& plan, Deployment& to, Blobs& b
     ModelVersion version = Registry(blobs).read(share.record);
     auto repository = TritonRepository::read(version.files, version.model, blobs);
     for (const TritonModel& model : repository.models) names.insert(model.name);
-    if (!plan.has_replicas) to.replicas = std::max(to.replicas, repository.instances);
+    if (!plan.has_replicas) to.derived_replicas = to.replicas = std::max(to.replicas, repository.instances);
     batching = std::max(batching.value_or(std::pair<std::int64_t, std::int64_t>()),
                         std::pair(repository.batch_rows, repository.batch_delay_us));
   }
@@ -198,7 +198,8 @@ void apply_triton_configs(const DeploymentConfig& plan, Deployment& to, Blobs& b
   if (to.batch_rows > 0 && batching->first == 0)
     throw_invalid(
         "`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
-  if (to.batch_rows == 0) std::tie(to.batch_rows, to.batch_delay_us) = *batching;
+  to.has_derived_batching = to.batch_rows == 0;
+  if (to.has_derived_batching) std::tie(to.batch_rows, to.batch_delay_us) = *batching;
 }
 
 void check_backend(const DeploymentConfig& plan, const ModelVersion& version, const ModelChoice& choice) {
@@ -305,7 +306,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   read_timeouts(all, to);
   out.has_timeout = all.has("timeout");
   out.has_replicas = all.has("replicas");
-  out.has_gpus = all.has("gpus");
+  to.has_chosen_gpus = all.has("gpus");
   read_engine_config(all, out);
   if (all.has("batching")) {
     Section batching = all.section("batching", "batching");

@@ -27,7 +27,6 @@ struct DeploymentConfig {
   // These tell whether the user has set the key.
   bool has_timeout = false;
   bool has_replicas = false;
-  bool has_gpus = false;
   bool names_engine = false;
   std::map<std::string, std::string> adapters;  // From the name that clients use to the model.
 };

@@ -79,6 +79,9 @@ void visit_fields(Deployment& self, const auto& visit) {
   visit("ignore", self.ignore);
   visit("text_options", self.text_options);
   visit("models", self.models);
+  visit("derived_replicas", self.derived_replicas);
+  visit("has_derived_batching", self.has_derived_batching);
+  visit("has_chosen_gpus", self.has_chosen_gpus);
 }
 
 void visit_fields(GatewayOptions& self, const auto& visit) {
@@ -147,6 +150,9 @@ bool Deployment::is_served_like(const Deployment& other) const {
   here.rollback = other.rollback;
   here.file = other.file;
   here.models = other.models;
+  here.derived_replicas = other.derived_replicas;
+  here.has_derived_batching = other.has_derived_batching;
+  here.has_chosen_gpus = other.has_chosen_gpus;
   return here == other;
 }
 

@@ -72,6 +72,10 @@ struct Deployment {
   std::vector<std::string> ignore;  // Shell patterns of the files and weights that may stay unused.
   std::string text_options;         // The defaults of a Hugging Face model's parameters as JSON, or empty.
   std::vector<std::string> models;  // The other names under which the models of a Triton repository answer.
+  // An update that keeps the settings derives these values again.
+  std::uint32_t derived_replicas = 0;  // From a Triton repository, or 0.
+  bool has_derived_batching = false;
+  bool has_chosen_gpus = false;
 
   std::vector<std::string> aliases() const;  // Its adapters and its models.
   bool is_placed() const { return cpus > 0 || gpus > 0 || memory > 0 || !node.empty(); }

@@ -58,6 +58,17 @@ std::vector<std::string> settings_of(const Deployment& of) {
   return out;
 }
 
+// Releases before 0.4 stored only the file that was chosen, and not whether the user had named it.
+std::string named_file(const Deployment& of, Blobs& blobs) {
+  const VersionShare& share = of.versions.front();
+  if (!of.file.empty() || !of.engine.command.empty() || share.file.empty()) return of.file;
+  Recognition found = recognize(Registry(blobs).read(share.record).files, blobs);
+  bool is_default = found.candidates.size() == 1 &&
+                    (found.candidates[0].file == share.file || found.candidates[0].format == kTritonFormat ||
+                     (share.format == "huggingface" && found.alternatives.empty()));
+  return is_default ? "" : share.file;
+}
+
 }  // namespace
 
 DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig plan, Blobs& blobs) {
@@ -67,7 +78,9 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
   to.shadows.clear();
   if (previous.revision < given.revision) to.requirements = given.requirements;
   to.revision = given.revision;
-  if (!given.file.empty()) to.file = given.file;
+  to.file = !given.file.empty() ? given.file : named_file(previous, blobs);
+  plan.has_replicas = to.replicas != std::exchange(to.derived_replicas, 0) && to.replicas != given.replicas;
+  if (!plan.has_replicas) to.replicas = given.replicas;
   for (const std::string& pattern : given.ignore)
     if (std::ranges::count(to.ignore, pattern) == 0) to.ignore.push_back(pattern);
 
@@ -81,15 +94,13 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
                 (choice.format == "huggingface" &&
                  (!to.engine.name.empty() || generates_text(version.files, choice.file, blobs)));
     if (choice.format != "huggingface" || is_engine) to.text_options.clear();
-    if (choice.format == kTritonFormat) to.batch_rows = to.batch_delay_us = 0;
+    to.has_derived_batching |= choice.format == kTritonFormat && old_format != kTritonFormat;
   }
-  if (is_engine || old_format == kTritonFormat) to.batch_rows = to.batch_delay_us = 0;
+  if (std::exchange(to.has_derived_batching, false) || is_engine) to.batch_rows = to.batch_delay_us = 0;
   if (!is_engine) to.engine = {};
   if (was_engine && !is_engine) to.timeout_ms = given.timeout_ms;
   plan.names_engine = !to.engine.name.empty() || !to.engine.command.empty();
   plan.has_timeout = was_engine == is_engine || to.timeout_ms != given.timeout_ms;
-  plan.has_replicas = true;
-  plan.has_gpus = was_engine == is_engine || to.gpus > 0;
   return plan;
 }
 

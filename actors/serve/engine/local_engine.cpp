@@ -2,8 +2,11 @@
 
 #include <atomic>
 
+#include "actors/serve/engine/event_loop.h"
 #include "actors/serve/openai/event_relay.h"
 #include "actors/serve/openai/json_object.h"
+#include "actors/serve/openai/request.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::serve {
@@ -18,11 +21,30 @@ bool shows_progress(const EnginePart& part, bool is_first) {
   return events.has_started();
 }
 
+class RefusedCall final : public EngineCall {
+ public:
+  explicit RefusedCall(const ApiError& why)
+      : response_{EnginePart::State::complete, why.status, "application/json", why.to_json()} {}
+  void read(OnPart on_part) override {
+    post_to_engine_loop([on_part = std::move(on_part), response = response_] { on_part(response); });
+  }
+
+ private:
+  EnginePart response_;
+};
+
 }  // namespace
 
 std::string EngineDialect::adapt(const EngineRequest& request) const {
   auto selection = selections.find(request.adapter);
   if (selection == selections.end()) return request.body;
+  if (is_form(request.type)) {
+    std::string_view name = form_field(request.body, "model");
+    if (name.empty()) return request.body;
+    return std::string(request.body)
+        .replace(static_cast<std::size_t>(name.data() - request.body.data()), name.size(),
+                 selection->second.model);
+  }
   std::optional<JsonObject> body = JsonObject::parse(request.body);
   if (!body) return request.body;
   std::string model = text::quote_json(selection->second.model);
@@ -36,6 +58,18 @@ std::string EngineDialect::adapt(const EngineRequest& request) const {
     body->set("stream_options", stream_options);
   }
   return body->dump();
+}
+
+// llama-server drops the field `lora` on other routes, and then applies all adapters.
+std::string EngineDialect::refusal_of(const EngineRequest& request) const {
+  auto selection = selections.find(request.adapter);
+  if (selection == selections.end() || selection->second.lora.empty() ||
+      text::is_one_of(request.path, {"/v1/chat/completions", "/v1/completions", "/v1/embeddings",
+                                     "/v1/responses", "/completion", "/infill", "/tokenize", "/detokenize",
+                                     "/apply-template", "/v1/messages/count_tokens"}))
+    return "";
+  return "llama-server cannot select an adapter on " + request.path +
+         "; use /v1/chat/completions or /v1/responses";
 }
 
 struct LocalEngine::Counters {
@@ -83,6 +117,8 @@ EngineActivity LocalEngine::activity() const {
 }
 
 std::unique_ptr<EngineCall> LocalEngine::open(const EngineRequest& request) {
+  if (std::string why = dialect_.refusal_of(request); !why.empty())
+    return std::make_unique<RefusedCall>(ApiError{400, why});
   auto call = start_http_call(
       address_, {request.path, dialect_.adapt(request), "", request.id, request.is_stream, request.type});
   return std::make_unique<WatchedCall>(std::move(call), counters_, request.is_stream);

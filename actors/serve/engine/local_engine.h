@@ -26,6 +26,8 @@ struct EngineDialect {
 
   // Returns the body with these fields set. All other fields keep their bytes.
   std::string adapt(const EngineRequest& request) const;
+  // Returns why the server would answer the request with another model than it names, or an empty string.
+  std::string refusal_of(const EngineRequest& request) const;
 };
 
 class LocalEngine final : public Engine {

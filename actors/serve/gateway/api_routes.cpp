@@ -14,12 +14,15 @@ namespace {
 
 constexpr std::string_view kModelList = "/v1/models";
 
+bool generates_completions(const Host& host) { return host.generates() && host.description().models.empty(); }
+
 bool supports(const Host& host, ApiRoute route) {
   if (route == ApiRoute::embedding || route == ApiRoute::tei_embedding)
     return computes_embeddings(host.signature());
   if (route == ApiRoute::rerank || route == ApiRoute::score) return scores_pairs(host.signature());
   // A C++ program does not declare whether it generates text.
-  return route != ApiRoute::other && (host.generates() || host.options().choice.format == "program");
+  return route != ApiRoute::other &&
+         (generates_completions(host) || host.options().choice.format == "program");
 }
 
 const char* requirement_of(ApiRoute route) {
@@ -82,7 +85,7 @@ std::map<std::string, std::string> describe_api_models(const Table& table) {
   std::map<std::string, std::string> out;
   for (const auto& [name, served] : table.served) {
     const Host& host = *served.versions.front().host;
-    if (!host.uses_engine() && !host.generates() && !computes_embeddings(host.signature()) &&
+    if (!host.uses_engine() && !generates_completions(host) && !computes_embeddings(host.signature()) &&
         !scores_pairs(host.signature()))
       continue;
     auto add = [&](const std::string& id, const std::string& parent) {
@@ -187,8 +190,7 @@ bool has_handler(const Table& table, const std::string& name) {
   const Served* served = table.find(name);
   if (served == nullptr) return table.pending.contains(name);
   return std::ranges::any_of(served->versions, [](const Served::Version& version) {
-    const ModelChoice& choice = version.host->options().choice;
-    return choice.format == "program" || (choice.format == "python" && choice.file.ends_with(".py"));
+    return version.host->options().choice.format == "program" || version.host->description().has_handler;
   });
 }
 

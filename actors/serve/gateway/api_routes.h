@@ -16,7 +16,7 @@ bool answer_api(const Router& router, const std::shared_ptr<Exchange>& exchange,
 bool answer_api_of(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table,
                    const std::string& deployment, std::string_view path);
 
-// Returns whether the deployment with this name is the user's code, or may be.
+// Returns whether the deployment with this name takes plain HTTP requests, or may do so.
 bool has_handler(const Table& table, const std::string& name);
 
 }  // namespace troupe::serve

@@ -95,7 +95,7 @@ class Generation final : public GenerationClient {
  public:
   Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target)
       : call_(router, exchange, target.chosen->host, target.model),
-        version_(std::to_string(target.chosen->number)),
+        version_(std::to_string(target.number)),
         is_stream_(target.action == "generate_stream") {}
 
   bool is_stream() const override { return is_stream_; }
@@ -134,6 +134,12 @@ class Generation final : public GenerationClient {
 void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   std::string request = check_json(exchange->body());
+  if (target.triton != nullptr) {
+    InferRequest addressed;
+    addressed.parameters = std::move(request);
+    target.triton->address(addressed, target.number);
+    request = std::move(addressed.parameters);
+  }
   target.chosen->host->generate(std::move(request), std::make_shared<Generation>(router, exchange, target));
 }
 

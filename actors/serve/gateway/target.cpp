@@ -77,6 +77,7 @@ Target find_target(const Table& table, const ModelPath& path) {
     out.triton = find_model();
     out.number = out.triton != nullptr ? out.triton->find_version(path.version) : 0;
     if (out.number != 0) return out;
+    if (path.action == "ready") refuse_unknown(path);  // That route needs no API key.
     std::vector<std::string> names;
     for (const RepositoryModel& model : models)
       names.push_back(fmt::format("{} (versions {})", model.name, fmt::join(model.versions, ", ")));

@@ -134,14 +134,19 @@ bool is_openai_path(std::string_view path) {
   return api_route_of(path) || path == "/v1/models" || path.starts_with("/v1/models/");
 }
 
+std::string_view form_field(std::string_view body, std::string_view name) {
+  std::size_t at = body.find(fmt::format("; name=\"{}\"\r\n", name));
+  at = at == body.npos ? at : body.find("\r\n\r\n", at);
+  std::string_view rest = at == body.npos ? "" : body.substr(at + 4);
+  return rest.substr(0, rest.find("\r\n"));
+}
+
 ApiRequest read_form_request(std::string_view body) {
-  auto field = [&](const char* name) {
-    std::size_t at = body.find(fmt::format("; name=\"{}\"\r\n", name));
-    at = at == body.npos ? at : body.find("\r\n\r\n", at);
-    std::string_view rest = at == body.npos ? "" : body.substr(at + 4);
-    return rest.substr(0, rest.find("\r\n"));
-  };
-  return {ApiRoute::other, std::string(field("model")), field("stream") == "true", false, {}};
+  return {ApiRoute::other,
+          std::string(form_field(body, "model")),
+          form_field(body, "stream") == "true",
+          false,
+          {}};
 }
 
 ApiRequest read_api_request(ApiRoute route, const std::string& body) {

@@ -45,6 +45,7 @@ struct ApiRequest {
 // kHttpPadding bytes after the body may be read.
 ApiRequest read_api_request(ApiRoute route, const std::string& body);
 inline bool is_form(std::string_view content_type) { return content_type.starts_with("multipart/form-data"); }
+std::string_view form_field(std::string_view body, std::string_view name);  // A part of the body, or empty.
 ApiRequest read_form_request(std::string_view body);
 
 }  // namespace troupe::serve

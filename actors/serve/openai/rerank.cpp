@@ -16,10 +16,11 @@ namespace troupe::serve {
 namespace {
 
 // vLLM applies the model's own activation, and Text Embeddings Inference always the sigmoid.
-std::span<const float> find_scores(const RerankRequest& request, const Values& outputs) {
-  std::string name = request.returns_logits ? "logits" : "scores";
-  if (!request.returns_logits && std::ranges::count(outputs, "relevance", &Value::name) > 0)
-    name = "relevance";
+std::vector<float> find_scores(const RerankRequest& request, const Values& outputs) {
+  auto has = [&](const char* name) { return std::ranges::count(outputs, name, &Value::name) > 0; };
+  bool applies_sigmoid = request.form == RerankRequest::Form::tei && !request.returns_logits && has("logits");
+  std::string name = request.returns_logits || applies_sigmoid ? "logits" : "scores";
+  if (name == "scores" && has("relevance")) name = "relevance";
   auto found = std::ranges::find(outputs, name, &Value::name);
   if (found == outputs.end() && request.returns_logits)
     throw ApiError{400, "raw_scores needs a model with the output `logits`", "raw_scores"};
@@ -30,7 +31,10 @@ std::span<const float> find_scores(const RerankRequest& request, const Values& o
   std::span<const float> scores = found->numbers.span<const float>();
   if (!std::ranges::all_of(scores, [](float score) { return std::isfinite(score); }))
     throw ApiError{500, "the model failed: a score is NaN or infinity"};
-  return scores;
+  std::vector<float> out(scores.begin(), scores.end());
+  for (float& score : out)
+    if (applies_sigmoid) score = 1 / (1 + std::exp(-score));
+  return out;
 }
 
 std::string describe_result(const RerankRequest& request, std::size_t index, float score) {
@@ -96,7 +100,7 @@ RerankRequest read_rerank_request(ApiRoute route, const std::string& body, const
   nlohmann::json parameters = nlohmann::json::object();
   if (signature.is_informational) {
     parameters = loader_parameters(fields, truncates);
-    parameters["relevance"] = out.form != RerankRequest::Form::tei;
+    parameters["relevance"] = true;
   }
   if (signature.takes_parameters) out.inputs.push_back(parameters_value(parameters.dump()));
   return out;
@@ -104,7 +108,7 @@ RerankRequest read_rerank_request(ApiRoute route, const std::string& body, const
 
 ApiResponse write_ranking(const RerankRequest& request, const Values& outputs, const std::string& model,
                           const std::string& id, std::int64_t created) {
-  std::span<const float> scores = find_scores(request, outputs);
+  std::vector<float> scores = find_scores(request, outputs);
   std::vector<std::size_t> order(scores.size());
   std::iota(order.begin(), order.end(), 0);
   bool is_score = request.form == RerankRequest::Form::score;

@@ -189,6 +189,8 @@ Values ModelProcess::predict(const Values& inputs) {
   State& now = *state_;
   ordered_json question = {{is_plain(inputs) ? "plain" : "inputs", now.memory->write(inputs, 0)}};
   question["end"] = now.memory->end();
+  if (asks_for_description(inputs))
+    ++now.cold_calls.at(static_cast<std::size_t>(Route::plain));  // It warms nothing up.
   return now.memory->read(now.ask(is_plain(inputs) ? Route::plain : Route::infer, question).at("outputs"));
 }
 

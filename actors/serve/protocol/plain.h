@@ -12,4 +12,10 @@ Values to_values(Response response);
 Request to_request(Values values);
 Response to_response(Values values);
 
+// Asks the Python runner for a ModelDescription. No request of a client has its empty method.
+inline Values description_request() { return to_values(Request()); }
+inline bool asks_for_description(const Values& values) {
+  return is_plain(values) && values[0].texts.at(0).empty();
+}
+
 }  // namespace troupe::serve

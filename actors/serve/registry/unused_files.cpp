@@ -18,17 +18,18 @@ using Patterns = std::initializer_list<const char*>;
 
 // Weights, then configuration, then code.
 const Patterns kModelParts = {
-    "*.safetensors", "*.bin", "*.pt",      "*.pth",    "*.pt2",   "*.ts",   "*.ckpt", "*.onnx",
-    "*.gguf",        "*.pkl", "*.pickle",  "*.joblib", "*.npy",   "*.npz",  "*.h5",   "*.keras",
-    "*.pb",          "*.ubj", "*.msgpack", "*.plan",   "*.json",  "*.yaml", "*.yml",  "*.toml",
-    "*.pbtxt",       "*.ini", "*.cfg",     "*.conf",   "*.jinja", "*.py",   "*.sh",   "*.so"};
+    "*.safetensors", "*.bin",    "*.pt",     "*.pth",  "*.pt2", "*.ts",   "*.ckpt",  "*.onnx", "*.gguf",
+    "*.pkl",         "*.pickle", "*.joblib", "*.dill", "*.sav", "*.save", "*.gz",    "*.xz",   "*.zip",
+    "*.tar",         "*.hdf5",   "*.cbm",    "*.npy",  "*.npz", "*.h5",   "*.keras", "*.pb",   "*.ubj",
+    "*.msgpack",     "*.plan",   "*.json",   "*.yaml", "*.yml", "*.toml", "*.pbtxt", "*.ini",  "*.cfg",
+    "*.conf",        "*.jinja",  "*.py",     "*.sh",   "*.so"};
 
 // No library reads these for inference. They apply to the name in any directory.
 const Patterns kLeftovers = {
-    "train*.py",    "train*.sh",    "export*.py",        "convert*.py",        "eval*.py",
-    "test_*.py",    "*client*.py",  "training_args.bin", "trainer_state.json", "data_config.json",
-    "optimizer.pt", "scheduler.pt", "scaler.pt",         "rng_state*.pth",     "*results.json",
-    "metrics.json", "lineage.json", "conda.yaml",        "python_env.yaml",    "*input_example.json"};
+    "train*.py",        "train*.sh",    "export*.py",   "convert.py",        "convert_*to_*.py",
+    "eval*.py",         "test_*.py",    "*client*.py",  "training_args.bin", "trainer_state.json",
+    "data_config.json", "optimizer.pt", "scheduler.pt", "rng_state*.pth",    "*results.json",
+    "metrics.json",     "lineage.json", "conda.yaml",   "python_env.yaml",   "*input_example.json"};
 
 // What transformers and sentence-transformers read, and the same model for other frameworks.
 const Patterns kHuggingFaceFiles = {"config.json",
@@ -57,6 +58,7 @@ const Patterns kHuggingFaceFiles = {"config.json",
                                     "config_sentence_transformers.json",
                                     "sentence_*_config.json",
                                     "router_config.json",
+                                    "scaler.pt",
                                     "*_[0-9]_*/*",
                                     "tf_model*.h5",
                                     "flax_model*.msgpack",

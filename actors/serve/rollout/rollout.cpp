@@ -75,9 +75,16 @@ std::shared_ptr<Host> Rollout::reusable_host(const VersionShare& share) const {
 
 std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
   if (auto host = reusable_host(share)) return host;
-  if (deployment_.is_placed()) reserve(1, Urgency::required);
-  callbacks_.report(fmt::format("loading version {}", share.number));
-  auto host = loaded_.emplace_back(std::make_shared<Host>(share, deployment_, spare_, unwanted_));
+  std::shared_ptr<Host> host;
+  for (int tries = 1; !host; ++tries) {
+    if (deployment_.is_placed()) reserve(1, Urgency::required);
+    callbacks_.report(fmt::format("loading version {}", share.number));
+    try {
+      host = loaded_.emplace_back(std::make_shared<Host>(share, deployment_, spare_, unwanted_));
+    } catch (const ClusterFault& fault) {
+      if (fault.kind() != ErrorKind::actor_died || tries == kMaxLostReplicas) throw;
+    }
+  }
   callbacks_.report(fmt::format("testing version {}", share.number));
   add_warning(warm_up(*host));
   return host;

@@ -11,14 +11,24 @@
 namespace troupe::serve {
 namespace {
 
+// The pool replaces a replica whose node is lost, and the call is then repeated.
+Outcome try_call(const std::function<Outcome()>& call) {
+  for (int tries = 1;; ++tries) {
+    try {
+      return call();
+    } catch (const std::exception& failure) {
+      if (Outcome outcome = outcome_of(failure); !outcome.is_cluster_fault || tries == kMaxLostReplicas)
+        return outcome;
+    }
+  }
+}
+
 Outcome try_probe(Host& host, const Probe& probe) {
-  try {
+  return try_call([&] {
     Values outputs = send_probe(host.model(), probe, std::chrono::milliseconds(host.deployment().timeout_ms));
     std::string wrong = probe.route() == Route::infer ? check_outputs(outputs, host.signature()) : "";
     return wrong.empty() ? Outcome() : Outcome{{}, 500, wrong};
-  } catch (const std::exception& failure) {
-    return outcome_of(failure);
-  }
+  });
 }
 
 [[noreturn]] void reject(const Host& host, const std::string& why) {
@@ -27,12 +37,9 @@ Outcome try_probe(Host& host, const Probe& probe) {
 
 std::string send_zeros(Host& host) {
   Probe zeros{.inputs = zeros_for(host.signature()), .is_synthetic = true};
-  Outcome outcome;
-  try {
-    outcome.why = check_outputs(host.model().predict(zeros.inputs), host.signature());
-  } catch (const std::exception& failure) {
-    outcome = outcome_of(failure);
-  }
+  Outcome outcome = try_call([&] {
+    return Outcome{{}, 200, check_outputs(host.model().predict(zeros.inputs), host.signature())};
+  });
   if (outcome.why.empty()) {
     host.samples().add(std::move(zeros));
     return "";

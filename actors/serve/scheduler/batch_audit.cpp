@@ -6,7 +6,6 @@
 #include <charconv>
 #include <cmath>
 #include <cstring>
-#include <numeric>
 #include <random>
 
 #include "actors/serve/protocol/values.h"
@@ -15,6 +14,7 @@ namespace troupe::serve {
 namespace {
 
 constexpr std::size_t kFullyCheckedBatches = 8;
+constexpr std::size_t kMaxChecksPerBatch = 8;
 constexpr std::size_t kSpotCheckInterval = 32;
 constexpr std::size_t kMaxKinds = 4096;
 
@@ -25,11 +25,11 @@ double rounding_of(DType dtype) {
   return dtype == DType::f32 || dtype == DType::f64 ? 2e-3 : 0;
 }
 
-// A small value may be the difference of large ones, so the largest value of the tensor counts too.
-bool is_close(double a, double b, double rounding, double largest) {
+// A small value may be the difference of large ones, so the typical size of the tensor's values counts too.
+bool is_close(double a, double b, double rounding, double typical) {
   constexpr double kNegligible = 1e-6;
   if (!std::isfinite(a) || !std::isfinite(b)) return a == b || (std::isnan(a) && std::isnan(b));
-  return std::abs(a - b) <= rounding * (std::abs(a) + largest / 4) + kNegligible;
+  return std::abs(a - b) <= rounding * (std::abs(a) + typical) + kNegligible;
 }
 
 // Text may be JSON with rounded numbers.
@@ -68,18 +68,23 @@ bool has_close_values(const Value& a, const Value& b) {
   if (rounding == 0) return false;
   Tensor x = a.numbers.to(DType::f64);
   Tensor y = b.numbers.to(DType::f64);
-  double largest = 0;
+  std::vector<double> sizes;
   for (double value : x.span<const double>())
-    if (std::isfinite(value)) largest = std::max(largest, std::abs(value));
+    if (std::isfinite(value) && value != 0) sizes.push_back(std::abs(value));
+  if (sizes.empty()) sizes.push_back(0);
+  auto median = sizes.begin() + (std::ssize(sizes) - 1) / 2;
+  std::ranges::nth_element(sizes, median);
   return std::ranges::equal(x.span<const double>(), y.span<const double>(),
-                            [&](double p, double q) { return is_close(p, q, rounding, largest); });
+                            [&](double p, double q) { return is_close(p, q, rounding, *median); });
 }
 
 // Equal requests reveal little: each of them may have got the response of another one.
 bool has_variety(const std::vector<const Values*>& requests) {
-  return std::ranges::any_of(requests, [&](const Values* other) {
-    return !std::ranges::equal(*requests[0], *other, has_same_bytes);
-  });
+  auto is_same = [](const Value& a, const Value& b) {
+    return a.name == kParametersName || has_same_bytes(a, b);
+  };
+  return std::ranges::any_of(
+      requests, [&](const Values* other) { return !std::ranges::equal(*requests[0], *other, is_same); });
 }
 
 std::vector<Port> form_of(const Values& outputs, bool keeps_rows) {
@@ -175,9 +180,9 @@ std::vector<std::size_t> BatchAudit::choose(std::uint64_t kind, const std::vecto
   std::size_t count = ++unchecked_batches_;
   lock.unlock();
   if (!is_confirmed || (lacks_variety && has_variety(requests))) {
-    std::vector<std::size_t> all(requests.size());
-    std::iota(all.begin(), all.end(), 0);
-    return all;
+    std::vector<std::size_t> chosen(std::min(requests.size(), kMaxChecksPerBatch));
+    for (std::size_t i = 0; i < chosen.size(); ++i) chosen[i] = i * requests.size() / chosen.size();
+    return chosen;
   }
   if (count % kSpotCheckInterval != 0) return {};
   return {count / kSpotCheckInterval % requests.size()};

@@ -26,7 +26,7 @@ class BatchAudit {
  public:
   // Returns the positions of the requests of a batch that must also run alone. `kind` is as in BatchQueue.
   std::vector<std::size_t> choose(std::uint64_t kind, const std::vector<const Values*>& requests);
-  // Records that all requests of the batch have got the responses that they get alone.
+  // Records that several chosen requests of the batch have got the responses that they get alone.
   void confirm(std::uint64_t kind, const std::vector<const Values*>& requests);
   // Returns how the names, datatypes or row shapes differ from those of earlier outputs of this kind, or an
   // empty string. If they depend on the values of a request, they depend on its neighbors in a batch.

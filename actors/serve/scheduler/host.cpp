@@ -35,7 +35,7 @@ Host::Host(const VersionShare& share, const Deployment& deployment,
                  : load_model(version_, blobs_, options_, unwanted)),
       pool_(dynamic_cast<WorkerPool*>(model_.get())),
       computes_here_(model_->is_quick() && deployment.batch_rows == 0),
-      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "triton"})
+      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "python", "triton"})
                        ? ModelDescription::of(*model_)
                        : ModelDescription()),
       takes_requests_(text::is_one_of(options_.choice.format, {"huggingface", "triton"})),
@@ -359,7 +359,7 @@ void Host::run_replica_thread(std::uint32_t number) {
     ++working_;
     lock.unlock();
     auto begin = Clock::now();
-    compute(batch);
+    begin += compute(batch);
     lock.lock();
     --working_;
     auto computed = std::ranges::count(batch, false, &Work::has_left);

@@ -137,13 +137,15 @@ class Host {
   // host_batches.cpp
   struct Batch;
   void classify(Work& work) const;
-  void compute(const std::vector<std::shared_ptr<Work>>& batch);
-  bool answer_together(std::span<Work* const> alike);
+  // Returns the time that it has spent on verification.
+  Clock::duration compute(const std::vector<std::shared_ptr<Work>>& batch);
+  bool answer_together(std::span<Work* const> alike, Clock::duration& audit_time);
   Outcome call_model(const Values& inputs);
   Outcome run(const Values& inputs, std::uint64_t kind = 0);
   Outcome run_batch(Batch& batch);
   void observe_form(std::uint64_t kind, const Values& outputs, std::int64_t rows);
-  void audit(Batch& batch);
+  void audit(Batch& batch, std::span<Work* const> waiting);
+  void extend_deadlines(std::span<Work* const> works, Clock::duration by);
   void refuse_batching(const std::string& why);
 
   bool pass_chunk(Work& work, GenerationClient& client, const std::string& chunk);

@@ -16,6 +16,14 @@ std::uint64_t ns(std::chrono::nanoseconds time) {
   return static_cast<std::uint64_t>(std::max<std::int64_t>(time.count(), 0));
 }
 
+// A loader that takes requests one by one reports the failure of one as its status and its message.
+std::optional<Outcome> failure_in(const Values& response) {
+  if (response.size() != 1 || response[0].name != ".error" || response[0].texts.size() != 2)
+    return std::nullopt;
+  const std::vector<std::string>& texts = response[0].texts;
+  return texts[0] == "400" ? Outcome{{}, 400, texts[1]} : Outcome{{}, 500, "the model failed: " + texts[1]};
+}
+
 }  // namespace
 
 struct Host::Batch {
@@ -33,7 +41,7 @@ void Host::classify(Work& work) const {
     const Shape& shape = work.inputs.front().shape;
     if (!model->has_dynamic_batching || shape.empty() || shape[0] > model->max_batch_size) return;
     work.rows = std::clamp<std::int64_t>(shape[0], 1, deployment_.batch_rows);
-    work.kind = std::hash<std::string>()(model->name) | 1;
+    work.kind = std::hash<std::string>()(model->name + "/" + std::string(addressed_version(work.inputs))) | 1;
   } else if (auto rows = rows_of(work.inputs, signature())) {
     work.rows = *rows;
     work.kind = batch_kind_of(work.inputs);
@@ -107,21 +115,33 @@ Outcome Host::run_batch(Batch& batch) {
   return {};
 }
 
-// A request that fails alone must fail in a batch too, so the responses are then discarded.
-void Host::audit(Batch& batch) {
+void Host::extend_deadlines(std::span<Work* const> works, Clock::duration by) {
+  std::lock_guard lock(mutex_);
+  for (Work* work : works) set_deadline(*work, work->deadline + by);
+}
+
+// Its time does not count against the requests or the version. If one fails alone, all run alone.
+void Host::audit(Batch& batch, std::span<Work* const> waiting) {
+  constexpr std::chrono::hours kSuspension{24 * 365};
   if (!is_audited_ || batch.responses.empty()) return;
   std::vector<std::size_t> chosen = audit_.choose(batch.kind, batch.requests);
-  for (std::size_t i : chosen) {
-    if (!audit_.allows_batches()) break;
-    Outcome alone = call_model(*batch.requests[i]);
-    if (alone.status != 200) return batch.responses.clear();
-    std::string difference = describe_difference(alone.outputs, batch.responses[i]);
+  std::erase_if(chosen, [&](std::size_t i) { return failure_in(batch.responses[i]).has_value(); });
+  bool agrees = audit_.allows_batches();
+  if (agrees && chosen.empty()) return;
+  auto begin = Clock::now();
+  extend_deadlines(waiting, kSuspension);
+  for (auto i = chosen.begin(); agrees && i != chosen.end(); ++i) {
+    Outcome alone = call_model(*batch.requests[*i]);
+    std::string difference =
+        alone.status == 200 ? describe_difference(alone.outputs, batch.responses[*i]) : "";
     if (!difference.empty())
       refuse_batching(difference + "; `batching: {verify: false}` suits a model that is random");
+    agrees = alone.status == 200 && audit_.allows_batches();
   }
-  if (!audit_.allows_batches())
+  extend_deadlines(waiting, Clock::now() - begin - kSuspension);
+  if (!agrees)
     batch.responses.clear();
-  else if (chosen.size() == batch.requests.size())
+  else if (chosen.size() > 1)
     audit_.confirm(batch.kind, batch.requests);
 }
 
@@ -143,10 +163,10 @@ void Host::test_batching() {
   }
   if (batch.requests.size() < 2 || !audit_.allows_batches()) return;
   run_batch(batch);
-  audit(batch);
+  audit(batch, {});
 }
 
-void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
+Host::Clock::duration Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
   telemetry::Span computing("batch", "serve");
   if (computing) computing.describe(std::to_string(batch.size()) + " requests to " + version_.name());
   std::vector<Work*> together;
@@ -161,19 +181,21 @@ void Host::compute(const std::vector<std::shared_ptr<Work>>& batch) {
     else
       together.push_back(work.get());
   }
+  Clock::duration audit_time{};
   // The kind of a batch is only a hash.
   auto is_alike = [&](const Work* work) {
     return takes_requests_ || are_alike(work->inputs, together[0]->inputs);
   };
   if (together.size() > 1 && audit_.allows_batches() && std::ranges::all_of(together, is_alike) &&
-      answer_together(together))
-    return;
+      answer_together(together, audit_time))
+    return audit_time;
   for (Work* work : together)
     if (!work->is_answered) finish(*work, run(work->inputs, work->kind));
+  return audit_time;
 }
 
 // Returns false if the requests must run alone. A single one may have caused the batch to fail.
-bool Host::answer_together(std::span<Work* const> alike) {
+bool Host::answer_together(std::span<Work* const> alike, Clock::duration& audit_time) {
   Batch batch{alike[0]->kind};
   for (Work* work : alike) {
     batch.requests.push_back(&work->inputs);
@@ -186,11 +208,16 @@ bool Host::answer_together(std::span<Work* const> alike) {
     for (Work* work : alike) finish(*work, all);
     return true;
   }
-  audit(batch);
+  begin = Clock::now();
+  audit(batch, alike);
+  audit_time = Clock::now() - begin;
   if (batch.responses.empty()) return false;
-  keep_sample(alike[0]->inputs);
+  if (!failure_in(batch.responses[0])) keep_sample(alike[0]->inputs);
   HttpBurst burst;
-  for (std::size_t i = 0; i < alike.size(); ++i) finish(*alike[i], {std::move(batch.responses[i]), 200, {}});
+  for (std::size_t i = 0; i < alike.size(); ++i) {
+    std::optional<Outcome> failure = failure_in(batch.responses[i]);
+    finish(*alike[i], failure ? std::move(*failure) : Outcome{std::move(batch.responses[i]), 200, {}});
+  }
   return true;
 }
 

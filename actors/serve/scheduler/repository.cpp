@@ -39,10 +39,18 @@ void RepositoryModel::address(InferRequest& request, std::uint32_t version) cons
                   text::quote_json(request.id), fmt::join(outputs, ","), request.parameters);
 }
 
+std::string_view addressed_version(const Values& inputs) {
+  if (inputs.empty() || inputs.back().name != kParametersName) return "0";
+  return JsonObject::parse(inputs.back().texts.at(0)).value_or(JsonObject()).get(".version");
+}
+
 ModelDescription ModelDescription::of(Model& model) {
-  auto all =
-      nlohmann::json::parse(to_response(model.predict(to_values(Request{"DESCRIBE", "/", "", "", ""}))).body);
-  ModelDescription out{{}, all.value("main", ""), all.value("warning", ""), all.value("unbatched", "")};
+  auto all = nlohmann::json::parse(to_response(model.predict(description_request())).body);
+  ModelDescription out{{},
+                       all.value("main", ""),
+                       all.value("warning", ""),
+                       all.value("unbatched", ""),
+                       all.value("has_handler", false)};
   for (const auto& one : all["models"]) {
     out.models.push_back(
         {one.at("name"),

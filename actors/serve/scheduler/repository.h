@@ -30,12 +30,16 @@ struct RepositoryModel {
   void address(InferRequest& request, std::uint32_t version) const;
 };
 
+// Returns the version that matched inputs are for, as text. "0" is the latest one.
+std::string_view addressed_version(const Values& inputs);
+
 // What a loader reports besides its signature.
 struct ModelDescription {
   std::vector<RepositoryModel> models;  // Empty for the other formats.
   std::string main;                     // The model that answers under the deployment's name, or empty.
   std::string warning;
-  std::string unbatched;  // Why the loader runs each row alone, or empty.
+  std::string unbatched;     // Why the loader runs each row alone, or empty.
+  bool has_handler = false;  // A Python model defines handle().
 
   // Asks a model whose format has a description.
   static ModelDescription of(Model& model);

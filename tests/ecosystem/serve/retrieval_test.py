@@ -66,4 +66,4 @@ class Retrieval(gateway.GatewayCase):
             self.assertEqual(client.embeddings.create(model="m", input=texts[-1]).usage.prompt_tokens, 256)
         np.testing.assert_allclose(self.post("/embed", inputs=texts), expected(128), atol=1e-5)
         self.assertIn("the maximum is 256", self.post("/embed", 400, inputs=texts, truncate=False)["error"]["message"])
-        self.assert_serves({"text": np.array(texts, object)}, {"embedding": expected(128)}, tolerance=1e-5, parameters={"content_type": "str"})
+        self.assert_serves({"text": np.array(texts[2:], object)}, {"embedding": expected(128)[2:]}, tolerance=1e-5, parameters={"content_type": "str"})

@@ -4,6 +4,7 @@ import io
 import json
 import subprocess
 import textwrap
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
@@ -123,6 +124,9 @@ class Repositories(gateway.GatewayCase):
         self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["replicas"], 2)
         self.assert_answers("words", {"text_input": np.array([["a b"]], object)}, "text_output", [[b"a", b"b!"]])
 
+        with urllib.request.urlopen(self.address + "/generate", b'{"text_input": "a"}', 60) as response:
+            self.assertEqual(json.load(response)["text_output"], "a!")
+
         def count_words(count):
             try:
                 return self.ask(grpc, "words", {"text_input": np.array([["w " * count]], object)}, "text_output").shape[1] - 1
@@ -135,11 +139,11 @@ class Repositories(gateway.GatewayCase):
         self.assertTrue(any(batch["batch_size"] > 1 for batch in counts["batch_stats"]), counts)
 
     def write_ensemble(self, scale, factor):
-        for name, body, source, result in (
-            ("preprocessing", "np.float32([np.load(io.BytesIO(row.tobytes())) / utils.VALUE for row in x])", ("UINT8", [-1]), ("FP32", [3])),
-            ("postprocessing", "np.array([[f'{utils.VALUE}{row.sum():g}'] for row in x], object)", ("FP32", [3]), ("STRING", [1])),
+        for name, size, body, source, result in (
+            ("preprocessing", 8, "np.float32([np.load(io.BytesIO(row.tobytes())) / utils.VALUE for row in x])", ("UINT8", [-1]), ("FP32", [3])),
+            ("postprocessing", 0, "np.array([f'{utils.VALUE}{x.sum():g}'], object)", ("FP32", [3]), ("STRING", [1])),
         ):
-            self.write(f"{name}/config.pbtxt", 'backend: "python"\nmax_batch_size: 8\n' + port("input", "in", *source) + port("output", "out", *result))
+            self.write(f"{name}/config.pbtxt", f'backend: "python"\nmax_batch_size: {size}\n' + port("input", "in", *source) + port("output", "out", *result))
             self.write(f"{name}/1/utils.py", f"VALUE = {scale if name == 'preprocessing' else 'sum '!r}")
             self.write_python(
                 f"{name}/1/model.py",

@@ -22,7 +22,7 @@ Values text_of(const std::string& text) { return {{"y", {1}, {}, {text}}}; }
 
 TEST(BatchAudit, ToleratesOnlyRounding) {
   EXPECT_EQ(describe_difference(row_of({100, 0, NAN}), row_of({100.001F, 1e-5F, NAN})), "");
-  EXPECT_THAT(describe_difference(row_of({100, 1}), row_of({100, 2})), HasSubstr("other values"));
+  EXPECT_THAT(describe_difference(row_of({1e6, 0.1F}), row_of({1e6, 0.2F})), HasSubstr("other values"));
   EXPECT_THAT(describe_difference(row_of({10000}, DType::i64), row_of({10001}, DType::i64)),
               HasSubstr("other values"));
   EXPECT_EQ(describe_difference(row_of({1}), row_of({1, 0})),

@@ -76,6 +76,8 @@ TEST(EnginePresets, SelectAdaptersAsEachEngineExpects) {
             R"({"model":"chat","lora":[{"id":0,"scale":0},{"id":1,"scale":0}]})");
   options.name = "llama-server";
   EXPECT_THAT(command_line(options, model), HasSubstr("--lora /a,/b --cache-ram 0 "));
+  EXPECT_THAT(plan_launch(options, model, kAllEngines, 1).dialect.refusal_of({"/v1/messages"}),
+              HasSubstr("cannot select an adapter"));
   options.args = {"--cache-ram", "-1"};
   EXPECT_THROW(command_line(options, model), InvalidArgument);
   options.name = "vllm";

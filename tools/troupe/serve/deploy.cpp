@@ -182,7 +182,9 @@ serve::Deployment deployment_of(const Source& source, const ControllerView& exis
                                      ? serve::with_settings_of(previous->deployment, source.plan, blobs)
                                      : source.plan;
   serve::Deployment out = serve::resolve(plan, blobs);
-  if (!plan.has_gpus && serve::wants_gpu(out, blobs)) reserve_gpu(out);
+  if (!out.has_chosen_gpus && out.gpus == 0 && serve::wants_gpu(out, blobs)) reserve_gpu(out);
+  if (out.ignore != source.plan.deployment.ignore)
+    fmt::print(stderr, "this update keeps ignoring the files and weights {}\n", fmt::join(out.ignore, ", "));
   for (const auto& other : existing.deployments) {
     for (const std::string& name : serve::settle_names(out, other.deployment)) {
       fmt::print(

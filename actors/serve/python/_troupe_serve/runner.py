@@ -137,6 +137,9 @@ class Replica:
         return formats.Request(inputs, parameters)
 
     def to_outputs(self, result: Any) -> Outputs:
+        if isinstance(result, Exception) and self.is_informational:  # One request of a batch has failed.
+            message = report(result)
+            return [(".error", np.array(["400" if message["is_input"] else "500", message["error"]], object))]
         with converting_result():
             return list(results.to_outputs(result, {} if self.is_informational else getattr(self.code, "OUTPUTS", {})).items())
 
@@ -153,8 +156,8 @@ class Replica:
     def handle(self, request: Message) -> Outputs:
         result: Any = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
         texts = self.memory.read(request["plain"][0])
-        if self.is_informational and texts[0] == b"DESCRIBE":  # scheduler/repository.h
-            result = self.code.describe()
+        if not texts[0]:  # description_request() in protocol/plain.h
+            result = self.code.describe() if self.is_informational else {"has_handler": hasattr(self.code, "handle")}
         elif hasattr(self.code, "handle"):
             fields = dict(zip(("method", "path", "query", "type"), (text.decode(errors="replace") for text in texts)))
             headers: dict[str, str] = {}

@@ -6,7 +6,7 @@ import contextlib
 import fnmatch
 import os
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -43,12 +43,18 @@ class Request(NamedTuple):
 class BatchModel(LibraryModel):
     """Takes the requests of a batch one by one, and gives each the response that it gets alone."""
 
-    def predict_batch(self, requests: list[Request]) -> list[dict[str, Any]]:
-        """If it raises an exception, the gateway sends each request alone."""
+    def predict_batch(self, requests: list[Request]) -> Sequence[dict[str, Any] | Exception]:
+        """It may return the failure of a single request. If it raises an exception, the gateway sends each request alone."""
         raise NotImplementedError
 
     def predict(self, _: Any, inputs: dict[str, Array], parameters: dict[str, Any]) -> dict[str, Any]:
-        return self.predict_batch([Request(inputs, parameters)])[0]
+        return succeeded(self.predict_batch([Request(inputs, parameters)])[0])
+
+
+def succeeded(response: dict[str, Any] | Exception) -> dict[str, Any]:
+    if isinstance(response, Exception):
+        raise response
+    return response
 
 
 def is_ignored(name: str) -> bool:

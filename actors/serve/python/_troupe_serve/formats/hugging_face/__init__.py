@@ -10,7 +10,7 @@ from ...environment import require
 from ..library import LibraryModel, is_ignored
 from .loading import PRETRAINING_HEADS, checking_weights, read_json
 from .sentence_models import PairScorer, SentenceEncoder
-from .tasks import Classifier, Encoder, TokenClassifier
+from .tasks import Classifier, Encoder, TokenClassifier, is_plain_transformer
 
 __all__ = ["load"]
 
@@ -23,14 +23,16 @@ def check_own_code(directory: pathlib.Path) -> None:
 
 
 def load_modules(directory: pathlib.Path) -> LibraryModel:
-    for module in read_json(directory / "modules.json"):
+    for module in (modules := read_json(directory / "modules.json")):
         check_own_code(directory / module["path"])
-    kind = read_json(directory / "config_sentence_transformers.json").get("model_type", "SentenceTransformer")
+    shared, has_library = read_json(directory / "config_sentence_transformers.json"), importlib.util.find_spec("sentence_transformers")
+    kind = shared.get("model_type", "SentenceTransformer")
     if kind == "CrossEncoder":
-        return PairScorer(directory)
+        is_plain = [module["path"] for module in modules] == [""] and is_plain_transformer(read_json(directory / "sentence_bert_config.json"))
+        return PairScorer(directory) if has_library or not is_plain or shared.get("default_prompt_name") else load_architecture(directory)
     if kind != "SentenceTransformer":
         sys.exit(f"config_sentence_transformers.json has the model_type {kind}, which needs a model.py")
-    return SentenceEncoder(directory) if importlib.util.find_spec("sentence_transformers") else Encoder(directory)
+    return SentenceEncoder(directory) if has_library else Encoder(directory)
 
 
 def load_architecture(directory: pathlib.Path) -> LibraryModel:

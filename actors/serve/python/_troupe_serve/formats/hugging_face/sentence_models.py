@@ -18,13 +18,14 @@ from .rows import PROBES, EmbeddingModel, Options, Row, RowModel, classifier_por
 class SentenceModel(RowModel):
     def load_library(self, directory: pathlib.Path, class_name: str) -> None:
         self.model = getattr(require("sentence_transformers", "sentence-transformers"), class_name)(str(directory))
-        self.tokenizer = self.model.tokenizer
+        self.tokenizer, self.own_max_length = self.model.tokenizer, self.model.max_seq_length
         self.max_length = int(min(self.model.max_seq_length or sys.maxsize, sys.maxsize))
         self.dtype = next((weight.dtype for weight in self.model.parameters() if weight.is_floating_point()), self.torch.float32)
 
     def apply_max_length(self, options: Options) -> None:
-        if options["max_length"] < sys.maxsize and options["max_length"] != self.model.max_seq_length:
-            self.model.max_seq_length = options["max_length"]
+        wanted = options["max_length"] if options["max_length"] < self.max_length else self.own_max_length
+        if wanted != self.model.max_seq_length:
+            self.model.max_seq_length = wanted
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
         check_names(inputs, ["input_ids"], ["attention_mask", "token_type_ids", "position_ids"])

@@ -30,6 +30,13 @@ POOLINGS: dict[str, Callable[[Any], Any]] = {
 TOKENS_PER_IMAGE = 64  # For the size of a group.
 
 
+def is_plain_transformer(settings: dict[str, Any]) -> bool:
+    """Returns whether a sentence_bert_config.json asks for nothing but text, and its maximum length."""
+    usual = {"transformer_task": ("feature-extraction", "sequence-classification"), "module_output_name": ("token_embeddings", "scores")}
+    others = {key: value for key, value in settings.items() if key not in ("max_seq_length", "modality_config")}
+    return set(settings.get("modality_config", {})) <= {"text"} and all(not value or value in usual.get(key, ()) for key, value in others.items())
+
+
 class Transformer(RowModel):
     def load_transformer(self, directory: pathlib.Path, auto_class: str) -> None:
         self.transformers, self.directory = require("transformers"), directory
@@ -103,6 +110,7 @@ class Classifier(Transformer):
     def __init__(self, directory: pathlib.Path, auto_class: str) -> None:
         super().__init__()
         self.load_transformer(directory, auto_class)
+        self.activation = read_json(directory / "config_sentence_transformers.json").get("activation_fn")
         self.OUTPUTS = classifier_ports(self.config.num_labels)
         self.test_padding(self.model.dtype)
         if self.takes_text and self.config.num_labels == 1:
@@ -110,7 +118,7 @@ class Classifier(Transformer):
 
     def relevance(self) -> Callable[[Any], Any]:
         """Returns the activation that sentence-transformers and vLLM apply to a reranker."""
-        path = getattr(self.config, "sentence_transformers", {}).get("activation_fn")
+        path = self.activation or getattr(self.config, "sentence_transformers", {}).get("activation_fn")
         path = path or getattr(self.config, "sbert_ce_default_activation_function", None) or "torch.nn.Sigmoid"
         activation: Callable[[Any], Any] = getattr(self.torch.nn, path.rpartition(".")[2])()
         return activation
@@ -179,7 +187,7 @@ class Encoder(Transformer, EmbeddingModel):
             self.add_module(module["type"].rpartition(".")[2], directory / module["path"])
         settings = read_json(self.weights / "sentence_bert_config.json")
         shared = read_json(directory / "config_sentence_transformers.json")
-        if any(value for key, value in settings.items() if key != "max_seq_length") or shared.get("truncate_dim"):
+        if not is_plain_transformer(settings) or shared.get("truncate_dim"):
             require("sentence_transformers", "sentence-transformers")
         self.load_transformer(self.weights, "AutoModel")
         if self.takes_text:

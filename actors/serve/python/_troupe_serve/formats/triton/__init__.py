@@ -8,16 +8,29 @@ import pathlib
 import sys
 from typing import Any
 
-from ...tensors import Array
-from ..library import BatchModel, Request
+import numpy as np
+
+from ... import results
+from ...tensors import DTYPES, Array
+from ..library import BatchModel, Request, succeeded
 from . import backend_utils
 from .backends import Ensemble, Onnx, TorchScript
-from .models import Call, Model, Tensors
+from .models import Call, Config, Model, Response, Tensors, as_bytes, datatype_in
 from .python_backend import Python
 
 __all__ = ["Repository"]
 
 BACKENDS: dict[str, type[Model]] = {"onnxruntime": Onnx, "pytorch": TorchScript, "python": Python, "": Ensemble}
+
+
+def to_tensor(model: Model, port: Config, value: Any) -> Array:
+    """A list fills the last dimension."""
+    datatype, shape = datatype_in(port), model.shape_of(port)
+    try:
+        array = as_bytes(np.array(value, object)) if datatype == "BYTES" else np.array(value, DTYPES.get(datatype, "float32"))
+    except (TypeError, OverflowError) as error:
+        raise ValueError(f"{port['name']} must have the datatype {datatype}: {error}") from error
+    return array.reshape([1] * (len(shape) - array.ndim) + list(array.shape))
 
 
 class Repository(BatchModel):
@@ -46,7 +59,7 @@ class Repository(BatchModel):
         return versions[version if version > 0 else max(versions)]
 
     def run_nested(self, name: str, version: int, call: Call) -> Tensors:
-        return self.find(name, version).infer([call])[0]
+        return succeeded(self.find(name, version).infer([call])[0])
 
     def describe(self) -> dict[str, Any]:
         models = [{**versions[max(versions)].describe(), "versions": sorted(versions)} for versions in self.models.values()]
@@ -54,7 +67,16 @@ class Repository(BatchModel):
         warning = f"these fields of config.pbtxt do not change results and are not applied: {skipped}" if skipped else ""
         return {"models": models, "main": self.plan["main"], "warning": warning}
 
-    def predict_batch(self, requests: list[Request]) -> list[dict[str, Array]]:
+    def generate(self, _: Any, request: dict[str, Any]) -> dict[str, Any]:
+        """Triton's route for JSON: the fields and parameters that name inputs are their values."""
+        model, body = self.find(request.get(".model", self.plan["main"]), request.get(".version", 0)), request.get(".parameters", request)
+        fields = {**(body.get("parameters") or {}), **{key: value for key, value in body.items() if key not in ("parameters", "id")}}
+        inputs = {port["name"]: to_tensor(model, port, fields.pop(port["name"])) for port in model.config["input"] if port["name"] in fields}
+        outputs = succeeded(model.infer([Call(inputs, [], fields, str(body.get("id", "")))])[0])
+        values = {name: results.cast(name, array, "FP32") if hasattr(array, "bits") else array for name, array in outputs.items()}
+        return {name: array.item() if array.size == 1 else array.ravel() for name, array in values.items()}
+
+    def predict_batch(self, requests: list[Request]) -> list[Response]:
         """A request without an address, such as one of `warmup`, is for the main model."""
 
         def model_of(request: Request) -> Model:

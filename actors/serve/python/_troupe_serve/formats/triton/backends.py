@@ -8,10 +8,11 @@ from typing import Any
 import numpy as np
 
 from ... import results
+from ...tensors import BFloat16
 from ..library import input_errors
 from ..onnx import OnnxModel
 from ..pytorch import ScriptedModel, to_tensor
-from .models import Call, Config, Model, Tensors, data_type_for, datatype_in
+from .models import Call, Config, Model, Response, Tensors, data_type_for, datatype_in, fits
 
 DEFAULT_MAX_BATCH_SIZE = 4  # Triton's default for a model whose configuration it completes.
 
@@ -155,12 +156,30 @@ class Ensemble(Model):
         inherited = {outputs[name]: labels for model, _, outputs in self.steps for name, labels in model.labels().items() if name in outputs}
         return {**inherited, **super().labels()}
 
-    def run(self, calls: list[Call]) -> list[Tensors]:
+    def run(self, calls: list[Call]) -> list[Response]:
         tensors = [dict(call.inputs) for call in calls]
+        failures: dict[int, Exception] = {}
         for model, inputs, outputs in self.steps:
-            # Each step gets copies, because a Python model may change its inputs.
-            given = [{name: np.copy(known[source]) for name, source in inputs.items() if source in known} for known in tensors]
-            responses = model.infer([Call(some, list(outputs), call.parameters, call.id) for some, call in zip(given, calls)])
-            for known, response in zip(tensors, responses):
-                known.update({outputs[name]: results.cast("", array, "FP32") if hasattr(array, "bits") else array for name, array in response.items() if name in outputs})
-        return tensors
+            running = [index for index in range(len(calls)) if index not in failures]
+            given = ({name: tensors[index][source] for name, source in inputs.items() if source in tensors[index]} for index in running)
+            step_calls = [Call(passed_to(model, "input", some), list(outputs), calls[index].parameters, calls[index].id) for index, some in zip(running, given)]
+            for index, response in zip(running, model.infer(step_calls)):
+                if isinstance(response, Exception):
+                    failures[index] = response
+                else:
+                    tensors[index].update({outputs[name]: array for name, array in response.items() if name in outputs})
+        return [failures.get(index) or passed_to(self, "output", known) for index, known in enumerate(tensors)]
+
+
+def passed_to(model: Model, kind: str, tensors: Tensors) -> Tensors:
+    """Between a model with a batch dimension and one without, Triton adds or removes a dimension of size 1."""
+    passed = {}
+    for port in (port for port in model.config[kind] if port["name"] in tensors):
+        array, expected = tensors[port["name"]], model.shape_of(port)
+        array = results.cast("", array, "FP32") if isinstance(array, BFloat16) else array
+        if model.config["max_batch_size"] > 0 and fits(array.shape, expected[1:]):
+            array = array[None]
+        elif model.config["max_batch_size"] <= 0 and fits(array.shape, [1, *expected]):
+            array = array.reshape(array.shape[1:])
+        passed[port["name"]] = array
+    return passed

@@ -7,8 +7,8 @@ import dataclasses
 import math
 import pathlib
 import sys
-from collections.abc import Callable
-from typing import Any, NoReturn
+from collections.abc import Callable, Sequence
+from typing import Any, NoReturn, Union
 
 import numpy as np
 
@@ -17,6 +17,7 @@ from ...tensors import DTYPES, MISSING_TEXT, Array, BFloat16, datatype_of
 
 Config = dict[str, Any]
 Tensors = dict[str, Array]
+Response = Union[Tensors, Exception]  # noqa: UP007  Models may run on Python 3.9.
 
 
 @dataclasses.dataclass
@@ -65,7 +66,7 @@ class Model:
         """It may complete the configuration, and must then call complete_ports()."""
         raise NotImplementedError
 
-    def run(self, calls: list[Call]) -> list[Tensors]:
+    def run(self, calls: list[Call]) -> Sequence[Response]:
         raise NotImplementedError
 
     def load(self) -> Model:
@@ -151,15 +152,24 @@ class Model:
             finished[port["name"]] = results.cast(port["name"], array, "BF16") if datatype_in(port) == "BF16" else as_bytes(array)
         return finished
 
-    def infer(self, calls: list[Call]) -> list[Tensors]:
+    def infer(self, calls: list[Call]) -> list[Response]:
+        """A request that is invalid, or that the model rejects, does not affect the others."""
         self.load()
         batches: list[list[Call]] = []
         free_rows = 0
-        for call in map(self.check_call, calls):
+        failures: dict[int, Exception] = {}
+        for index, unchecked in enumerate(calls):
+            try:
+                call = self.check_call(unchecked)
+            except ValueError as error:
+                failures[index] = error
+                continue
             rows = max(map(len, call.inputs.values()), default=1) if self.has_dynamic_batching() else math.inf
             if rows > free_rows:
                 batches.append([])
                 free_rows = self.config["max_batch_size"]
             batches[-1].append(call)
             free_rows = int(max(free_rows - rows, 0))
-        return [self.finish(call, outputs) for batch in batches for call, outputs in zip(batch, self.run(batch))]
+        pairs = [pair for batch in batches for pair in zip(batch, self.run(batch))]
+        responses = (outputs if isinstance(outputs, Exception) else self.finish(call, outputs) for call, outputs in pairs)
+        return [failures.get(index) or next(responses) for index in range(len(calls))]

@@ -16,7 +16,7 @@ from typing import Any
 
 from . import backend_utils
 from .backend_utils import InferenceRequest, ModelConfig, Tensor, TritonError
-from .models import Call, Model, Tensors
+from .models import Call, Model, Response
 
 
 class OwnModules:
@@ -119,7 +119,7 @@ class Python(Model):
         with concurrent.futures.ThreadPoolExecutor(1) as thread:
             return thread.submit(self.loop.run_until_complete, coroutine).result()
 
-    def run(self, calls: list[Call]) -> list[Tensors]:
+    def run(self, calls: list[Call]) -> list[Response]:
         requests = [
             InferenceRequest(call.id, 0, [Tensor(*one) for one in call.inputs.items()], call.outputs, self.name, self.version, parameters=call.parameters)
             for call in calls
@@ -130,6 +130,10 @@ class Python(Model):
                 responses = self.wait_for(responses)
         if not isinstance(responses, list) or len(responses) != len(calls):
             raise RuntimeError(f"execute() of the model '{self.name}' must return a list with one response for each of its {len(calls)} requests")
-        for error in (response.error() for response in responses if response.has_error()):
-            raise (ValueError if error.code() == TritonError.INVALID_ARG else RuntimeError)(error.message())
-        return [{tensor.name(): tensor.as_numpy() for tensor in response.output_tensors()} for response in responses]
+        return [to_response(response) for response in responses]
+
+
+def to_response(response: Any) -> Response:
+    if (error := response.error()) is not None:
+        return (ValueError if error.code() == TritonError.INVALID_ARG else RuntimeError)(error.message())
+    return {tensor.name(): tensor.as_numpy() for tensor in response.output_tensors()}
