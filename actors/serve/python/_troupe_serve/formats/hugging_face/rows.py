@@ -116,7 +116,7 @@ class RowModel(BatchModel):
             raise ValueError(f"unknown parameter {', '.join(sorted(unknown))}; this model takes {', '.join(self.PARAMETERS)}")
         for key, value in given.items():
             kind = PARAMETER_TYPES[key]
-            if (kind is bool and value not in (0, 1)) or (kind is not bool and (type(value) is not kind or (kind is int and value < 1))):
+            if (kind is bool and value not in (0, 1)) or (kind is not bool and (type(value) is not kind or (isinstance(value, int) and value < 1))):
                 allowed = {bool: "true or false", int: "a positive integer", str: "a string"}[kind]
                 raise ValueError(f"the parameter {key} must be {allowed}, got {json.dumps(value)[:100]}")
         has_prompt = "prompt" in given or "prompt_name" in given

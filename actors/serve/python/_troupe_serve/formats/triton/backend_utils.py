@@ -94,7 +94,7 @@ class Tensor:
 
 
 class InferenceResponse:
-    def __init__(self, output_tensors: Iterable[Tensor] = (), error: TritonError | None = None) -> None:
+    def __init__(self, output_tensors: Iterable[Tensor] = (), error: TritonError | str | None = None) -> None:
         self._outputs, self._error = list(output_tensors), TritonError(error) if isinstance(error, str) else error
 
     def output_tensors(self) -> list[Tensor]:

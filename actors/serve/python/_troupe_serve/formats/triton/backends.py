@@ -122,7 +122,7 @@ class Ensemble(Model):
 
     def load_backend(self) -> None:
         self.complete_ports()
-        waiting = [{"input_map": {}, "output_map": {}, **step} for step in self.config["ensemble_scheduling"]["step"]]
+        waiting: list[Config] = [{"input_map": {}, "output_map": {}, **step} for step in self.config["ensemble_scheduling"]["step"]]
         known = {port["name"] for port in self.config["input"]}
         self.steps: list[tuple[Model, dict[str, str], dict[str, str]]] = []
         while waiting:

@@ -79,11 +79,12 @@ class Model:
         sys.exit(f"the Triton model {self.name} cannot be served: {why}")
 
     def complete_ports(self) -> None:
-        for kind, defaults in (("input", {"format": "FORMAT_NONE", "optional": False}), ("output", {"label_filename": ""})):
+        defaults: dict[str, Config] = {"input": {"format": "FORMAT_NONE", "optional": False}, "output": {"label_filename": ""}}
+        for kind in defaults:
             for port in self.config[kind]:
                 if "name" not in port or datatype_in({"data_type": "", **port}) not in (*DTYPES, "BYTES", "BF16"):
                     self.refuse(f"each {kind} in config.pbtxt must have a name and a data_type such as TYPE_FP32, got {port}")
-                port.update({**defaults, "dims": [], **port})
+                port.update({**defaults[kind], "dims": [], **port})
                 outer, inner = self.shape_of(port), self.inner_shape_of(port)
                 if outer.count(-1) != inner.count(-1) or abs(math.prod(outer)) != abs(math.prod(inner)):
                     self.refuse(f"the reshape of {port['name']} in config.pbtxt must keep the size of {outer}, got {inner}")
@@ -172,4 +173,4 @@ class Model:
             free_rows = int(max(free_rows - rows, 0))
         pairs = [pair for batch in batches for pair in zip(batch, self.run(batch))]
         responses = (outputs if isinstance(outputs, Exception) else self.finish(call, outputs) for call, outputs in pairs)
-        return [failures.get(index) or next(responses) for index in range(len(calls))]
+        return [failures[index] if index in failures else next(responses) for index in range(len(calls))]
