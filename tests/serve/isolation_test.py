@@ -123,7 +123,9 @@ class Changes(AttachedCase):
         troupe("serve", "stop")
         os.kill(controller, signal.SIGKILL)
         wait_until(lambda: not serving.pid_of("Gateway"))
-        self.assertEqual(serving.fetch(serving.deploy("stopped", "--port", "0") + "/infer", ONE)[0], 200)
+        done = troupe("serve", "deploy", "stopped", "--port", "0")
+        self.assertRegex(done.stderr, "serves the earlier deployments .*stopped.* without an API key")
+        self.assertEqual(serving.fetch(serving.address_of("stopped") + "/infer", ONE)[0], 200)
 
 
 if __name__ == "__main__":

@@ -251,6 +251,8 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
       answer_for_model(*this, exchange, *table, path.substr(kModels.size()));
     } else if (path.starts_with("/v2/repository/")) {
       answer_for_repository(*exchange, *table, path.substr(kRepository.size()));
+    } else if (path.starts_with("/v2/systemsharedmemory/") || path.starts_with("/v2/cudasharedmemory/")) {
+      throw BadRequest("shared memory is not supported; send the tensors in the request", 404);
     } else if (path == "/v2" || path == "/v2/") {
       exchange->send_json(200, server_json());
     } else if (path == "/v2/health/live") {

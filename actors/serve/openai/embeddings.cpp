@@ -75,6 +75,8 @@ EmbeddingRequest read_embedding_request(const std::string& body, const Signature
     throw ApiError{400, fmt::format("encoding_format must be float or base64, got {:.100}", format.dump()),
                    "encoding_format"};
   }
+  expect_one_of(fields, "embed_dtype", {"float32"});
+  expect_one_of(fields, "endianness", {"little", "native"});
   out.dimensions = read_integer(fields, "dimensions", 1);
   return out;
 }

@@ -39,6 +39,13 @@ std::optional<std::int64_t> read_integer(const nlohmann::json& body, const char*
   return value.get<std::int64_t>();
 }
 
+void expect_one_of(const nlohmann::json& body, const char* name,
+                   std::initializer_list<nlohmann::json> allowed) {
+  const nlohmann::json& value = value_of(body, name);
+  if (!value.is_null() && std::ranges::find(allowed, value) == allowed.end())
+    refuse_value(body, name, allowed.begin()->dump());
+}
+
 std::vector<std::string> read_texts(const nlohmann::json& body, const char* name) {
   constexpr std::size_t kMaxTexts = 2048;  // As in OpenAI's service.
   const nlohmann::json& all = value_of(body, name);
@@ -52,7 +59,7 @@ std::vector<std::string> read_texts(const nlohmann::json& body, const char* name
     if (!text.is_string()) {
       throw ApiError{400,
                      fmt::format("{} must be a string or an array of strings{}", name,
-                                 item.is_object() ? ""
+                                 item.is_object() ? ", or of objects that have only the field text"
                                                   : ", because token ids depend on the tokenizer; with "
                                                     "LangChain, set check_embedding_ctx_length=False"),
                      name};
@@ -64,10 +71,9 @@ std::vector<std::string> read_texts(const nlohmann::json& body, const char* name
 
 nlohmann::json loader_parameters(const nlohmann::json& body, bool truncates) {
   nlohmann::json out = {{"count_tokens", true}};
-  for (const char* name : {"truncation_direction", "truncation_side"}) {
-    const nlohmann::json& side = value_of(body, name);
-    if (!side.is_null() && side != "right" && side != "Right") refuse_value(body, name, "right");
-  }
+  for (const char* name : {"truncation_direction", "truncation_side"})
+    expect_one_of(body, name, {"right", "Right"});
+  expect_one_of(body, "add_special_tokens", {true});
   // vLLM takes -1 for the model's own limit.
   std::optional<std::int64_t> length = read_integer(body, "truncate_prompt_tokens", -1);
   std::optional<std::int64_t> pair_length = read_integer(body, "max_tokens_per_doc", 1);

@@ -1,6 +1,7 @@
 // The request fields that the embedding and reranking routes share. Pure; any thread. Errors: ApiError.
 #pragma once
 
+#include <initializer_list>
 #include <nlohmann/json_fwd.hpp>
 #include <optional>
 #include <string>
@@ -15,6 +16,9 @@ namespace troupe::serve {
 [[noreturn]] void refuse_value(const nlohmann::json& body, const char* name, const std::string& expected);
 std::optional<bool> read_boolean(const nlohmann::json& body, const char* name);
 std::optional<std::int64_t> read_integer(const nlohmann::json& body, const char* name, std::int64_t min);
+// For a field of which only the default is supported. The other values are its synonyms.
+void expect_one_of(const nlohmann::json& body, const char* name,
+                   std::initializer_list<nlohmann::json> allowed);
 // Takes a string, or an array of 1 to 2,048 strings or of objects that have only the field `text`.
 std::vector<std::string> read_texts(const nlohmann::json& body, const char* name);
 

@@ -113,7 +113,10 @@ std::vector<ModelChoice> own_code(const std::vector<ModelFile>& files, Blobs& bl
   const ModelFile& program = program_of(files);
   if (is_library(files.back())) return {{"program", program.path}};
   if (find_file(files, ".", "model.py") != nullptr) return {{"python", "model.py"}};
-  if (files.size() == 1 && program.path.ends_with(".py")) return {{"python", program.path}};
+  if (files.size() == 1 && program.path.ends_with(".py")) {
+    if (is_triton_repository(files) && contains(blobs.read(program.blob), "TritonPythonModel")) return {};
+    return {{"python", program.path}};
+  }
   if ((files.size() == 1 || program.path == kProgram) && read_part(program, blobs, 0, 4) == "\177ELF")
     return {{"program", program.path}};
   return {};

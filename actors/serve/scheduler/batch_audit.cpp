@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <bit>
 #include <charconv>
 #include <cmath>
 #include <cstring>
@@ -85,6 +86,41 @@ bool has_variety(const std::vector<const Values*>& requests) {
   };
   return std::ranges::any_of(
       requests, [&](const Values* other) { return !std::ranges::equal(*requests[0], *other, is_same); });
+}
+
+// Returns the binary exponent of the largest value. Infinity and NaN have one of their own.
+std::uint32_t magnitude_of(const Tensor& numbers) {
+  constexpr std::uint32_t kExponentBits = 0x7F800000;
+  Tensor floats = numbers.to(DType::f32);
+  std::uint32_t largest = 0;
+  for (float value : floats.span<const float>())
+    largest = std::max(largest, std::bit_cast<std::uint32_t>(value) & kExponentBits);
+  return largest;
+}
+
+// The requests of a batch in which one input is smallest and largest.
+struct Extremes {
+  BatchAudit::Contrast contrast;
+  std::size_t smallest = 0;
+  std::size_t largest = 0;
+};
+
+std::vector<Extremes> find_extremes(const std::vector<const Values*>& requests) {
+  std::vector<Extremes> out;
+  std::vector<std::uint32_t> magnitudes(requests.size());
+  for (std::size_t input = 0; input < requests[0]->size(); ++input) {
+    auto has_numbers = [&](const Values* one) {
+      return input < one->size() && (*one)[input].numbers.defined();
+    };
+    if (!std::ranges::all_of(requests, has_numbers)) continue;
+    for (std::size_t i = 0; i < requests.size(); ++i)
+      magnitudes[i] = magnitude_of((*requests[i])[input].numbers);
+    auto [smallest, largest] = std::ranges::minmax_element(magnitudes);
+    out.push_back({{input, *smallest, *largest},
+                   static_cast<std::size_t>(smallest - magnitudes.begin()),
+                   static_cast<std::size_t>(largest - magnitudes.begin())});
+  }
+  return out;
 }
 
 std::vector<Port> form_of(const Values& outputs, bool keeps_rows) {
@@ -173,25 +209,31 @@ BatchAudit::Kind& BatchAudit::entry_of(std::uint64_t kind) {
 }
 
 std::vector<std::size_t> BatchAudit::choose(std::uint64_t kind, const std::vector<const Values*>& requests) {
+  std::vector<Extremes> extremes = find_extremes(requests);
   std::unique_lock lock(mutex_);
   const Kind& known = entry_of(kind);
+  std::erase_if(extremes, [&](const Extremes& one) { return known.contrasts.contains(one.contrast); });
   bool is_confirmed = known.is_confirmed;
   bool lacks_variety = !known.is_confirmed_with_variety || varied_confirmations_ < kFullyCheckedBatches;
   std::size_t count = ++unchecked_batches_;
   lock.unlock();
+  std::set<std::size_t> chosen;
+  for (const Extremes& one : extremes) chosen.insert({one.smallest, one.largest});
   if (!is_confirmed || (lacks_variety && has_variety(requests))) {
-    std::vector<std::size_t> chosen(std::min(requests.size(), kMaxChecksPerBatch));
-    for (std::size_t i = 0; i < chosen.size(); ++i) chosen[i] = i * requests.size() / chosen.size();
-    return chosen;
+    std::size_t checks = std::min(requests.size(), kMaxChecksPerBatch);
+    for (std::size_t i = 0; i < checks; ++i) chosen.insert(i * requests.size() / checks);
   }
-  if (count % kSpotCheckInterval != 0) return {};
-  return {count / kSpotCheckInterval % requests.size()};
+  if (chosen.empty() && count % kSpotCheckInterval == 0)
+    return {count / kSpotCheckInterval % requests.size()};
+  return {chosen.begin(), chosen.end()};
 }
 
 void BatchAudit::confirm(std::uint64_t kind, const std::vector<const Values*>& requests) {
   bool is_varied = has_variety(requests);
+  std::vector<Extremes> extremes = find_extremes(requests);
   std::lock_guard lock(mutex_);
   Kind& known = entry_of(kind);
+  for (const Extremes& one : extremes) known.contrasts.insert(one.contrast);
   known.is_confirmed = true;
   known.is_confirmed_with_variety |= is_varied;
   varied_confirmations_ += is_varied ? 1 : 0;

@@ -8,7 +8,9 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "troupe/serve.h"
@@ -24,6 +26,9 @@ std::vector<Values> generate_requests(const Signature& signature);
 
 class BatchAudit {
  public:
+  // The position of an input, and its smallest and largest order of magnitude among the requests of a batch.
+  using Contrast = std::tuple<std::size_t, std::uint32_t, std::uint32_t>;
+
   // Returns the positions of the requests of a batch that must also run alone. `kind` is as in BatchQueue.
   std::vector<std::size_t> choose(std::uint64_t kind, const std::vector<const Values*>& requests);
   // Records that several chosen requests of the batch have got the responses that they get alone.
@@ -40,6 +45,7 @@ class BatchAudit {
  private:
   struct Kind {
     std::vector<Port> form;
+    std::set<Contrast> contrasts;  // Those of the confirmed batches.
     bool is_confirmed = false;
     bool is_confirmed_with_variety = false;
   };

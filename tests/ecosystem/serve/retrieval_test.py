@@ -65,5 +65,7 @@ class Retrieval(gateway.GatewayCase):
                 np.testing.assert_allclose([one.embedding for one in response.data], wanted, atol=1e-5)
             self.assertEqual(client.embeddings.create(model="m", input=texts[-1]).usage.prompt_tokens, 256)
         np.testing.assert_allclose(self.post("/embed", inputs=texts), expected(128), atol=1e-5)
+        for name, value in (("embed_dtype", "float16"), ("endianness", "big"), ("add_special_tokens", False)):
+            self.assertEqual(self.post("/v1/embeddings", 400, model="m", input="a", **{name: value})["error"]["param"], name)
         self.assertIn("the maximum is 256", self.post("/embed", 400, inputs=texts, truncate=False)["error"]["message"])
         self.assert_serves({"text": np.array(texts[2:], object)}, {"embedding": expected(128)[2:]}, tolerance=1e-5, parameters={"content_type": "str"})

@@ -92,6 +92,31 @@ class Repositories(gateway.GatewayCase):
         with self.assertRaisesRegex(InferenceServerException, "batch-size must be <= 4"):
             self.ask(grpc, "m", dict.fromkeys(inputs, np.ones((5, 2), "float32")), "output__0")
 
+    def test_python_models_keep_their_own_variables_and_directory(self):
+        for name in "ab":
+            self.write(f"{name}/name.txt", name)
+            ports = port("input", "x", "FP32", [1]) + port("output", "y", "STRING", [3])
+            self.write(f"{name}/config.pbtxt", ports + f'parameters {{ key: "k" value {{ string_value: "{name}" }} }}')
+            self.write_python(
+                f"{name}/1/model.py",
+                """
+                def initialize(self, args):
+                    import os
+                    os.environ.setdefault("NAME_OF_MODEL", args["model_name"])
+                    os.chdir(args["model_repository"])
+                    self.kind = json.loads(args["model_config"])["instance_group"][0]["kind"]
+
+                def execute(self, requests):
+                    import os
+                    values = np.array([os.environ["NAME_OF_MODEL"], open("name.txt").read(), self.kind], object)
+                    return [pb_utils.InferenceResponse([pb_utils.Tensor("y", values)]) for _ in requests]
+                """,
+            )
+        self.deploy(self.work / "repository")
+        for name in "aba":
+            self.assert_answers(name, {"x": np.zeros(1, np.float32)}, "y", [name.encode(), name.encode(), b"KIND_CPU"])
+            self.assertEqual(self.grpc.get_model_config(name).config.parameters["k"].string_value, name)
+
     def test_python_backend_with_dynamic_batching(self):
         settings = 'parameters: { key: "suffix", value: {string_value: "!"} }\ninstance_group [{ count: 2, kind: KIND_CPU }]\n'
         batching = "dynamic_batching { preferred_batch_size: [ 4 ] max_queue_delay_microseconds: 100000 }"

@@ -51,6 +51,20 @@ TEST(BatchAudit, ChecksWholeBatchesUntilDifferentRequestsHaveAgreed) {
   EXPECT_EQ(audit.choose(2, {&first, &second}).size(), 2U);
 }
 
+TEST(BatchAudit, ChecksTheExtremesOfABatchWithNewMagnitudes) {
+  BatchAudit audit;
+  Values one = row_of({1, 0});
+  Values two = row_of({-2, 1});
+  for (int i = 0; i < 8; ++i) audit.confirm(1, {&one, &two});
+  EXPECT_THAT(audit.choose(1, {&two, &one, &two}), testing::IsEmpty());
+  for (float rare : {200.0F, NAN}) {
+    Values other = row_of({0, rare});
+    EXPECT_THAT(audit.choose(1, {&two, &other, &one}), testing::ElementsAre(1, 2));
+    audit.confirm(1, {&two, &other, &one});
+    EXPECT_THAT(audit.choose(1, {&other, &one}), testing::IsEmpty());
+  }
+}
+
 TEST(BatchAudit, NoticesShapesThatDependOnValues) {
   BatchAudit audit;
   EXPECT_EQ(audit.check_form(1, row_of({1})), "");

@@ -267,6 +267,16 @@ void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bo
       node));
 }
 
+// `troupe serve stop` keeps the deployments, but not the options of their gateways.
+void warn_of_open_deployments(const ControllerView& view, const std::string& node) {
+  std::vector<std::string> names;
+  for (const auto& one : view.deployments) names.push_back(one.deployment.name);
+  if (names.empty()) return;
+  fmt::print(stderr,
+             "warning: the new gateway on node {} serves the earlier deployments {} without an API key\n",
+             node, fmt::join(names, ", "));
+}
+
 // Uses the nodes that were named, or else the usual one.
 void open_gateways(HeadClient& client, const Handle<Controller>& all, const DeployOptions& options) {
   auto view = all.call<&Controller::view>().get();
@@ -291,6 +301,8 @@ void open_gateways(HeadClient& client, const Handle<Controller>& all, const Depl
       if (address && open != nullptr && options.grpc_port == 0 && !open->grpc_address.empty())
         address->grpc_port = port_of(open->grpc_address);
       all.call<&Controller::open_gateway>(node, address).get();
+      if (open == nullptr && address && address->keys.text.empty() && !options.no_key)
+        warn_of_open_deployments(view, node);
       if (open == nullptr && takes_default && address && !address->keys.file.empty())
         fmt::print(
             stderr,

@@ -19,20 +19,37 @@ from .backend_utils import InferenceRequest, ModelConfig, Tensor, TritonError
 from .models import Call, Model, Response
 
 
-class OwnModules:
-    """Triton gives each model a process, so two models may have modules of the same name. Only the running one sees its own."""
+class Surroundings:
+    """The working directory and the environment variables."""
 
-    active: list[OwnModules] = []
+    def __init__(self) -> None:
+        self.directory, self.variables = os.getcwd(), dict(os.environb)
+
+    def replace(self, current: Surroundings) -> None:
+        os.chdir(self.directory)
+        for name in current.variables.keys() - self.variables.keys():
+            del os.environb[name]
+        os.environb.update(self.variables.items() - current.variables.items())
+
+
+class ProcessState:
+    """Triton gives each model a process, so two models may have modules and variables of the same name. Only the running one sees its own."""
+
+    active: list[ProcessState] = []
 
     def __init__(self, directories: list[str]) -> None:
         self.path, self.modules = directories, dict[str, Any]()
         self.prefix, self.module_count = directories[-1] + "/", 0
+        self.own = self.outside = self.active[0].outside if self.active else Surroundings()
 
     def show(self) -> None:
+        self.own.replace(self.outside)
         sys.modules.update(self.modules)
         sys.path[:0] = self.path
 
     def hide(self) -> None:
+        self.own = Surroundings()
+        self.outside.replace(self.own)
         if len(sys.modules) != self.module_count:
             self.module_count = len(sys.modules)
             self.modules = {name: module for name, module in list(sys.modules.items()) if self.is_own(module)}
@@ -68,7 +85,7 @@ class OwnModules:
 
 class Python(Model):
     def load_backend(self) -> None:
-        self.modules = OwnModules([str(self.file.parent), str(self.directory)])
+        self.state = ProcessState([str(self.file.parent), str(self.directory)])
         self.loop: Any = None
         with self.running():
             spec = importlib.util.spec_from_file_location(self.file.stem, self.file)
@@ -91,17 +108,20 @@ class Python(Model):
     def running(self) -> Iterator[None]:
         backend_utils.directories.append(str(self.file.parent))
         try:
-            with self.modules.visible():
+            with self.state.visible():
                 yield
         finally:
             backend_utils.directories.pop()
 
     def initialization(self) -> dict[str, str]:
         wants_gpu = any(group.get("kind") == "KIND_GPU" for group in self.config["instance_group"])
+        kind = "GPU" if wants_gpu and os.environ.get("CUDA_VISIBLE_DEVICES") else "CPU"
+        group = {"name": f"{self.name}_0", "kind": f"KIND_{kind}", "count": 1, "gpus": [0] if kind == "GPU" else []}
+        self.config["instance_group"] = [{**group, **given} for given in self.config["instance_group"] or [{}]]
         defaults = {"model_transaction_policy": {"decoupled": False}}
         return {
             "model_config": json.dumps({**defaults, **self.config}),
-            "model_instance_kind": "GPU" if wants_gpu and os.environ.get("CUDA_VISIBLE_DEVICES") else "CPU",
+            "model_instance_kind": kind,
             "model_instance_name": f"{self.name}_0",
             "model_instance_device_id": "0",
             "model_repository": str(self.directory),
