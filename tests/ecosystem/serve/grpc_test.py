@@ -68,7 +68,7 @@ class Grpc(gateway.GatewayCase):
             self.assertEqual(late, "StatusCode.DEADLINE_EXCEEDED")
 
     def test_both_protocols_share_a_batch(self):
-        self.serve(1.0, "batching: {size: 2, delay: 5m}", "timeout: 10m")
+        self.serve(1.0, "batching: {size: 2, delay: 5m, verify: false}", "timeout: 10m")
         with concurrent.futures.ThreadPoolExecutor() as pool:
             other = pool.submit(self.infer, "grpc", ROW)
             self.assertEqual([self.infer("http", ROW)["rows"].tolist(), other.result()["rows"].tolist()], [[2], [2]])

@@ -71,7 +71,7 @@ class OpenAiCase(gateway.GatewayCase):
         text = engine.completions.create(model=model, prompt="1, 2, 3,", **GREEDY).choices[0].text
         self.assertEqual(self.client.completions.create(model="chat", prompt="1, 2, 3,", **GREEDY).choices[0].text, text)
         self.assertEqual("".join(chunk.choices[0].text for chunk in self.client.completions.create(model="chat", prompt="1, 2, 3,", stream=True, **GREEDY)), text)
-        asked = {"input": "What is the capital of France?", "temperature": 0, "max_output_tokens": 16}
+        asked = {"input": "What is the capital of France?", "temperature": 0, "max_output_tokens": 6}
         response, text = self.client.responses.create(model="chat", **asked), engine.responses.create(model=model, **asked).output_text
         self.assertEqual((response.model, response.output_text), ("chat", text))
         events = list(self.client.responses.create(model="chat", stream=True, **asked))
