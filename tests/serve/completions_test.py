@@ -158,7 +158,7 @@ class PythonModels(ApiCase):
         self.assertEqual(response["usage"], {"prompt_tokens": 4, "total_tokens": 4})
         packed = self.post({"model": self.name, "input": "ab", "encoding_format": "base64"}, "embeddings")[1]["data"][0]["embedding"]
         self.assertEqual(struct.unpack("<2f", base64.b64decode(packed)), (2, 0.5))
-        for fields, expected in (({"input": []}, "1 to 2048"), ({"input": [[1, 2]]}, "token ids"), ({"input": "a", "dimensions": 1}, "must be 2")):
+        for fields, expected in (({"input": []}, "1 to 2048"), ({"input": [[1, 2]]}, "token ids"), ({"input": "a", "dimensions": 3}, "must be at most 2")):
             self.assert_error(self.post({"model": self.name, **fields}, "embeddings"), 400, expected)
         self.assert_error(self.post(self.body()), 400, "does not support")
 

@@ -54,7 +54,7 @@ class Requests(ApiCase):
             (None, 405, "must be POST"),
         ):
             self.assert_error(self.post(body), status, expected)
-        self.assert_error(self.post({}, "responses"), 404, "no such route")
+        self.assert_error(self.post({}, "load_lora_adapter"), 404, "no such route")
         self.assertEqual(fetch(self.url.removesuffix("v1") + f"{self.name}/health")[0], 404)
         address = urllib.parse.urlsplit(self.url)
         with socket.create_connection((address.hostname, address.port), timeout=60) as raw:

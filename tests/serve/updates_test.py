@@ -84,14 +84,14 @@ class LiveTraffic(unittest.TestCase):
             serving.push("echo", {"model.py": f"def predict(model, inputs): raise {why}"})
             failed = troupe("serve", "deploy", serving.python_config("echo"), status=None)
             self.assertIn("version", failed.stderr)
-            self.assertIn("fails on all replayed recent requests", failed.stderr)
+            self.assertIn("fails on a recent request that the previous version has answered", failed.stderr)
             self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
         # The version can still be deployed as a shadow.
         serving.deploy(serving.python_config("echo", "traffic: {1: 100}", "shadow: {2: 100}"))
         self.assertEqual(serving.fetch(address + "/infer", one)[0], 200)
         wait_until(lambda: "0, shadows 1" in troupe("serve", "status").stdout)
         failed = troupe("serve", "deploy", serving.python_config("echo@2"), status=None)
-        self.assertIn("fails on all replayed recent requests", failed.stderr)
+        self.assertIn("fails on a recent request that the previous version has answered", failed.stderr)
 
     def test_after_a_rollback_the_old_version_responds(self) -> None:
         for number in (1, 2):

@@ -172,5 +172,7 @@ class Model:
             batches[-1].append(call)
             free_rows = int(max(free_rows - rows, 0))
         pairs = [pair for batch in batches for pair in zip(batch, self.run(batch))]
-        responses = (outputs if isinstance(outputs, Exception) else self.finish(call, outputs) for call, outputs in pairs)
-        return [failures[index] if index in failures else next(responses) for index in range(len(calls))]
+        responses: list[Response] = [outputs if isinstance(outputs, Exception) else self.finish(call, outputs) for call, outputs in pairs]
+        for index, failure in failures.items():
+            responses.insert(index, failure)
+        return responses

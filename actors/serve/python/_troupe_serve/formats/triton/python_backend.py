@@ -40,7 +40,8 @@ class ProcessState:
     def __init__(self, directories: list[str]) -> None:
         self.path, self.modules = directories, dict[str, Any]()
         self.prefix, self.module_count = directories[-1] + "/", 0
-        self.own = self.outside = self.active[0].outside if self.active else Surroundings()
+        self.outside: Surroundings = self.active[0].outside if self.active else Surroundings()
+        self.own = self.outside
 
     def show(self) -> None:
         self.own.replace(self.outside)
