@@ -57,13 +57,14 @@ struct Gateway::Eviction {
   Gateway* gateway = nullptr;
 };
 
-Gateway::Gateway(const GatewayOptions& options, bool handles_preemption)
+Gateway::Gateway(const GatewayOptions& options, bool is_actor)
     : options_(options), eviction_(std::make_shared<Eviction>()), listeners_(options, router_) {
+  if (is_actor) status_publisher_.emplace();
   {
     std::lock_guard lock(mutex_);
     add_loader();
   }
-  if (!handles_preemption) return;
+  if (!is_actor) return;
   eviction_->gateway = this;
   on_preempt([eviction = eviction_](std::chrono::milliseconds left) {
     std::lock_guard lock(eviction->mutex);
@@ -162,7 +163,7 @@ GatewayView Gateway::apply(const Wanted& wanted) {
     }
   }
   GatewayView out = view();
-  if (!out.address.empty()) status_publisher_.show(*table(), out.address);
+  if (status_publisher_ && !out.address.empty()) status_publisher_->show(*table(), out.address);
   return out;
 }
 

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <stop_token>
 #include <string>
@@ -29,8 +30,8 @@ namespace troupe::serve {
 
 class Gateway {
  public:
-  // Handling preemption requires a Runtime.
-  explicit Gateway(const GatewayOptions& options, bool handles_preemption = true);
+  // Only an actor handles preemption and publishes its status.
+  explicit Gateway(const GatewayOptions& options, bool is_actor = true);
   ~Gateway();
   Gateway(const Gateway&) = delete;
   Gateway& operator=(const Gateway&) = delete;
@@ -72,7 +73,7 @@ class Gateway {
   std::vector<std::shared_ptr<Host>> take_unused_hosts();  // Destroying a model can take a while.
 
   const Router router_{[this] { return table(); }};
-  StatusPublisher status_publisher_;
+  std::optional<StatusPublisher> status_publisher_;
   std::set<std::shared_ptr<Host>> retired_;  // Guarded by the lock.
   GatewayOptions options_;
   mutable std::mutex mutex_;
