@@ -79,6 +79,7 @@ Target find_target(const Table& table, const ModelPath& path) {
     if (out.number != 0) return out;
     if (path.action == "ready") refuse_unknown(path);  // That route needs no API key.
     std::vector<std::string> names;
+    names.reserve(models.size());
     for (const RepositoryModel& model : models)
       names.push_back(fmt::format("{} (versions {})", model.name, fmt::join(model.versions, ", ")));
     refuse_unknown(path, fmt::format("; the repository has {}", fmt::join(names, ", ")));
