@@ -51,7 +51,7 @@ class Results(SweepCase):
         self.run_sweep()
         tried = self.column("parameters")
         self.assertEqual([{**point, "fold": 1} for point in tried[::2]], tried[1::2])
-        self.assertEqual(len({point["low"] + point["high"] for point in tried if point["low"] < point["high"]}), 8)
+        self.assertEqual(len({(point["low"], point["high"]) for point in tried if point["low"] < point["high"]}), 8)
 
     def test_other_metrics_are_those_of_the_best_step(self):
         script = """
