@@ -69,6 +69,15 @@ class Launch(SweepCase):
         self.assertEqual((self.column("state"), self.column("best")), (["failed", "failed", "complete"], [None, None, 30]))
         self.assertRegex(self.trials()[0]["note"], r"on node rank 2 .* status 1:\nout of memory")
 
+    def test_sweeps_that_start_together_get_their_own_directories(self):
+        self.write('print("loss:", given["x"])', {"x": [0]}, {"cpus": 0})
+        command = ("troupe", "sweep", "run", "sweep.json", "--set")
+        sweeps = [self.start(*command, f"parameters.x=[{x}]") for x in range(8)]
+        outputs = [sweep.communicate()[0] for sweep in sweeps]
+        self.assertEqual([sweep.returncode for sweep in sweeps], [0] * 8, outputs)
+        results = [self.column("best", out) for out in (self.directory / "sweeps").iterdir()]
+        self.assertCountEqual(results, [[x] for x in range(8)])
+
     def test_more_nodes_than_the_cluster_has(self):
         self.write(RENDEZVOUS, {"crashes": [-1]}, {"nodes": 100})
         self.assertIn("100", self.run_sweep(status=1))

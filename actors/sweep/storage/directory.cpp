@@ -23,6 +23,11 @@ namespace {
 
 constexpr std::chrono::seconds kObserverTimeout{10};
 
+[[noreturn]] void throw_cannot_create(const std::string& directory, const std::error_code& error) {
+  throw_failure(Error(ErrorKind::unavailable,
+                      fmt::format("cannot create the directory {}: {}", directory, error.message())));
+}
+
 }  // namespace
 
 std::string trial_directory_of(const std::string& directory, std::uint32_t trial) {
@@ -50,15 +55,26 @@ void amend_sweep(const std::string& directory, const Record& record) {
   journal.sync();
 }
 
+std::string claim_new_directory(const std::string& base) {
+  std::error_code error;
+  std::filesystem::create_directories(std::filesystem::absolute(base).parent_path(), error);
+  if (error) throw_cannot_create(base, error);
+  for (int number = 1;; ++number) {
+    std::string directory = number == 1 ? base : fmt::format("{}-{}", base, number);
+    if (std::filesystem::create_directory(directory, error)) return directory;
+    if (error && error != std::errc::file_exists) throw_cannot_create(directory, error);
+  }
+}
+
 void begin_sweep(const std::string& directory, const PlanSource& source, const std::vector<Record>& priors) {
   std::error_code error;
   std::filesystem::create_directories(directory, error);
-  if (error)
-    throw_failure(Error(ErrorKind::unavailable,
-                        fmt::format("cannot create the directory {}: {}", directory, error.message())));
-  if (std::filesystem::exists(journal_of(directory)))
+  if (error) throw_cannot_create(directory, error);
+  auto refuse = [&](std::string_view) {
     throw_failure(Error(ErrorKind::already_exists, fmt::format("{} already contains a sweep", directory)));
-  RecordFile journal(journal_of(directory), kJournalKind, {});
+  };
+  if (std::filesystem::exists(journal_of(directory))) refuse("");
+  RecordFile journal(journal_of(directory), kJournalKind, refuse);  // Another process may have been faster.
   Record record;
   record.kind = Record::Kind::plan;
   record.source = source;

@@ -26,6 +26,10 @@ std::string trial_directory_of(const std::string& directory, std::uint32_t trial
 std::string create_trial_directory(const std::string& directory, std::uint32_t trial);
 void write_file(const std::string& path, std::string_view text);  // Throws Failure.
 
+// Creates and returns `base`, or else the first of BASE-2, BASE-3 and so on that does not exist. Concurrent
+// callers get different directories. Throws Failure if it cannot be created.
+std::string claim_new_directory(const std::string& base);
+
 // Creates the directory, and starts its journal with the plan and the results of an earlier sweep. Throws
 // AlreadyExists if it has a journal, and Failure if it cannot be written.
 void begin_sweep(const std::string& directory, const PlanSource& source,

@@ -35,12 +35,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// Returns sweeps/NAME, or sweeps/NAME-2 and so on if that exists.
-std::string new_directory(const std::string& file) {
-  std::string base = "sweeps/" + fs::path(file).stem().string(), out = base;
-  for (int n = 2; fs::exists(out); ++n) out = base + "-" + std::to_string(n);
-  return out;
-}
+std::string usual_directory(const std::string& file) { return "sweeps/" + fs::path(file).stem().string(); }
 
 // A program's path is relative to the sweep file, or else to the current directory.
 std::string directory_for(const std::string& file, const std::string& program) {
@@ -189,14 +184,14 @@ int run(const SweepRunOptions& options) {
   if (plan.program.empty() && plan.command.empty())
     throw Failed(
         fmt::format("{}: program is missing; set it to the program that each trial runs", source.file));
-  std::string directory = options.out.empty() ? new_directory(options.what.front()) : options.out;
+  std::string directory = options.out;
   check_runnable(plan);
   // A detached sweep would fail where the user does not see it.
   bool runs_script =
       plan.command.size() > 2 && plan.command[1] == "${interpreter}" && plan.command[2] == "${program}";
   if (options.detaches && runs_script && !fs::exists(fs::path(plan.directory) / plan.program))
     throw Failed(fmt::format("program {} not found in {}", plan.program, plan.directory));
-  if (fs::exists(sweep::journal_of(directory))) {
+  if (!directory.empty() && fs::exists(sweep::journal_of(directory))) {
     check_is_same_sweep(directory, source, !options.warm_start.empty());
     fmt::print("continuing the sweep in {}\n", directory);
     return resume({.directory = directory, .head = options.head, .trials = {}, .detaches = options.detaches});
@@ -206,8 +201,9 @@ int run(const SweepRunOptions& options) {
     warm_start = sweep::read_warm_start(sweep_directory(options.warm_start), plan);
     std::printf("%s\n", warm_start.summary.c_str());
   } else {
-    warn_if_repeated("sweeps/" + fs::path(options.what.front()).stem().string(), source, plan);
+    warn_if_repeated(usual_directory(options.what.front()), source, plan);
   }
+  if (directory.empty()) directory = sweep::claim_new_directory(usual_directory(options.what.front()));
   sweep::begin_sweep(directory, source, warm_start.priors);
   record_origin(directory);
   if (!options.detaches) return execute_sweep(directory, options.head);
