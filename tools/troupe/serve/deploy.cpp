@@ -2,126 +2,47 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <signal.h>
-#include <sys/stat.h>
-
 #include <unistd.h>
+
 #include <algorithm>
-#include <chrono>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <memory>
 #include <nlohmann/json.hpp>
-#include <thread>
 
 #include "actors/serve/deployment/config.h"
 #include "actors/serve/deployment/update.h"
-#include "actors/serve/gateway/listening.h"
 #include "actors/support/checked.h"
-#include "core/auth/token.h"
-#include "core/config/home.h"
 #include "core/os/files.h"
-#include "core/os/port.h"
 #include "core/text/encoding.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/inherited_attributes.h"
-#include "tools/client/node_location.h"
 #include "tools/client/users.h"
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/serve/gateway_address.h"
 #include "tools/troupe/serve/live.h"
+#include "tools/troupe/serve/open_gateways.h"
 #include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
 namespace {
 
-using namespace std::chrono_literals;
 using nlohmann::ordered_json;
 using serve::Controller;
 using serve::ControllerView;
 
-using Clock = std::chrono::steady_clock;
-
 struct DeployOptions {
   std::optional<std::string> head;
-  std::string what, name, file, host = "127.0.0.1", key_file, certificate, certificate_key, access_log;
-  std::vector<std::string> nodes, cors_origins, ignore;
-  std::uint16_t port = 8000;
-  std::optional<std::uint16_t> grpc_port;
+  std::string what, name, file;
+  std::vector<std::string> ignore;
+  GatewayRequest gateway;
   bool json = false;
-  bool no_key = false;
-  bool has_port = false;
-  bool has_terms = false;  // An option of the gateway other than its port and its keys is given.
 };
-
-// The command selects the port so that a restarted gateway keeps it. The port is below the kernel's default
-// range, and `claims` keeps Troupe's programs on this machine from taking it before the gateway listens.
-std::uint16_t select_port(std::vector<PortClaim>& claims) {
-  auto claim = claim_free_port();
-  if (!claim) throw Failed(claim.error());
-  return claims.emplace_back(std::move(*claim)).number;
-}
-
-serve::ApiKeys read_keys(const std::string& file) {
-  serve::ApiKeys out{"", std::filesystem::absolute(file).lexically_normal(), 0};
-  for (const std::string& key : serve::parse_keys(checked(read_file(file))))
-    out.text += (out.text.empty() ? "" : "\n") + key;
-  if (out.text.empty())
-    throw Failed(fmt::format(
-        "--key-file: {} is empty; it must contain the API keys that clients send, one per line", file));
-  if (struct stat status{}; ::stat(file.c_str(), &status) == 0) out.owner = status.st_uid;
-  return out;
-}
-
-// On a cluster with users, the jobs of other people can reach even the loopback interface of a node.
-serve::ApiKeys default_keys(HeadClient& client, const DeployOptions& options) {
-  if (options.no_key || client.wait(client.admin().statusRequest().send()).getCluster().getUsers() == 0)
-    return {};
-  std::string file = checked(home()) + "/serve.key";
-  if (::access(file.c_str(), F_OK) != 0) checked(load_or_create_token(file));
-  return read_keys(file);
-}
-
-// Browsers send an origin without a path.
-std::string checked_origin(std::string origin) {
-  if (origin.ends_with('/')) origin.pop_back();
-  std::size_t scheme = origin.find("://");
-  if (origin != "*" &&
-      (scheme == std::string::npos || origin.find_first_of("/*, ", scheme + 3) != std::string::npos))
-    throw UsageError(fmt::format(
-        "--cors-origin: expected * or an origin such as https://example.com, got \"{}\"", origin));
-  return origin;
-}
-
-serve::GatewayOptions gateway_of(const DeployOptions& options, const serve::ApiKeys& keys,
-                                 std::vector<PortClaim>& claims) {
-  serve::GatewayOptions out;
-  out.host = options.host;
-  out.port = options.port;
-  if (options.certificate.empty() && !options.certificate_key.empty())
-    throw UsageError("--certificate-key requires --certificate");
-  // The gateway has a different working directory.
-  auto full = [](const std::string& path) {
-    return path.empty() ? path : std::filesystem::absolute(path).lexically_normal().string();
-  };
-  out.certificate = full(options.certificate);
-  out.certificate_key = full(options.certificate_key);
-  out.access_log = full(options.access_log);
-  if (out.port == 0) out.port = select_port(claims);
-  if (options.grpc_port) out.grpc_port = *options.grpc_port == 0 ? select_port(claims) : *options.grpc_port;
-  for (const std::string& origin : options.cors_origins) out.cors_origins.push_back(checked_origin(origin));
-  out.keys = keys;
-  if (keys.text.empty() && !serve::is_loopback(options.host)) {
-    throw UsageError(
-        fmt::format("--host {} is reachable from other machines, so --key-file with an API key is required",
-                    options.host));
-  }
-  return out;
-}
 
 // A program or a data file in the working directory often has the name of the model.
 bool is_deployment_file(const std::string& source, Blobs& blobs) {
@@ -206,120 +127,6 @@ Handle<Controller> controller() {
                                .get_or_create()
                                .detached()
                                .durable(Durable().journal(JournalPlace::store())));
-}
-
-const serve::GatewayStatus* gateway_on(const ControllerView& view, const std::string& node) {
-  for (const auto& gateway : view.gateways)
-    if (gateway.node == node) return &gateway;
-  return nullptr;
-}
-
-bool has_live_node(const std::vector<NodeDescription>& list, const std::string& name) {
-  return std::ranges::any_of(list,
-                             [&](const NodeDescription& node) { return node.alive && node.name == name; });
-}
-
-// Returns a node whose gateway runs or can start, or else one that accepts work, preferably on this machine.
-std::string usual_node(HeadClient& client, const ControllerView& view) {
-  std::vector<NodeDescription> all = nodes();
-  std::vector<NodeDescription> open = schedulable_nodes();
-  for (const auto& gateway : view.gateways)
-    if (has_live_node(gateway.address.empty() ? open : all, gateway.node)) return gateway.node;
-  if (std::ranges::none_of(all, &NodeDescription::alive))
-    throw Failed("the cluster has no node: start one with `troupe node`");
-  if (open.empty())
-    throw Failed("no node accepts work, because all are drained or out of service; see `troupe list nodes`");
-  for (const NodeDescription& node : open) {
-    std::optional<NodeLocation> location = locate_node(client, node.name);
-    if (location && location->shares_loopback) return node.name;
-  }
-  return open.front().name;
-}
-
-void check_accepts_work(const std::string& node) {
-  if (has_live_node(nodes(), node) && !has_live_node(schedulable_nodes(), node))
-    throw Failed(
-        fmt::format("--node must name a node that accepts work, but {} is drained or out of service", node));
-}
-
-void set_movable(const Handle<Controller>& all, const std::string& node, bool is_movable) {
-  try {
-    all.call<&Controller::set_movable>(node, is_movable).get();
-  } catch (const Failure& failure) {
-    if (failure.kind() != ErrorKind::mismatch) throw;  // The controller of an older release moves no gateway.
-  }
-}
-
-void wait_for_gateway(const Handle<Controller>& all, const std::string& node, bool is_new) {
-  auto failed_at = Clock::now();
-  for (auto end = Clock::now() + kGatewayTimeout; Clock::now() < end; std::this_thread::sleep_for(20ms)) {
-    auto now = all.call<&Controller::view>().get();
-    const auto* gateway = gateway_on(now, node);
-    if (gateway == nullptr || (!gateway->address.empty() && gateway->has_current_keys)) return;
-    if (gateway->failure.empty()) failed_at = Clock::now();
-    // The last owner of its port may be about to exit.
-    if (!is_new || Clock::now() - failed_at < 3s) continue;
-    all.call<&Controller::close_gateway>(node).get();
-    throw Failed(gateway->failure);
-  }
-  throw Failed(fmt::format(
-      "the gateway on node {} did not start within 60s; see `troupe serve status` and `troupe list actors`",
-      node));
-}
-
-// `troupe serve stop` keeps the deployments, but not the options of their gateways.
-void warn_of_open_deployments(const ControllerView& view, const std::string& node) {
-  std::vector<std::string> names;
-  for (const auto& one : view.deployments) names.push_back(one.deployment.name);
-  if (names.empty()) return;
-  fmt::print(stderr,
-             "warning: the new gateway on node {} serves the earlier deployments {} without an API key\n",
-             node, fmt::join(names, ", "));
-}
-
-// Uses the nodes that were named, or else the usual one.
-void open_gateways(HeadClient& client, const Handle<Controller>& all, const DeployOptions& options) {
-  auto view = all.call<&Controller::view>().get();
-  serve::ApiKeys keys = options.key_file.empty() ? serve::ApiKeys() : read_keys(options.key_file);
-  std::vector<std::string> wanted = options.nodes;
-  if (wanted.empty()) wanted = {usual_node(client, view)};
-  for (const std::string& node : options.nodes)
-    if (gateway_on(view, node) == nullptr) check_accepts_work(node);
-  bool has_options = options.has_terms || options.has_port || options.no_key || !keys.text.empty();
-  std::vector<PortClaim> claims;
-  for (const std::string& node : wanted) {
-    const serve::GatewayStatus* open = gateway_on(view, node);
-    if (open == nullptr || options.has_terms || (options.has_port && options.port != 0) ||
-        (open->has_keys ? options.no_key : !keys.text.empty())) {
-      std::optional<serve::GatewayOptions> address;
-      bool takes_default = keys.text.empty() && (open == nullptr || open->has_keys);
-      if (has_options || view.gateways.empty())
-        address = gateway_of(options, takes_default ? default_keys(client, options) : keys, claims);
-      // Port 0 matches the port of a running gateway.
-      if (address && open != nullptr && options.port == 0 && !open->address.empty())
-        address->port = port_of(open->address);
-      if (address && open != nullptr && options.grpc_port == 0 && !open->grpc_address.empty())
-        address->grpc_port = port_of(open->grpc_address);
-      all.call<&Controller::open_gateway>(node, address).get();
-      if (open == nullptr && address && address->keys.text.empty() && !options.no_key)
-        warn_of_open_deployments(view, node);
-      if (open == nullptr && takes_default && address && !address->keys.file.empty())
-        fmt::print(
-            stderr,
-            "the cluster has users, so the gateway on node {} requires the API key in {}; clients send it "
-            "as `Authorization: Bearer KEY`\n",
-            node, address->keys.file);
-    }
-    if (open == nullptr || !options.nodes.empty()) set_movable(all, node, options.nodes.empty());
-    if (open != nullptr && !keys.text.empty()) all.call<&Controller::set_keys>(node, keys).get();
-    wait_for_gateway(all, node, open == nullptr);
-  }
-  if (keys.text.empty() || !options.nodes.empty()) return;
-  for (const serve::GatewayStatus& other : view.gateways) {
-    if (other.node == wanted.front()) continue;
-    all.call<&Controller::set_keys>(other.node, keys).get();
-    if (!other.address.empty()) wait_for_gateway(all, other.node, false);
-  }
 }
 
 // Gateways and replicas elsewhere fetch the files from the head.
@@ -458,7 +265,7 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
 }
 
 int deploy(const DeployOptions& options) {
-  if (options.no_key && !options.key_file.empty())
+  if (options.gateway.no_key && !options.gateway.key_file.empty())
     throw UsageError("--no-key and --key-file exclude each other");
   std::FILE* json_output = options.json ? reserve_standard_output() : nullptr;
   Source source = read_source(options);
@@ -477,7 +284,7 @@ int deploy(const DeployOptions& options) {
   serve::Deployment deployment = deployment_of(source, all.call<&Controller::view>().get());
   {
     HeadClient client(options.head);
-    open_gateways(client, all, options);
+    open_gateways(client, all, options.gateway);
   }
   share_files(deployment);
   record_action(options.head, "deploy", "deployment " + deployment.name);
@@ -518,29 +325,31 @@ Run add_deploy(App& app) {
             {"--file", "FILE", "model file to serve, if the version has several", "the only one"});
   add_repeated(app, options->ignore,
                {"--ignore", "PATTERN", "files or weights that the model does not need", "none"});
-  auto* host = add_value(app, options->host, {"--host", "HOST", "address on which the gateway listens"});
+  auto* host =
+      add_value(app, options->gateway.host, {"--host", "HOST", "address on which the gateway listens"});
   auto* port =
-      add_integer(app, options->port,
+      add_integer(app, options->gateway.port,
                   {"--port", "PORT", "port on which the gateway listens; 0 selects a free port"}, 0, 65535);
   auto* grpc =
-      add_integer(app, options->grpc_port,
+      add_integer(app, options->gateway.grpc_port,
                   {"--grpc-port", "PORT", "port for gRPC; 0 selects a free port", "no gRPC"}, 0, 65535);
   auto* cors =
-      add_repeated(app, options->cors_origins,
+      add_repeated(app, options->gateway.cors_origins,
                    {"--cors-origin", "ORIGIN", "origin whose web pages may call the gateway, or *", "none"});
-  add_value(app, options->key_file,
+  add_value(app, options->gateway.key_file,
             {"--key-file", "FILE",
              "file with the API keys, one per line; required unless --host is a loopback address",
              "on a cluster with users, $TROUPE_HOME/serve.key, and otherwise no authentication"});
-  app.add_flag("--no-key", options->no_key, "start the gateway without an API key on a cluster with users");
-  auto* certificate = add_value(app, options->certificate,
+  app.add_flag("--no-key", options->gateway.no_key,
+               "start the gateway without an API key on a cluster with users");
+  auto* certificate = add_value(app, options->gateway.certificate,
                                 {"--certificate", "FILE", "TLS certificate in PEM format", "plain HTTP"});
-  add_value(app, options->certificate_key,
+  add_value(app, options->gateway.certificate_key,
             {"--certificate-key", "FILE", "private key of the TLS certificate", "the certificate file"});
-  auto* log = add_value(app, options->access_log,
+  auto* log = add_value(app, options->gateway.access_log,
                         {"--access-log", "FILE", "access log, with one line per request", "none"});
   add_repeated(
-      app, options->nodes,
+      app, options->gateway.nodes,
       {"--node", "NAME", "node that runs a gateway", "a node that has a gateway, or one that accepts work"});
   app.add_flag("--json", options->json, "print JSON");
   set_help(
@@ -552,9 +361,9 @@ Run add_deploy(App& app) {
        .examples = {"troupe serve deploy digits@stable --port 8080",
                     "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
   return [options, host, port, grpc, cors, certificate, log] {
-    options->has_terms =
+    options->gateway.has_terms =
         host->count() + grpc->count() + cors->count() + certificate->count() + log->count() > 0;
-    options->has_port = port->count() > 0;
+    options->gateway.has_port = port->count() > 0;
     return deploy(*options);
   };
 }
