@@ -3,6 +3,8 @@
 import dataclasses
 import json
 import pathlib
+import shutil
+import subprocess
 from collections.abc import Callable
 
 import numpy as np
@@ -65,6 +67,35 @@ def exported_network(directory):
     network = torch.nn.Sequential(torch.nn.Linear(3, 4), torch.nn.BatchNorm1d(4), torch.nn.Dropout()).eval()
     torch.export.save(torch.export.export(network, (torch.ones(2, 3),), dynamic_shapes=({0: torch.export.Dim("batch")},)), directory / "model.pt2")
     return Kind(lambda random: matrix(random, "input"), lambda inputs: {"output": network(torch.from_numpy(inputs["input"])).detach().numpy()})
+
+
+def scripted_network(directory):
+    """Debian's PyTorch can still write TorchScript."""
+    import torch
+
+    weight = [[1.0, -2.0, 3.0], [0.5, 0.25, -1.0]]
+    script = "import sys, torch; net = torch.nn.Sequential(torch.nn.Linear(3, 2, bias=False), torch.nn.Softmax(1)); "
+    script += f"net[0].weight.data = torch.tensor({weight}); torch.jit.script(net).save(sys.argv[1])"
+    subprocess.run(["/usr/bin/python3", "-c", script, directory / "model.pt"], check=True)
+    return Kind(
+        lambda random: matrix(random, "input"),
+        lambda inputs: {"output": (torch.from_numpy(inputs["input"]) @ torch.tensor(weight).T).softmax(1).numpy()},
+    )
+
+
+def dense_network(directory):
+    import torch
+
+    network = torch.nn.Sequential(torch.nn.Linear(3, 20), torch.nn.ReLU(), torch.nn.Linear(20, 2), torch.nn.Softmax(1)).requires_grad_(False)
+    layers = [{"inputs": 3, "outputs": 20, "activation": "relu"}, {"inputs": 20, "outputs": 2, "activation": "softmax"}]
+    header = f"troupe dense 1\n{json.dumps({'input': 'x', 'output': 'y', 'layers': layers})}\n"
+    (directory / "model.dense").write_bytes(header.encode() + b"".join(values.numpy().T.tobytes() for values in network.parameters()))
+    return Kind(matrix, lambda inputs: {"y": network(torch.from_numpy(inputs["x"])).numpy()})
+
+
+def own_code_in_a_program(directory):
+    shutil.copy(shutil.which("snippet_model"), directory / "model")
+    return Kind(lambda random: {"x": random.normal(size=(random.integers(1, 4), 4)).astype("float32")}, lambda inputs: {"scaled": 2 * inputs["x"]})
 
 
 def xgboost_ranker(directory):
@@ -210,7 +241,7 @@ KINDS: dict[str, Callable[[pathlib.Path], Kind]] = {
         for kind in (
             onnx_network, onnx_detector, onnx_with_dynamic_quantization, exported_network, xgboost_ranker, text_pipeline, mixed_table,
             own_code_with_ragged_rows, token_classifier, encoder_without_padding_token, sentence_model_in_a_subdirectory, cross_encoder,
-            image_classifier, triton_model,
+            image_classifier, triton_model, scripted_network, dense_network, own_code_in_a_program,
         )
     },
     "text_classifier": classifier("BertForSequenceClassification"),

@@ -6,13 +6,14 @@ does not know stops the deployment. TROUPE_SEEDS sets the number of batches for 
 import json
 import os
 import shutil
+import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import numpy as np
 
-from support.ecosystem import slow
+from support.ecosystem import needs_model, slow
 
-from . import gateway, model_kinds
+from . import gateway, gguf_files, model_kinds, openai_test
 
 SEEDS = int(os.environ.get("TROUPE_SEEDS", "25"))
 UNKNOWN_FILES = {
@@ -20,6 +21,15 @@ UNKNOWN_FILES = {
     "configuration": ["thresholds.json", "adapter_config.json", "normalization.yaml"],
     "script": ["handler.py", "code/inference.py", "postprocess.py"],
 }
+
+
+def check_unknown_files(case, directory, random):
+    for names in UNKNOWN_FILES.values():
+        changed, name = shutil.copytree(directory, case.work / "changed"), random.choice(names)
+        (changed / name).parent.mkdir(exist_ok=True)
+        (changed / name).write_text("{}")
+        case.assertRegex(case.deploy(changed, status=1), f"cannot be served: .*{name}")
+        shutil.rmtree(changed)
 
 
 @slow
@@ -55,12 +65,7 @@ class Rules(gateway.GatewayCase):
             self.assertLess(counts["execution_count"], counts["inference_stats"]["success"]["count"])
 
     def check_unknown_files(self, directory, kind, random):
-        for names in UNKNOWN_FILES.values():
-            changed, name = shutil.copytree(directory, self.work / "changed"), random.choice(names)
-            (changed / name).parent.mkdir(exist_ok=True)
-            (changed / name).write_text("{}")
-            self.assertRegex(self.deploy(changed, status=1), f"cannot be served: .*{name}")
-            shutil.rmtree(changed)
+        check_unknown_files(self, directory, random)
         if kind.file:
             from safetensors.numpy import load_file, save_file
 
@@ -78,6 +83,42 @@ class Rules(gateway.GatewayCase):
         self.deploy(directory, "ignore: [reward.*, '*.py']")
         inputs = kind.request(np.random.default_rng(0))
         self.assert_equal_outputs(self.infer("http", inputs), kind.library(inputs), "")
+
+
+@slow
+class Generation(openai_test.OpenAiCase):
+    def check(self, directory, engine, model):
+        """Each prompt counts up from a number of its own, so its continuation is too certain for rounding to change it."""
+
+        def complete(client, prompt, model="chat"):
+            answer = client.completions.create(model=model, prompt=prompt, temperature=0, max_tokens=4)
+            return answer.choices[0].text, answer.usage.prompt_tokens, answer.usage.completion_tokens
+
+        check_unknown_files(self, directory, np.random.default_rng(SEEDS))
+        self.serve(directory)
+        for seed in range(max(SEEDS // 5, 1)):
+            random = np.random.default_rng(seed)
+            starts = random.choice(range(10, 90, 10), random.integers(2, 5), replace=False)
+            prompts = [",".join(f" {start + step}" for step in range(random.integers(4, 9))) + "," for start in starts]
+            with ThreadPoolExecutor(len(prompts)) as clients:
+                together = list(clients.map(lambda prompt: complete(self.client, prompt), prompts))
+            expected = [complete(engine, prompt, model) for prompt in prompts]
+            self.assertEqual(len(set(expected)), len(prompts))
+            self.assertEqual([complete(self.client, prompt) for prompt in prompts], expected, f"alone, seed {seed}")
+            self.assertEqual(together, expected, f"together, seed {seed}")
+
+    @needs_model(openai_test.SMOL)
+    def test_hugging_face(self):
+        directory = openai_test.download(openai_test.SMOL)
+        self.check(directory, self.start_engine("transformers", "serve", directory), str(directory))
+
+    @unittest.skipUnless(shutil.which("llama-server"), "llama-server is not installed")
+    @needs_model(openai_test.SMOL)
+    def test_gguf(self):
+        file = self.work / "model" / "smol.gguf"
+        file.parent.mkdir()
+        gguf_files.write_model(openai_test.download(openai_test.SMOL), file)
+        self.check(file.parent, self.start_engine("llama-server", "-m", file, "-t", "1"), "any")
 
 
 def add_tests(index, name):
