@@ -42,7 +42,8 @@ Block merge(const std::vector<Block>& blocks) {
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv);
   std::size_t bytes = (argc > 1 ? std::stoul(argv[1]) : 128) << 20;
-  int parts = argc > 2 ? std::stoi(argv[2]) : 32;
+  // A task holds one partition in its own memory, so the default is at most 32 MiB for each.
+  int parts = argc > 2 ? std::stoi(argv[2]) : std::max(32, static_cast<int>((bytes - 1) >> 25) + 1);
   std::size_t records = bytes / sizeof(Record) / parts;
 
   std::vector<std::vector<Block>> ranges(parts);
