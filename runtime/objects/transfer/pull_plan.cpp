@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <utility>
 
 namespace troupe {
 
@@ -116,9 +117,7 @@ NodeId PullPlan::choose(const Object& object, NodeId puller) const {
 }
 
 void PullPlan::assign(const ObjectId& id, Object& object, Assignments& out) {
-  for (std::size_t left = object.waiting.size(); left > 0; --left) {
-    NodeId puller = object.waiting.front();
-    object.waiting.pop_front();
+  for (NodeId puller : std::exchange(object.waiting, {})) {
     NodeId source = choose(object, puller);
     if (!source) {
       object.waiting.push_back(puller);

@@ -8,7 +8,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <string>
 #include <unordered_map>
@@ -54,7 +53,7 @@ class PullPlan {
   };
   struct Object {
     std::map<NodeId, Copy> copies;  // without the home's
-    std::deque<NodeId> waiting;
+    std::vector<NodeId> waiting;    // An empty deque would allocate 576 bytes for each fetched object.
     int home_serving = 0;
   };
   int& serving(Object& object, NodeId source);
