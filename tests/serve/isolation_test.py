@@ -117,6 +117,12 @@ class Changes(AttachedCase):
         self.assertEqual((serving.status_of("kept")["ready"], serving.status_of("kept")["versions"][0]["version"]), (2, 2))
         self.assertIn("drops the previous settings replicas, env.LEVEL\n", troupe("serve", "deploy", serving.python_config("kept")).stderr)
 
+    def test_a_file_lists_the_keys_that_it_drops_from_a_section(self):
+        settings = ("autoscaling: {max: 2, target: 5}", "batching: {size: 4, delay: 1ms}", "rollback: {min_errors: 9}")
+        serve("sections", "def predict(model, inputs): return inputs", *settings)
+        config = serving.python_config("sections", "autoscaling: {max: 2}", "batching: {delay: 1ms}")
+        self.assertIn("drops the previous settings autoscaling.target, batching.size, rollback\n", troupe("serve", "deploy", config).stderr)
+
     def test_a_stopped_gateway_stays_stopped_when_its_controller_dies(self):
         serve("stopped", "def predict(model, inputs): return 1")
         controller = serving.pid_of("Controller")

@@ -312,7 +312,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
     Section batching = all.section("batching", "batching");
     batching.expect({"size", "delay", "verify"});
     to.verifies_batches = batching.boolean("verify", true);
-    to.batch_rows = batching.integer("size", 32, 1, 1'000'000);
+    to.batch_rows = batching.integer("size", kDefaultBatchRows, 1, 1'000'000);
     to.batch_delay_us = std::llround(batching.seconds("delay") * 1e6);
     if (to.batch_delay_us / 1000 >= to.timeout_ms)
       batching.fail(

@@ -15,6 +15,7 @@
 namespace troupe::serve {
 
 inline constexpr std::int64_t kEngineTimeoutMs = 600'000;  // The default of the OpenAI client.
+inline constexpr std::int64_t kDefaultBatchRows = 32;
 
 struct DeploymentConfig {
   Deployment deployment;                     // Its versions are not set.

@@ -23,7 +23,15 @@ std::vector<std::string> settings_of(const Deployment& of) {
   add("shadow", !of.shadows.empty());
   add("replicas", of.replicas != usual.replicas);
   add("autoscaling", of.scaling != usual.scaling);
+  add("autoscaling.min", of.scaling.min != usual.scaling.min);
+  add("autoscaling.target", of.scaling.target != usual.scaling.target);
+  add("autoscaling.window", of.scaling.window != usual.scaling.window);
+  add("autoscaling.up", of.scaling.up != usual.scaling.up);
+  add("autoscaling.down", of.scaling.down != usual.scaling.down);
   add("batching", of.batch_rows > 0);
+  add("batching.size", of.batch_rows > 0 && of.batch_rows != kDefaultBatchRows);
+  add("batching.delay", of.batch_delay_us > 0);
+  add("batching.verify", !of.verifies_batches);
   add("queue", of.queue != usual.queue);
   add("timeout", of.timeout_ms != (is_engine ? kEngineTimeoutMs : usual.timeout_ms));
   add("python", !of.python.empty());
@@ -41,6 +49,9 @@ std::vector<std::string> settings_of(const Deployment& of) {
   add("warmup", !of.warms_up || !of.warmup_blobs.empty());
   add("replay", of.replay != usual.replay);
   add("rollback", of.rollback != usual.rollback);
+  add("rollback.error_rate_increase", of.rollback.increase != usual.rollback.increase);
+  add("rollback.min_errors", of.rollback.min_errors != usual.rollback.min_errors);
+  add("rollback.window", of.rollback.window_ms != usual.rollback.window_ms);
   add("max_concurrency", of.max_concurrency > 0);
   add("engine.name", !engine.name.empty());
   add("engine.executable", !engine.executable.empty());
@@ -107,6 +118,9 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
 std::vector<std::string> dropped_settings(const Deployment& previous, const Deployment& next) {
   std::vector<std::string> out = settings_of(previous);
   for (const std::string& kept : settings_of(next)) std::erase(out, kept);
+  // A whole section stands for its keys.
+  for (const std::string& name : std::vector(out))
+    std::erase_if(out, [&](const std::string& key) { return key.starts_with(name + "."); });
   return out;
 }
 
