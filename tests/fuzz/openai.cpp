@@ -70,13 +70,13 @@ void complete(const serve::ApiRequest& request, const std::string& body, std::st
 void embed(const serve::ApiRequest& request, const std::string& body) {
   static const serve::Signature signature{
       {{"text", "BYTES", {-1}}}, {{"embedding", "FP32", {-1, 2}}}, true, true};
-  serve::EmbeddingRequest asked =
-      serve::read_embedding_request(body, signature, request.route == ApiRoute::tei_embedding);
+  serve::EmbeddingRequest asked = serve::read_embedding_request(request.route, body, signature, false);
   require(asked.texts > 0 && asked.texts == std::ssize(asked.inputs[0].texts), "the texts are counted");
   serve::Values outputs{{"embedding", {asked.texts, 2}, Tensor::zeros(DType::f32, {asked.texts, 2}), {}}};
-  Json response = Json::parse(serve::write_embeddings(asked, outputs, request.model).body);
-  require(std::ssize(asked.is_tei ? response : response.at("data")) == asked.texts,
-          "each text has an embedding");
+  Json response = Json::parse(serve::write_embeddings(asked, outputs, request.model, "id").body);
+  if (response.is_object()) response = Json(response.at(response.contains("data") ? "data" : "embeddings"));
+  if (response.is_object()) response = Json(response.front());
+  require(std::ssize(response) == asked.texts, "each text has an embedding");
 }
 
 void rerank(const serve::ApiRequest& request, const std::string& body) {
@@ -94,7 +94,7 @@ void answer(ApiRoute route, const std::string& body, std::string_view chunks) {
     serve::ApiRequest request = serve::read_api_request(route, body);
     mark_accepted();
     rename_model(body);
-    if (route == ApiRoute::embedding || route == ApiRoute::tei_embedding) embed(request, body);
+    if (serve::is_embedding(route)) embed(request, body);
     if (route == ApiRoute::rerank || route == ApiRoute::score) rerank(request, body);
     if (request.is_completion()) complete(request, body, chunks);
   } catch (const ApiError& error) {
@@ -120,7 +120,8 @@ void run(std::span<const std::uint8_t> input) {
   std::string body(take_line(rest));
   body.reserve(body.size() + kHttpPadding);
   for (ApiRoute route : {ApiRoute::chat, ApiRoute::completion, ApiRoute::embedding, ApiRoute::tei_embedding,
-                         ApiRoute::rerank, ApiRoute::score, ApiRoute::other})
+                         ApiRoute::cohere_v1_embedding, ApiRoute::cohere_v2_embedding, ApiRoute::rerank,
+                         ApiRoute::score, ApiRoute::other})
     answer(route, body, rest);
   serve::read_form_request(text_of(input));
   require(relay_in_pieces(rest, rest.size()) == relay_in_pieces(rest, 1 + input.size() % 16),

@@ -92,12 +92,12 @@ void complete_with_generate(const std::shared_ptr<ApiCall>& call) {
 }
 
 void compute_embeddings(const std::shared_ptr<ApiCall>& call) {
-  EmbeddingRequest request = read_embedding_request(call->exchange->body(), call->host->signature(),
-                                                    call->request.route == ApiRoute::tei_embedding,
-                                                    truncates_by_default(*call->host));
+  EmbeddingRequest request =
+      read_embedding_request(call->request.route, call->exchange->body(), call->host->signature(),
+                             truncates_by_default(*call->host));
   Values inputs = std::exchange(request.inputs, {});
   answer_with_inference(call, std::move(inputs), [request](const Values& outputs, const std::string& model) {
-    return write_embeddings(request, outputs, model);
+    return write_embeddings(request, outputs, model, new_completion_id());
   });
 }
 

@@ -17,8 +17,7 @@ constexpr std::string_view kModelList = "/v1/models";
 bool generates_completions(const Host& host) { return host.generates() && host.description().models.empty(); }
 
 bool supports(const Host& host, ApiRoute route) {
-  if (route == ApiRoute::embedding || route == ApiRoute::tei_embedding)
-    return computes_embeddings(host.signature());
+  if (is_embedding(route)) return computes_embeddings(host.signature());
   if (route == ApiRoute::rerank || route == ApiRoute::score) return scores_pairs(host.signature());
   // A C++ program does not declare whether it generates text.
   return route != ApiRoute::other &&
@@ -26,8 +25,7 @@ bool supports(const Host& host, ApiRoute route) {
 }
 
 const char* requirement_of(ApiRoute route) {
-  if (route == ApiRoute::embedding || route == ApiRoute::tei_embedding)
-    return "the input `text` and the output `embedding`";
+  if (is_embedding(route)) return "the input `text` and the output `embedding`";
   if (route == ApiRoute::rerank || route == ApiRoute::score)
     return "the inputs `text` and `text_pair`, and one value in `scores`";
   return route == ApiRoute::other ? "an engine" : "a language model or a generate() function";

@@ -17,10 +17,17 @@ enum class ApiRoute : unsigned char {
   completion,
   embedding,
   tei_embedding,  // The route /embed of Text Embeddings Inference.
+  cohere_v1_embedding,
+  cohere_v2_embedding,
   rerank,
   score,
   other,  // Only an engine can answer it.
 };
+
+inline bool is_embedding(ApiRoute route) {
+  return route == ApiRoute::embedding || route == ApiRoute::tei_embedding ||
+         route == ApiRoute::cohere_v1_embedding || route == ApiRoute::cohere_v2_embedding;
+}
 
 // Returns nothing for a path that clients must not reach, such as one that changes an engine's state.
 std::optional<ApiRoute> api_route_of(std::string_view path);

@@ -1,6 +1,7 @@
 """The routes for reranking and embeddings, compared with sentence-transformers."""
 
 import json
+import shutil
 import urllib.error
 import urllib.request
 
@@ -47,6 +48,26 @@ class Retrieval(gateway.GatewayCase):
         for fields, document in (({"truncate_prompt_tokens": -1}, long), ({"max_tokens_per_doc": 2}, "Berlin Berlin")):
             result = self.post("/v2/rerank", query=QUERY, documents=[{"text": long}], **fields)["results"][0]
             self.assertAlmostEqual(result["relevance_score"], library.predict((QUERY, document)), delta=1e-4)
+
+    @needs_model(MINILM)
+    def test_embeddings_for_cohere(self):
+        import sentence_transformers
+
+        directory = shutil.copytree(download(MINILM), self.work / "model")
+        (directory / "config_sentence_transformers.json").write_text(json.dumps({"prompts": {"query": "query: ", "passage": "passage: "}}))
+        library = sentence_transformers.SentenceTransformer(str(directory))
+        self.deploy(directory)
+        for kind, name in (("search_query", "query"), ("search_document", "passage"), ("clustering", None)):
+            expected, asked = library.encode(DOCUMENTS, prompt_name=name), {"model": "m", "texts": DOCUMENTS, "input_type": kind}
+            np.testing.assert_allclose(self.post("/v2/embed", **asked)["embeddings"]["float"], expected, atol=1e-5)
+            np.testing.assert_allclose(self.post("/v1/embed", **asked)["embeddings"], expected, atol=1e-5)
+        long = ["word " * 700]
+        answer = self.post("/v1/embed", texts=long, truncate="END", output_dimension=8, embedding_types=["float"])
+        np.testing.assert_allclose(answer["embeddings"]["float"], library.encode(long, truncate_dim=8, normalize_embeddings=True), atol=1e-5)
+        self.assertEqual((answer["texts"], answer["meta"]["billed_units"]["input_tokens"]), (long, 256))
+        self.assertIn("the maximum is 256", self.post("/v2/embed", 400, texts=long, truncate="NONE")["error"]["message"])
+        for name, value in (("truncate", "START"), ("embedding_types", ["int8"]), ("images", ["data:"])):
+            self.assertEqual(self.post("/v2/embed", 400, texts=["a"], **{name: value})["error"]["param"], name)
 
     @needs_model(MINILM)
     def test_embedding_settings(self):

@@ -23,8 +23,10 @@ MAX_GROUP_TOKENS = {"cpu": 2048, "cuda": 32768}
 PROBES = ["good", "the film was long and slow but fine", "it was not very good , and the end was bad . " * 4]
 PARAMETER_TYPES = {
     "truncation": bool, "count_tokens": bool, "normalize_embeddings": bool, "relevance": bool,
-    "max_length": int, "max_pair_length": int, "prompt": str, "prompt_name": str,
+    "max_length": int, "max_pair_length": int, "prompt": str, "prompt_name": str, "input_type": str,
 }  # fmt: skip
+# The prompts for Cohere's input types, in the order in which sentence-transformers looks for them.
+PROMPT_NAMES = {"search_query": ["query"], "search_document": ["document", "passage", "corpus"]}
 
 
 class Row(NamedTuple):
@@ -170,7 +172,7 @@ class RowModel(BatchModel):
 
 
 class EmbeddingModel(RowModel):
-    PARAMETERS = (*RowModel.PARAMETERS, "prompt", "prompt_name", "normalize_embeddings")
+    PARAMETERS = (*RowModel.PARAMETERS, "prompt", "prompt_name", "input_type", "normalize_embeddings")
     SETTINGS: tuple[str, ...] = ("dimensions",)
     TRUNCATES = True
 
@@ -182,6 +184,9 @@ class EmbeddingModel(RowModel):
         self.OUTPUTS = {"embedding": ("FP32", [-1, self.dimensions])}
 
     def prompt_of(self, options: Options) -> str | None:
+        if (kind := options.get("input_type")) and any(self.prompts.values()):
+            if found := [self.prompts[name] for name in (kind, *PROMPT_NAMES.get(kind, ())) if name in self.prompts]:
+                return next(filter(None, found), "")
         name = options.get("prompt_name", self.default_prompt_name)
         if "prompt" in options or name is None:
             return options.get("prompt")
