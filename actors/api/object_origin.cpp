@@ -18,13 +18,17 @@ void ObjectCollector::note(const Ref<ObjectHandle>& object) {
   if (collector != nullptr) collector->objects.push_back(object);
 }
 
+void ObjectCollector::note_slice(const ObjectHandle& object, std::uint64_t bytes) {
+  if (collector != nullptr) collector->slice_bytes[&object] += bytes;
+}
+
 ResultObjects objects_in_encoded(const std::function<void(Writer&)>& encode) {
   ObjectCollector surveyed;
   Writer survey = Writer::survey();
   encode(survey);
-  if (surveyed.objects.size() < 2) return {std::move(surveyed.objects)};
+  if (surveyed.objects.size() < 2 && surveyed.slice_bytes.empty()) return {std::move(surveyed.objects)};
   EncodedArguments result(encode);
-  return {std::move(result.objects), checksum(result.bytes.bytes()),
+  return {std::move(result.objects), true, checksum(result.bytes.bytes()),
           checksum_in_any_order(result.bytes.bytes())};
 }
 

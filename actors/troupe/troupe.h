@@ -21,6 +21,7 @@
 #include "troupe/group.h"
 #include "troupe/handle.h"
 #include "troupe/object.h"
+#include "troupe/object_slice.h"
 #include "troupe/options.h"
 #include "troupe/pool.h"
 #include "troupe/runtime.h"

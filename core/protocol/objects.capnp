@@ -38,6 +38,8 @@ struct ObjectOp {
 
 struct Blank { slot @0 :UInt32; offset @1 :UInt64; size @2 :UInt64; touched @3 :Bool; }
 
+struct ObjectRange { id @0 :ObjectId; offset @1 :UInt64; size @2 :UInt64; }
+
 interface ObjectStore {
   attach @0 (client :ObjectClient, takesOverflow :Bool)
       -> (node :UInt64, cluster :UInt32, process :UInt64, pins :UInt32, overflow :UInt64);
@@ -54,6 +56,8 @@ interface ObjectStore {
   prepareTask @6 (ticket :UInt64, name :Text, arguments :List(ObjectView)) -> (slots :List(UInt32));
   # Waits until the task is admitted, and then until its arguments are in memory or have failed. They have `id` and `size`,
   # and the slots are hints. Canceling the ticket ends the admission.
+  readRanges @7 (ranges :List(ObjectRange)) -> (parts :List(Data));
+  # Reads from this node or the objects' homes, without moving the objects. A part is empty if its range is unavailable.
 }
 
 interface ObjectClient {
@@ -119,4 +123,5 @@ interface OtherStore @0xbff996dcebd102a7 {
   inherited @12 (gone :UInt64, ids :List(ObjectId)) -> (indexes :List(UInt32));
   # Their home is lost. Returns those whose home the callee has become, because it has a complete copy.
   users @13 () -> (users :List(MemoryUser), taskBudget :UInt64);
+  readRanges @14 (ranges :List(ObjectRange)) -> (parts :List(Data));  # As in ObjectStore, but only from the callee.
 }

@@ -10,7 +10,7 @@ struct Record {
   std::uint64_t key = 0;
   std::array<std::uint64_t, 11> payload{};
 };
-using Block = troupe::ObjectRef<std::vector<Record>>;
+using Block = troupe::ObjectSlice<Record>;
 
 // Generates one part of the input, and returns a block for each range of keys.
 std::vector<Block> split(int part, std::size_t records, std::size_t ranges) {
@@ -21,22 +21,14 @@ std::vector<Block> split(int part, std::size_t records, std::size_t ranges) {
     std::uint64_t key = random();
     buckets[(key >> 32) * ranges >> 32].push_back({key, {i}});
   }
-  std::vector<Block> blocks(ranges);
-  for (std::size_t range = 0; range < ranges; ++range) blocks[range] = troupe::put(buckets[range]);
-  return blocks;
+  return troupe::put_slices(buckets);
 }
 
-Block merge(const std::vector<Block>& blocks) {
-  std::vector<troupe::Object<std::vector<Record>>> inputs;  // They are read in place.
-  std::vector<std::pair<std::uint64_t, const Record*>> order;
-  for (const Block& block : blocks) {
-    for (const Record& record : inputs.emplace_back(block.get())) order.emplace_back(record.key, &record);
-  }
-  std::ranges::sort(order, {}, [](const auto& entry) { return entry.first; });
-  std::vector<Record> sorted;
-  sorted.reserve(order.size());
-  for (auto [key, record] : order) sorted.push_back(*record);
-  return troupe::put(sorted);
+// Sorts one range of keys.
+troupe::ObjectRef<std::vector<Record>> merge(const std::vector<Block>& blocks) {
+  std::vector<Record> records = troupe::read_slices(blocks);
+  std::ranges::sort(records, {}, &Record::key);
+  return troupe::put(records);
 }
 
 int main(int argc, char** argv) {
@@ -52,7 +44,7 @@ int main(int argc, char** argv) {
   }
   std::uint64_t count = 0;
   std::uint64_t previous = 0;
-  for (const Block& sorted : troupe::results_of<&merge>(ranges)) {
+  for (const auto& sorted : troupe::results_of<&merge>(ranges)) {
     for (const Record& record : sorted.get()) {
       if (std::exchange(previous, record.key) > record.key) return 1;
       ++count;

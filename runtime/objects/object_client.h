@@ -25,6 +25,7 @@
 #include "core/auth/token.h"
 #include "core/codec/attachment.h"
 #include "runtime/objects/object_handle.h"
+#include "runtime/objects/object_range.h"
 #include "runtime/objects/object_table.h"
 #include "runtime/objects/store_core.h"
 
@@ -72,6 +73,10 @@ class ObjectClient {
   std::uint64_t open(Ref<ObjectHandle> object, std::int64_t patience_ms, Answer<ObjectBytes> answer);
   Result<ObjectBytes> open_now(ObjectHandle& object,
                                std::int64_t patience_ms);  // waits; not on the control thread
+  // Reads ranges of objects that the caller refers to, within the limits of ObjectRange. Calls `done` on any
+  // thread with a part for each range, which is empty if only open() can get it. It has no time limit.
+  using Parts = std::vector<std::vector<std::byte>>;
+  void read_ranges(std::vector<ObjectRange> ranges, const std::function<void(Parts)>& done);
   // The same bytes, to be written by the only reader there is: of an object made for one message.
   std::byte* writable(const ObjectHandle& pinned);
   // What seal() keeps for an object that this process watches; null: it does not, or it is gone.

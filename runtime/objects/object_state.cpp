@@ -504,10 +504,13 @@ void ObjectState::aborted(const ObjectId& id, const Error& why) {
       [&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) { core.aborted(id, why, now, out); });
 }
 
+bool ObjectState::is_on_disk(const ObjectId& id) const {
+  return core_->is_spilled(id) || (succession_->owners().kept(id) && !core_->copy(id));
+}
+
 kj::Promise<std::optional<ObjectHost::Region>> ObjectState::pin_copy(const ObjectId& id) {
   // An object on disk is sent from there, because restoring it would evict others.
-  bool is_on_disk = core_->is_spilled(id) || (succession_->owners().kept(id) && !core_->copy(id));
-  if (auto file = std::make_shared<UniqueFd>(is_on_disk ? disk_.open(id) : UniqueFd()); *file)
+  if (auto file = std::make_shared<UniqueFd>(is_on_disk(id) ? disk_.open(id) : UniqueFd()); *file)
     return std::optional(Region{.size = size_of(id).value_or(0), .file = file->get(), .pin = file});
   if (succession_->owners().kept(id)) return read(id);
   if (auto at = coming_.find(id); at != coming_.end())

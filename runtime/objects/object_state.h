@@ -99,6 +99,8 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   // The same for several objects, without a region for those that fail. It must not be canceled.
   using Regions = kj::Array<std::optional<Region>>;
   kj::Promise<Regions> read_all(const std::vector<ObjectId>& ids);
+  bool is_on_disk(const ObjectId& id) const;  // It has a complete file, and no copy in memory.
+  SpillDisk& disk() { return disk_; }
   std::byte* address_of(const Region& region) const;  // Only for system calls; see overflow_file.h.
   kj::Promise<std::vector<StoreNode>> live_nodes();   // Rejected while no head answers.
   ObjectPuller* puller() { return puller_.get(); }

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "core/control/kj_error.h"
+#include "runtime/objects/disk_promise.h"
 #include "runtime/objects/object_state.h"
 #include "runtime/objects/ownership_transfer.h"
 #include "runtime/objects/wire_objects.h"
@@ -25,18 +26,6 @@ kj::Promise<std::uint64_t> ask_to_keep(wire::OtherStore::Client& peer, const Siz
     list[i].setSize(objects[i].second);
   }
   return call.send().then([](auto&& answer) { return answer.getLeft(); });
-}
-
-// Runs the disk operation that `begin` starts, and keeps the store's memory alive meanwhile.
-template <class F>
-kj::Promise<void> on_disk(const ObjectState& state, F begin) {
-  auto pair = kj::newPromiseAndFulfiller<void>();
-  // The disk's thread may drop the last copy of the callback, so the callback must not own the fulfiller.
-  auto done = std::make_shared<kj::Own<kj::PromiseFulfiller<void>>>(kj::mv(pair.fulfiller));
-  begin([weak = std::weak_ptr(done), memory = state.memory()](const Result<void>& result) {
-    if (auto to = weak.lock()) result ? (*to)->fulfill() : (*to)->reject(kj_exception(result.error()));
-  });
-  return pair.promise.attach(kj::mv(done));
 }
 
 }  // namespace
@@ -115,7 +104,7 @@ kj::Promise<void> OwnershipTransfer::write_down(const ObjectId& id) {
   return state_.read(id).then([this, id](std::optional<ObjectHost::Region>&& found) -> kj::Promise<void> {
     if (!found) return kj::READY_NOW;
     ObjectHost::Region place = std::move(*found);
-    auto written = on_disk(state_, [&](SpillDisk::Done done) {
+    auto written = on_disk(state_.memory(), [&](SpillDisk::Done done) {
       disk_.write(id, state_.address_of(place), place.size, std::move(done));
     });
     return written.then([this, id, place] {
@@ -132,7 +121,7 @@ bool OwnershipTransfer::restore(const ObjectId& id) {
   if (!size) return false;
   auto reserved = kj::evalLater([this, id, bytes = *size] { return state_.reserve(id, bytes); });
   auto read = reserved.then([this, id](ObjectHost::Region&& place) {
-    return on_disk(state_, [&](SpillDisk::Done done) {
+    return on_disk(state_.memory(), [&](SpillDisk::Done done) {
       disk_.read(id, state_.address_of(place), place.size, std::move(done));
     });
   });

@@ -6,6 +6,7 @@
 
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
+#include "runtime/objects/range_request.h"
 #include "runtime/objects/wire_objects.h"
 
 namespace troupe {
@@ -168,6 +169,10 @@ kj::Promise<void> ProcessServant::prepareTask(PrepareTaskContext context) {
   });
 }
 
+kj::Promise<void> ProcessServant::readRanges(ReadRangesContext context) {
+  return RangeRequest::serve(*locked(state_), context, RangeRequest::Reach::homes);
+}
+
 // ---- other nodes ----
 
 OtherStoreServant::~OtherStoreServant() noexcept(false) {
@@ -288,6 +293,10 @@ kj::Promise<void> OtherStoreServant::vacate(VacateContext context) {
 
 kj::Promise<void> OtherStoreServant::fetchSmall(FetchSmallContext context) {
   return SmallFetches::serve(*locked(state_), context);
+}
+
+kj::Promise<void> OtherStoreServant::readRanges(ReadRangesContext context) {
+  return RangeRequest::serve(*locked(state_), context, RangeRequest::Reach::this_node);
 }
 
 kj::Promise<void> OtherStoreServant::inherited(InheritedContext context) {

@@ -23,6 +23,7 @@ class ProcessServant final : public wire::ObjectStore::Server {
   kj::Promise<void> get(GetContext context) override;
   kj::Promise<void> cancel(CancelContext context) override;
   kj::Promise<void> prepareTask(PrepareTaskContext context) override;
+  kj::Promise<void> readRanges(ReadRangesContext context) override;
 
  private:
   std::weak_ptr<ObjectState> state_;
@@ -49,6 +50,7 @@ class OtherStoreServant final : public wire::NodeDoor::Server {
   kj::Promise<void> fetched(FetchedContext context) override;
   kj::Promise<void> vacate(VacateContext context) override;
   kj::Promise<void> fetchSmall(FetchSmallContext context) override;
+  kj::Promise<void> readRanges(ReadRangesContext context) override;
   kj::Promise<void> inherited(InheritedContext context) override;
   kj::Promise<void> users(UsersContext context) override;
   kj::Promise<void> keep(KeepContext context) override;

@@ -32,11 +32,12 @@ Result<void> write_file(const std::string& path, const std::byte* from, std::uin
   return {};
 }
 
-Result<void> read_file(const std::string& path, std::byte* to, std::uint64_t size) {
+Result<void> read_file(const std::string& path, std::uint64_t offset, std::byte* to, std::uint64_t size) {
   UniqueFd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (!fd) return Error(ErrorKind::object_lost, system_error(errno, "the spilled object " + path).message);
   for (std::uint64_t at = 0; at < size;) {
-    ssize_t n = ::read(fd.get(), to + at, std::min<std::uint64_t>(kPiece, size - at));
+    ssize_t n = ::pread(fd.get(), to + at, std::min<std::uint64_t>(kPiece, size - at),
+                        static_cast<off_t>(offset + at));
     if (n < 0 && errno == EINTR) continue;
     if (n <= 0)
       return Error(ErrorKind::object_lost,
@@ -81,7 +82,12 @@ void SpillDisk::write(const ObjectId& id, const std::byte* from, std::uint64_t s
 }
 
 void SpillDisk::read(const ObjectId& id, std::byte* to, std::uint64_t size, Done done) {
-  run([path = path(id), to, size] { return read_file(path, to, size); }, std::move(done));
+  read_at(id, 0, to, size, std::move(done));
+}
+
+void SpillDisk::read_at(const ObjectId& id, std::uint64_t offset, std::byte* to, std::uint64_t size,
+                        Done done) {
+  run([path = path(id), offset, to, size] { return read_file(path, offset, to, size); }, std::move(done));
 }
 
 UniqueFd SpillDisk::open(const ObjectId& id) const {

@@ -26,6 +26,7 @@ class SpillDisk {
   Result<void> start();
   void write(const ObjectId& id, const std::byte* from, std::uint64_t size, Done done);
   void read(const ObjectId& id, std::byte* to, std::uint64_t size, Done done);
+  void read_at(const ObjectId& id, std::uint64_t offset, std::byte* to, std::uint64_t size, Done done);
   UniqueFd open(const ObjectId& id) const;  // For reading. It stays valid when the file is removed.
   void remove(const ObjectId& id);
   void clear();  // all that was written before

@@ -5,6 +5,7 @@
 
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_id.h"
+#include "runtime/objects/object_range.h"
 #include "runtime/objects/store_core.h"
 
 namespace troupe {
@@ -19,6 +20,13 @@ inline ObjectId read_id(wire::ObjectId::Reader from) {
 }
 inline void write_ids(capnp::List<wire::ObjectId>::Builder to, std::span<const ObjectId> ids) {
   for (unsigned i = 0; i < to.size(); ++i) write_id(to[i], ids[i]);
+}
+inline void write_ranges(capnp::List<wire::ObjectRange>::Builder to, std::span<const ObjectRange> ranges) {
+  for (unsigned i = 0; i < to.size(); ++i) {
+    write_id(to[i].initId(), ranges[i].id);
+    to[i].setOffset(ranges[i].offset);
+    to[i].setSize(ranges[i].size);
+  }
 }
 inline void write_transit(wire::Transit::Builder to, const Transit& transit) {
   to.setNode(transit.node.value);

@@ -10,6 +10,7 @@ namespace {
 
 using namespace workers;
 using Text = troupe::ObjectRef<std::string>;
+using Slices = std::vector<troupe::ObjectSlice<int>>;
 using troupe::submit;
 
 constexpr std::size_t kMegabyte = 1'000'000;
@@ -34,6 +35,27 @@ std::vector<Text> swapped_by_node() {
   bool is_swapped = troupe::context().node_name() == "n3";
   return {make(100, is_swapped ? 'b' : 'a'), make(100, is_swapped ? 'a' : 'b')};
 }
+
+// The slices have consecutive numbers, starting at 0.
+Slices count_in_slices(const std::vector<std::size_t>& sizes) {
+  std::vector<std::vector<int>> parts;
+  int next = 0;
+  for (std::size_t size : sizes) std::ranges::generate(parts.emplace_back(size), [&] { return next++; });
+  return troupe::put_slices(parts);
+}
+
+Slices divided_by_node() {
+  std::size_t first = troupe::context().node_name() == "n3" ? 1000 : 10;
+  return count_in_slices({first, 2000 - first});
+}
+
+bool counts_from_zero(const Slices& slices, std::size_t count) {
+  std::vector<int> expected(count);
+  std::iota(expected.begin(), expected.end(), 0);
+  return troupe::read_slices(slices) == expected;
+}
+
+std::string node_of_slice_reader(const Slices&, const Text& text) { return node_of_reader(text); }
 
 char read_through_thread(const Text& own, const std::vector<std::size_t>& size) {
   auto pinned = own.get();
@@ -215,6 +237,39 @@ void long_chain() {
   check(holder.call<&Holder::letter>().get() == 'c', "a constructor gets a recomputed argument");
 }
 
+void slices() {
+  std::vector<std::size_t> sizes(1000, 1);  // Both their number and the largest exceed one request.
+  sizes.insert(sizes.end(), {0, kMegabyte, 0});
+  std::size_t count = 1000 + kMegabyte;
+  Slices spilled = submit<&count_in_slices>(on("n1"), sizes).get();
+  std::vector<Slices> later(3);
+  for (Slices& each : later) each = submit<&count_in_slices>(on("n1"), sizes).get();
+  spilled.emplace_back();
+  for (const Slices& each : {spilled, later.back()}) {
+    for (const char* node : {"home", "n1", "n2"})
+      check(submit<&counts_from_zero>(on(node), each, count).get(),
+            std::string("slices are read on ") + node);
+  }
+  check(spilled[7].get() == std::vector{7} && spilled[1000].get().empty(), "one slice is read");
+  check(counts_from_zero(count_in_slices({}), 0), "there may be no slices");
+  mark("ready");
+  await_mark("inspected");
+  Text text = holder_on("n2").call<&Holder::create>(2 * kMegabyte).get();
+  check(submit<&node_of_slice_reader>(Slices{spilled[0]}, text).get() == "n2",
+        "only a slice's own size attracts a task");
+}
+
+void lost_slices() {
+  Slices regular = submit<&count_in_slices>(on_spot(), std::vector<std::size_t>{5, 0, 7}).get();
+  Slices irregular = submit<&divided_by_node>(on_spot()).get();
+  lose_nodes();
+  check(counts_from_zero(regular, 12), "slices are recomputed");
+  for (const auto& slice : irregular) {
+    std::string why = failure_of([&] { slice.get(); }).message;
+    check(why.find("not deterministic") != std::string::npos, why);
+  }
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -230,5 +285,7 @@ int main(int argc, char** argv) {
                    {"replaced_node", replaced_node},
                    {"copy_elsewhere", copy_elsewhere},
                    {"drained", drained},
+                   {"slices", slices},
+                   {"lost_slices", lost_slices},
                    {"long_chain", long_chain}});
 }

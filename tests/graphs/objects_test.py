@@ -66,13 +66,26 @@ class Objects(GraphCase):
     def test_a_drain_moves_objects(self):
         self.run_with_loss("drained", lambda: self.drain_node("n1"))
 
-    def test_lineage_keeps_no_values(self):
-        def replace_nodes():
-            self.add_node("--object-disk", "16MiB")
-            self.kill_node("n1")
-            self.kill_node("n2")
+    def replace_nodes(self, *node_options):
+        self.add_node(*node_options)
+        self.kill_node("n1")
+        self.kill_node("n2")
 
-        self.run_with_loss("long_chain", replace_nodes, "--object-disk", "16MiB")
+    def test_lineage_keeps_no_values(self):
+        options = ("--object-disk", "16MiB")
+        self.run_with_loss("long_chain", lambda: self.replace_nodes(*options), *options)
+
+    def test_slices_are_read_without_moving_their_objects(self):
+        program = self.start_case("slices")
+        wait_until(lambda: (self.work / "ready").exists() or program.poll() is not None)
+        stores = self.stores()
+        (self.work / "inspected").touch()
+        self.finish(program)
+        self.assertGreater(stores["n1"]["spills"], 0)
+        self.assertEqual([stores["n1"]["restores"], stores["home"]["used"], stores["n2"]["used"]], [0, 0, 0])
+
+    def test_lost_slices_are_recomputed_unless_their_sizes_change(self):
+        self.run_with_loss("lost_slices", self.replace_nodes)
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ using namespace std::chrono_literals;
 using Word = std::uint64_t;
 using Block = troupe::ObjectRef<std::vector<Word>>;
 using Blocks = std::vector<Block>;
+using Slices = std::vector<troupe::ObjectSlice<Word>>;
 
 constexpr std::size_t kHalfAStore = (4 << 20) / sizeof(Word);
 
@@ -34,11 +35,12 @@ Word mix(Word state, Word value) { return (state ^ value) * 0x9e3779b97f4a7c15U 
 Word sum_of(std::span<const Word> words) { return std::accumulate(words.begin(), words.end(), Word{0}); }
 Word sum_of_block(Word first, std::size_t size) { return first * size + size * (size - 1) / 2; }
 
-Block make_block(Word first, std::size_t size) {
+std::vector<Word> make_words(Word first, std::size_t size) {
   std::vector<Word> words(size);
   std::iota(words.begin(), words.end(), first);
-  return troupe::put(words);
+  return words;
 }
+Block make_block(Word first, std::size_t size) { return troupe::put(make_words(first, size)); }
 
 Blocks plain(const Recipe& recipe, const Blocks& inputs) {
   Word state = recipe.salt;
@@ -61,6 +63,23 @@ Blocks nested(const Recipe& recipe, const Blocks& inputs) {
   return troupe::submit<&plain>(recipe, inputs).get();
 }
 
+std::vector<std::vector<Word>> make_parts(const Recipe& recipe, Word input_sum) {
+  std::vector<std::vector<Word>> parts;
+  parts.reserve(recipe.sizes.size());
+  for (std::size_t size : recipe.sizes)
+    parts.push_back(make_words(mix(recipe.salt + input_sum, parts.size()), size));
+  return parts;
+}
+
+Slices to_slices(const Recipe& recipe, const Block& input) {
+  return troupe::put_slices(make_parts(recipe, sum_of(*input.get())));
+}
+
+Block from_slices(const Slices& inputs, std::size_t size) {
+  std::vector<Word> words = troupe::read_slices(inputs);
+  return make_block(std::accumulate(words.begin(), words.end(), Word{0}, mix), size);
+}
+
 struct Value {
   Block block;
   Word sum = 0;  // What the serial computation gives.
@@ -75,10 +94,11 @@ class Graph {
   void run() {
     Values values = start();
     for (std::size_t stages = between(2, 5); stages > 0; --stages) {
-      std::size_t shape = between(0, 2);
+      std::size_t shape = between(0, 3);
       values = shape == 0   ? combine(std::move(values), 1)
                : shape == 1 ? combine(std::move(values), 2)
-                            : shuffle(std::move(values));
+               : shape == 2 ? shuffle(std::move(values))
+                            : shuffle_slices(std::move(values));
       std::puts("stage");
     }
     for (const Value& value : values) {
@@ -130,6 +150,35 @@ class Graph {
       reducers[i % reducers.size()].inputs.push_back(std::move(pieces[i]));
     for (Task& reducer : reducers) reducer.sizes = {size_up_to(kHalfAStore / 2)};
     return run_stage(std::move(reducers));
+  }
+
+  Values shuffle_slices(Values values) {
+    std::size_t reducers = between(2, 5);
+    std::vector<Word> states(reducers);
+    std::vector<troupe::Future<Slices>> maps;
+    for (Value& value : values) {
+      Recipe recipe{random_(), std::vector<std::size_t>(reducers)};
+      for (std::size_t& size : recipe.sizes)
+        size = size_up_to(kHalfAStore / std::max(values.size(), reducers)) - 1;
+      auto parts = make_parts(recipe, value.sum);
+      for (std::size_t i = 0; i < reducers; ++i)
+        states[i] = std::accumulate(parts[i].begin(), parts[i].end(), states[i], mix);
+      maps.push_back(troupe::submit<&to_slices>(recipe, std::exchange(value.block, {})));
+    }
+    std::vector<Slices> inputs(reducers);
+    for (auto& map : maps) {
+      Slices slices = map.get(90s);
+      for (std::size_t i = 0; i < reducers; ++i) inputs[i].push_back(slices[i]);
+    }
+    Values results(reducers);
+    std::vector<troupe::Future<Block>> running;
+    for (std::size_t i = 0; i < reducers; ++i) {
+      std::size_t size = size_up_to(kHalfAStore / 2);
+      results[i].sum = sum_of_block(states[i], size);
+      running.push_back(troupe::submit<&from_slices>(std::exchange(inputs[i], {}), size));
+    }
+    for (std::size_t i = 0; i < reducers; ++i) results[i].block = running[i].get(90s);
+    return results;
   }
 
   troupe::Future<Blocks> submit(const Recipe& recipe, const Blocks& inputs) {

@@ -303,13 +303,14 @@ Result<void> Lineage::check_results(const ResultObjects& repeated) const {
     return not_recomputed(
         id, fmt::format(": its call returned {} references instead of {}", results.size(), outputs_.size()));
   }
-  for (std::size_t i = 0; i < results.size() && results.size() > 1; ++i) {
+  if (!repeated.has_several_parts) return {};
+  for (std::size_t i = 0; i < results.size(); ++i) {
     if (results[i]->size() == outputs_[i].size) continue;
     return not_recomputed(
         id, fmt::format(": its call is not deterministic, because result {} has {} bytes instead of {}", i,
                         results[i]->size(), outputs_[i].size));
   }
-  return results.size() > 1 ? check_contents(results) : Result<void>();
+  return check_contents(results);
 }
 
 // Other contents are no proof of another result, because they may differ only in padding or in a time.
@@ -325,10 +326,9 @@ Result<void> Lineage::check_contents(const ObjectList& results) const {
   std::ranges::sort(now);
   if (before == now) return not_recomputed(outputs_.front().id, kOtherOrder);
   log(Level::warning,
-      fmt::format(
-          "the call that had returned object {} was repeated, and the contents of its {} results have "
-          "changed; unless it is deterministic, results of its two runs do not fit together",
-          to_string(outputs_.front().id), results.size()));
+      fmt::format("the call that had returned object {} was repeated, and the contents of its results have "
+                  "changed; unless it is deterministic, results of its two runs do not fit together",
+                  to_string(outputs_.front().id)));
   return {};
 }
 

@@ -40,10 +40,11 @@ bool may_yet_be_lost(const Ref<ObjectHandle>& object) {
 
 }  // namespace
 
-ObjectList objects_in_arguments(CallSource& arguments) {
+ObjectList objects_in_arguments(CallSource& arguments, SliceBytes* slice_bytes) {
   ObjectCollector collector;
   Writer survey = Writer::survey();
   arguments.encode(survey);
+  if (slice_bytes != nullptr) *slice_bytes = std::move(collector.slice_bytes);
   return std::move(collector.objects);
 }
 

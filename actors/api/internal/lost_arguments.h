@@ -11,8 +11,9 @@ namespace troupe::detail {
 
 class ActorRef;
 
-ObjectList objects_in_arguments(CallSource& arguments);  // Throws what encoding them throws.
-bool tells_of_loss(const Error& why);                    // The error or one of its causes is object_lost.
+// Throws what encoding the arguments throws.
+ObjectList objects_in_arguments(CallSource& arguments, SliceBytes* slice_bytes = nullptr);
+bool tells_of_loss(const Error& why);  // The error or one of its causes is object_lost.
 // It is also true while the stores look for a copy of an object whose node was just lost.
 bool has_recomputable_loss(const ObjectList& objects);
 

@@ -16,11 +16,13 @@ constexpr std::uint64_t kBytesWorthAdmission = 1 << 20;
 
 std::atomic<std::uint64_t> running_ticket{0};  // It is 0 while no admitted function runs.
 
+// Objects with slices are left out, because slices are read without loading them.
 ObjectList distinct_objects_of(const Invocation& function) {
   ObjectCollector collector;
   Writer survey = Writer::survey();
   function.encode_arguments(survey);
   ObjectList objects = std::move(collector.objects);
+  std::erase_if(objects, [&](const auto& object) { return collector.slice_bytes.contains(object.get()); });
   auto id_of = [](const Ref<ObjectHandle>& object) { return object->id(); };
   std::ranges::sort(objects, {}, id_of);
   auto is_same = [](const auto& one, const auto& other) { return one->id() == other->id(); };

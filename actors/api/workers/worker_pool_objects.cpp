@@ -30,7 +30,13 @@ int workers_that_fit(const NodeSummary& node, const Resources& each) {
 
 void Piece::find_inputs() {
   try {
-    inputs = objects_in_arguments(*this);
+    SliceBytes slice_bytes;
+    inputs = objects_in_arguments(*this, &slice_bytes);
+    input_bytes.resize(inputs.size());
+    std::ranges::transform(inputs, input_bytes.begin(), [&](const Ref<ObjectHandle>& input) {
+      auto sliced = slice_bytes.find(input.get());
+      return sliced != slice_bytes.end() ? sliced->second : input->size();
+    });
   } catch (...) {
     inputs.clear();  // Sending the piece reports the error.
   }
@@ -44,10 +50,10 @@ void WorkerPool::choose_node(Piece& piece) const {
   std::unordered_set<ObjectId> counted;
   std::map<NodeId, std::uint64_t> bytes;
   std::uint64_t max_bytes = kBytesWorthANode - 1;
-  for (const Ref<ObjectHandle>& input : piece.inputs) {
-    Ref<ObjectHandle> object = current_object(input);
+  for (std::size_t i = 0; i < piece.inputs.size(); ++i) {
+    Ref<ObjectHandle> object = current_object(piece.inputs[i]);
     if (!counted.insert(object->id()).second) continue;
-    if (std::uint64_t there = bytes[object->id().node] += object->size(); there > max_bytes) {
+    if (std::uint64_t there = bytes[object->id().node] += piece.input_bytes[i]; there > max_bytes) {
       max_bytes = there;
       piece.node = object->id().node.value;
     }

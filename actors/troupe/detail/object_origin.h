@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <type_traits>
 
 #include "core/codec/archive.h"
@@ -40,6 +41,9 @@ constexpr bool may_hold_objects() {
   }
 }
 
+// For each object that a value refers to through slices, the total size of those slices.
+using SliceBytes = std::map<const ObjectHandle*, std::uint64_t>;
+
 // Collects the objects of the references that this thread encodes while the collector exists.
 class ObjectCollector {
  public:
@@ -47,8 +51,10 @@ class ObjectCollector {
   ~ObjectCollector();
   ObjectCollector(const ObjectCollector&) = delete;
   static void note(const Ref<ObjectHandle>& object);
+  static void note_slice(const ObjectHandle& object, std::uint64_t bytes);
 
   ObjectList objects;
+  SliceBytes slice_bytes;
 
  private:
   ObjectCollector* outer_;
@@ -56,7 +62,8 @@ class ObjectCollector {
 
 struct ResultObjects {
   ObjectList objects;
-  // Of the encoded result, if it has several objects. They tell whether a repeated call has rearranged it.
+  bool has_several_parts = false;  // It has several objects, or slices of one.
+  // Of the encoded result, if it has several parts. They tell whether a repeated call has rearranged it.
   std::uint64_t checksum = 0, checksum_in_any_order = 0;
 };
 

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "runtime/call/call_request.h"
 #include "runtime/lane/runnable.h"
@@ -55,6 +56,7 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   bool may_have_inputs = false;
 
   ObjectList inputs;                        // The objects in the arguments.
+  std::vector<std::uint64_t> input_bytes;   // How much of each input the arguments refer to.
   std::unique_ptr<LineageRequest> lineage;  // It is null unless the results may be recomputed.
   Ref<CallState> tried;
   WorkerPool* workers = nullptr;
