@@ -1,4 +1,5 @@
 #include "troupe/object.h"
+#include "actors/api/internal/finish_on_lane.h"
 #include "actors/api/internal/lineage.h"
 #include "core/base/clock.h"
 #include "troupe/detail/keep_resources.h"
@@ -28,27 +29,19 @@ constexpr std::size_t round_up(std::size_t size) { return (size + 7) / 8 * 8; }
 
 using Opened = Ref<FutureState<ObjectBytes>>;
 
-void finish_opening(const Opened& state, Result<ObjectBytes> bytes) {
-  run_on(state->lane(), [state, bytes = std::move(bytes)]() mutable {
-    if (state->done()) return;
-    if (!bytes) return state->fail(bytes.error());
-    state->value.emplace(std::move(*bytes));
-    state->finish_value();
-  });
-}
-
 // Recomputes the object if it turns out to be lost. `limit` is in steady nanoseconds.
 void open_or_recompute(const Opened& state, const Ref<ObjectHandle>& object, std::int64_t limit) {
-  if (auto bytes = ObjectClient::get().try_open(*object)) return finish_opening(state, std::move(*bytes));
+  if (auto bytes = ObjectClient::get().try_open(*object))
+    return finish_on_lane<ObjectBytes>(state, std::move(*bytes));
   auto opened = [state, object, limit](Result<ObjectBytes> bytes) {
     if (bytes || bytes.error().kind != ErrorKind::object_lost || !Lineage::has_lineage(*object))
-      return finish_opening(state, std::move(bytes));
+      return finish_on_lane<ObjectBytes>(state, std::move(bytes));
     if (!object->lost()) ObjectClient::get().declare_lost(*object, bytes.error());
     run_on(state->lane(), [state, object, limit] {
       if (state->done()) return;
       state->lane().set_deadline(*state, limit);
       Lineage::recompute(object, [state, limit](Result<Ref<ObjectHandle>> recomputed) {
-        if (!recomputed) return finish_opening(state, recomputed.error());
+        if (!recomputed) return finish_on_lane<ObjectBytes>(state, recomputed.error());
         run_on(state->lane(), [state, limit, next = *recomputed] {
           state->lane().forget_deadline(*state);
           open_or_recompute(state, next, limit);
@@ -70,11 +63,7 @@ ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience)
   using State = FutureState<std::shared_ptr<ObjectSpace>>;
   auto state = Ref<State>::adopt(new State(default_lane()));
   client.reserve(size, patience.count(), [state](Result<std::shared_ptr<ObjectSpace>> space) {
-    run_on(state->lane(), [state, space = std::move(space)]() mutable {
-      if (!space) return state->fail(space.error());
-      state->value.emplace(std::move(*space));
-      state->finish_value();
-    });
+    finish_on_lane(state, std::move(space));
   });
   KeepResources keep;  // More functions would only need more memory.
   return std::move(*Future<std::shared_ptr<ObjectSpace>>(state).get());

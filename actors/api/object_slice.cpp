@@ -3,14 +3,13 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 #include <deque>
 
+#include "actors/api/internal/finish_on_lane.h"
 #include "core/base/clock.h"
 #include "core/base/thread_sanitizer.h"
 #include "runtime/durable/block.h"
-#include "runtime/lane/lane.h"
 #include "runtime/objects/object_client.h"
 #include "troupe/detail/keep_resources.h"
 
@@ -102,13 +101,8 @@ class SliceReader {
   void send() {
     if (in_flight_.size() == kMaxInFlight) receive();
     next_.reply = Ref<FutureState<Parts>>::adopt(new FutureState<Parts>(default_lane()));
-    ObjectClient::get().read_ranges(next_.ranges, [reply = next_.reply](Parts parts) {
-      run_on(reply->lane(), [reply, parts = std::move(parts)]() mutable {
-        if (reply->done()) return;
-        reply->value.emplace(std::move(parts));
-        reply->finish_value();
-      });
-    });
+    ObjectClient::get().read_ranges(
+        next_.ranges, [reply = next_.reply](Parts parts) { finish_on_lane<Parts>(reply, std::move(parts)); });
     in_flight_.push_back(std::exchange(next_, {}));
   }
 
@@ -168,15 +162,15 @@ void Slice::take_object(const Reader& message, std::uint32_t position, std::size
 std::vector<Slice> store_slices(const std::vector<std::span<const std::byte>>& parts,
                                 std::chrono::milliseconds patience) {
   if (parts.empty()) return {};
+  std::vector<std::uint64_t> sizes(parts.size());
+  std::ranges::transform(parts, sizes.begin(), [](std::span<const std::byte> part) { return part.size(); });
+  std::uint64_t layout = checksum(std::as_bytes(std::span(sizes)));
   std::vector<Slice> slices;
   slices.reserve(parts.size());
   std::uint64_t total = 0;
   for (std::span<const std::byte> part : parts) {
-    std::array<std::uint64_t, 2> layout{slices.empty() ? parts.size() : slices.back().tag, part.size()};
-    slices.push_back({.object = nullptr,
-                      .offset = total,
-                      .size = part.size(),
-                      .tag = checksum(std::as_bytes(std::span(layout)))});
+    slices.push_back(
+        {.object = nullptr, .offset = total, .size = part.size(), .tag = layout + slices.size()});
     total += kSliceTagBytes + part.size();
   }
   ObjectSpace space = object_space(total, patience);

@@ -22,8 +22,8 @@
 namespace troupe {
 namespace detail {
 
-// In the object, each slice follows its tag. The tag is a hash of the sizes up to this slice, and reveals a
-// recomputed object that is divided differently.
+// In the object, each slice follows its tag. The tag is a hash of its index and the sizes of all slices, and
+// reveals a recomputed object that is divided differently.
 struct Slice {
   std::uint32_t attach_to(Writer& message) const;  // Returns its position among the attachments, from 1.
   // Throws DecodeError unless the slice lies within that attachment and consists of whole elements.

@@ -100,6 +100,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   using Regions = kj::Array<std::optional<Region>>;
   kj::Promise<Regions> read_all(const std::vector<ObjectId>& ids);
   bool is_on_disk(const ObjectId& id) const;  // It has a complete file, and no copy in memory.
+  Region place_at(std::uint64_t offset, std::uint64_t size);  // It pins nothing.
   SpillDisk& disk() { return disk_; }
   std::byte* address_of(const Region& region) const;  // Only for system calls; see overflow_file.h.
   kj::Promise<std::vector<StoreNode>> live_nodes();   // Rejected while no head answers.
@@ -142,7 +143,6 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   void tell_gone(StoreCore::Process process, const std::vector<ObjectId>& ids);
   kj::Promise<void> tick();
   void reset();
-  Region place_at(std::uint64_t offset, std::uint64_t size);
 
   ControlLoop& loop_;
   ObjectServiceOptions options_;

@@ -28,10 +28,14 @@ kj::Promise<void> RangeRequest::answer(ObjectState& state, Reach reach) {
   std::map<NodeId, std::vector<unsigned>> remote;
   for (unsigned i = 0; i < ranges_.size(); ++i) {
     const ObjectId& id = ranges_[i].id;
-    if (state.is_on_disk(id)) {
+    if (auto copy = state.core().copy_or_spill_source(id)) {
+      read_from_memory(state.place_at(copy->offset, copy->size), i);
+    } else if (state.is_on_disk(id)) {
       add(read_from_disk(state, i));
-    } else if (state.core().size_of(id) || state.core().copy(id)) {
-      add(read_from_memory(state, i));
+    } else if (state.core().size_of(id)) {  // It is being restored for another reader.
+      add(state.read(id).then([this, i](const std::optional<ObjectRegion>& region) {
+        if (region) read_from_memory(*region, i);
+      }));
     } else if (reach == Reach::homes && state.core().has(id)) {
       NodeId home = state.succession().owners().home_of(id);
       if (home != state.node()) remote[home].push_back(i);
@@ -41,14 +45,12 @@ kj::Promise<void> RangeRequest::answer(ObjectState& state, Reach reach) {
   return kj::joinPromises(reads.releaseAsArray());
 }
 
-kj::Promise<void> RangeRequest::read_from_memory(ObjectState& state, unsigned index) {
-  return state.read(ranges_[index].id).then([this, index](const std::optional<ObjectRegion>& region) {
-    const ObjectRange& range = ranges_[index];
-    if (!region || range.offset > region->size || range.size > region->size - range.offset) return;
-    auto part = parts_.init(index, static_cast<unsigned>(range.size));
-    if (!region->read(range.offset, std::as_writable_bytes(std::span(part.begin(), part.size()))))
-      parts_.init(index, 0);
-  });
+void RangeRequest::read_from_memory(const ObjectRegion& region, unsigned index) {
+  const ObjectRange& range = ranges_[index];
+  if (range.offset > region.size || range.size > region.size - range.offset) return;
+  auto part = parts_.init(index, static_cast<unsigned>(range.size));
+  if (!region.read(range.offset, std::as_writable_bytes(std::span(part.begin(), part.size()))))
+    parts_.init(index, 0);
 }
 
 kj::Promise<void> RangeRequest::read_from_disk(ObjectState& state, unsigned index) {

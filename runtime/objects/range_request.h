@@ -12,6 +12,7 @@
 
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_range.h"
+#include "runtime/objects/object_region.h"
 
 namespace troupe {
 
@@ -36,7 +37,7 @@ class RangeRequest {
  private:
   capnp::MessageSize reply_size() const;
   kj::Promise<void> answer(ObjectState& state, Reach reach);
-  kj::Promise<void> read_from_memory(ObjectState& state, unsigned index);
+  void read_from_memory(const ObjectRegion& region, unsigned index);
   kj::Promise<void> read_from_disk(ObjectState& state, unsigned index);
   kj::Promise<void> read_from_home(ObjectState& state, NodeId home, const std::vector<unsigned>& indexes);
 

@@ -375,6 +375,12 @@ std::optional<StoreCore::Copy> StoreCore::copy(const ObjectId& id) const {
   return Copy{at->second.slot, at->second.offset, at->second.size};
 }
 
+std::optional<StoreCore::Copy> StoreCore::copy_or_spill_source(const ObjectId& id) const {
+  auto at = objects_.find(id);
+  if (at == objects_.end() || at->second.state != State::spilling) return copy(id);
+  return Copy{at->second.slot, at->second.offset, at->second.size};
+}
+
 std::optional<std::uint64_t> StoreCore::size_of(const ObjectId& id) const {
   auto at = objects_.find(id);
   if (at == objects_.end() || !owns(at->second)) return std::nullopt;

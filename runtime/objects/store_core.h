@@ -215,8 +215,9 @@ class StoreCore {
     std::uint64_t offset = 0, size = 0;
   };
   std::optional<Copy> copy(const ObjectId& id) const;
-  std::optional<std::uint64_t> size_of(const ObjectId& id) const;  // of an object of this node
-  bool is_spilled(const ObjectId& id) const;                       // Its file is complete.
+  std::optional<Copy> copy_or_spill_source(const ObjectId& id) const;  // Also while it is being spilled.
+  std::optional<std::uint64_t> size_of(const ObjectId& id) const;      // of an object of this node
+  bool is_spilled(const ObjectId& id) const;                           // Its file is complete.
   std::string check() const;  // what is wrong with the tables, or nothing
 
  private:

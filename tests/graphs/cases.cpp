@@ -46,7 +46,7 @@ Slices count_in_slices(const std::vector<std::size_t>& sizes) {
 
 Slices divided_by_node() {
   std::size_t first = troupe::context().node_name() == "n3" ? 1000 : 10;
-  return count_in_slices({first, 2000 - first});
+  return count_in_slices({5, first, 2000 - first});
 }
 
 bool counts_from_zero(const Slices& slices, std::size_t count) {

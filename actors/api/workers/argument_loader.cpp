@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "actors/api/internal/finish_on_lane.h"
 #include "actors/api/workers/function_worker.h"
 #include "core/base/thread_sanitizer.h"
 #include "runtime/objects/object_client.h"
@@ -56,14 +57,8 @@ void ArgumentLoader::load(Invocation& function) {
     bool is_cheap = ids == std::exchange(previous_, ids) || bytes < kBytesWorthAdmission;
     auto is_here = [&](const Ref<ObjectHandle>& object) { return client.try_open(*object).has_value(); };
     if (is_cheap && std::ranges::all_of(objects, is_here)) return;
-    ticket = tickets_[&function] =
-        client.prepare_task(name_of_function(function.method), std::move(objects), [loaded] {
-          run_on(loaded->lane(), [loaded] {
-            if (loaded->done()) return;
-            loaded->value.emplace();
-            loaded->finish_value();
-          });
-        });
+    ticket = tickets_[&function] = client.prepare_task(name_of_function(function.method), std::move(objects),
+                                                       [loaded] { finish_on_lane<void>(loaded, {}); });
   }
   KeepResources keep;
   Future<void>(loaded).get();
