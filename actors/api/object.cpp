@@ -71,8 +71,9 @@ ObjectSpace object_space(std::uint64_t size, std::chrono::milliseconds patience)
 
 void check_storable(const Writer& encoded) {
   if (encoded.has_attachments())
-    throw_failure(Error(ErrorKind::invalid_argument,
-                        "an object cannot contain object references or GPU tensors; pass them separately"));
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "an object cannot contain object references, slices or GPU tensors; pass them separately"));
 }
 
 Error not_decodable(const std::exception& why) {

@@ -309,7 +309,8 @@ bool RouteTable::send(Route& route, QueuedCall& call) {
     // Its journal keeps arguments longer than any object lives.
     fail_call(route, call,
               Error(ErrorKind::invalid_argument,
-                    "calls to a durable actor cannot contain object references or GPU tensors (use to_cpu)"));
+                    "calls to a durable actor cannot contain object references, slices or GPU tensors; use "
+                    "their values"));
     return true;
   }
   const CallRequest* asked = &call.request;

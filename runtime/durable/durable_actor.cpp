@@ -184,7 +184,8 @@ DurableActor::Outcome DurableActor::outcome_of(Invocation& call) {
     if (!call.error_) call.encode_result(scratch);
     if (scratch.has_attachments())
       throw DecodeError(
-          "results of durable actors cannot contain object references or GPU tensors (use to_cpu)");
+          "results of durable actors cannot contain object references, slices or GPU tensors; use their "
+          "values");
   } catch (...) {
     failure.emplace(ErrorKind::internal, std::string("the result could not be encoded: ") + exception_text());
   }

@@ -21,6 +21,11 @@ void Owners::sent_by(const ObjectId& id, NodeId sender) {
   if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender) at->second.sender = sender;
 }
 
+void Owners::has_no_sender(const ObjectId& id) {
+  if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender)
+    at->second.is_sender_gone = true;
+}
+
 bool Owners::answered(const ObjectId& id) {
   auto at = entries_.find(id);
   if (at == entries_.end() || !std::exchange(at->second.is_asked, false)) return false;

@@ -81,6 +81,9 @@ kj::Promise<void> ProcessServant::update(UpdateContext context) {
   });
   for (auto op : ops) {
     if (op.isCreated()) state->told_of(read_id(op.getId()));
+    // No process has sent a constructor argument.
+    if (op.isClaim() && op.getClaim().getProcess() == 0)
+      state->succession().has_no_sender(read_id(op.getId()));
   }
   return kj::READY_NOW;
 }

@@ -214,6 +214,8 @@ void drained() {
   Text text = holder_on("n1").call<&Holder::create>(kMegabyte).get();
   lose_nodes();
   check(text.get()->back() == 'k', "a drain moves an object");
+  auto holder = troupe::spawn<Holder>(troupe::ActorOptions().node("n2"), std::vector{text});
+  check(holder.call<&Holder::letter>().get() == 'k', "a constructor on a third node finds it");
 }
 
 // The nodes have neither the memory nor the disk space for the earlier states.
