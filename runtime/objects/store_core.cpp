@@ -343,7 +343,7 @@ void StoreCore::sealed(const ObjectId& id, Now now, Actions& out) {
   Object* object = find(id);
   if (object == nullptr || object->state != State::pulling || !object->in_memory) return;
   object->state = State::memory;
-  object->stopping = false;
+  object->stopping = object->is_lost = false;
   table_.publish(object->slot, id, object->size);
   answer_getters(*object, out);
   settle(*object, now, out);
@@ -358,7 +358,9 @@ void StoreCore::aborted(const ObjectId& id, const Error& why, Now now, Actions& 
   std::erase_if(waiters_, [&](const Waiter& w) { return w.want == Want::reserve && w.id == id; });
   leave_memory(*object);
   bool stopped = std::exchange(object->stopping, false);
-  if (stopped && !object->holds.empty() && !object->getters.empty()) {
+  if (object->is_lost) {
+    lose(*object, unknown(id), out);  // A reference may have arrived while the pull was ending.
+  } else if (stopped && !object->holds.empty() && !object->getters.empty()) {
     // Somebody wants it again, who came while the pull was being ended.
     object->state = State::pulling;
     out.push_back(Pull{id});

@@ -236,6 +236,7 @@ class StoreCore {
     bool stopping = false;   // a pull that nobody waited for is being ended
     bool orphan = false;     // watched, and its creator is dead
     bool is_adopted = false;
+    bool is_lost = false;      // It remains only until its pull has ended.
     bool may_overflow = true;  // False if its creator cannot map the file, so neither can its readers.
     Process watcher = 0;       // who is told when it goes; 0: nobody
     std::uint32_t slot = 0;

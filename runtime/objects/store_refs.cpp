@@ -177,6 +177,7 @@ void StoreCore::lose(Object& object, const Error& why, Actions& out) {
   std::erase_if(transits_, [&](const auto& one) { return one.second == id; });
   object.transits = 0;
   if (object.state == State::pulling) {
+    object.is_lost = true;
     out.push_back(StopPull{id});
     return;
   }

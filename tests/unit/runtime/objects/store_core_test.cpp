@@ -323,6 +323,24 @@ TEST_F(StoreCoreTest, APullThatIsBeingEndedFailsNobodyElse) {
   table.pins.clear();
 }
 
+TEST_F(StoreCoreTest, AReaderThatArrivesWhileThePullOfALostObjectEndsLearnsOfTheLoss) {
+  ObjectId id{9, {2}, object_number(4, 1)};
+  core.claim(a, id, {{3}, 8, 1, 1}, now, out);
+  core.borrowed(id, true, now, out);
+  core.get(a, 1, id, now + 1000, now, out);
+  core.node_gone({2}, now, out);
+  ASSERT_EQ(take<StoreCore::StopPull>().size(), 1u);
+  out.clear();
+  core.claim(a, id, {{3}, 8, 1, 2}, now, out);
+  core.get(a, 2, id, now + 1000, now, out);
+  core.aborted(id, Error(ErrorKind::cancelled, "the pull was stopped"), now, out);
+  auto failed = take<StoreCore::Failed>();
+  ASSERT_EQ(failed.size(), 1u);
+  EXPECT_EQ(failed[0].why.kind, ErrorKind::object_lost);
+  EXPECT_EQ(take<StoreCore::Lost>().size(), 1u);
+  EXPECT_FALSE(core.has(id));
+}
+
 TEST_F(StoreCoreTest, ALostHomeLosesItsObjects) {
   ObjectId id{9, {2}, object_number(4, 1)};
   core.claim(a, id, {{2}, 8, 1, 1}, now, out);
