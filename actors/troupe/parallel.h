@@ -53,7 +53,7 @@ std::vector<std::int64_t> split_evenly(std::int64_t size, std::int64_t parts, st
 struct PipelinePass {
   bool is_forward = true;
   std::uint32_t stage = 0, micro_batch = 0;
-  auto operator<=>(const PipelinePass&) const = default;
+  auto operator<=>(const PipelinePass&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 struct PipelineAction {
