@@ -113,8 +113,12 @@ struct Launcher::State : std::enable_shared_from_this<State> {
     callbacks.gone(*status);
   }
 
-  void send(Message message) {
+  void resume() const {
     if (pid > 0) ::kill(pid, SIGCONT);  // whoever stopped the whole program stopped this too
+  }
+
+  void send(Message message) {
+    resume();
     outbox.push_back(std::move(message));
     if (outbox.size() == 1) flush();
   }
@@ -177,6 +181,8 @@ void Launcher::launch(std::uint64_t token, const WorkerStart& start, UniqueFd ch
 }
 
 void Launcher::kill(pid_t worker) {
+  // The zygote may have been stopped before it reported the PID. The kill is repeated when it has.
+  if (worker <= 0) return state_->resume();
   Request request;
   request.what = Request::kill;
   request.pid = worker;

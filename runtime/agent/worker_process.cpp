@@ -210,7 +210,7 @@ void WorkerProcess::kill(Error why) {
   if (!ending_) ending_ = std::move(why);
   if (stage_ == Stage::waiting)
     finish();
-  else if (pid_ > 0)
+  else if (kill_group)
     kill_group(pid_);
 }
 
