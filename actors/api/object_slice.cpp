@@ -22,8 +22,8 @@ constexpr std::uint64_t kSliceTagBytes = sizeof(Slice::tag);
 // their objects are opened, which waits for copies and recomputes lost objects.
 class SliceReader {
  public:
-  explicit SliceReader(std::chrono::milliseconds patience)
-      : deadline_(deadline_after(std::min<std::chrono::milliseconds>(patience, kEver))) {}
+  explicit SliceReader(std::chrono::milliseconds timeout)
+      : deadline_(deadline_after(std::min<std::chrono::milliseconds>(timeout, kEver))) {}
 
   void add(const Slice& slice, std::span<std::byte> to) {
     Target target{&slice, current_object(slice.object), to};
@@ -160,7 +160,7 @@ void Slice::take_object(const Reader& message, std::uint32_t position, std::size
 }
 
 std::vector<Slice> store_slices(const std::vector<std::span<const std::byte>>& parts,
-                                std::chrono::milliseconds patience) {
+                                std::chrono::milliseconds timeout) {
   if (parts.empty()) return {};
   std::vector<std::uint64_t> sizes(parts.size());
   std::ranges::transform(parts, sizes.begin(), [](std::span<const std::byte> part) { return part.size(); });
@@ -173,7 +173,7 @@ std::vector<Slice> store_slices(const std::vector<std::span<const std::byte>>& p
         {.object = nullptr, .offset = total, .size = part.size(), .tag = layout + slices.size()});
     total += kSliceTagBytes + part.size();
   }
-  ObjectSpace space = object_space(total, patience);
+  ObjectSpace space = object_space(total, timeout);
   for (std::size_t i = 0; i < parts.size(); ++i) {
     space.write(slices[i].offset, std::as_bytes(std::span(&slices[i].tag, 1)));
     space.write(slices[i].offset + kSliceTagBytes, parts[i]);
@@ -184,9 +184,9 @@ std::vector<Slice> store_slices(const std::vector<std::span<const std::byte>>& p
 }
 
 void copy_slices(const std::vector<Slice>& slices, std::span<std::byte> to,
-                 std::chrono::milliseconds patience) {
+                 std::chrono::milliseconds timeout) {
   tsan::LibraryScope hidden;
-  SliceReader reader(patience);
+  SliceReader reader(timeout);
   for (const Slice& slice : slices) {
     if (slice.object) reader.add(slice, to.first(slice.size));
     to = to.subspan(slice.size);

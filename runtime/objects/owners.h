@@ -19,8 +19,9 @@ class Owners {
  public:
   void ask(const ObjectId& id, NodeId home);  // Records a pending request to borrow the object from `home`.
   void sent_by(const ObjectId& id, NodeId sender);
-  void has_no_sender(const ObjectId& id);  // Its reference did not come in a message, so nobody can be asked.
-  bool answered(const ObjectId& id);       // Returns false if no request was pending.
+  void has_no_sender(
+      const ObjectId& id);            // Its reference did not come in a message, so no node can be asked.
+  bool answered(const ObjectId& id);  // Returns false if no request was pending.
   void keep(const ObjectId& id, std::uint64_t size);
   void search(const ObjectId& id);  // Its home is lost, and all nodes are being asked for a copy.
   bool is_sought(const ObjectId& id) const { return entry(id).is_sought; }

@@ -173,7 +173,7 @@ kj::Promise<void> ProcessServant::prepareTask(PrepareTaskContext context) {
 }
 
 kj::Promise<void> ProcessServant::readRanges(ReadRangesContext context) {
-  return RangeRequest::serve(*locked(state_), context, RangeRequest::Reach::homes);
+  return RangeRequest::serve(*locked(state_), context, RangeRequest::Reach::cluster);
 }
 
 // ---- other nodes ----

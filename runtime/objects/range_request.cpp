@@ -36,7 +36,7 @@ kj::Promise<void> RangeRequest::answer(ObjectState& state, Reach reach) {
       add(state.read(id).then([this, i](const std::optional<ObjectRegion>& region) {
         if (region) read_from_memory(*region, i);
       }));
-    } else if (reach == Reach::homes && state.core().has(id)) {
+    } else if (reach == Reach::cluster && state.core().has(id)) {
       NodeId home = state.succession().owners().home_of(id);
       if (home != state.node()) remote[home].push_back(i);
     }

@@ -20,7 +20,7 @@ class ObjectState;
 
 class RangeRequest {
  public:
-  enum class Reach : std::uint8_t { this_node, homes };
+  enum class Reach : std::uint8_t { this_node, cluster };
 
   // Throws if the request exceeds the limits of ObjectRange.
   template <class Context>

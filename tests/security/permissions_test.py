@@ -160,10 +160,10 @@ NODE_PORT = {
     "OtherStore.memory": Row(EVERYONE),
     "OtherStore.users": Row(EVERYONE),
     "OtherStore.list": Row(EVERYONE, "limit = 10"),
-    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate fetchSmall inherited".split()},
+    **{f"OtherStore.{name}": Row(CLUSTER, response=SERVED) for name in "hello borrow give claimed source fetched keep home vacate fetchSmall readRanges inherited".split()},
 }
 # The node's sockets for local processes. Users have a socket of their own.
-OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask".split()]
+OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask readRanges".split()]
 # These capabilities are handed to the head or to a node. No address serves them to anybody.
 PRIVATE = {
     "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",
