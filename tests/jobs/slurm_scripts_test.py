@@ -101,8 +101,9 @@ class Directives(SlurmCase):
         self.assertEqual(self.output("", "troupe job submit --wait -- env 2>/dev/null | grep -ci '^slurm\\|^BASH_FUNC_s'", status=1), ["0"])
 
     def test_no_requeue_prevents_a_second_start(self):
-        self.output("--no-requeue", "echo ran; kill -KILL $PPID; sleep 1000", status=1)  # It loses its supervisor.
-        self.assertEqual(self.cluster.lines("out").count("ran"), 1)
+        # It loses its supervisor, which may not have copied its output yet.
+        self.output("--no-requeue", "echo ran >> starts; kill -KILL $PPID; sleep 1000", status=1)
+        self.assertEqual(self.cluster.lines("starts"), ["ran"])
 
     def test_an_uploaded_script_runs_steps_in_each_node_s_copy(self):
         (self.cluster.work / "data").write_text("uploaded\n")
