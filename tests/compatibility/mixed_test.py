@@ -75,12 +75,11 @@ class Release01(Mixed):
         self.node_of(CURRENT)
         self.check_refusal(self.reason_for_waiting("notes", OLD_VERSION), "the program", "rebuild")
 
-        caller = self.start(accounts(CURRENT), "read", "notes")
-        wait_for_output(caller, "protocol 2 or later")
-        self.check_refusal(caller.output(), "the program", "rebuild")
+        self.check_refusal(self.call(accounts(CURRENT), "read", "notes", status=1), "the program", "rebuild")
         # The remedy works, and the actor has lost nothing.
         self.install(CURRENT)
-        wait_for_output(caller, r"result: \[abcd\]e\.\.\n")
+        wait_until(lambda: self.actor("notes")["phase"] == "alive", lambda: str(self.actor("notes")))
+        self.assertEqual(self.result(accounts(CURRENT), "read", "notes"), "[abcd]e..")
 
 
 class Release01WithRelease02Head(Mixed):
