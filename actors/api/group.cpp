@@ -2,6 +2,7 @@
 
 #include <set>
 
+#include "actors/api/internal/finish_on_lane.h"
 #include "core/base/program_id.h"
 #include "runtime/call/invocation.h"
 #include "runtime/lane/lane.h"
@@ -47,12 +48,7 @@ Future<void> result_of(const std::shared_ptr<Communicator>& group, const Work& w
   using State = detail::FutureState<void>;
   auto state = Ref<State>::adopt(new GroupResult(group, work));
   work.then([state](const Result<void>& result) {
-    detail::run_on(state->lane(), [state, error = result ? std::optional<Error>() : result.error()] {
-      if (error) return state->fail(*error);
-      if (state->done()) return;
-      state->value.emplace();
-      state->finish_value();
-    });
+    detail::finish_on_lane(state, result ? Result<void>() : result.error());
   });
   return Future<void>(state);
 }

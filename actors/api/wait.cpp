@@ -6,6 +6,7 @@
 #include <mutex>
 #include <unordered_map>
 
+#include "actors/api/internal/finish_on_lane.h"
 #include "actors/api/workers/lending.h"
 #include "runtime/call/watch.h"
 
@@ -71,12 +72,7 @@ void Endings::Watch::ended(std::size_t tag) {
     done_.push_back(tag);
     std::swap(waiter, waiter_);
   }
-  if (!waiter) return;
-  run_on(waiter->lane(), [waiter] {
-    if (waiter->done()) return;
-    waiter->value.emplace();
-    waiter->finish_value();
-  });
+  if (waiter) finish_on_lane(waiter, Result<void>());
 }
 
 std::optional<std::size_t> Endings::Watch::next(std::int64_t limit) {
