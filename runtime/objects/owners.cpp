@@ -17,13 +17,9 @@ void Owners::ask(const ObjectId& id, NodeId home) {
 }
 
 // Only the first sender counts, because a later sender may have received the reference from this node.
-void Owners::sent_by(const ObjectId& id, NodeId sender) {
-  if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender) at->second.sender = sender;
-}
-
-void Owners::has_no_sender(const ObjectId& id) {
-  if (auto at = entries_.find(id); at != entries_.end() && !at->second.sender)
-    at->second.is_sender_gone = true;
+void Owners::sent_by(const ObjectId& id, std::optional<NodeId> sender) {
+  if (auto at = entries_.find(id); at != entries_.end() && at->second.sender == NodeId())
+    at->second.sender = sender;
 }
 
 bool Owners::answered(const ObjectId& id) {
@@ -49,7 +45,9 @@ void Owners::forget(const ObjectId& id) {
 }
 
 Owners::Fates Owners::lose(NodeId gone, const std::vector<ObjectId>& borrowed, NodeId self) {
-  for (auto& [id, one] : entries_) one.is_sender_gone |= one.sender == gone;
+  for (auto& [id, one] : entries_) {
+    if (one.sender == gone) one.sender.reset();
+  }
   Fates fates;
   for (const ObjectId& id : borrowed) {
     Entry one = entry(id);
@@ -57,7 +55,7 @@ Owners::Fates Owners::lose(NodeId gone, const std::vector<ObjectId>& borrowed, N
     if (one.kept) {
       entries_.at(id).home = self;
       fates.inherited.push_back(id);
-    } else if (one.is_asked && !one.is_sender_gone) {
+    } else if (one.is_asked && one.sender) {
       entries_.at(id).is_sought = true;
       fates.sought.push_back(id);
     } else {
@@ -76,10 +74,7 @@ NodeId Owners::advertised_owner(const ObjectId& id, NodeId self) const {
   return one.is_asked ? NodeId() : one.home;
 }
 
-std::optional<NodeId> Owners::sender_of(const ObjectId& id) const {
-  Entry one = entry(id);
-  return one.is_sender_gone ? std::nullopt : std::optional(one.sender);
-}
+std::optional<NodeId> Owners::sender_of(const ObjectId& id) const { return entry(id).sender; }
 
 std::vector<ObjectId> Owners::borrowed_from(NodeId home, std::vector<ObjectId> put_there) const {
   std::erase_if(put_there, [&](const ObjectId& id) { return home_of(id) != home; });

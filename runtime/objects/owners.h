@@ -18,9 +18,8 @@ namespace troupe {
 class Owners {
  public:
   void ask(const ObjectId& id, NodeId home);  // Records a pending request to borrow the object from `home`.
-  void sent_by(const ObjectId& id, NodeId sender);
-  void has_no_sender(
-      const ObjectId& id);            // Its reference did not come in a message, so no node can be asked.
+  // Records where to ask for the owner: at a node, nowhere, or, with no ID, at a node that is not known yet.
+  void sent_by(const ObjectId& id, std::optional<NodeId> sender);
   bool answered(const ObjectId& id);  // Returns false if no request was pending.
   void keep(const ObjectId& id, std::uint64_t size);
   void search(const ObjectId& id);  // Its home is lost, and all nodes are being asked for a copy.
@@ -35,7 +34,7 @@ class Owners {
 
   NodeId home_of(const ObjectId& id) const;
   NodeId advertised_owner(const ObjectId& id, NodeId self) const;  // Returns no node if it is not known yet.
-  // Returns the node to ask for a sought object: nothing if that node has left, and no ID if it is not known.
+  // Returns the node to ask for a sought object, as in sent_by(). A node that has left cannot be asked.
   std::optional<NodeId> sender_of(const ObjectId& id) const;
   // Returns the objects that are borrowed from `home`, given those that were created there.
   std::vector<ObjectId> borrowed_from(NodeId home, std::vector<ObjectId> put_there) const;
@@ -44,8 +43,9 @@ class Owners {
 
  private:
   struct Entry {
-    NodeId home, sender;
-    bool is_asked = false, is_sought = false, is_sender_gone = false;
+    NodeId home;
+    std::optional<NodeId> sender = NodeId();
+    bool is_asked = false, is_sought = false;
     std::optional<std::uint64_t> kept;
   };
   Entry entry(const ObjectId& id) const;

@@ -15,6 +15,13 @@ namespace {
 constexpr auto kSeek = 10 * kj::SECONDS, kSeekAgain = 50 * kj::MILLISECONDS;
 constexpr auto kSearchTimeout = 2 * kj::SECONDS;
 
+// The node that holds a reference until its claim is complete; see Owners::sent_by(). A local sender makes a
+// claim of its own, which names that node.
+std::optional<NodeId> sender_to_ask(const Transit& transit, NodeId self) {
+  if (transit.node != self) return transit.node;
+  return transit.process == 0 ? std::nullopt : std::optional(NodeId());
+}
+
 }  // namespace
 
 void OwnershipTransfer::taskFailed(kj::Exception&& failure) { complain(error_of(failure).message); }
@@ -27,12 +34,11 @@ void OwnershipTransfer::complain(const std::string& why) {
 
 void OwnershipTransfer::borrow(const ObjectId& id, const Transit& transit) {
   owners_.ask(id, id.node);
-  claimed(id, transit);
   state_.peers().borrow(id.node, id, transit);
 }
 
 void OwnershipTransfer::claimed(const ObjectId& id, const Transit& transit) {
-  if (transit.node != state_.node()) owners_.sent_by(id, transit.node);
+  owners_.sent_by(id, sender_to_ask(transit, state_.node()));
 }
 
 void OwnershipTransfer::borrowed(const ObjectId& id, bool known) {

@@ -34,7 +34,6 @@ class OwnershipTransfer final : private kj::TaskSet::ErrorHandler {
   // The borrower's side.
   void borrow(const ObjectId& id, const Transit& transit);
   void claimed(const ObjectId& id, const Transit& transit);
-  void has_no_sender(const ObjectId& id) { owners_.has_no_sender(id); }
   void borrowed(const ObjectId& id, bool known);
   void give_back(const ObjectId& id);
   void node_gone(NodeId node);

@@ -68,7 +68,6 @@ kj::Promise<void> ProcessServant::update(UpdateContext context) {
           break;
         case wire::ObjectOp::CLAIM:
           core.claim(process_, id, read_transit(op.getClaim()), now, out);
-          state->succession().claimed(id, read_transit(op.getClaim()));
           break;
         case wire::ObjectOp::EXPIRE:
           core.expire(process_, op.getExpire(), now);
@@ -81,9 +80,7 @@ kj::Promise<void> ProcessServant::update(UpdateContext context) {
   });
   for (auto op : ops) {
     if (op.isCreated()) state->told_of(read_id(op.getId()));
-    // No process has sent a constructor argument.
-    if (op.isClaim() && op.getClaim().getProcess() == 0)
-      state->succession().has_no_sender(read_id(op.getId()));
+    if (op.isClaim()) state->succession().claimed(read_id(op.getId()), read_transit(op.getClaim()));
   }
   return kj::READY_NOW;
 }
