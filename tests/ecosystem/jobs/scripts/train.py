@@ -44,4 +44,5 @@ if rank == 0:
     with open("result.json", "w", encoding="utf-8") as file:
         json.dump({"world_size": dist.get_world_size(), "weights": weights}, file)
 dist.barrier()
+del model  # Its reducer would keep the threads of the process group running while Python exits, which can abort.
 dist.destroy_process_group()
