@@ -42,7 +42,9 @@ class SliceReader {
   }
 
  private:
-  static constexpr std::size_t kMaxInFlight = 2;
+  // Every store on the way buffers a request, and its heap keeps that size afterwards.
+  static constexpr std::size_t kMaxInFlight = 2, kRequestBytes = 64 << 10;
+  static_assert(kRequestBytes <= ObjectRange::kMaxRequestBytes);
   using Parts = ObjectClient::Parts;
 
   struct Target {
@@ -87,10 +89,9 @@ class SliceReader {
     std::uint64_t end = target.slice->offset + kSliceTagBytes + target.slice->size;
     for (std::uint64_t offset = target.slice->offset; offset < end && !target.needs_object;) {
       // The first range of a slice has its whole tag.
-      if (next_.ranges.size() == ObjectRange::kMaxPerRequest ||
-          next_.bytes + kSliceTagBytes > ObjectRange::kMaxRequestBytes)
+      if (next_.ranges.size() == ObjectRange::kMaxPerRequest || next_.bytes + kSliceTagBytes > kRequestBytes)
         send();
-      std::uint64_t size = std::min(end - offset, ObjectRange::kMaxRequestBytes - next_.bytes);
+      std::uint64_t size = std::min(end - offset, kRequestBytes - next_.bytes);
       next_.ranges.push_back({target.object->id(), offset, size});
       next_.targets.push_back(&target);
       next_.bytes += size;

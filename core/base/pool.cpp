@@ -1,7 +1,9 @@
 #include "core/base/pool.h"
 
+#include <atomic>
 #include <cstdlib>
 
+#include "core/base/pool_trim.h"
 #include "core/base/thread_sanitizer.h"
 
 namespace troupe {
@@ -19,21 +21,29 @@ struct Lists {
   Node* head[kLargest / kStep] = {};
   unsigned count[kLargest / kStep] = {};
   unsigned limit = 0;  // It is 0 without an owner: objects may outlive the lists at a thread's end.
+  unsigned trims = 0;  // Their number when the lists were last emptied.
   bool had_owner = false;
 };
 constinit thread_local Lists lists;
+constinit std::atomic<unsigned> trims{0};
+constexpr unsigned kTrimCheckBlocks = 64;
+
+[[gnu::noinline]] void empty_lists() {
+  lists.trims = trims.load(std::memory_order_relaxed);
+  for (std::size_t s = 0; s < kLargest / kStep; ++s) {
+    while (Lists::Node* node = lists.head[s]) {
+      lists.head[s] = node->next;
+      std::free(node);
+    }
+    lists.count[s] = 0;
+  }
+}
 
 struct ListsOwner {
   // ThreadSanitizer forgets the earlier uses of a block only when it is freed.
   ListsOwner() { lists.limit = tsan::is_active ? 0 : kKeep; }
   ~ListsOwner() {
-    for (Lists::Node*& list : lists.head) {
-      while (list != nullptr) {
-        Lists::Node* next = list->next;
-        std::free(list);
-        list = next;
-      }
-    }
+    empty_lists();
     lists.limit = 0;
   }
 };
@@ -48,6 +58,11 @@ struct ListsOwner {
 constexpr std::size_t slot(std::size_t size) { return (size - 1) / kStep; }
 
 }  // namespace
+
+void pool_trim() noexcept {
+  trims.fetch_add(1, std::memory_order_relaxed);
+  empty_lists();
+}
 
 void* pool_allocate(std::size_t size) {
 #if !defined(__SANITIZE_ADDRESS__)
@@ -79,7 +94,8 @@ void pool_free(void* block, std::size_t size) noexcept {
       auto* node = static_cast<Lists::Node*>(block);
       node->next = own.head[s];
       own.head[s] = node;
-      ++own.count[s];
+      if (++own.count[s] % kTrimCheckBlocks == 0 && own.trims != trims.load(std::memory_order_relaxed))
+        empty_lists();
       return;
     }
   }

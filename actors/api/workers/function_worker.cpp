@@ -14,6 +14,7 @@
 #include "actors/api/workers/lending.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/base/pool_trim.h"
 #include "runtime/call/route.h"
 #include "runtime/process/process.h"
 #include "troupe/detail/keep_resources.h"
@@ -28,7 +29,7 @@ constexpr std::int64_t kSlowPollInterval = 250 * kMillisecond;
 constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
 constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
 constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
-constexpr std::int64_t kTrimHeapAfter = 50 * kMillisecond;
+constexpr std::int64_t kTrimHeapAfter = 10 * kMillisecond;  // Too short to fault in much more than 10 MB.
 constexpr std::int64_t kBoundaryInterval = 2'000 * kMillisecond;
 constexpr int kMaxStandInDepth = 3;
 
@@ -94,6 +95,7 @@ void release_free_heap() {
   static const bool is_tuned = std::getenv("GLIBC_TUNABLES") != nullptr ||
                                std::getenv("MALLOC_TRIM_THRESHOLD_") != nullptr ||
                                std::getenv("MALLOC_MMAP_THRESHOLD_") != nullptr;
+  pool_trim();
   if (!is_tuned) {
     ::mallopt(M_MMAP_THRESHOLD, kMaxMmapThreshold);
     ::mallopt(M_TRIM_THRESHOLD, 0);
