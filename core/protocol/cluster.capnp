@@ -221,7 +221,8 @@ interface Head {
 interface Membership {
   # A node's hold on the cluster. Dropping it, or its connection, is the node's death.
   report @0 (events :List(NodeEvent)) -> ();
-  heartbeat @1 () -> (sure :Bool = true, head :UInt64);
+  heartbeat @1 () -> (sure :Bool = true, head :UInt64, intervalMs :UInt32);
+  # intervalMs: the time between heartbeats that suffices, which grows with the cluster. Heads before 0.4 leave it 0.
   # sure: no other head can have taken over, as far as the store has lately confirmed. head: its number, another with
   # each start.
   workerSession @2 (process :UInt64, client :JobClient) -> (session :Session);

@@ -2,39 +2,72 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <utility>
-#include <vector>
 
+#include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/head_state.h"
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
 
-// A node is dead after the heartbeat timeout. Time in which the head itself did not run does not count.
+Connections::Connections(HeadState& head) : head_(head), outages_(head.options().heartbeat_timeout) {}
+
+// Time in which the head itself did not run does not count as silence.
 kj::Promise<void> Connections::watch_nodes() {
   kj::TimePoint before = head_.timer().now();
   kj::Duration step = head_.options().heartbeat_timeout / 10;
   return head_.timer().afterDelay(step).then([this, before, step]() -> kj::Promise<void> {
     kj::TimePoint now = head_.timer().now();
-    kj::Duration late = now - before - step;
-    std::vector<NodeId> silent;
-    for (auto& [id, peer] : nodes_) {
-      if (late > step) peer->silence.forgive(late);
-      if (peer->silence.too_long(now)) silent.push_back(id);
+    if (kj::Duration late = now - before - step; late > step) {
+      for (auto& [id, peer] : nodes_) peer->silence.forgive(late);
     }
-    std::erase_if(nodes_, [&](const auto& entry) {
-      const NodeRecord* record = head_.core().node(entry.first);
-      return head_.turns().nothing_waits() && (record == nullptr || record->phase == NodePhase::dead);
-    });
-    for (NodeId id : silent) {
-      const NodeOutbox* peer = node(id);
-      if (peer == nullptr) continue;
-      node_gone(id, peer,
-                "no heartbeat for " + std::to_string(peer->silence.patience() / kj::MILLISECONDS) + " ms");
+    if (head_.turns().nothing_waits()) {
+      std::erase_if(nodes_, [&](const auto& entry) {
+        const NodeRecord* record = head_.core().node(entry.first);
+        return record == nullptr || record->phase == NodePhase::dead;
+      });
     }
+    declare_silent_nodes_lost(now);
     return watch_nodes();
   });
+}
+
+void Connections::declare_silent_nodes_lost(kj::TimePoint now) {
+  OutageDetector::Census census{.nodes = nodes_.size()};
+  for (const auto& [id, peer] : nodes_) {
+    census.silent += peer->silence.is_overdue(now) ? 1 : 0;
+    census.troubled += peer->silence.is_overdue(now) || peer->silence.was_overdue() ? 1 : 0;
+  }
+  bool was_outage = outages_.is_outage();
+  std::optional<kj::Duration> allowed = outages_.update(census, now);
+  if (outages_.is_outage() && !was_outage) {
+    log(Level::warning,
+        fmt::format("{} of {} nodes fell silent together, so the network or this machine may be at fault; "
+                    "waiting up to {} ms before declaring them lost, while their connections last",
+                    census.silent, census.nodes,
+                    OutageDetector::kOutageTimeouts * head_.options().heartbeat_timeout / kj::MILLISECONDS));
+  }
+  if (!allowed || census.silent == 0) return;
+  for (const auto& [id, peer] : nodes_) {
+    if (!peer->silence.too_long(now) || peer->silence.length(now) <= *allowed) continue;
+    node_gone(id, peer.get(),
+              fmt::format("no heartbeat for {} ms",
+                          std::max(peer->silence.patience(), *allowed) / kj::MILLISECONDS));
+  }
+}
+
+kj::Duration Connections::heartbeat_interval() const {
+  constexpr auto kPerNode = 150 * kj::MICROSECONDS, kMaxInterval = 1 * kj::SECONDS;
+  return std::min({static_cast<std::int64_t>(nodes_.size()) * kPerNode,
+                   head_.options().heartbeat_timeout * 3 / 10, kMaxInterval});
+}
+
+kj::Duration Connections::longest_usual_silence() const {
+  kj::Duration timeout = head_.options().heartbeat_timeout;
+  return nodes_.size() < OutageDetector::kMinGroup ? Silence::most(timeout)
+                                                   : OutageDetector::kGroupTimeouts * timeout;
 }
 
 void Connections::flush() {

@@ -14,16 +14,20 @@
 #include <string>
 #include <unordered_map>
 
+#include "gcs/head/outage_detector.h"
 #include "gcs/head/outboxes.h"
 
 namespace troupe::gcs {
 
 class Connections {
  public:
-  explicit Connections(HeadState& head) : head_(head) {}
+  explicit Connections(HeadState& head);
 
   kj::Promise<void> watch_nodes();  // Checks heartbeats until the promise is dropped.
-  void flush();                     // Call it at the end of a turn.
+  // It keeps the rate of all heartbeats bounded, as long as three still fit into the timeout.
+  kj::Duration heartbeat_interval() const;
+  kj::Duration longest_usual_silence() const;  // Before a node is declared lost, except in an outage.
+  void flush();                                // Call it at the end of a turn.
   void forget_all();
 
   void add_node(NodeId id, wire::Agent::Client agent);
@@ -43,7 +47,10 @@ class Connections {
   void notify(ProcessId process, ActorState state);
 
  private:
+  void declare_silent_nodes_lost(kj::TimePoint now);
+
   HeadState& head_;
+  OutageDetector outages_;
   std::uint64_t last_generation_ = 0;
   std::map<NodeId, std::unique_ptr<NodeOutbox>> nodes_;
   std::unordered_map<ProcessId, std::unique_ptr<ClientOutbox>> clients_;

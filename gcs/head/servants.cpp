@@ -220,6 +220,8 @@ kj::Promise<void> MembershipServant::report(ReportContext context) {
 
 kj::Promise<void> MembershipServant::heartbeat(HeartbeatContext context) {
   head().seen(node_);
+  context.getResults().setIntervalMs(
+      static_cast<std::uint32_t>(head().peers().heartbeat_interval() / kj::MILLISECONDS));
   context.getResults().setSure(head().sure());
   context.getResults().setHead(head().number());
   return kj::READY_NOW;
@@ -414,7 +416,7 @@ kj::Promise<void> SessionServant::retainProgram(RetainProgramContext context) {
 }
 
 kj::Promise<void> SessionServant::limits(LimitsContext context) {
-  kj::Duration silence = Silence::most(head().options().heartbeat_timeout);
+  kj::Duration silence = head().peers().longest_usual_silence();
   context.getResults().setSilenceMs(static_cast<std::uint32_t>(silence / kj::MILLISECONDS));
   return kj::READY_NOW;
 }

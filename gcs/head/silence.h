@@ -19,7 +19,7 @@ class Silence {
   // A sign of life. A long pause counts for less and less, by a tenth of the time that passes.
   void heard(kj::TimePoint now) {
     kj::Duration pause = now - heard_;
-    longest_ = std::max(pause, longest_ - pause / 10);
+    longest_ = std::min(std::max(pause, longest_ - pause / 10), least_);
     heard_ = now;
   }
   // Time in which the listener did not run is not the node's silence.
@@ -29,6 +29,11 @@ class Silence {
   static kj::Duration most(kj::Duration least) { return least * 3; }
   kj::Duration patience() const { return std::clamp(longest_ * 3, least_, most(least_)); }
   bool too_long(kj::TimePoint now) const { return now - heard_ > patience(); }
+
+  // For OutageDetector.
+  kj::Duration length(kj::TimePoint now) const { return now - heard_; }
+  bool is_overdue(kj::TimePoint now) const { return length(now) > least_ / 2; }
+  bool was_overdue() const { return longest_ > least_ / 2; }
 
  private:
   kj::TimePoint heard_;

@@ -241,6 +241,7 @@ kj::Promise<void> NodeAgent::entered(std::uint64_t node, std::string name,
   kj::Promise<void> ready = kj::READY_NOW;
   membership_ = membership;  // heartbeats begin: what is to be ended first may take its time
   beats_ = 0;
+  beat_interval_ = kHeartbeat;
   if (state_->node() != 0 && state_->node() != node) {
     ready = end_what_was_lost("the head has declared this node lost")
                 .then([this, alive = std::weak_ptr<int>(alive_)] {
@@ -365,7 +366,7 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
 
 kj::Promise<void> NodeAgent::beat() {
   std::weak_ptr<int> alive = alive_;
-  return loop_.timer().afterDelay(kHeartbeat).then([this, alive]() -> kj::Promise<void> {
+  return loop_.timer().afterDelay(beat_interval_).then([this, alive]() -> kj::Promise<void> {
     if (alive.expired() || is_ending_) return kj::READY_NOW;
     state_->tell_of_dropped_lines();
     // It may hang before it has answered the join.
@@ -389,11 +390,14 @@ kj::Promise<void> NodeAgent::beat() {
             head_lost(Error(ErrorKind::unavailable, "the head has declared this node lost"), true);
           }
         };
-        loop_.spawn("heartbeat", membership->heartbeatRequest().send().then(
-                                     [answered](capnp::Response<wire::Membership::HeartbeatResults> result) {
-                                       answered(result.getSure(), result.getHead());
-                                     },
-                                     kj::mv(refused)));
+        loop_.spawn("heartbeat",
+                    membership->heartbeatRequest().send().then(
+                        [this, alive, answered](capnp::Response<wire::Membership::HeartbeatResults> result) {
+                          if (!alive.expired())
+                            beat_interval_ = std::max(kHeartbeat, result.getIntervalMs() * kj::MILLISECONDS);
+                          answered(result.getSure(), result.getHead());
+                        },
+                        kj::mv(refused)));
       }
     }
     return beat();

@@ -75,6 +75,8 @@ class NodeAgent {
     std::string health_check;  // A shell command, or empty. Like all health checks, it requires `reports`.
     std::chrono::milliseconds health_check_interval = std::chrono::minutes(1);
     std::chrono::seconds health_check_timeout{60};
+    // The Xid errors after which NVIDIA's catalog prescribes a reset of the GPU.
+    std::vector<unsigned> fault_xids = {46, 48, 62, 64, 74, 79, 95, 109, 110, 119, 120, 136, 140, 143};
     std::string users_directory;    // For the files of users' jobs. If it is empty, they are in `state`.
     std::string isolation_problem;  // See describe_isolation_problem().
   };
@@ -146,9 +148,10 @@ class NodeAgent {
   std::uint64_t search_ = 0;               // number of the newest attempt to find the head
   std::string refusal_;                    // The last logged reason why a head could not be authenticated.
   int beats_ = 0;                          // not yet answered
-  bool is_stopping_ = false;               // The node is stopping its tasks, or has done so.
-  bool finishing_ = false;                 // It joins no more heads.
-  bool is_ending_ = false;                 // It is killing its workers.
+  kj::Duration beat_interval_ = kHeartbeat;
+  bool is_stopping_ = false;                              // The node is stopping its tasks, or has done so.
+  bool finishing_ = false;                                // It joins no more heads.
+  bool is_ending_ = false;                                // It is killing its workers.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 
