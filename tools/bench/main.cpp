@@ -37,9 +37,11 @@ int hold(int actors) {
   for (auto& answer : answers) answer.get();
   std::printf("holding %d\n", actors);
   std::fflush(stdout);
+  ActorOptions options;
+  if (const char* node = std::getenv("TROUPE_BENCH_NODE")) options.node(node);
   char line[16];
   while (std::fgets(line, sizeof line, stdin) != nullptr) {
-    auto one = spawn<Echo>(ActorOptions().light());
+    auto one = spawn<Echo>(options.light());
     int answer = one.call<&Echo::add>(1).get();
     one.kill().get();
     std::printf("answered %d\n", answer);

@@ -23,6 +23,7 @@ std::string script_of_case(const std::string& name) {
   if (name == "train_ddp" || name == "train_memory" || name.starts_with("train_zero3")) return "train_torch";
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
+  if (name.starts_with("cluster_")) return "cluster";
   if (name.starts_with("shuffle_")) return "shuffle";
   if (name == "sweep_quality" || name == "serve_embeddings") return name;
   if (name.starts_with("data_parquet")) return "data_parquet";
@@ -56,7 +57,7 @@ Run add_bench(App& app) {
                        bench, folder / "jobs", folder / "workflows", folder / "serve_llm",
                        folder / "train_torch", folder / "data_parquet", folder / "finetune",
                        folder / "parallel", folder / "sweep_quality", folder / "shuffle",
-                       folder / "serve_embeddings"});
+                       folder / "serve_embeddings", folder / "cluster"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))
