@@ -1,22 +1,20 @@
 #include "core/os/job_cgroup.h"
 
-#include <fcntl.h>
 #include <fmt/core.h>
 #include <signal.h>
-#include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cmath>
-#include <filesystem>
 #include <fstream>
 #include <thread>
 
 #include "core/os/cgroup_limits.h"
+#include "core/os/cgroup_memory_limit.h"
+#include "core/os/cgroup_parent.h"
 #include "core/os/device_filter.h"
-#include "core/os/fd.h"
 
 namespace troupe {
 namespace {
@@ -24,60 +22,26 @@ namespace {
 constexpr std::int64_t kCpuPeriodUs = 100'000;
 constexpr std::int64_t kMinCpuQuotaUs = 1'000;
 
-// The umask may be a user's. Other accounts must not create groups here, and a job must be able to read its
-// limits. Returns false with errno set.
-bool create_group_directory(const std::filesystem::path& path) {
-  constexpr mode_t kMode = 0755;
-  if (::access(path.parent_path().c_str(), F_OK) != 0 && !create_group_directory(path.parent_path()))
-    return false;
-  if (::mkdir(path.c_str(), kMode) != 0) return errno == EEXIST;
-  return ::chmod(path.c_str(), kMode) == 0;
-}
-
-Result<void> write_cgroup_file(const std::string& path, const std::string& value) {
-  UniqueFd file(::open(path.c_str(), O_WRONLY | O_TRUNC | O_CLOEXEC));
-  if (file && ::write(file.get(), value.data(), value.size()) == std::ssize(value)) return {};
-  return system_error(errno, fmt::format("cannot write \"{}\" to {}", value, path));
-}
-
-bool lists_controller(const std::string& path, const std::string& controller) {
-  std::ifstream file(path);
-  for (std::string word; file >> word;) {
-    if (word == controller) return true;
-  }
-  return false;
-}
-
-// Only the real root, which has no cgroup.type, can have both processes and controllers for its children.
-bool can_delegate(const std::string& top, const std::string& controller) {
-  if (lists_controller(top + "/cgroup.subtree_control", controller)) return true;
-  bool is_root = ::access((top + "/cgroup.type").c_str(), F_OK) != 0;
-  bool is_empty = std::ifstream(top + "/cgroup.procs").peek() == std::ifstream::traits_type::eof();
-  return (is_root || is_empty) && lists_controller(top + "/cgroup.controllers", controller);
-}
-
 std::string device_rule(dev_t device) { return fmt::format("c {}:{} rwm", major(device), minor(device)); }
 
 }  // namespace
 
 JobCgroup::JobCgroup(const std::string& name, const std::string& root)
-    : cpu_(find_place("cpu", name, root)),
+    : root_(root),
+      cpu_(find_place("cpu", name, root)),
       memory_(find_place("memory", name, root)),
       devices_(find_place("devices", name, root)) {}
 
 JobCgroup::Place JobCgroup::find_place(const std::string& controller, const std::string& name,
                                        const std::string& root) {
-  std::string top;
   for (const ControlGroups::Group& group : ControlGroups::with(controller, root)) {
-    if (group.unified)
-      top = group.directory;
-    else
+    if (!group.unified)
       return ::access(group.directory.c_str(), W_OK) == 0 ? Place{group.directory + "/troupe-" + name}
                                                           : Place();
   }
-  if (top.empty() || ::access(top.c_str(), W_OK) != 0) return {};
-  bool is_available = controller == "devices" ? can_filter_devices() : can_delegate(top, controller);
-  return is_available ? Place{top + "/troupe/" + name, true} : Place();
+  std::optional<CgroupParent> parent = CgroupParent::find(root);
+  bool is_available = parent && (controller == "devices" ? can_filter_devices() : parent->offers(controller));
+  return is_available ? Place{parent->directory() + "/troupe-" + name, true} : Place();
 }
 
 std::vector<std::string> JobCgroup::unsupported() const {
@@ -104,17 +68,13 @@ std::vector<std::string> JobCgroup::process_files() const {
 }
 
 Result<void> JobCgroup::create() const {
+  for (auto [place, controller] : {std::pair(&cpu_, "cpu"), std::pair(&memory_, "memory")}) {
+    std::optional<CgroupParent> parent = place->is_unified ? CgroupParent::find(root_) : std::nullopt;
+    if (auto enabled = parent ? parent->enable(controller) : Result<void>(); !enabled) return enabled;
+  }
   for (const std::string& directory : directories()) {
     if (!create_group_directory(directory))
       return system_error(errno, "cannot create the cgroup " + directory);
-  }
-  for (auto [place, controller] : {std::pair(&cpu_, "+cpu"), std::pair(&memory_, "+memory")}) {
-    if (!place->is_unified) continue;
-    std::filesystem::path parent = std::filesystem::path(place->directory).parent_path();
-    for (const std::filesystem::path& group : {parent.parent_path(), parent}) {
-      if (auto enabled = write_cgroup_file(group / "cgroup.subtree_control", controller); !enabled)
-        return enabled;
-    }
   }
   return {};
 }
@@ -145,11 +105,10 @@ Result<void> JobCgroup::limit_cpus(const CgroupLimits& limits) const {
   return write_cgroup_file(group + "/cpu.cfs_quota_us", std::to_string(quota));
 }
 
-Result<void> JobCgroup::limit_memory(std::uint64_t bytes) const {
-  const char* unlimited = memory_.is_unified ? "max" : "-1";
-  return write_cgroup_file(
-      memory_.directory + (memory_.is_unified ? "/memory.max" : "/memory.limit_in_bytes"),
-      bytes == 0 ? unlimited : std::to_string(bytes));
+Result<void> JobCgroup::limit_memory(std::uint64_t bytes) {
+  if (!memory_limit_)
+    memory_limit_ = std::make_shared<CgroupMemoryLimit>(memory_.directory, memory_.is_unified);
+  return memory_limit_->set(bytes);
 }
 
 Result<void> JobCgroup::limit_devices(const std::vector<dev_t>& denied) {

@@ -1,7 +1,6 @@
 // Confines the processes of a job with cgroups. It requires root.
 //
-// With version 1, the job's groups are children of this process's own. With version 2, a group that has
-// processes cannot pass controllers on, so the job's group is in the directory `troupe` of the hierarchy.
+// With version 1, the job's groups are children of this process's own. For version 2, see cgroup_parent.h.
 //
 // Thread: one at a time. The groups outlive this object, and another process can open them by their name.
 #pragma once
@@ -9,12 +8,15 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "core/base/error.h"
 
 namespace troupe {
+
+class CgroupMemoryLimit;
 
 struct CgroupLimits {
   double cpus = 0;           // The job's weight when the CPUs are contended.
@@ -30,7 +32,9 @@ class JobCgroup {
 
   // Returns those of "CPUs", "memory" and "GPUs" that this machine cannot confine.
   std::vector<std::string> unsupported() const;
-  // Creates the groups if necessary, and sets the limits that the machine supports.
+  static bool can_deny_devices() { return !find_place("devices", "", "").directory.empty(); }
+  // Creates the groups if necessary, and sets the limits that the machine supports. See also
+  // CgroupMemoryLimit.
   Result<void> apply(const CgroupLimits& limits);
   std::vector<std::string> process_files() const;  // For SpawnOptions::cgroups.
   bool ran_out_of_memory() const;
@@ -46,12 +50,14 @@ class JobCgroup {
   std::vector<std::string> directories() const;
   Result<void> create() const;
   Result<void> limit_cpus(const CgroupLimits& limits) const;
-  Result<void> limit_memory(std::uint64_t bytes) const;
+  Result<void> limit_memory(std::uint64_t bytes);
   Result<void> limit_devices(const std::vector<dev_t>& denied);
 
+  std::string root_;
   Place cpu_;
   Place memory_;
   Place devices_;
+  std::shared_ptr<CgroupMemoryLimit> memory_limit_;
   std::vector<dev_t> denied_;
 };
 

@@ -3,7 +3,8 @@ set(debian ${troupe_SOURCE_DIR}/tools/debian)
 
 # These name /usr and /etc, so a plain `cmake --install` leaves them out.
 set(system COMPONENT system EXCLUDE_FROM_ALL)
-install(FILES ${debian}/troupe-head.service ${debian}/troupe-node.service DESTINATION lib/systemd/system ${system})
+install(FILES ${debian}/troupe-head.service ${debian}/troupe-node.service ${debian}/troupe-jobs.service
+        DESTINATION lib/systemd/system ${system})
 install(FILES ${debian}/default DESTINATION /etc/default RENAME troupe ${system})
 install(DIRECTORY ${troupe_SOURCE_DIR}/docs/ DESTINATION share/doc/troupe ${system} FILES_MATCHING PATTERN "*.md"
         PATTERN "*.png" PATTERN "*.svg" PATTERN "*.json" PATTERN "*.yml" PATTERN snippets EXCLUDE)

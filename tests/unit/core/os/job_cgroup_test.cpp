@@ -33,6 +33,24 @@ TEST(JobCgroup, DeniesAndAllowsADevice) {
   EXPECT_NE(::access(group.process_files().front().c_str(), F_OK), 0);
 }
 
+TEST(JobCgroup, LowersTheMemoryLimitOnlyWhenTheMemoryIsFree) {
+  JobCgroup group(fmt::format("test-memory-{}", ::getpid()));
+  if (!group.unsupported().empty()) GTEST_SKIP() << "the cgroup controllers are not writable";
+  std::string file = fmt::format("/dev/shm/troupe-test-{}", ::getpid());
+  ASSERT_TRUE(group.apply({.cpus = 1, .memory = 256 << 20}));
+  EXPECT_TRUE(succeeds_in(group.process_files(), "head -c 32m /dev/zero >" + file));
+  EXPECT_TRUE(group.apply({.cpus = 1, .memory = 8 << 20}));
+  EXPECT_TRUE(succeeds_in(group.process_files(), "head -c 16m /dev/zero >>" + file));
+  EXPECT_FALSE(group.ran_out_of_memory());
+  ::unlink(file.c_str());
+  std::string limits;
+  for (const std::string& list : group.process_files())
+    limits += fmt::format(" {0}/memory.max {0}/memory.limit_in_bytes", list.substr(0, list.rfind('/')));
+  EXPECT_TRUE(succeeds_in(
+      {}, "for i in $(seq 1200); do grep -qsx 8388608" + limits + " && exit; sleep 0.1; done; false"));
+  group.remove();
+}
+
 TEST(DeviceFilter, ReplacesTheFilterOfAUnifiedGroup) {
   std::string top = "/sys/fs/cgroup";
   if (::access((top + "/cgroup.controllers").c_str(), F_OK) != 0) top += "/unified";
