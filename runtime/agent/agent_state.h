@@ -68,6 +68,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   kj::Promise<void> end_workers(const std::string& reason);
   void forget_workers();                                 // the node is to get another number, and new ones
   kj::Promise<void> end_all(const std::string& reason);  // no new work from then on
+  kj::Promise<void> remove_deleted_journals() { return journals_.ask(); }
   Result<std::string> logs(std::uint64_t job, std::uint64_t process, std::uint32_t lines);
   // Resolves when the head knows what the job's workers have written until now.
   kj::Promise<void> flush_output(std::uint64_t job);

@@ -31,6 +31,7 @@ class JournalKeeper {
   void watch(wire::Membership::Client membership);  // once a second from now on
   // Asks once more, before the node leaves; takes a second at most.
   kj::Promise<void> settle();
+  kj::Promise<void> ask();  // Removes the files of deleted actors now.
 
  private:
   struct Entry {
@@ -38,7 +39,6 @@ class JournalKeeper {
     std::string path;  // a folder, or a note that names one
   };
   std::vector<Entry> idle() const;
-  kj::Promise<void> ask();
   kj::Promise<void> look();
 
   Executor& loop_;

@@ -91,8 +91,11 @@ kj::Promise<void> AgentServant::endJob(EndJobContext context) {
 }
 
 kj::Promise<void> AgentServant::shutdown(ShutdownContext context) {
+  // The head exits once it has the answer, and only the head knows which actors the shutdown has deleted.
+  auto state = state_.lock();
+  auto removed = state ? state->remove_deleted_journals() : kj::Promise<void>(kj::READY_NOW);
   shutdown_(string_of(context.getParams().getReason()));
-  return kj::READY_NOW;
+  return removed;
 }
 
 kj::Promise<void> AgentServant::logs(LogsContext context) {
