@@ -69,7 +69,7 @@ target_link_options(crashes PRIVATE -Wl,--wrap=open,--wrap=write,--wrap=fsync,--
 troupe_test(Train.Crashes LABELS train NEEDS crashes TIMEOUT ${short_limit} COMMAND crashes --points 1000)
 troupe_test_program(trainee SOURCES train/trainee.cpp DEPENDS troupe_sweep troupe_train)
 troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TESTS Checkpoints Digits ModelFaults NodeLoss)
-troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TIMEOUT ${chaos_limit} TESTS S3)
+troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee health_probe TIMEOUT ${chaos_limit} TESTS S3)
 if(TROUPE_HAS_TORCH)
   troupe_gtest_program(test_torch FILES torch/*.cpp DEPENDS troupe_torch troupe_train)
   troupe_gtests(test_torch torch)
@@ -188,7 +188,7 @@ troupe_test_needs(Security.Accounts compatibility_accounts)
 # Topology, hardware faults and stalls.
 troupe_test_program(health_probe SOURCES health/probe.cpp DEPENDS troupe_train)
 troupe_test_program(gpu_fault SOURCES health/gpu_fault.cpp DEPENDS troupe_core)
-troupe_script_tests(Health health LABELS health NEEDS gpu_fault health_probe ${emulator} TESTS Nodes Stalls Topology Training)
+troupe_script_tests(Health health LABELS health NEEDS gpu_fault health_probe security_probe ${emulator} TESTS Nodes Stalls Topology Training)
 
 # The command line.
 troupe_script_tests(Cli cli LABELS cli TESTS Aliases Help Plan)

@@ -2,8 +2,10 @@
 
 #include <fmt/core.h>
 
+#include <atomic>
 #include <ctime>
 
+#include "core/base/concurrently.h"
 #include "core/blobs/hash.h"
 #include "core/os/files.h"
 
@@ -125,15 +127,22 @@ Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) c
     std::istringstream lines(text ? *text : "");
     for (std::string line; std::getline(lines, line);) kept.insert(line);
   }
-  std::uint64_t sum = 0;
   std::int64_t cutoff = std::time(nullptr) - kMinAgeToCollect;
-  for (const Object& one : *files) {
+  std::erase_if(*files, [&](const Object& one) {
     std::string blob = blob_of(one.key);
-    if (!is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > cutoff)) continue;
-    if (auto gone = client_->ask({"DELETE", one.key, {}, {}, {}, {}}); !gone) return gone.error();
-    sum += one.size;
-  }
-  return sum;
+    return !is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > cutoff);
+  });
+  std::atomic<std::uint64_t> sum{0};
+  std::atomic<bool> has_failed{false};
+  std::optional<Error> failure;
+  for_each_concurrently(files->size(), kConcurrentRemoteRequests, [&](std::size_t i) {
+    if (has_failed) return;
+    auto gone = client_->ask({"DELETE", (*files)[i].key, {}, {}, {}, {}});
+    if (!gone && !has_failed.exchange(true)) failure = gone.error();
+    sum += (*files)[i].size;
+  });
+  if (failure) return *failure;
+  return sum.load();
 }
 
 }  // namespace troupe::s3

@@ -1,7 +1,7 @@
 // A blob store below a prefix of an S3 bucket, with the layout of a blob directory: files/ab/…, names/….
 //
-// Thread-safe, but requests run one at a time, so use one object per thread for concurrency. A blob has at
-// most 5 GB. Names are updated with conditional writes, which detect concurrent changes.
+// Thread-safe, and the requests of several threads run concurrently. A blob has at most 5 GB. Names are
+// updated with conditional writes, which detect concurrent changes.
 #pragma once
 
 #include <memory>

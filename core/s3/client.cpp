@@ -40,27 +40,28 @@ Result<std::shared_ptr<Client>> Client::connect(const std::string& address) {
 
 Client::Client(const Address& address, CredentialSource source, RetryPolicy retries,
                std::unique_ptr<Transfer> transfer)
-    : address_(address),
-      retries_(retries),
-      target_(address),
-      source_(std::move(source)),
-      transfer_(std::move(transfer)) {}
+    : address_(address), retries_(retries), target_(address), source_(std::move(source)) {
+  idle_.push_back(std::move(transfer));
+}
 
 Result<Answer> Client::ask(const Request& request) {
-  std::lock_guard locked(mutex_);
   std::string hash = request.hash.empty() ? hash_of(request.body) : request.hash;
+  std::unique_lock locked(mutex_);
   auto credentials = process_credentials().get(source_);
   bool has_redirected = false;
   bool has_renewed = false;
   bool is_repeated = false;
   while (credentials) {  // Runs at most three times.
-    auto answer = send(request, hash, *credentials);
+    Address target = target_;
+    locked.unlock();
+    auto answer = send(request, hash, *credentials, target);
+    locked.lock();
     if (!answer) return answer;
     is_repeated = is_repeated || answer->is_repeated;
     answer->is_repeated = is_repeated;
     Outcome outcome = classify(*answer);
     if (outcome == Outcome::accepted) return answer;
-    std::string region = redirected_region(*answer, target_.region);
+    std::string region = redirected_region(*answer, target.region);
     if (!region.empty() && !has_redirected) {
       has_redirected = true;
       set_region(target_, region);
@@ -75,22 +76,35 @@ Result<Answer> Client::ask(const Request& request) {
   return credentials.error();
 }
 
-Result<Answer> Client::send(const Request& request, const std::string& hash, const Credentials& credentials) {
+Result<std::unique_ptr<Transfer>> Client::take_transfer() {
+  std::lock_guard locked(mutex_);
+  if (idle_.empty()) return Transfer::create();
+  std::unique_ptr<Transfer> transfer = std::move(idle_.back());
+  idle_.pop_back();
+  return transfer;
+}
+
+Result<Answer> Client::send(const Request& request, const std::string& hash, const Credentials& credentials,
+                            const Address& target) {
+  auto transfer = take_transfer();
+  if (!transfer) return transfer.error();
   HttpCall call;
   call.method = request.method;
-  call.url = object_url(target_, request.key);
+  call.url = object_url(target, request.key);
   if (!request.fields.empty()) call.url += "?" + query(request.fields);
   call.body = request.body;
   call.max_response_bytes = kMaxResponseBytes;
   auto answer = with_retries(retries_, [&] {
     // Each attempt gets a new signature, because signatures expire.
     call.headers = signed_headers({call.method, call.url, hash, request.condition}, credentials,
-                                  target_.region, std::time(nullptr));
-    return transfer_->perform(call);
+                                  target.region, std::time(nullptr));
+    return (*transfer)->perform(call);
   });
+  std::lock_guard locked(mutex_);
+  idle_.push_back(std::move(*transfer));
   if (answer) return answer;
-  return Error(ErrorKind::unavailable, fmt::format("s3://{} at {} cannot be reached: {}", target_.bucket,
-                                                   target_.endpoint, answer.error().message));
+  return Error(ErrorKind::unavailable, fmt::format("s3://{} at {} cannot be reached: {}", target.bucket,
+                                                   target.endpoint, answer.error().message));
 }
 
 // Reads the files again, because a login tool may have written new keys to them.

@@ -1,6 +1,7 @@
 // Sends signed requests to one bucket. It retries them, renews credentials and follows the bucket's region.
 //
-// Owner: the store. Thread-safe; requests run one at a time. transfer.h and retry.h state the time limits.
+// Owner: the store. Thread-safe; each concurrent request gets a connection of its own. transfer.h and retry.h
+// state the time limits.
 #pragma once
 
 #include <memory>
@@ -43,7 +44,9 @@ class Client {
  private:
   Client(const Address& address, CredentialSource source, RetryPolicy retries,
          std::unique_ptr<Transfer> transfer);
-  Result<Answer> send(const Request& request, const std::string& hash, const Credentials& credentials);
+  Result<Answer> send(const Request& request, const std::string& hash, const Credentials& credentials,
+                      const Address& target);
+  Result<std::unique_ptr<Transfer>> take_transfer();
   Result<Credentials> replace_credentials(const Credentials& rejected);
   Error refusal(const Answer& answer, const Credentials& credentials) const;
 
@@ -52,7 +55,7 @@ class Client {
   std::mutex mutex_;  // Guards the members below.
   Address target_;    // The address in the region that S3 redirected to, if it did.
   CredentialSource source_;
-  std::unique_ptr<Transfer> transfer_;
+  std::vector<std::unique_ptr<Transfer>> idle_;
 };
 
 }  // namespace troupe::s3

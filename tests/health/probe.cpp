@@ -1,6 +1,7 @@
 // Usage: health_probe train|gang|busy|stall "NAME=VALUE..."
 // The programs of the tests in this directory. Each prints its result as JSON.
 #include <fmt/core.h>
+#include <troupe/device.h>
 #include <troupe/gang.h>
 #include <troupe/group.h>
 #include <troupe/text.h>
@@ -37,6 +38,13 @@ class Mean : public train::Model {
 
   double gradients(const train::Batch& batch, const std::vector<Tensor>& sums) override {
     disturb(batch.step);
+    if (options_.has("uses_gpu")) to_cpu(to_device(weights_, Device::cuda(0)));
+    if (options_.has(
+            "noisy")) {  // Every chunk of a checkpoint changes, and the file's size tells the progress.
+      for (std::size_t i = 1; i < sums[0].span<float>().size(); i += 50)
+        sums[0].span<float>()[i] = static_cast<float>((i * i + batch.step) % 1001);
+      std::ofstream("steps", std::ios::app) << "..........";
+    }
     double loss = 0;
     for (std::uint64_t sample : batch.samples) {
       float error = weights_.span<float>()[0] - static_cast<float>(sample) / 60;
@@ -78,6 +86,7 @@ void run_training(const std::string& line) {
       .peer_checkpoint_every(options.number("peers"))
       .require_topology(options.text("require"));
   if (options.has("every")) trainer.checkpoint_every(options.number("every"));
+  if (options.has("noisy")) trainer.checkpoint_every(200ms).keep_checkpoints(1);
   if (options.has("spread")) trainer.spread();
   if (options.has("stall")) trainer.stall_alert_after(1ms);
   if (options.has("slow")) trainer.replace_straggler_after(1ms);

@@ -18,7 +18,8 @@ MAY_USE = {
 # Libraries that users could have written. They include the public headers, actors/support and their own files.
 ON_PUBLIC_HEADERS = ("actors/data/", "actors/serve/", "actors/support/", "actors/sweep/", "actors/train/")
 # They may also include these, which know nothing of clusters.
-UTILITIES = {"core/base/backoff.h", "core/base/clock.h", "core/base/labels.h", "core/blobs/directory_listing.h",
+UTILITIES = {"core/base/backoff.h", "core/base/clock.h", "core/base/concurrently.h", "core/base/labels.h",
+             "core/blobs/directory_listing.h",
              "core/blobs/hash.h", "core/os/capture.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h",
              "core/os/torchrun.h", "core/programs/elf_file.h", "core/text/strings.h"}
 COMMANDS = "tools/troupe/"

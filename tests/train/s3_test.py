@@ -1,11 +1,13 @@
 """Checkpoints in an S3 bucket, and the access to S3."""
 
+import contextlib
 import itertools
 import json
 import shutil
 import signal
 import subprocess
 import tempfile
+import threading
 import unittest
 import urllib.parse
 from pathlib import Path
@@ -53,6 +55,38 @@ class Bucket(unittest.TestCase):
         self.assertEqual(Path(again).read_bytes(), Path(alone).read_bytes())
         self.assertLessEqual(self.checkpoints("1"), 3)
         self.assertEqual(self.store.refused, [])
+
+    def test_ranks_train_while_a_checkpoint_is_uploaded_and_deleted_in_parallel(self) -> None:
+        held = {"PUT": 0, "DELETE": 0}
+        most, trained = dict(held), dict.fromkeys(held, False)
+        lock = threading.Lock()
+
+        def step() -> int:
+            return len((self.directory / "steps").read_bytes())
+
+        def hold(request: Request) -> None:
+            """Holds the first requests for chunks until there are several at once and the training has advanced."""
+            method = request.method
+            if method not in held or "/files/" not in request.target or int(request.headers.get("content-length", 0)) in range(1, 50_000):
+                return
+            with lock:
+                held[method] += 1
+                most[method] = max(most[method], held[method])
+            begin = step()
+            with contextlib.suppress(AssertionError):
+                wait_until(lambda: trained[method] or (most[method] >= 4 and step() > begin + 100), timeout=25)
+                trained[method] = True
+            with lock:
+                held[method] -= 1
+
+        self.store.intercept = hold
+        (self.directory / "steps").touch()
+        options = "ranks=1 dir=s3://runs/slow size=4000000 noisy steps=1000000 until_stop"
+        program = subprocess.Popen(["health_probe", "train", options], env=self.environment, cwd=self.directory, stdout=subprocess.DEVNULL)
+        self.addCleanup(program.kill)
+        wait_until(lambda: all(trained.values()) or program.poll() is not None, lambda: str((most, trained)))
+        (self.directory / "stop").touch()
+        self.assertEqual((program.wait(200), self.store.refused), (0, []))
 
     def test_dot_segments_are_part_of_the_key(self) -> None:
         earlier = set(self.store.objects())

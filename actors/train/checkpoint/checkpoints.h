@@ -21,6 +21,8 @@ namespace troupe::train {
 // Returns the directory in which a site of Trainer::local_sgd() publishes its checkpoints.
 std::string site_directory(const std::string& exchange_dir, std::uint32_t site);
 
+inline bool is_in_bucket(const std::string& directory) { return directory.find("://") != std::string::npos; }
+
 // True if the checkpoint may be intact, so that an older one must not replace it: its format is newer, or the
 // store is unreachable or rejects the credentials.
 bool is_fatal_read_error(const std::exception& error);

@@ -15,9 +15,6 @@
 namespace troupe::train {
 namespace {
 
-// A bucket has no locks, so there a second program is detected by the checkpoints of the first.
-bool can_be_locked(const std::string& directory) { return directory.find("://") == std::string::npos; }
-
 std::optional<double> find_metric(const Metrics& metrics, const std::string& name) {
   auto found = std::ranges::find(metrics, name, &Metrics::value_type::first);
   return found == metrics.end() ? std::nullopt : std::optional(found->second);
@@ -44,7 +41,8 @@ CheckpointManager::CheckpointManager(const Settings& settings, bool has_lr_sched
   if (directory.empty()) return;
   checkpoints_.emplace(directory, settings_.keep_checkpoints);
   try {
-    if (can_be_locked(directory))
+    // A bucket has no locks, so there a second program is detected by the checkpoints of the first.
+    if (!is_in_bucket(directory))
       lock_.emplace(directory + "/driver", "troupe training 1", [](std::string_view) {});
   } catch (const AlreadyExists&) {
     throw_failure(Error(ErrorKind::already_exists, "another program is training in " + directory));
@@ -111,28 +109,47 @@ void CheckpointManager::add(WrittenPart part) {
   if (checkpoint != unfinished_.end()) checkpoint->second.parts.push_back(std::move(part));
 }
 
-bool CheckpointManager::commit(bool is_fatal) {
-  bool has_ended = false;
-  while (!unfinished_.empty()) {
+bool CheckpointManager::commit(bool is_fatal, bool waits) {
+  bool is_inline = waits || !is_in_bucket(settings_.folder);
+  for (bool has_ended = false;;) {
+    if (committing_.valid()) {
+      if (!is_inline && committing_.wait_for(std::chrono::seconds(0)) != std::future_status::ready)
+        return has_ended;
+      finish_commit(is_fatal);
+      has_ended = true;
+    }
+    if (unfinished_.empty()) return has_ended;
     const std::vector<WrittenPart>& parts = unfinished_.begin()->second.parts;
-    if (parts.empty() || parts.size() < parts[0].parts) break;
-    commit_one(unfinished_.extract(unfinished_.begin()).mapped(), is_fatal);
-    has_ended = true;
+    if (parts.empty() || parts.size() < parts[0].parts) return has_ended;
+    committing_ =
+        std::async(is_inline ? std::launch::deferred : std::launch::async,
+                   [this, checkpoint = std::move(unfinished_.extract(unfinished_.begin()).mapped())] {
+                     return write(checkpoint);
+                   });
   }
-  return has_ended;
 }
 
-void CheckpointManager::commit_one(const Unfinished& checkpoint, bool is_fatal) {
+Manifest CheckpointManager::write(const Unfinished& checkpoint) {
   try {
     Manifest manifest = manifest_of(checkpoint);
     checkpoints_->commit(manifest);
-    saved_ = std::move(manifest);
+    return manifest;
+  } catch (const AlreadyExists&) {
+    throw;
+  } catch (const Failure&) {
+    remove_chunks(checkpoint);
+    throw;
+  }
+}
+
+void CheckpointManager::finish_commit(bool is_fatal) {
+  try {
+    saved_ = committing_.get();
     has_written_ = true;
     last_error_.clear();
   } catch (const AlreadyExists&) {
     throw;
   } catch (const Failure& failure) {
-    remove_chunks(checkpoint);
     if (is_fatal && !has_written_) throw;
     last_error_ = failure.what();
     announce("failed to write a checkpoint: " + last_error_);

@@ -1,10 +1,13 @@
 // Commits the checkpoints of a run, which only one program at a time may write. Without a checkpoint
 // directory, it does nothing.
 //
-// Owner: the run. Thread: its own.
+// Owner: the run. Thread: its own. In a bucket, a checkpoint is committed on another thread while the
+// training continues. The methods that access the directory may be called only when has_unfinished() is
+// false.
 #pragma once
 
 #include <exception>
+#include <future>
 #include <map>
 #include <optional>
 #include <string>
@@ -41,11 +44,12 @@ class CheckpointManager {
   // Returns the id of a new checkpoint, which is committed when all of its parts have been added.
   std::uint64_t begin(std::uint64_t dataset_size, Metrics evaluation);
   void add(WrittenPart part);
-  bool has_unfinished() const { return !unfinished_.empty(); }
+  bool has_unfinished() const { return !unfinished_.empty() || committing_.valid(); }
   void abandon_unfinished() { unfinished_.clear(); }
   // Returns whether a checkpoint has ended, successfully or not. A failure is announced and kept in
   // last_error(). It is also thrown if `is_fatal` is set and this run has not written anything yet.
-  bool commit(bool is_fatal);
+  // Without `waits`, a commit to a bucket may continue, and a later call returns its result.
+  bool commit(bool is_fatal, bool waits);
   const std::string& last_error() const { return last_error_; }
 
   // Whether the metric of keep_best_checkpoint() is better than that of the best checkpoint.
@@ -59,7 +63,8 @@ class CheckpointManager {
     std::vector<WrittenPart> parts = {};
   };
   Manifest manifest_of(const Unfinished& checkpoint) const;
-  void commit_one(const Unfinished& checkpoint, bool is_fatal);
+  Manifest write(const Unfinished& checkpoint);
+  void finish_commit(bool is_fatal);
   void remove_chunks(const Unfinished& checkpoint);
   void remove_blobs(const std::vector<std::string>& blobs);
 
@@ -74,6 +79,8 @@ class CheckpointManager {
   std::optional<double> best_value_;
   std::string last_error_;
   bool has_written_ = false;
+  std::future<Manifest>
+      committing_;  // It is last, because its destructor waits for a thread that uses the others.
 };
 
 }  // namespace troupe::train

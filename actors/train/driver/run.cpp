@@ -51,6 +51,7 @@ void TrainingRun::charge(const char* cause, const std::function<void()>& work) {
 
 void TrainingRun::failed(const std::string& problem) {
   is_formed_ = false;
+  if (checkpoint_manager_.commit(false, true)) loop_.saved();
   notice_->may_exit = true;
   if (checkpoint_manager_.has_unfinished()) loop_.abandoned_checkpoint();
   checkpoint_manager_.abandon_unfinished();
@@ -89,7 +90,7 @@ void TrainingRun::form() {
   is_formed_ = true;
 }
 
-bool TrainingRun::end_step_range(bool tolerates_write_error) {
+bool TrainingRun::end_step_range(bool tolerates_write_error, bool waits_for_checkpoint) {
   std::string problem;
   TrainingLoop::Time start = steady_ms();
   std::vector<Report> reports = rank_group_.end_training(problem);
@@ -105,7 +106,8 @@ bool TrainingRun::end_step_range(bool tolerates_write_error) {
     if (report.needs_rollback) roll_back(report);
   }
   // A checkpoint was taken before the steps, so a failure among them does not spoil it.
-  if (checkpoint_manager_.commit(!tolerates_write_error)) loop_.saved();
+  if (checkpoint_manager_.commit(!tolerates_write_error, waits_for_checkpoint || !problem.empty()))
+    loop_.saved();
   if (auto saved = checkpoint_manager_.saved_step()) status_publisher_.add_checkpoint(*saved);
   if (held_up > 0) status_publisher_.add_lost_time("checkpoints", static_cast<double>(held_up) / 1000);
   notice_->saved_step = checkpoint_manager_.saved_step().value_or(0);
@@ -146,7 +148,7 @@ void TrainingRun::train() {
   }
   rank_group_.begin_training(request);
   show_progress();
-  if (!end_step_range(false)) return;
+  if (!end_step_range(false, false)) return;
   update_progress();
   if (loop_.is_over() || !copy_to_peers()) return;
   replace_straggler();

@@ -30,7 +30,7 @@ class TrainingRun {
   // The methods that return bool return false if a rank was lost.
   void form();
   void train();
-  bool end_step_range(bool tolerates_write_error);
+  bool end_step_range(bool tolerates_write_error, bool waits_for_checkpoint);
   bool finish_checkpoint();
   void record_steps(const std::vector<Report>& reports);
   void failed(const std::string& problem);

@@ -35,14 +35,16 @@ std::uint64_t TrainingRun::begin_checkpoint() {
 bool TrainingRun::finish_checkpoint() {
   if (!checkpoint_manager_.has_unfinished()) return true;
   rank_group_.begin_training({loop_.step(), loop_.steps(), 0, 0, true});
-  return end_step_range(false);
+  return end_step_range(false, true);
 }
 
 // Compares the replicas, and returns when the current step has a checkpoint or the attempt has failed.
 bool TrainingRun::save() {
+  if (checkpoint_manager_.commit(false, true))
+    loop_.saved();  // It may delete chunks that this one would reuse.
   bool writes = checkpoint_manager_.has_directory() && !is_saved();
   rank_group_.begin_training({loop_.step(), loop_.steps(), 0, writes ? begin_checkpoint() : 0, true});
-  if (!end_step_range(true)) return false;
+  if (!end_step_range(true, true)) return false;
   if (is_saved()) loop_.has_checkpoint(steady_ms());
   return true;
 }

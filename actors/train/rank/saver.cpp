@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <span>
 
+#include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/checkpoint/chunk.h"
+#include "core/base/concurrently.h"
 #include "troupe/blob.h"
 
 namespace troupe::train {
@@ -64,14 +66,20 @@ void Saver::write(const std::vector<Slice>& chunks) {
   try {
     Blobs blobs(directory_);
     std::span<const std::byte> rest = copy_;
+    std::vector<std::span<const std::byte>> elements;
+    auto width_of = [&](const Slice& chunk) { return size_of(part_.tensors[chunk.tensor].dtype); };
     for (const Slice& chunk : chunks) {
-      std::size_t width = size_of(part_.tensors[chunk.tensor].dtype);
-      auto elements = rest.first(static_cast<std::size_t>(chunk.count) * width);
-      part_.chunks.push_back({chunk.tensor, chunk.offset, blobs.add(pack(elements, width))});
-      rest = rest.subspan(elements.size());
+      elements.push_back(rest.first(static_cast<std::size_t>(chunk.count) * width_of(chunk)));
+      rest = rest.subspan(elements.back().size());
+      part_.chunks.push_back({chunk.tensor, chunk.offset, ""});
     }
+    // A disk gains nothing from more threads, which would take the CPUs of the training.
+    for_each_concurrently(
+        chunks.size(), is_in_bucket(directory_) ? kConcurrentRemoteRequests : 1,
+        [&](std::size_t i) { part_.chunks[i].blob = blobs.add(pack(elements[i], width_of(chunks[i]))); });
   } catch (const std::exception& error) {
     part_.problem = error.what();
+    std::erase_if(part_.chunks, [](const WrittenChunk& chunk) { return chunk.blob.empty(); });
   }
   is_written_ = true;
 }
