@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "actors/finetune/config.h"
+#include "actors/finetune/files.h"
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
 
@@ -238,7 +239,19 @@ void read_locations(const Section& top, Config& config) {
   config.code_directory = fs::absolute(top.file()).parent_path();
 }
 
-Config read_settings(const Section& top) {
+// A run cannot change its precision, so one that has begun in f32 stays with it.
+Precision default_precision(const Config& config, bool has_gpus) {
+  if (config.parallel.gpus.value_or(has_gpus ? 1 : 0) == 0) return Precision::f32;
+  try {
+    return read_json_object(std::filesystem::path(config.output) / "run.json")["fixed"]["precision"] == "f32"
+               ? Precision::f32
+               : Precision::bf16;
+  } catch (const std::exception&) {
+    return Precision::bf16;  // There is no run. A damaged one is reported when it is resumed.
+  }
+}
+
+Config read_settings(const Section& top, bool has_gpus = false) {
   top.expect({"model",
               "revision",
               "initialize",
@@ -287,7 +300,7 @@ Config read_settings(const Section& top) {
   if (top.has("topology_wait"))
     config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
   read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
-  config.precision = enum_of(top, "precision", config.precision, {"f32", "bf16"});
+  config.precision = enum_of(top, "precision", default_precision(config, has_gpus), {"f32", "bf16"});
   config.activation_checkpointing = top.boolean("activation_checkpointing", false);
   config.peak_tflops = top.number("peak_tflops", 0);
   config.router_aux_loss_coef = top.number("router_aux_loss_coef", 0);
@@ -333,9 +346,14 @@ Config read_without_inputs(YamlNode tree, const std::string& file) {
 }  // namespace
 
 Config read_config(const std::string& file, const std::vector<std::string>& overrides) {
+  return read_config_for_cluster(file, overrides, false);
+}
+
+Config read_config_for_cluster(const std::string& file, const std::vector<std::string>& overrides,
+                               bool has_gpus) {
   YamlNode tree = read_tree(file, overrides);
   Section top(tree, file, "the training file");
-  Config config = read_settings(top);
+  Config config = read_settings(top, has_gpus);
   if (auto problem = find_problem(config)) top.fail(problem->message, node_of_key(tree, problem->key));
   return config;
 }

@@ -92,6 +92,9 @@ struct Config {
 // its directory, and those in overrides to the current directory. In a trial of a sweep, the output directory
 // is the trial's unless an override sets it.
 Config read_config(const std::string& file, const std::vector<std::string>& overrides = {});
+// The same, but `precision` also defaults to bf16 if `parallel.gpus` is unset and the cluster has GPUs.
+Config read_config_for_cluster(const std::string& file, const std::vector<std::string>& overrides,
+                               bool has_gpus);
 
 struct Result {
   std::uint64_t step = 0;

@@ -1,7 +1,9 @@
 // troupe-train FILE [--overwrite] [KEY=VALUE...]: the program that `troupe train` starts.
+#include <troupe/nodes.h>
 #include <troupe/runtime.h>
 #include <troupe/torch_finetune.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <string>
 #include <vector>
@@ -15,7 +17,9 @@ int main(int argc, char** argv) {
     }
     std::vector<std::string> overrides(argv + 2, argv + argc);
     bool overwrites = std::erase(overrides, "--overwrite") > 0;
-    troupe::finetune::Config config = troupe::finetune::read_config(argv[1], overrides);
+    bool has_gpus = std::ranges::any_of(troupe::schedulable_nodes(),
+                                        [](const auto& node) { return node.total.amount("gpu") > 0; });
+    troupe::finetune::Config config = troupe::finetune::read_config_for_cluster(argv[1], overrides, has_gpus);
     config.overwrite = overwrites;
     troupe::finetune::run(config);
     return 0;

@@ -59,6 +59,7 @@ class ParallelModel : public TorchModel {
 
  protected:
   DeviceMesh& mesh() const { return *mesh_; }
+  detail::EvaluationShare& evaluation_share() const { return *evaluation_; }  // For Troupe's own models.
 
   // Adds a term to the sum of the losses from any stage, such as a balancing loss. evaluate() ignores it.
   void add_auxiliary_loss(const torch::Tensor& term) {
@@ -96,12 +97,14 @@ class ParallelModel : public TorchModel {
   void extend_hooks(detail::ModelHooks& hooks) final {
     hooks.mesh = mesh_;
     hooks.link = link_;
+    hooks.evaluation = evaluation_;
     hooks.sequence_length = [this](std::uint64_t sample) { return sequence_length(sample); };
     hooks.sequence_costs = [this] { return sequence_costs(); };
   }
 
   std::shared_ptr<DeviceMesh> mesh_;
   std::shared_ptr<detail::StageLink> link_;
+  std::shared_ptr<detail::EvaluationShare> evaluation_ = std::make_shared<detail::EvaluationShare>();
 };
 
 }  // namespace troupe::train

@@ -1,6 +1,8 @@
 """The logits of the decoder library, compared with those of transformers."""
 
 import json
+import shutil
+from pathlib import Path
 
 import huggingface_hub
 import numpy
@@ -44,3 +46,19 @@ class Logits(ModelCase):
         directory.symlink_to(huggingface_hub.snapshot_download(SMOL, allow_patterns=["config.json", "model.safetensors", "tokenizer*"]))
         texts = ["The capital of France is Paris, and the capital of Italy is Rome.", "def add(a, b):\n    return a + b\n"]
         self.assert_same_logits(directory, transformers.AutoTokenizer.from_pretrained(directory)(texts)["input_ids"])
+
+
+class Attention(ModelCase):
+    def test_a_gpu_attends_in_one_call_or_falls_back_with_a_warning(self):
+        emulator = Path(shutil.which("troupe")).with_name("gpu_emulator")
+        if not emulator.exists():
+            self.skipTest("the GPU emulator needs the CUDA headers")
+        program = build("tests/ecosystem/train/decoder_attention") / "decoder_attention"
+        preloaded = f"{emulator}/libcudart.so.13 {emulator}/libnccl.so.2"
+        for kernel, calls, warning in (("works", 8, ""), ("missing", 0, "only supports Ampere"), ("wrong", 0, "its results differ")):
+            with self.subTest(kernel):
+                output = self.call(program, kernel, LD_LIBRARY_PATH=str(emulator), LD_PRELOAD=preloaded, CUDA_VISIBLE_DEVICES="0")
+                result = json.loads(output.splitlines()[-1])
+                self.assertEqual((result["calls"], result["cudnn"], "warning" in output), (calls, 0, bool(warning)), output)
+                self.assertLess(result["error"], 0.06)
+                self.assertIn(warning, output)

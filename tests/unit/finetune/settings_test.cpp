@@ -41,6 +41,20 @@ class FinetuneSettings : public ::testing::Test {
   std::string directory = temporary.path();
 };
 
+TEST_F(FinetuneSettings, GpusDefaultToBf16UnlessARunHasBegunInF32) {
+  auto on_gpus = [&](const std::vector<std::string>& overrides) {
+    return read_config_for_cluster(directory + "/f.yaml", overrides, true).precision;
+  };
+  EXPECT_EQ(read(kMinimal).precision, Precision::f32);
+  EXPECT_EQ(read(kMinimal, {"parallel.gpus=1"}).precision, Precision::bf16);
+  EXPECT_EQ(on_gpus({}), Precision::bf16);
+  EXPECT_EQ(on_gpus({"parallel.gpus=0"}), Precision::f32);
+  EXPECT_EQ(on_gpus({"precision=f32"}), Precision::f32);
+  std::filesystem::create_directory(directory + "/run");
+  write_json_file(directory + "/run/run.json", {{"fixed", {{"precision", "f32"}}}});
+  EXPECT_EQ(on_gpus({}), Precision::f32);
+}
+
 TEST_F(FinetuneSettings, PathsAreRelativeToWhereTheyAreWritten) {
   Config config = read(kMinimal);
   EXPECT_THAT(config.data.files, ElementsAre(directory + "/train.jsonl"));

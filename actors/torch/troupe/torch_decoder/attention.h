@@ -8,13 +8,14 @@
 #include <vector>
 
 #include "troupe/decoder_config.h"
-#include "troupe/torch_decoder/operations.h"
+#include "troupe/torch_decoder/attention_kernels.h"
 #include "troupe/torch_parallel/expert_parallel.h"
 
 namespace troupe::finetune::detail {
 
-// Fused attention takes a batch of sequences of equal length. Documents whose lengths differ by less than a
-// factor of two are therefore padded into one batch. The padding follows each document, so no token sees it.
+// A GPU attends to all documents in one call if it can. The other kernels take a batch of sequences of equal
+// length, so documents whose lengths differ by less than a factor of two are padded into one batch. The
+// padding follows each document, so no token sees it.
 //
 // The layers reach other tokens only through the virtual methods, which ShardedLayout distributes.
 class PackedLayout {
@@ -23,11 +24,15 @@ class PackedLayout {
                const at::TensorOptions& options) {
     std::map<int, std::vector<Document>> by_size;
     std::vector<std::int64_t> positions;
+    std::vector<std::int64_t> bounds = {0};
     for (std::int64_t length : lengths) {
       by_size[static_cast<int>(std::bit_width(static_cast<std::uint64_t>(length - 1)))].push_back(
           {std::ssize(positions), length});
       for (std::int64_t position = 0; position < length; ++position) positions.push_back(position);
+      bounds.push_back(std::ssize(positions));
+      longest_ = std::max(longest_, length);
     }
+    bounds_ = at::tensor(bounds).to(at::kInt).to(options.device());
     std::vector<std::int64_t> sources;
     std::vector<std::int64_t> places(positions.size());
     for (const auto& [size, documents] : by_size) add_group(documents, sources, places);
@@ -63,6 +68,9 @@ class PackedLayout {
   // All tensors have the shape [tokens, heads, head_dim]. Keys and values may have fewer heads.
   virtual at::Tensor attend(const at::Tensor& queries, const at::Tensor& keys, const at::Tensor& values,
                             std::int64_t window, double dropout) const {
+    if (longest_ > 0 && can_attend_packed(queries, dropout))
+      return attend_packed(queries, keys.to(queries.scalar_type()), values.to(queries.scalar_type()), bounds_,
+                           longest_, window, dropout);
     variable_list q = in_groups(queries);
     variable_list k = in_groups(keys);
     variable_list v = in_groups(values);
@@ -113,19 +121,8 @@ class PackedLayout {
     return parts;
   }
 
-  static at::Tensor attend_in_batch(const at::Tensor& q, const at::Tensor& k, const at::Tensor& v,
-                                    std::int64_t window, double dropout) {
-    std::optional<at::Tensor> mask;
-    if (window > 0 && q.size(2) > window)
-      mask = at::ones({q.size(2), q.size(2)}, q.options().dtype(at::kBool)).tril_().triu_(1 - window);
-    if (q.is_cpu() || (!mask && q.scalar_type() != at::kFloat))
-      return at::scaled_dot_product_attention(q, k, v, mask, dropout, !mask, std::nullopt, true);
-    // The only fused GPU kernel for masks and for f32 does not share heads.
-    std::int64_t copies = q.size(1) / k.size(1);
-    return at::scaled_dot_product_attention(q, k.repeat_interleave(copies, 1), v.repeat_interleave(copies, 1),
-                                            mask, dropout, !mask);
-  }
-
+  at::Tensor bounds_;  // See attend_packed().
+  std::int64_t longest_ = 0;
   std::vector<Group> groups_;
   // Map padded positions to tokens, and tokens to padded positions. Both are undefined for the identity.
   at::Tensor sources_, places_;

@@ -67,15 +67,17 @@ class LanguageModel : public train::ParallelModel {
     return output.value;
   }
 
-  // The data ranks of a mesh take turns. They must all run equally often, so the last round has fillers.
+  // The data ranks take turns. They must all run equally often, so the last round has fillers.
   train::Numbers evaluate() override {
     const data::Prepared& validation = validation_rows_.value();
-    const train::MeshGroup& replicas = mesh().data();
+    const train::detail::EvaluationShare& share =
+        evaluation_share();  // It has one rank if the mesh has several.
+    auto replicas = static_cast<std::uint64_t>(mesh().data().size()) * share.ranks;
+    auto replica = static_cast<std::uint64_t>(mesh().data().rank()) + share.rank;
     std::uint64_t size = spec_.micro_batch_size;
     at::Tensor totals = at::zeros({2}, at::kDouble);
-    for (std::uint64_t round = 0; round < validation.rows();
-         round += size * static_cast<std::uint64_t>(replicas.size())) {
-      std::uint64_t begin = round + size * static_cast<std::uint64_t>(replicas.rank());
+    for (std::uint64_t round = 0; round < validation.rows(); round += size * replicas) {
+      std::uint64_t begin = round + size * replica;
       bool counts = begin < validation.rows();
       std::vector<std::uint64_t> rows(counts ? std::min(size, validation.rows() - begin) : 1);
       std::iota(rows.begin(), rows.end(), counts ? begin : 0);
@@ -89,6 +91,7 @@ class LanguageModel : public train::ParallelModel {
         totals += at::tensor({loss.item<double>(), static_cast<double>(output.targets)}, at::kDouble);
     }
     totals = train::all_reduce(mesh().all(), totals);
+    share.sum(totals);
     return {{"val_loss", (totals[0] / totals[1]).item<double>()}};
   }
 
@@ -119,6 +122,7 @@ class LanguageModel : public train::ParallelModel {
         rows_(spec.train_rows),
         peak_flops_(measure_peak_flops(at::TensorOptions(type_of(spec)).device(options_of(spec).device))) {
     if (!spec.validation_rows.empty()) validation_rows_.emplace(spec.validation_rows);
+    evaluation_share().is_wanted = true;
     for (const auto& layer : decoder->layers()) add_block(layer);
   }
 

@@ -108,14 +108,21 @@ class TorchEngine : public Engine {
     return gradient_norm_;
   }
 
-  // All ranks take part only if rank 0 needs their shards.
+  // All ranks take part only if rank 0 needs their shards, or if the model divides the work.
   Metrics evaluate() override {
     prefetcher_.wait();
     batcher_.wait();
     hooks_.mesh->select_context(hooks_.mesh->layout().context_size(hooks_.mesh->ranks()));
     prepare_module(false);
     Metrics metrics;
-    if (topology_->rank == 0 || needs_all_ranks()) metrics = evaluate_module();
+    EvaluationShare& share = *hooks_.evaluation;
+    if (share.is_wanted && !settings_.parallel.divides_model()) {
+      share = {true, topology_->rank, topology_->ranks, [this](const at::Tensor& values) {
+                 channels_.all.all_reduce(values);
+                 channels_.all.confirm();
+               }};
+    }
+    if (topology_->rank == 0 || needs_all_ranks() || share.is_wanted) metrics = evaluate_module();
     channels_.confirm();
     Flags no_flags;
     if (needs_all_ranks() &&

@@ -27,6 +27,14 @@ struct LossCall {
   at::Tensor input = {}, auxiliary_loss = {};  // Of a stage of a pipeline.
 };
 
+// Lets the ranks of an undivided model share an evaluation. The engine sets the last three members before
+// each one.
+struct EvaluationShare {
+  bool is_wanted = false;
+  std::uint32_t rank = 0, ranks = 1;
+  std::function<void(const at::Tensor&)> sum = [](const at::Tensor&) {};  // Over all ranks, in place.
+};
+
 struct ModelHooks {
   ModulePointer module;
   std::vector<ModulePointer> blocks;
@@ -38,6 +46,7 @@ struct ModelHooks {
   std::shared_ptr<StageLink> link = std::make_shared<StageLink>(mesh);
   std::function<std::int64_t(std::uint64_t sample)> sequence_length = {};
   std::function<SequenceCostModel()> sequence_costs = {};
+  std::shared_ptr<EvaluationShare> evaluation = std::make_shared<EvaluationShare>();
 };
 
 inline at::Tensor sample_tensor(const Batch& batch) {
