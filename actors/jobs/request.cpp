@@ -64,6 +64,11 @@ void reserve_custom(JobSpec& spec, const std::string& entry) {
 void reserve_all(JobSpec& spec, const JobRequest& request) {
   checked(spec.resources.set("cpu", request.cpus));
   checked(spec.resources.set("gpu", request.gpus));
+  if (request.gpus > 1 && request.cpus < request.gpus)
+    fmt::print(stderr,
+               "warning: the job is limited to {} CPUs for its {} GPUs, and each process that waits for a "
+               "GPU keeps a CPU busy; raise --cpus\n",
+               request.cpus, request.gpus);
   if (memory_lacks_unit(request.memory))
     throw InvalidOption(describe_missing_unit("--memory", request.memory));
   checked(spec.resources.set("memory", request.memory));

@@ -77,6 +77,15 @@ Time Observer::report(NodeId from, telemetry::Report update, Time now) {
     if (sample.name == "troupe_gpu_busy_ratio")
       seen->second.busy_gpus[sample.labels] = std::isfinite(sample.value) ? sample.value : 0;
   }
+  for (const auto& error : update.endings) {
+    record_event({now,
+                  "node",
+                  fmt::format("{} of node {}", error.what, node->info.name),
+                  "had an error, and stays in service",
+                  false,
+                  {error.why},
+                  node->info.name});
+  }
   if (!update.uses.empty()) seen->second.uses.clear();
   for (const auto& use : update.uses) seen->second.uses[use.process] = use;
   if (!update.slices.empty() && (!recorded_.empty() || now < record_until_ + kLastSlices))

@@ -17,14 +17,15 @@ struct HardwareMonitor::Shared {
   bool must_stop = false, has_stopped = false;
 };
 
-HardwareMonitor::HardwareMonitor(unsigned gpus, std::string directory)
+HardwareMonitor::HardwareMonitor(unsigned gpus, std::vector<unsigned> fault_xids, std::string directory)
     : shared_(std::make_shared<Shared>()),
-      thread_(thread_without_signals([shared = shared_, gpus, directory = std::move(directory)] {
-        run(*shared, gpus, directory);
-        std::lock_guard lock(shared->mutex);
-        shared->has_stopped = true;
-        shared->changed.notify_all();
-      })) {
+      thread_(thread_without_signals(
+          [shared = shared_, gpus, xids = std::move(fault_xids), directory = std::move(directory)] {
+            run(*shared, GpuChecks(gpus, xids), directory);
+            std::lock_guard lock(shared->mutex);
+            shared->has_stopped = true;
+            shared->changed.notify_all();
+          })) {
   // Work must not start before the first round, which subscribes to Xid errors and counts the ECC errors so
   // far.
   std::unique_lock lock(shared_->mutex);
@@ -52,17 +53,17 @@ std::uint64_t HardwareMonitor::completed_rounds() const {
 }
 
 // Xid errors are polled often, so that the fault usually reaches the head before the crashed job exits.
-void HardwareMonitor::run(Shared& shared, unsigned gpus, const std::string& directory) {
+void HardwareMonitor::run(Shared& shared, GpuChecks&& checks, const std::string& directory) {
   constexpr int kFullDiskChecks = 3;
   constexpr std::size_t kMaxUntaken = 10'000;
   constexpr std::chrono::milliseconds kCheckInterval{1000}, kXidInterval{100};
-  GpuChecks checks(gpus);
   int full_disk_checks = kFullDiskChecks - 1;  // A node that starts with a full disk takes no work at all.
   for (std::chrono::steady_clock::time_point next_check;;) {
     std::vector<DetectedFault> faults = checks.take_xid_errors();
-    if (faults.empty() && std::chrono::steady_clock::now() >= next_check) {
+    if (std::ranges::all_of(faults, &DetectedFault::is_harmless) &&
+        std::chrono::steady_clock::now() >= next_check) {
       next_check = std::chrono::steady_clock::now() + kCheckInterval;
-      faults = checks.check_devices();
+      std::ranges::move(checks.check_devices(), std::back_inserter(faults));
       std::optional<std::string> full = find_full_disk(directory);
       full_disk_checks = full ? std::min(full_disk_checks + 1, kFullDiskChecks) : 0;
       if (!full || full_disk_checks == kFullDiskChecks)

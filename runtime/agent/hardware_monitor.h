@@ -16,7 +16,7 @@ namespace troupe {
 
 class HardwareMonitor {
  public:
-  HardwareMonitor(unsigned gpus, std::string directory);
+  HardwareMonitor(unsigned gpus, std::vector<unsigned> fault_xids, std::string directory);
   ~HardwareMonitor();
   HardwareMonitor(const HardwareMonitor&) = delete;
   HardwareMonitor& operator=(const HardwareMonitor&) = delete;
@@ -26,7 +26,7 @@ class HardwareMonitor {
 
  private:
   struct Shared;
-  static void run(Shared& shared, unsigned gpus, const std::string& directory);
+  static void run(Shared& shared, GpuChecks&& checks, const std::string& directory);
 
   std::shared_ptr<Shared> shared_;
   std::thread thread_;

@@ -14,9 +14,7 @@
 namespace troupe {
 namespace {
 
-constexpr unsigned long long kXidEventType = 8;
-// Programs cause these Xid errors, for example with an illegal address. The GPU remains healthy.
-constexpr std::array kApplicationXids = {13ULL, 31ULL, 43ULL, 45ULL, 68ULL, 109ULL};
+constexpr unsigned long long kXidEventType = 8, kRecoveryActionEventType = 0x8000;
 
 struct NvmlEvent {
   void* device = nullptr;
@@ -39,6 +37,13 @@ const char* meaning_of_xid(unsigned long long xid) {
   }
 }
 
+// Returns null for those values of nvmlDeviceGpuRecoveryAction_t that leave the GPU usable.
+const char* required_recovery(unsigned long long action) {
+  constexpr unsigned long long kReset = 1, kReboot = 2, kDrainAndReset = 4;
+  if (action == kReboot) return "the driver requires a reboot of the machine";
+  return action == kReset || action == kDrainAndReset ? "the driver requires a reset of the GPU" : nullptr;
+}
+
 std::string last_line_of(std::string text) {
   text.erase(text.find_last_not_of(" \r\n") + 1);
   text.erase(0, text.rfind('\n') + 1);
@@ -56,7 +61,10 @@ GpuChecks::~GpuChecks() {
 void GpuChecks::watch(Gpu& gpu, void* device) {
   if (!nvml("nvmlDeviceGetDeviceHandleFromMigDeviceHandle", device, &gpu.card)) gpu.card = device;
   int status = events_ != nullptr ? 0 : nvml_status("nvmlEventSetCreate", &events_);
-  if (status == 0) status = nvml_status("nvmlDeviceRegisterEvents", gpu.card, kXidEventType, events_);
+  // Older drivers reject a subscription that includes recovery actions.
+  if (status == 0 &&
+      !nvml("nvmlDeviceRegisterEvents", gpu.card, kXidEventType | kRecoveryActionEventType, events_))
+    status = nvml_status("nvmlDeviceRegisterEvents", gpu.card, kXidEventType, events_);
   if (status == 0) return;
   log(Level::warning,
       fmt::format(
@@ -90,11 +98,18 @@ std::vector<DetectedFault> GpuChecks::take_xid_errors() {
   NvmlEvent event;
   for (int i = 0; i < kMaxEvents && events_ != nullptr && nvml("nvmlEventSetWait_v2", events_, &event, 0U);
        ++i) {
-    if (event.type != kXidEventType || std::ranges::count(kApplicationXids, event.data) > 0) continue;
+    DetectedFault fault{.cause = "xid"};
+    if (event.type == kXidEventType) {
+      fault.reason = fmt::format("Xid {}{}", event.data, meaning_of_xid(event.data));
+      fault.is_harmless = std::ranges::count(fault_xids_, event.data) == 0;
+    } else if (event.type == kRecoveryActionEventType && required_recovery(event.data) != nullptr) {
+      fault.reason = required_recovery(event.data);
+    } else {
+      continue;
+    }
     for (std::size_t slot = 0; slot < gpus_.size(); ++slot) {
-      if (gpus_[slot].card == event.device)
-        out.push_back(
-            {static_cast<int>(slot), "xid", fmt::format("Xid {}{}", event.data, meaning_of_xid(event.data))});
+      fault.gpu = static_cast<int>(slot);
+      if (gpus_[slot].card == event.device) out.push_back(fault);
     }
   }
   return out;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace troupe {
@@ -14,11 +15,13 @@ struct DetectedFault {
   int gpu = -1;  // The slot, or -1 for the whole node.
   std::string cause, reason;
   bool is_over = false;
+  bool is_harmless = false;  // It is only reported as an event.
 };
 
 class GpuChecks {
  public:
-  explicit GpuChecks(unsigned slots) : gpus_(slots) {}
+  GpuChecks(unsigned slots, std::vector<unsigned> fault_xids)
+      : gpus_(slots), fault_xids_(std::move(fault_xids)) {}
   ~GpuChecks();
   GpuChecks(const GpuChecks&) = delete;
   GpuChecks& operator=(const GpuChecks&) = delete;
@@ -38,6 +41,7 @@ class GpuChecks {
   void check_gpu(unsigned slot, std::vector<DetectedFault>& out);
 
   std::vector<Gpu> gpus_;
+  std::vector<unsigned> fault_xids_;
   void* events_ = nullptr;
 };
 

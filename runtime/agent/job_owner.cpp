@@ -82,14 +82,23 @@ void set_owner_variables(std::vector<std::string>& environment, const JobOwner& 
   if (!can_use_directory(home)) replace_variable(environment, "TROUPE_HOME", owner.directory);
 }
 
-void inherit_machine_variables(std::vector<std::string>& environment) {
+std::vector<std::string> machine_variables() {
+  std::vector<std::string> entries;
   for (char** at = environ; *at != nullptr; ++at) {
     std::string_view entry = *at;
     std::string_view name = entry.substr(0, entry.find('='));
-    bool describes_machine = name == "PATH" || name == "LD_LIBRARY_PATH" || name == "CUDA_DEVICE_ORDER" ||
-                             name.starts_with("NCCL_") || name.starts_with("GLOO_") ||
-                             name.ends_with("SAN_OPTIONS");
-    if (describes_machine && !find_variable(environment, name)) environment.emplace_back(entry);
+    if (name == "PATH" || name == "LD_LIBRARY_PATH" || name == "CUDA_DEVICE_ORDER" ||
+        name.starts_with("NCCL_") || name.starts_with("GLOO_") || name.ends_with("SAN_OPTIONS"))
+      entries.emplace_back(entry);
+  }
+  return entries;
+}
+
+void inherit_machine_variables(std::vector<std::string>& environment) {
+  for (std::string& entry : machine_variables()) {
+    std::string name = entry.substr(0, entry.find('='));
+    if (is_decided_by_node(name)) erase_variable(environment, name);
+    if (!find_variable(environment, name)) environment.push_back(std::move(entry));
   }
 }
 

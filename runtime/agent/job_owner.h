@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/auth/token.h"
@@ -30,7 +31,13 @@ std::string describe_isolation_problem();
 
 // Sets TROUPE_USER, and replaces a TROUPE_HOME that the owner cannot use on this node.
 void set_owner_variables(std::vector<std::string>& environment, const JobOwner& owner);
-// Adds those of the agent's variables that describe the machine, unless the job has its own.
+// Returns those of the agent's variables that describe the machine, as NAME=value.
+std::vector<std::string> machine_variables();
+// Such a variable would be wrong with the value of another machine.
+inline bool is_decided_by_node(std::string_view name) {
+  return name == "CUDA_DEVICE_ORDER" || name == "NCCL_HOSTID";
+}
+// Adds the machine's variables, unless the job has its own and may decide them.
 void inherit_machine_variables(std::vector<std::string>& environment);
 // Replaces the TLS variables of the submitter or the agent with those that a job's process needs.
 void set_tls_variables(std::vector<std::string>& environment);

@@ -27,11 +27,17 @@ std::vector<std::string> Job::environment() const {
     // The agent's environment may hold the operator's secrets.
     environment = description_.environment;
     for (const std::string& name : own) erase_variable(environment, name);
-    inherit_machine_variables(environment);
     set_owner_variables(environment, *description_.owner);
   } else {
     environment = overlay_environment(description_.environment, own);
+    // They describe the allocation of the agent. Lightning, for example, would take SLURM_NTASKS as its world
+    // size.
+    std::erase_if(environment, [this](const std::string& entry) {
+      return entry.starts_with("SLURM_") && !entry.starts_with("SLURM_CONF=") &&
+             std::ranges::count(description_.environment, entry) == 0;
+    });
   }
+  inherit_machine_variables(environment);
   set_tls_variables(environment);
   return environment;
 }

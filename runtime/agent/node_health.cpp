@@ -6,6 +6,7 @@
 #include "core/base/log.h"
 #include "core/os/signals.h"
 #include "core/protocol/jobs.capnp.h"
+#include "core/telemetry/notes.h"
 
 namespace troupe {
 namespace {
@@ -21,7 +22,7 @@ NodeHealth::NodeHealth(Executor& loop, const NodeAgent::Options& options,
     : loop_(loop),
       options_(options),
       head_(std::move(head)),
-      hardware_(static_cast<unsigned>(options.resources.amount("gpu")), options.state),
+      hardware_(static_cast<unsigned>(options.resources.amount("gpu")), options.fault_xids, options.state),
       next_command_(loop.timer().now()),
       start_failure_ends_(loop.timer().now()) {
   running_ = run().eagerlyEvaluate(nullptr);
@@ -62,6 +63,8 @@ void NodeHealth::poll_command() {
 
 // A lasting condition is reported again, in case an operator has returned the node too early.
 void NodeHealth::add(DetectedFault fault) {
+  if (fault.is_harmless)
+    return telemetry::post(telemetry::Ending{"GPU " + std::to_string(fault.gpu), fault.reason});
   FaultKey key(fault.gpu, fault.cause);
   bool is_disk = fault.cause == "disk";
   if (is_disk && !std::exchange(may_have_disk_fault_, !fault.is_over) && fault.is_over) return;

@@ -85,6 +85,15 @@ std::vector<std::string> gpus_named(const std::string& entry) {
 
 }  // namespace
 
+std::vector<std::string> gpu_uuids() {
+  std::vector<std::string> uuids;
+  for (const GpuCard& card : gpu_cards()) {
+    if (card.uuid.empty()) return {};  // A partial list would shift the indexes.
+    uuids.push_back(card.uuid);
+  }
+  return uuids;
+}
+
 bool has_mig() {
   return std::any_of(gpu_cards().begin(), gpu_cards().end(), [](const GpuCard& card) { return card.is_cut; });
 }

@@ -12,6 +12,7 @@ namespace troupe {
 // CUDA, that list ends before the first entry that names no GPU.
 std::vector<std::string> visible_gpus(const std::optional<std::vector<std::string>>& listed);
 
-bool has_mig();  // Returns whether any card of this machine has MIG instances.
+std::vector<std::string> gpu_uuids();  // Of the cards that NVML lists.
+bool has_mig();                        // Returns whether any card of this machine has MIG instances.
 
 }  // namespace troupe

@@ -3,23 +3,25 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <mutex>
 #include <vector>
 
 #include "core/os/network_interface.h"
+#include "core/os/process.h"
 
 namespace troupe {
 namespace {
 
 constexpr const char* kInterfaceVariable = "NCCL_SOCKET_IFNAME";
 
-std::vector<std::string> nccl_configuration_files() {
+std::vector<std::string> nccl_configuration_files(const std::vector<std::string>& environment) {
   std::vector<std::string> files;
-  if (const char* file = std::getenv("NCCL_CONF_FILE"))
-    files.emplace_back(file);
-  else if (const char* home = std::getenv("HOME"))
-    files.push_back(std::string(home) + "/.nccl.conf");
+  if (auto file = find_variable(environment, "NCCL_CONF_FILE"))
+    files.push_back(*file);
+  else if (auto home = find_variable(environment, "HOME"))
+    files.push_back(*home + "/.nccl.conf");
   files.emplace_back("/etc/nccl.conf");
   return files;
 }
@@ -38,8 +40,13 @@ void add_to_environment(std::string assignment) {
 
 std::optional<std::string> configured_nccl_interface() {
   if (const char* value = std::getenv(kInterfaceVariable)) return value;
+  return nccl_interface_in_files(overlay_environment({}, {}));
+}
+
+std::optional<std::string> nccl_interface_in_files(const std::vector<std::string>& environment) {
   const std::string assignment = std::string(kInterfaceVariable) + "=";
-  for (const std::string& file : nccl_configuration_files()) {
+  for (const std::string& file : nccl_configuration_files(environment)) {
+    if (std::error_code ignored; !std::filesystem::is_regular_file(file, ignored)) continue;
     std::ifstream input(file);
     for (std::string line; std::getline(input, line);) {
       if (line.starts_with(assignment)) return line.substr(assignment.size());

@@ -3,11 +3,13 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <string_view>
 
 #include "core/control/release_wire.h"
 #include "core/programs/manifest_wire.h"
+#include "core/text/strings.h"
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/own_program.h"
 #include "runtime/process/worker_directory.h"
@@ -24,6 +26,13 @@ bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
          !entry.starts_with(kFallbackDirectoryVariable) && !entry.starts_with(kCalledAs);
+}
+
+// A batch job has got these from its node, and each worker must get those of its own.
+bool is_network_setting_of_node(std::string_view entry) {
+  const char* of_node = std::getenv("TROUPE_JOB_VARIABLES");
+  return of_node != nullptr && (entry.starts_with("NCCL_") || entry.starts_with("GLOO_")) &&
+         std::ranges::count(text::split(of_node, ','), entry.substr(0, entry.find('='))) > 0;
 }
 
 std::string user_at_host() {
@@ -46,7 +55,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   for (unsigned i = 0; i < args.size(); ++i) args.set(i, arguments[i].c_str());
   std::vector<const char*> passed;
   for (char** entry = environ; *entry != nullptr; ++entry) {
-    if (is_passed_on(*entry)) passed.push_back(*entry);
+    if (is_passed_on(*entry) && !is_network_setting_of_node(*entry)) passed.push_back(*entry);
   }
   // What a job starts is its submitter's, whoever runs the node.
   static const std::string user = "TROUPE_USER=" + user_at_host();

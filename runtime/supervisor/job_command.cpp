@@ -10,8 +10,10 @@
 #include "core/os/affinity.h"
 #include "core/os/job_cgroup.h"
 #include "core/os/process.h"
+#include "core/text/strings.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/group/nccl_interface.h"
 #include "runtime/supervisor/job_environment.h"
 
 namespace troupe::node_tasks {
@@ -61,6 +63,16 @@ bool is_script_without_interpreter(const Launch& launch, const std::string& prog
   return !start.starts_with("#!") && start.find('\0') == std::string_view::npos;
 }
 
+// The variable would take precedence over NCCL's configuration files, so the node's choice is dropped if they
+// have one.
+void yield_to_nccl_configuration(std::vector<std::string>& environment) {
+  std::vector<std::string> of_node =
+      text::split(find_variable(environment, "TROUPE_JOB_VARIABLES").value_or(""), ',');
+  bool is_default =
+      std::ranges::count(of_node, "NCCL_SOCKET_IFNAME") > 0 && std::getenv("NCCL_SOCKET_IFNAME") == nullptr;
+  if (is_default && nccl_interface_in_files(environment)) erase_variable(environment, "NCCL_SOCKET_IFNAME");
+}
+
 }  // namespace
 
 Result<void> confine_task(const Launch& launch) {
@@ -89,6 +101,7 @@ Result<std::string> locate_command(Launch& launch) {
     ::setenv("PATH", path->c_str(), 1);
   else
     ::unsetenv("PATH");
+  yield_to_nccl_configuration(launch.environment);
   auto wrapped = wrap_command(launch, workdir);
   if (!wrapped) return wrapped.error();
   launch.command = std::move(*wrapped);

@@ -52,8 +52,23 @@ class Actors(Emulated):
     def test_nodes_that_each_number_their_gpu_0_form_a_group(self):
         self.start_head()
         for card in "01":
-            self.start_node(TROUPE_EMULATOR_ALLOWED=card)
+            self.start_node(TROUPE_EMULATOR_ALLOWED=card, SLURM_JOB_ID=f"4{card}")
         self.call("gpu_cases", "sum")
+
+    def test_nccl_takes_confined_nodes_outside_of_slurm_for_one_host(self):
+        self.start_head()
+        for card in "01":
+            self.start_node(TROUPE_EMULATOR_ALLOWED=card)
+        self.assertIn("invalid device ordinal", self.call("gpu_cases", "sum", status=1))
+
+    def test_a_launched_job_respects_nccl_conf_and_inherits_the_settings_of_its_node(self):
+        self.start_head()
+        self.start_node(NCCL_IB_HCA="mlx5_1")
+        script = "echo is ${NCCL_SOCKET_IFNAME-unset} $NCCL_IB_HCA"
+        submit = ("troupe", "job", "submit", "--wait", "--gpus", "2", "--launch", "node", "--", "sh", "-c", script)
+        self.assertRegex(self.call(*submit), r"(?s)limited to 1 CPUs for its 2 GPUs.*is =lo mlx5_1")
+        (self.directory / ".nccl.conf").write_text("NCCL_SOCKET_IFNAME=ib0\n")
+        self.assertIn("is unset mlx5_1", self.call(*submit))
 
     def test_nodes_that_share_a_gpu_are_refused(self):
         self.assertIn("are both on GPU-", self.scenario("sum", 1, ["--nodes", "2"], TROUPE_EMULATOR_GPUS="1"))
@@ -200,6 +215,7 @@ class Doctor(Emulated):
         found = self.doctor("troupe", "doctor", "--cluster", status=1)
         self.assertIn("offers 4 GPUs", found["odd", "GPUs"]["detail"])
         self.assertIn("2.20.5 on odd", found["NCCL versions"]["detail"])
+        self.assertIn("2.27 or later", found["odd", "NCCL"]["fix"])
         self.assertEqual(found["good", "reachability"]["status"], "ok")
 
     def test_a_node_is_judged_by_its_own_gpus_and_skipped_when_drained(self):

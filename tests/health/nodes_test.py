@@ -44,6 +44,43 @@ class Nodes(HealthCase):
         self.call("troupe", "drain", "a", "--undo")
         wait_until(lambda: self.faults("a") == {(3, "missing_gpu")})
 
+    def test_only_xid_errors_that_need_a_reset_take_a_gpu_out_of_service(self):
+        self.start_head()
+        self.add_node("a", gpus=6)
+        self.add_node("b", "--fault-xids", "63, 94", gpus=2, TROUPE_EMULATOR_DRIVER="12040")
+        for gpu, xid in enumerate((63, 94, 137, 8, 109, 154)):
+            self.inject("a", gpu, xid)
+        for gpu, xid in enumerate((63, 48)):
+            self.inject("b", gpu, xid)
+        wait_until(lambda: self.call("troupe", "events").count("stays in service") == 5, lambda: self.call("troupe", "events"))
+        wait_until(lambda: (self.faults("a"), self.faults("b")) == ({(4, "xid"), (5, "xid")}, {(0, "xid")}))
+        self.assertRegex(self.call("troupe", "events"), r"GPU 2 of node a had an error, and stays in service\W+Xid 137")
+        self.assertIn('got "all"', self.call("troupe", "node", "--fault-xids", "all", status=2))
+
+    def test_a_rank_whose_cuda_context_has_failed_is_restarted(self):
+        self.start_head()
+        self.add_node("a", cpus=2, gpus=2)
+        expected = self.probe("train", "gpus=1")["weight"]
+        training = self.start("health_probe", "train", "gpus=1 uses_gpu hold=12 dir=run every=5")
+        self.held(2)
+        self.inject("a", 1, 94)
+        self.touch("release")
+        self.assertEqual(self.result(training)["weight"], expected)
+        self.assertIn("the rank exits, because its GPU has failed", training.output())
+        self.assertEqual(self.faults("a"), set())
+
+    def test_cuda_numbers_the_gpus_as_the_node_does(self):
+        self.start_head()
+        self.add_node("a", gpus=2, TROUPE_EMULATOR_FASTEST_LAST="1")
+        machine = self.emulated("a", 2) | {"TROUPE_EMULATOR_FASTEST_LAST": "1"}
+        self.call("troupe", "job", "submit", "--gpus", "1", "--", "sh", "-c", "mkdir once && gpu_fault 0 48", **machine)
+        self.assertEqual(wait_until(lambda: self.faults("a")), {(0, "xid")})
+
+    def test_actors_do_not_inherit_the_slurm_allocation_of_their_node(self):
+        self.start_head()
+        self.add_node("a", SLURM_NTASKS="1", SITE="lab")
+        self.assertIn("is lab unset", self.call("security_probe", "shell", "echo is $SITE ${SLURM_NTASKS-unset}"))
+
     def test_a_node_joins_only_when_it_monitors_xid_errors(self):
         self.start_head()
         self.add_node("a", gpus=1, TROUPE_EMULATOR_SUBSCRIBE_MS="2000")

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdio>
 #include <thread>
 
 #include "actors/support/checked.h"
@@ -11,6 +12,7 @@
 #include "actors/train/rank/host_engine.h"
 #include "actors/train/report/job_label.h"
 #include "troupe/context.h"
+#include "troupe/device.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
 
@@ -37,6 +39,21 @@ std::unique_ptr<Model> construct_model(const detail::Recipe& recipe, const Setti
   } catch (...) {
     settings_under_construction = nullptr;
     throw;
+  }
+}
+
+// After some errors, CUDA fails every call of the process, so only a restart of the rank helps. Destructors
+// could hang.
+void exit_if_gpu_is_unusable(const Settings& settings, const std::string& problem) {
+  if (settings.gpus <= 0) return;
+  try {
+    (void)device_use(Device::cuda(0));
+  } catch (const Failure& failure) {
+    if (failure.kind() != ErrorKind::unavailable) return;
+    std::fprintf(stderr, "%s\nthe rank exits, because its GPU has failed: %s\n", problem.c_str(),
+                 failure.what());
+    std::fflush(nullptr);
+    ::_exit(1);
   }
 }
 
@@ -149,11 +166,18 @@ Report Rank::together(const std::function<void(Report&)>& work) {
   } catch (const detail::ReplicaMismatch& error) {
     report.has_replica_mismatch = true;
     report.problem = error.what();
+  } catch (const std::exception& error) {
+    exit_if_gpu_is_unusable(settings_, error.what());
+    disconnect();
+    throw;
   } catch (...) {
     disconnect();
     throw;
   }
-  if (!report.problem.empty()) disconnect();
+  if (!report.problem.empty()) {
+    exit_if_gpu_is_unusable(settings_, report.problem);
+    disconnect();
+  }
   report.cursor = cursor_;
   report.warnings = engine_->take_warnings();
   return report;

@@ -8,6 +8,7 @@
 #include "core/base/ids.h"
 #include "core/os/process.h"
 #include "core/os/torchrun.h"
+#include "core/text/strings.h"
 #include "runtime/agent/tasks/task_id.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -84,6 +85,26 @@ void add_slurm_variables(wire::Task::Reader task, const NodeSettings& node,
     to["SLURM_RESTART_COUNT"] = std::to_string(attempt - 1);
 }
 
+// The node's libraries come last, because they may include the GPU driver. An image has libraries of its own.
+void add_machine_variables(const NodeSettings& node, bool has_image, std::vector<std::string>& submitted,
+                           Variables& to) {
+  for (const std::string& entry : node.machine) {
+    std::string name = entry.substr(0, entry.find('='));
+    std::string value = entry.substr(name.size() + 1);
+    std::optional<std::string> given = find_variable(submitted, name);
+    if (name == "PATH" || (name == "LD_LIBRARY_PATH" && has_image)) continue;
+    if (!given || is_decided_by_node(name)) {
+      to[name] = value;
+    } else if (name == "LD_LIBRARY_PATH") {
+      for (const std::string& directory : text::split(value, ':')) {
+        if (!directory.empty() && std::ranges::count(text::split(*given, ':'), directory) == 0)
+          *given += (given->empty() ? "" : ":") + directory;
+      }
+      replace_variable(submitted, name, *given);
+    }
+  }
+}
+
 }  // namespace
 
 TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& node) {
@@ -104,8 +125,9 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
     own["SLURM_ARRAY_JOB_ID"] = std::to_string(task.getArrayJob());
     own["SLURM_ARRAY_TASK_ID"] = std::to_string(task.getArrayIndex());
   }
+  add_machine_variables(node, spec.getImage().size() > 0, out.shared, own);
   auto set_default = [&](const char* name, const std::string& value) {
-    if (!find_variable(out.shared, name)) own[name] = value;
+    if (!find_variable(out.shared, name)) own.emplace(name, value);
   };
   // With --launch node, the launcher starts one process for each GPU, and they share the CPUs too.
   if (std::int64_t cpus = bundle.units("cpu") / Resources::kOne; cpus >= 1 && !spec.getIsSlurmScript())

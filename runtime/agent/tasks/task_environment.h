@@ -26,6 +26,7 @@ struct NodeSettings {
   std::uint16_t master_port = 0;
   std::optional<JobOwner> owner = {};
   std::vector<dev_t> denied_devices = {};
+  std::vector<std::string> machine = {};  // See machine_variables().
 };
 
 // All entries have the form NAME=value. No name is both in `shared` and in a process's list.

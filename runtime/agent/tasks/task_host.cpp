@@ -12,6 +12,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/os/job_cgroup.h"
 #include "core/os/network_interface.h"
 #include "core/os/port.h"
 #include "runtime/agent/gpu_devices.h"
@@ -69,6 +70,7 @@ Result<NodeSettings> TaskHost::settings_for(wire::Task::Reader task, std::uint16
   NodeSettings node{options_.node_name(), options_.head ? options_.head() : "", options_.token.text(),
                     network_interface_};
   if (options_.has_gpus) node.devices = devices_of(gpu_slots(task), std::getenv("CUDA_VISIBLE_DEVICES"));
+  node.machine = machine_variables();
   node.master_port = reserved_port != 0 ? reserved_port : task.getMasterPort();
   if (task.getSpec().getOwner().size() == 0) return node;
   auto owner = prepare_job_owner(task.getOwner(), options_.token, options_.users_directory);
@@ -76,7 +78,7 @@ Result<NodeSettings> TaskHost::settings_for(wire::Task::Reader task, std::uint16
   node.token = owner->token;
   if (owner->account) {
     GpuAccess gpus = plan_gpu_access(node.devices.value_or(""));
-    if (node.devices) node.devices = gpus.visible;
+    if (node.devices && !gpus.numbers.empty() && JobCgroup::can_deny_devices()) node.devices = gpus.numbers;
     node.denied_devices = gpus.denied;
   }
   node.owner = std::move(*owner);

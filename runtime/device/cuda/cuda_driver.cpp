@@ -193,8 +193,10 @@ class CudaDriver final : public DeviceDriver {
     if (bad == cudaErrorMemoryAllocation) kind = ErrorKind::device_memory_exceeded;
     if (bad == cudaErrorInvalidValue || bad == cudaErrorInvalidResourceHandle)
       kind = ErrorKind::invalid_argument;
+    constexpr int kContained = 226;  // cudaErrorContained, which older headers lack.
     bool is_sticky = bad == cudaErrorLaunchFailure || bad == cudaErrorECCUncorrectable ||
-                     bad == cudaErrorIllegalAddress || bad == cudaErrorAssert;
+                     bad == cudaErrorIllegalAddress || bad == cudaErrorAssert ||
+                     static_cast<int>(bad) == kContained;
     return Error(kind,
                  fmt::format("{} on cuda:{}: {}{}", what, device, cuda_.error_text(bad),
                              is_sticky ? "; this process cannot use the GPU again, so it must exit" : ""));

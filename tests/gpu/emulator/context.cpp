@@ -21,6 +21,10 @@ std::array<std::atomic<int>, kMaxGpus> xids_before_context;
 // ends at the first invalid entry.
 std::vector<int> read_visible_cards() {
   std::vector<int> allowed = allowed_cards();
+  // The same page: the default of CUDA_DEVICE_ORDER is FASTEST_FIRST.
+  const char* order = std::getenv("CUDA_DEVICE_ORDER");
+  if (setting("FASTEST_LAST", 0) != 0 && (order == nullptr || std::string(order) != "PCI_BUS_ID"))
+    std::ranges::reverse(allowed);
   const char* list = std::getenv("CUDA_VISIBLE_DEVICES");
   if (list == nullptr) return allowed;
   std::vector<int> cards;

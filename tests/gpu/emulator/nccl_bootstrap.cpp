@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
@@ -27,7 +28,7 @@ struct RootAddress {
 };
 
 struct Registration {
-  std::uint64_t id, host;
+  std::uint64_t id, host, named_host;
   sockaddr_in address;
   int rank, size, card, padding;
 };
@@ -182,7 +183,10 @@ std::uint64_t communicator_id(const ncclUniqueId& id) { return root_of(id).id; }
 std::vector<PeerConnection> connect_ranks(const ncclUniqueId& id, int rank, int size, int card,
                                           const std::atomic<bool>& is_aborted) {
   ShouldStop should_stop = [&] { return is_aborted.load(); };
-  Registration own{communicator_id(id), host_id(), own_address(), rank, size, card, 0};
+  // NCCL's src/misc/utils.cc, getHostHash.
+  const char* name = std::getenv("NCCL_HOSTID");
+  std::uint64_t named_host = name != nullptr ? std::hash<std::string>()(name) : host_id();
+  Registration own{communicator_id(id), host_id(), named_host, own_address(), rank, size, card, 0};
   Socket listener = listen_at(own.address);
   std::vector<Registration> table(static_cast<std::size_t>(size));
   Socket root = connect_to(root_of(id).address, should_stop);
@@ -195,7 +199,10 @@ std::vector<PeerConnection> connect_ranks(const ncclUniqueId& id, int rank, int 
     if (other.rank != rank && other.host == own.host && other.card == card)
       throw NcclFailure(ncclInvalidUsage, "Duplicate GPU detected : rank " + std::to_string(rank) +
                                               " and rank " + std::to_string(other.rank));
-    peers[static_cast<std::size_t>(other.rank)].is_remote = other.host != own.host;
+    // NCCL's src/transport/p2p.cc, p2pCanConnect: it also chooses a GPU that this process cannot see.
+    if (other.named_host == named_host && std::ranges::count(allowed_cards(), other.card) == 0)
+      throw NcclFailure(ncclUnhandledCudaError, "Cuda failure 'invalid device ordinal'");
+    peers[static_cast<std::size_t>(other.rank)].is_remote = other.named_host != named_host;
   }
   for (std::size_t lower = 0; lower < static_cast<std::size_t>(rank); ++lower) {
     peers[lower].socket = connect_to(table[lower].address, should_stop);

@@ -24,7 +24,9 @@ enum NvmlReturn : int {
   kTimeout = 10,
   kGpuIsLost = 15,
 };
-constexpr unsigned long long kXidCriticalErrorEvent = 8;
+constexpr unsigned long long kXidCriticalErrorEvent = 8, kRecoveryActionEvent = 0x8000;
+// NVIDIA's "Xid Errors": it announces that the GPU's recovery action has changed.
+constexpr unsigned long long kRecoveryActionXid = 154, kResetAction = 1;
 
 struct NvmlEventData {
   const int* device;
@@ -36,6 +38,7 @@ using NvmlEventSet =
 
 constexpr std::array<int, kMaxGpus> kCards{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14};
 std::atomic<int> initializations{0};
+std::atomic<bool> reports_recovery_actions{false};
 
 NvmlReturn status_of(const int* card) {
   if (initializations == 0) return kUninitialized;
@@ -149,7 +152,10 @@ int nvmlEventSetFree(NvmlEventSet* set) {
 }
 
 int nvmlDeviceRegisterEvents(const int* device, unsigned long long types, NvmlEventSet* set) {
-  if (types != kXidCriticalErrorEvent || setting("XID_EVENTS", 1) == 0) return kNotSupported;
+  unsigned long long supported =
+      kXidCriticalErrorEvent | (setting("DRIVER", 13000) >= 12080 ? kRecoveryActionEvent : 0);
+  if ((types & ~supported) != 0 || setting("XID_EVENTS", 1) == 0) return kNotSupported;
+  reports_recovery_actions = (types & kRecoveryActionEvent) != 0;
   std::this_thread::sleep_for(std::chrono::milliseconds(setting("SUBSCRIBE_MS", 0)));
   (*set)[device] = card_state(*device).xid_count;
   return status_of(device);
@@ -162,6 +168,8 @@ int nvmlEventSetWait_v2(NvmlEventSet* set, NvmlEventData* event, unsigned timeou
       ++reported;
       auto xid = static_cast<unsigned long long>(card_state(*device).last_xid);
       *event = {device, kXidCriticalErrorEvent, xid, ~0U, ~0U};
+      if (xid == kRecoveryActionXid && reports_recovery_actions)
+        *event = {device, kRecoveryActionEvent, kResetAction, ~0U, ~0U};
       return kSuccess;
     }
     if (waited >= timeout_ms) return kTimeout;

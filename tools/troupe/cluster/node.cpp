@@ -11,7 +11,6 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
-#include <future>
 #include <optional>
 
 #include "core/auth/tls_settings.h"
@@ -34,6 +33,7 @@
 #include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/location_labels.h"
+#include "tools/troupe/cluster/node_gpus.h"
 #include "tools/troupe/cluster/resource_options.h"
 
 namespace troupe::tools {
@@ -66,6 +66,7 @@ struct Options {
   int lifeline = -1;
   std::string health_check;
   std::optional<std::chrono::milliseconds> health_check_interval, health_check_timeout;
+  std::optional<std::string> fault_xids;
   std::string users_directory;
   CertificateFiles certificates;
 };
@@ -171,19 +172,6 @@ std::unique_ptr<HttpServer> serve_metrics(const std::string& host, std::uint16_t
   return std::move(*server);
 }
 
-// The thread is abandoned if the driver hangs.
-GpuTopology discover_gpus_or_fail(unsigned slots) {
-  constexpr std::chrono::minutes kDriverTimeout{2};
-  if (slots == 0) return {};
-  std::packaged_task<GpuTopology()> discovery([slots] { return discover_gpu_topology(slots); });
-  std::future<GpuTopology> topology = discovery.get_future();
-  thread_without_signals(std::move(discovery)).detach();
-  if (topology.wait_for(kDriverTimeout) != std::future_status::ready)
-    throw Failed(Error(ErrorKind::unavailable,
-                       "the GPU driver has not responded for 2 minutes; check it with nvidia-smi"));
-  return topology.get();
-}
-
 // A label from the command line takes precedence over a discovered one with the same key.
 void add_discovered_labels(const Options& options, NodeAgent::Options& to) {
   to.gpus = discover_gpus_or_fail(static_cast<unsigned>(to.resources.amount("gpu")));
@@ -251,7 +239,9 @@ int node(Options options) {
   agent_options.name = options.name;
   agent_options.tcp_host = options.host == "auto" ? host_towards(cluster->addresses.front()) : options.host;
   agent_options.resources = std::move(resources);
+  if (agent_options.resources.units("gpu") > 0) set_gpu_variables(options.lifeline >= 0);
   add_discovered_labels(options, agent_options);
+  if (options.fault_xids) agent_options.fault_xids = parse_xids(*options.fault_xids);
   agent_options.health_check = options.health_check;
   agent_options.health_check_interval = options.health_check_interval.value_or(1min);
   agent_options.health_check_timeout =
@@ -364,6 +354,9 @@ Run add_node(App& app) {
              {"--price", "PRICE", "hourly price of the node, used to compute the cost of jobs"}, 1e9);
   add_duration(app, options->gpu_idle,
                {"--gpu-idle", "DURATION", "idle time after which a reserved GPU raises an alert", "5min"});
+  add_value(app, options->fault_xids,
+            {"--fault-xids", "LIST", "Xid errors that take a GPU out of service, separated by commas",
+             "those that need a reset"});
   add_value(app, options->health_check,
             {"--health-check", "COMMAND",
              "shell command that takes the node out of service if it fails twice in a row", "none"});

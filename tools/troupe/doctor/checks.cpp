@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "core/text/strings.h"
@@ -53,6 +54,14 @@ CheckResult check_peer_access(const GpuInventory& gpu) {
       "check `nvidia-smi topo -p2p r`; GeForce cards and many virtual machines do not support peer access"};
 }
 
+CheckResult check_nccl_version(const GpuInventory& gpu) {
+  std::string detail = fmt::format("{} ({})", gpu.nccl_version, gpu.nccl_path);
+  if (::strverscmp(gpu.nccl_version.c_str(), "2.27") >= 0) return {"NCCL", Status::ok, detail};
+  return {"NCCL", Status::warning,
+          detail + ", which can hang or crash when a group recovers from a lost rank",
+          "upgrade to NCCL 2.27 or later, as in PyTorch 2.8"};
+}
+
 std::vector<CheckResult> check_gpus(const MachineInfo& info) {
   const GpuInventory& gpu = info.gpu;
   if (!expects_gpus(info) || (!info.node_host.empty() && info.offered_gpus == 0 && !gpu.cuda_problem.empty()))
@@ -74,8 +83,7 @@ std::vector<CheckResult> check_gpus(const MachineInfo& info) {
   if (!gpu.nccl_problem.empty())
     results.push_back(
         {"NCCL", Status::error, gpu.nccl_problem, "follow the advice above, if any, or reinstall NCCL"});
-  if (!gpu.nccl_version.empty())
-    results.push_back({"NCCL", Status::ok, fmt::format("{} ({})", gpu.nccl_version, gpu.nccl_path)});
+  if (!gpu.nccl_version.empty()) results.push_back(check_nccl_version(gpu));
   return results;
 }
 

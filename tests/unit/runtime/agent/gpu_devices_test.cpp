@@ -19,12 +19,17 @@ TEST(GpuDevices, AJobIsDeniedTheGpusOfOthers) {
     std::ofstream(directory + "/information")
         << fmt::format("Model: \t\t A100\nGPU UUID: \t GPU-{}\nDevice Minor: \t {}\n", bus, minor);
   }
-  GpuAccess access = plan_gpu_access("2,GPU-0f", root);
+  GpuAccess access = plan_gpu_access("2,GPU-0f", {}, root);
   EXPECT_EQ(access.visible, "GPU-47,GPU-0f");
   EXPECT_EQ(access.denied, std::vector<dev_t>{makedev(195, 2)});
-  EXPECT_EQ(plan_gpu_access("", root).denied.size(), 3);
-  EXPECT_EQ(plan_gpu_access("MIG-1", root).visible, "MIG-1");
-  EXPECT_TRUE(plan_gpu_access("MIG-1", root).denied.empty());
+  EXPECT_EQ(plan_gpu_access("", {}, root).denied.size(), 3);
+  EXPECT_EQ(plan_gpu_access("MIG-1", {}, root).visible, "MIG-1");
+  EXPECT_TRUE(plan_gpu_access("MIG-1", {}, root).denied.empty());
+  EXPECT_EQ(access.numbers, "0,1");
+  EXPECT_EQ(plan_gpu_access("MIG-1", {}, root).numbers, "");
+  // In a container, NVML lists only the GPUs that were assigned to it.
+  EXPECT_EQ(plan_gpu_access("0", {"GPU-47"}, root).visible, "GPU-47");
+  EXPECT_EQ(plan_gpu_access("0", {"GPU-47"}, root).denied.size(), 2);
   std::filesystem::remove_all(root);
 }
 

@@ -38,6 +38,20 @@ class LaunchPlanTest : public ::testing::Test {
   NodeSettings node{"n1", "head:7000", "token", "eth1", "2,3", 20001};
 };
 
+TEST_F(LaunchPlanTest, InheritsTheVariablesOfTheMachine) {
+  task.getSpec().setLaunch(wire::JobLaunch::GPU);
+  node.machine = {"LD_LIBRARY_PATH=/driver:/both", "NCCL_IB_HCA=mlx5_0", "NCCL_DEBUG=WARN",
+                  "NCCL_SOCKET_IFNAME=ib0", "CUDA_DEVICE_ORDER=PCI_BUS_ID"};
+  set_environment({"LD_LIBRARY_PATH=/both:/mine", "NCCL_DEBUG=INFO", "CUDA_DEVICE_ORDER=FASTEST_FIRST"});
+  EXPECT_EQ(variable("LD_LIBRARY_PATH"), "/both:/mine:/driver");
+  EXPECT_EQ(variable("NCCL_IB_HCA"), "mlx5_0");
+  EXPECT_EQ(variable("NCCL_DEBUG"), "INFO");
+  EXPECT_EQ(variable("NCCL_SOCKET_IFNAME"), "ib0");
+  EXPECT_EQ(variable("CUDA_DEVICE_ORDER"), "PCI_BUS_ID");
+  // A job that this one submits must get the settings of its own node.
+  EXPECT_NE(variable("TROUPE_JOB_VARIABLES").find("NCCL_IB_HCA"), std::string::npos);
+}
+
 TEST_F(LaunchPlanTest, TheNodeOverridesTheSpec) {
   set_environment({"CUDA_VISIBLE_DEVICES=0", "TROUPE_JOB=1", "TROUPE_JOBS=mine"});
   task.setGang(5);
