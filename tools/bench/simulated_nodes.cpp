@@ -259,7 +259,9 @@ class SimulatedCluster {
     }
     return request.send().then(
         [session, process, left](capnp::Response<wire::Session::SpawnResults>&& result) mutable {
-          for (auto one : result.getSpawned()) KJ_REQUIRE(!one.hasFailure(), one.getFailure().getMessage());
+          for (auto one : result.getSpawned()) {
+            KJ_REQUIRE(!one.hasFailure(), one.getFailure().getMessage());
+          }
           return spawn_from(kj::mv(session), process, left);
         });
   }
