@@ -260,7 +260,7 @@ class SimulatedCluster {
     return request.send().then(
         [session, process, left](capnp::Response<wire::Session::SpawnResults>&& result) mutable {
           for (auto one : result.getSpawned()) {
-            KJ_REQUIRE(!one.hasFailure(), one.getFailure().getMessage());
+            if (one.hasFailure()) kj::throwFatalException(kj_exception(read_failure(one.getFailure())));
           }
           return spawn_from(kj::mv(session), process, left);
         });
