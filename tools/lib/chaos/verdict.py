@@ -136,7 +136,8 @@ class Verdict:
 
     def down(self):
         begin = time.monotonic()
-        if self.cluster.troupe("down", seconds=40) is None:
+        # The durable actors of killed drivers are stopped, and would keep their journals.
+        if self.cluster.troupe("down", "--forget", seconds=40) is None:
             self.wrong("troupe down failed")
         self.figures["down"] = round(time.monotonic() - begin, 3)
         for program in [self.cluster.head, *self.cluster.agents]:
