@@ -147,9 +147,9 @@ class Verdict:
                 self.wrong(f"{program.name} exited with status {program.status()}")
 
     def files(self):
-        """In the run's folders only logs are left, and nothing in shared memory."""
+        """In the run's folders only logs and the programs of durable actors are left, and nothing in shared memory."""
         home = self.cluster.folder + "/home"
-        kept = re.compile(r"/home/(token|head/lock|head/(audit|events)\.jsonl|head/redis/.*|nodes/[^/]+/(lock|tasks/lock|logs/.*))$")
+        kept = re.compile(r"/home/(token|blobs/.*|head/lock|head/(audit|events)\.jsonl|head/redis/.*|nodes/[^/]+/(lock|tasks/lock|logs/.*))$")
         left = [os.path.join(where, name) for where, _, names in os.walk(home) for name in names]
         left = [path for path in left if not kept.search(path)]
         left += [path for path in (os.path.join(self.cluster.folder, name) for name in os.listdir(self.cluster.folder))
