@@ -1,6 +1,7 @@
 """The node on which a gateway runs, what `deploy` says about its address, and its default key."""
 
 import json
+import re
 import unittest
 
 from support import serving
@@ -57,8 +58,8 @@ class Placement(ClusterCase):
         status = serving.status_of("echo")
         self.assertEqual((status["state"], status["live"], status["addresses"]), ("unavailable", False, []))
         troupe("drain", "b", "--undo")
-        wait_until(lambda: serving.status_of("echo")["state"] == "live")
-        self.assertIn("node b: http://", troupe("serve", "status").stdout)
+        # One answer must have both, because the controller may notice the end of the old gateway only now.
+        wait_until(lambda: re.search(r"(?s) live .*node b: http://", troupe("serve", "status").stdout), lambda: troupe("serve", "status").stdout)
 
     def test_a_cluster_with_users_gives_a_gateway_a_key(self):
         self.start_cluster("a")
