@@ -71,7 +71,7 @@ class Visitors(ClusterCase, BrowserActions):
         self.assertEqual(self.browser.current_url, url)
 
     def submit(self, user, *arguments):
-        return json.loads(self.call("troupe", "job", "submit", "--json", *arguments, TROUPE_TOKEN=self.tokens[user]))["job"]
+        return json.loads(self.call("troupe", "job", "submit", "--json", *arguments, TROUPE_TOKEN=self.tokens[user]).splitlines()[-1])["job"]
 
     def buttons(self, view, text):
         self.go(view)
