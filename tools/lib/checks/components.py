@@ -49,6 +49,7 @@ RULES = {
     "tools/bench/": "serve integration",
     "tools/client/": "cli dashboard integration jobs",
     "tools/chaos": "chaos",
+    "tools/soak": "chaos",
     "tools/config/": "autoscaler compatibility jobs",
     "tools/dashboard/": "dashboard",
     "tools/debian/": "package",
