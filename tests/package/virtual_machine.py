@@ -26,7 +26,7 @@ set -e
 for module in /modules/*; do /busybox insmod $module; done
 /busybox mkdir /new /usr_of_host
 /busybox mount -t tmpfs -o mode=755 tmpfs /new
-/busybox cp -a /root/. /new
+/busybox cp -a /system/. /new
 share() {{ /busybox mount -t 9p -o ro,trans=virtio,version=9p2000.L,cache=loose,msize=512000 "$@"; }}
 share usr /usr_of_host
 /busybox mount -t overlay -o lowerdir=/new/usr:/usr_of_host overlay /new/usr
@@ -109,7 +109,7 @@ def main():
     with tempfile.TemporaryDirectory() as work:
         image = Path(work, "image")
         (image / "modules").mkdir(parents=True)
-        write_root(image / "root", build, sys.argv[2:])
+        write_root(image / "system", build, sys.argv[2:])
         modules = {}
         for name in MODULES:
             add_module(kernel, name, modules)

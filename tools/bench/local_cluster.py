@@ -51,7 +51,7 @@ class LocalCluster:
         return process
 
     def start_with_pipes(self, program: str, *arguments: str) -> Process:
-        """Starts a program that lies beside the troupe command."""
+        """Starts a program from the directory of the troupe command."""
         command = [str(Path(self._troupe).with_name(program)), *arguments]
         self._processes.append(subprocess.Popen(command, env=self.environment, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         return self._processes[-1]
