@@ -135,8 +135,8 @@ Result<void> NodeAgent::start_tasks() {
   const Options& options = state_->options();
   if (control_ == nullptr || options.tasks.empty() || state_->tasks() != nullptr) return {};
   DirectoryUse shared = options.name.empty() ? DirectoryUse::unnamed : DirectoryUse::named;
-  auto store = node_tasks::TaskStore::open(options.tasks,
-                                           options.tasks_have_siblings ? shared : DirectoryUse::exclusive);
+  auto store = node_tasks::TaskStore::open(
+      options.tasks, options.tasks_have_siblings ? shared : DirectoryUse::exclusive, options.kept_task_logs);
   if (!store) return store.error();
   node_tasks::TaskHost::Options host{
       options.tcp_host,          options.token, options.resources.units("gpu") > 0,

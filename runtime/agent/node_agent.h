@@ -36,6 +36,8 @@ class ObjectService;
 
 class NodeAgent {
  public:
+  static constexpr std::size_t kKeptTaskLogs = 10'000;
+
   struct Options {
     Options(Token t) : token(std::move(t)) {}
     Token token;
@@ -69,6 +71,7 @@ class NodeAgent {
     std::string tasks;
     bool tasks_have_siblings =
         false;  // The parent of `tasks` holds only the task directories of other nodes.
+    std::size_t kept_task_logs = kKeptTaskLogs;
     std::chrono::milliseconds max_shutdown_grace = std::chrono::milliseconds::max();  // Of tasks.
     std::int64_t expires_unix_ms = 0;  // The time at which the node will be shut down, or 0.
     GpuTopology gpus;

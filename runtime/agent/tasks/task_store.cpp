@@ -16,7 +16,6 @@
 namespace troupe::node_tasks {
 namespace {
 
-constexpr std::size_t kMaxKeptLogs = 10'000;
 constexpr std::uint64_t kMaxKeptBytes = std::uint64_t{4} << 30;
 constexpr std::uint64_t kMinFreeBytes = std::uint64_t{1} << 30;
 constexpr std::size_t kLogsKeptOnFullDisk = 20;  // Clients may still be reading the newest logs.
@@ -83,9 +82,12 @@ Result<std::unique_ptr<TaskStore>> claim_store(const std::string& path, Director
 
 }  // namespace
 
-Result<std::unique_ptr<TaskStore>> TaskStore::open(const std::string& path, DirectoryUse use) {
+Result<std::unique_ptr<TaskStore>> TaskStore::open(const std::string& path, DirectoryUse use,
+                                                   std::size_t max_kept_logs) {
   auto store = claim_store(path, use);
-  if (store && use != DirectoryUse::exclusive)
+  if (!store) return store;
+  (*store)->max_kept_logs_ = max_kept_logs;
+  if (use != DirectoryUse::exclusive)
     (*store)->in_background([root = (*store)->root_] { remove_unused_siblings(root); });
   return store;
 }
@@ -135,7 +137,7 @@ void TaskStore::keep_log(const std::string& directory) {
     auto space = std::filesystem::space(root_, error);
     return !error && space.available < kMinFreeBytes;
   };
-  while (kept_.size() > kMaxKeptLogs || kept_bytes_ > kMaxKeptBytes ||
+  while (kept_.size() > max_kept_logs_ || kept_bytes_ > kMaxKeptBytes ||
          (kept_.size() > kLogsKeptOnFullDisk && is_disk_full())) {
     remove_tree(kept_.front().directory);
     kept_bytes_ -= kept_.front().bytes;

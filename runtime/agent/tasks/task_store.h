@@ -25,7 +25,8 @@ enum class DirectoryUse {
 class TaskStore {
  public:
   // Creates and locks the directory. It also starts to delete siblings that have been unused for a week.
-  static Result<std::unique_ptr<TaskStore>> open(const std::string& path, DirectoryUse use);
+  static Result<std::unique_ptr<TaskStore>> open(const std::string& path, DirectoryUse use,
+                                                 std::size_t max_kept_logs);
   TaskStore(std::string root, UniqueFd lock) : root_(std::move(root)), lock_(std::move(lock)) {}
 
   std::string directory_of(const TaskId& id) const { return root_ + "/" + id.name(); }
@@ -48,6 +49,7 @@ class TaskStore {
 
   std::string root_;
   UniqueFd lock_;
+  std::size_t max_kept_logs_ = 0;
   std::deque<KeptLog> kept_;  // The oldest is first. Only the background thread uses these two.
   std::uint64_t kept_bytes_ = 0;
   Background background_;  // It is last because it uses the other members.

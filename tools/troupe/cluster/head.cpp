@@ -65,6 +65,7 @@ struct Options {
   CertificateFiles certificates;
   std::string topology_levels = "zone,block,rack";
   std::uint32_t max_job_failures = 3;
+  std::size_t keep_jobs = gcs::JobTable::Options().max_finished;
 };
 
 template <class T>
@@ -234,6 +235,7 @@ int head(Options options) {
   server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
   server_options.core.grace = options.grace.value_or(30s).count();
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
+  server_options.core.jobs.max_finished = options.keep_jobs;
   server_options.core.topology_levels = std::move(topology_levels);
   server_options.core.max_job_failures = options.max_job_failures;
   server_options.vacate = [&loop, token](const gcs::NodeInfo& node, bool despite_holders) {
@@ -321,6 +323,8 @@ Run add_head(App& app) {
                "number of jobs that fail on a node and succeed elsewhere before that node is taken out of "
                "service; 0 disables this"},
               0, 1000);
+  add_integer(app, options->keep_jobs, {"--keep-jobs", "N", "number of finished batch jobs to remember"}, 100,
+              1'000'000);
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",
                "port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},

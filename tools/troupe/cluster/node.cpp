@@ -67,6 +67,7 @@ struct Options {
   std::string health_check;
   std::optional<std::chrono::milliseconds> health_check_interval, health_check_timeout;
   std::optional<std::string> fault_xids;
+  std::size_t keep_job_logs = NodeAgent::kKeptTaskLogs;
   std::string users_directory;
   CertificateFiles certificates;
 };
@@ -242,6 +243,7 @@ int node(Options options) {
   if (agent_options.resources.units("gpu") > 0) set_gpu_variables(options.lifeline >= 0);
   add_discovered_labels(options, agent_options);
   if (options.fault_xids) agent_options.fault_xids = parse_xids(*options.fault_xids);
+  agent_options.kept_task_logs = options.keep_job_logs;
   agent_options.health_check = options.health_check;
   agent_options.health_check_interval = options.health_check_interval.value_or(1min);
   agent_options.health_check_timeout =
@@ -354,6 +356,8 @@ Run add_node(App& app) {
              {"--price", "PRICE", "hourly price of the node, used to compute the cost of jobs"}, 1e9);
   add_duration(app, options->gpu_idle,
                {"--gpu-idle", "DURATION", "idle time after which a reserved GPU raises an alert", "5min"});
+  add_integer(app, options->keep_job_logs,
+              {"--keep-job-logs", "N", "number of logs of finished batch jobs to keep"}, 100, 1'000'000);
   add_value(app, options->fault_xids,
             {"--fault-xids", "LIST", "Xid errors that take a GPU out of service, separated by commas",
              "those that need a reset"});
