@@ -11,6 +11,7 @@
 #include "core/os/process.h"
 #include "runtime/agent/job.h"
 #include "runtime/worker/fallback_directory.h"
+#include "runtime/worker/inherited_attributes.h"
 
 namespace troupe {
 namespace {
@@ -27,6 +28,11 @@ std::vector<std::string> Job::environment() const {
     // The agent's environment may hold the operator's secrets.
     environment = description_.environment;
     for (const std::string& name : own) erase_variable(environment, name);
+    if (find_variable(environment, kAttributesVariable) ==
+        "") {  // A shared service has neither from its driver.
+      replace_variable(environment, "PATH", environment_value("PATH"));
+      replace_variable(environment, "HOME", description_.owner->directory);
+    }
     set_owner_variables(environment, *description_.owner);
   } else {
     environment = overlay_environment(description_.environment, own);

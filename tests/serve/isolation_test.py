@@ -6,6 +6,7 @@ import socket
 import sys
 import unittest
 import urllib.parse
+from unittest import mock
 
 from support import serving
 from support.cluster import AttachedCase
@@ -58,6 +59,19 @@ class Faults(ApiCase, AttachedCase):
         counted, sent = self.errors_until_rollback()
         self.assertTrue(5 <= counted <= sent, (counted, sent))
 
+    def install_sglang(self, before_start=":"):
+        (self.directory / "sglang").write_text(f'#!/bin/sh\n{before_start}\nexec {sys.executable} {FAKE_ENGINE} "$@"\n')
+        (self.directory / "nvidia-smi").write_text("#!/bin/sh\necho 60000, 80000\n")
+        for program in ("sglang", "nvidia-smi"):
+            (self.directory / program).chmod(0o755)
+        serving.push(self.name, {"config.json": '{"architectures": ["LlamaForCausalLM"]}', "model.safetensors": "weights"})
+
+    def test_an_engine_that_prints_while_it_compiles_gets_more_time(self):
+        self.install_sglang("for second in 1 2 3 4 5 6 7; do echo compiling; /bin/sleep 1; done; echo done")
+        self.deploy(serving.write_config(f"model: {self.name}", f"env: {{PATH: {self.directory}}}", "load_timeout: 6s"))
+        self.assertIn("--model-path", self.chat()["argv"])
+        troupe("serve", "delete", self.name)
+
     def test_an_engine_gets_a_gpu_if_the_cluster_has_one(self):
         self.deploy_engine()
         self.start_node("--name", "gpu", "--gpus", 2)
@@ -66,12 +80,7 @@ class Faults(ApiCase, AttachedCase):
         self.deploy_engine("gpus: 0", version="3")
         self.assertFalse(self.chat()["gpus"])
 
-        engine = self.directory / "sglang"
-        engine.write_text(f'#!/bin/sh\nexec {sys.executable} {FAKE_ENGINE} "$@"\n')
-        (self.directory / "nvidia-smi").write_text("#!/bin/sh\necho 60000, 80000\n")
-        for program in ("sglang", "nvidia-smi"):
-            (self.directory / program).chmod(0o755)
-        serving.push(self.name, {"config.json": '{"architectures": ["LlamaForCausalLM"]}', "model.safetensors": "weights"})
+        self.install_sglang()
         starts = []
         for seed in "12":
             self.deploy(serving.write_config(f"model: {self.name}", f"env: {{PATH: {self.directory}}}", "gpus: 0.5", f"engine: {{args: [--seed, {seed}]}}"))
@@ -80,6 +89,16 @@ class Faults(ApiCase, AttachedCase):
         self.assertEqual(starts, [[starts[0][0], "0.6"]] * 2)
         self.assertTrue(os.path.exists(starts[0][0] + "/config.json"))
         troupe("serve", "delete", self.name)
+
+
+class Beginning(AttachedCase):
+    """It runs first, so its deployment starts the controller."""
+
+    def test_a_replica_has_the_environment_of_its_node_and_not_of_the_first_shell(self):
+        code = "import os\ndef predict(model, inputs): return os.environ.get('SECRET', 'none') + str('/of/the/shell' in os.environ['PATH'])"
+        with mock.patch.dict(os.environ, SECRET="leaked", PATH=os.environ["PATH"] + ":/of/the/shell"):
+            address = serve("first", code)
+        self.assertIn('"data":["noneFalse"]', serving.fetch(address + "/infer", ONE)[1])
 
 
 class Changes(AttachedCase):
