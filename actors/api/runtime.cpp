@@ -14,6 +14,7 @@
 #include "actors/api/workers/lending.h"
 #include "core/auth/random.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/device/library_search.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/worker_start.h"
@@ -70,6 +71,7 @@ Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>
     if (auto registered = register_classes(some); !registered) throw_failure(registered.error());
   }
   for (const OwnException& exception : options.exception_types()) register_exception(exception);
+  preload_nvrtc_builtins();
   ProcessOptions process = process_options(options);
   if (auto worker = enter_worker_role()) Process::run_worker(*worker, process);
   std::vector<std::string> arguments(argv + std::min(argc, 1), argv + argc);

@@ -8,6 +8,7 @@
 #include <cstdlib>
 
 #include "core/os/process.h"
+#include "core/programs/library_parts.h"
 #include "core/text/strings.h"
 
 namespace troupe {
@@ -95,6 +96,12 @@ std::vector<std::string> loaded_copies(std::string_view name) {
 std::string library_of(const void* address) {
   Dl_info info{};
   return ::dladdr(address, &info) != 0 && info.dli_fname != nullptr ? info.dli_fname : "";
+}
+
+void preload_nvrtc_builtins() {
+  for (const std::string& nvrtc : loaded_copies("libnvrtc")) {
+    for (const std::string& part : parts_of_library(nvrtc)) ::dlopen(part.c_str(), RTLD_LAZY);
+  }
 }
 
 std::vector<std::string> library_candidates(const std::string& file) {

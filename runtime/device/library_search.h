@@ -22,6 +22,10 @@ std::string library_of(const void* address);
 // 4. the wheels of the current Python environment.
 std::vector<std::string> library_candidates(const std::string& file);
 
+// Some releases of NVRTC do not search their own directory for their builtins. Python's `import torch` loads
+// those in advance, and so does this function if the process has NVRTC.
+void preload_nvrtc_builtins();
+
 // Describes the locations that library_candidates() covers, for error messages.
 inline constexpr const char* kLibraryLocations =
     "LD_LIBRARY_PATH, the system's library directories, CUDA_HOME and the current Python environment";

@@ -5,6 +5,7 @@
 #include <link.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <filesystem>
@@ -13,6 +14,7 @@
 #include "core/blobs/blob_directory.h"
 #include "core/os/fd.h"
 #include "core/programs/elf_file.h"
+#include "core/programs/library_parts.h"
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/worker_directory.h"
 
@@ -35,7 +37,7 @@ struct OwnProgram {
   }
 };
 
-std::vector<std::string> loaded_libraries() {
+std::vector<std::string> needed_libraries() {
   std::vector<std::string> paths;
   ::dl_iterate_phdr(
       [](dl_phdr_info* library, std::size_t, void* out) {
@@ -44,6 +46,15 @@ std::vector<std::string> loaded_libraries() {
         return 0;
       },
       &paths);
+  for (std::size_t index = 0, loaded = paths.size(); index < loaded; ++index) {
+    if (is_system_library(paths[index])) continue;  // The node's package has its own parts.
+    for (std::string& part : parts_of_library(paths[index])) {
+      auto has_its_name = [&](const std::string& path) {
+        return path.ends_with(part.substr(part.rfind('/')));
+      };
+      if (std::ranges::none_of(paths, has_its_name)) paths.push_back(std::move(part));
+    }
+  }
   return paths;
 }
 
@@ -53,7 +64,7 @@ const OwnProgram& own_program() {
     auto* made = new OwnProgram;
     made->add(executable_path(), "/proc/self/exe", true);
     if (made->manifest.files.empty()) return made;
-    for (const std::string& loaded : loaded_libraries()) {
+    for (const std::string& loaded : needed_libraries()) {
       std::filesystem::path absolute = std::filesystem::path(worker_directory()) / loaded;
       std::error_code ignored;
       std::string path =
