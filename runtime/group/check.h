@@ -23,6 +23,7 @@ struct CheckHeader {
   static constexpr std::uint8_t kElements = 4;  // the rank's elements
   // Nothing follows: `in_count` is a proposal for a message's place in the launch order (messages.h).
   static constexpr std::uint8_t kOrder = 8;
+  static constexpr std::uint8_t kHalf = 16;  // The message is one half of a send_recv on a GPU.
 
   std::uint64_t sequence = 0;
   OpKind kind = OpKind::barrier;

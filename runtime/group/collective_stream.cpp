@@ -17,15 +17,19 @@ constexpr std::size_t kSmallestScratchBlock = 64 << 10;
 
 }  // namespace
 
-Result<std::shared_ptr<CollectiveStream>> CollectiveStream::of(DeviceDriver& driver, int device) {
+Result<std::shared_ptr<CollectiveStream>> CollectiveStream::create(DeviceDriver& driver, int device) {
+  auto stream = driver.make_stream(device);
+  if (!stream) return stream.error();
+  return std::make_shared<CollectiveStream>(driver, device, *stream);
+}
+
+Result<std::shared_ptr<CollectiveStream>> CollectiveStream::shared(DeviceDriver& driver, int device) {
   static std::mutex mutex;
   static auto* streams = new std::map<int, std::weak_ptr<CollectiveStream>>;
   std::lock_guard lock(mutex);
   if (auto existing = (*streams)[device].lock()) return existing;
-  auto stream = driver.make_stream(device);
-  if (!stream) return stream.error();
-  auto created = std::make_shared<CollectiveStream>(driver, device, *stream);
-  (*streams)[device] = created;
+  auto created = create(driver, device);
+  if (created) (*streams)[device] = *created;
   return created;
 }
 

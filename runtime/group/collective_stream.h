@@ -1,6 +1,5 @@
-// The CUDA stream on which all communicators of a GPU run, and their scratch memory. One stream makes the GPU
-// run operations in launch order; NCCL guarantees that for separate streams only with
-// NCCL_LAUNCH_ORDER_IMPLICIT.
+// The CUDA stream on which a communicator runs, and its scratch memory. The communicators of a GPU share one
+// stream unless NCCL itself starts their kernels in launch order (NCCL_LAUNCH_ORDER_IMPLICIT).
 //
 // The communicators share ownership. Thread-safe. No function waits for the GPU. Errors throw ThrowsError.
 #pragma once
@@ -17,7 +16,8 @@ namespace troupe {
 
 class CollectiveStream : public std::enable_shared_from_this<CollectiveStream> {
  public:
-  static Result<std::shared_ptr<CollectiveStream>> of(DeviceDriver& driver, int device);
+  static Result<std::shared_ptr<CollectiveStream>> create(DeviceDriver& driver, int device);
+  static Result<std::shared_ptr<CollectiveStream>> shared(DeviceDriver& driver, int device);
   CollectiveStream(DeviceDriver& driver, int device, DeviceDriver::Stream stream)
       : driver_(driver), device_(device), stream_(stream) {}
   CollectiveStream(const CollectiveStream&) = delete;

@@ -220,7 +220,7 @@ class Communicator {
   bool wait_for_gpu(const Item& item);
   bool wait_for_launched(bool until_deadline);
   Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
-  Outcome launch_message(Item& item, const Tensor& packed);
+  Outcome launch_message(std::span<Messages::Ended> ended);
   Outcome launch_self_copy(Item& item);
   // communicator_completion.cpp
   void watch_launched();

@@ -111,7 +111,7 @@ Communicator::Outcome Communicator::launch(Item& item, const std::function<bool(
   }
   launched.finished = stream.fence();
   // Messages are not launched in call order, so other communicators wait until they have finished.
-  if (is_collective(item.operation.kind)) item.ticket = {};
+  if (is_collective(item.operation.kind)) item.ticket.record_launch(item.operation, launched.finished);
   if (item.local == Item::Local::no) end(item.operation);
   launched.item = std::move(item);
   std::lock_guard lock(mutex_);
@@ -121,11 +121,17 @@ Communicator::Outcome Communicator::launch(Item& item, const std::function<bool(
   return {.is_launched = true};
 }
 
-Communicator::Outcome Communicator::launch_message(Item& item, const Tensor& packed) {
+// Launches the first of these messages, together with those that join it.
+Communicator::Outcome Communicator::launch_message(std::span<Messages::Ended> ended) {
   if (auto why = broken()) return {*why, true};
-  bool sends = item.operation.kind == OpKind::send;
-  auto queue = [&] { return gpu_->transfer(sends, item.operation.root, packed); };
-  return launch(item, queue, sends ? Tensor() : packed);
+  Messages::Ended& first = ended.front();
+  std::vector<StreamPath::Transfer> transfers;
+  for (const Messages::Ended& one : ended) {
+    if (one.joins_previous == transfers.empty()) break;
+    transfers.push_back({one.what.operation.kind == OpKind::send, one.what.operation.root, one.to_launch});
+  }
+  auto queue = [&] { return first.joins_previous || gpu_->transfer(transfers); };
+  return launch(first.what, queue, first.what.operation.kind == OpKind::send ? Tensor() : first.to_launch);
 }
 
 Communicator::Outcome Communicator::launch_self_copy(Item& item) {
@@ -142,8 +148,7 @@ Communicator::Outcome Communicator::launch_self_copy(Item& item) {
                           "the same dtype and shape",
                           options_.rank, describe(in), describe(out), to_string(device())))};
   try {
-    gpu_->stream().wait_for(item.operation.producer);
-    item.is_on_stream = true;
+    item.wait_for_inputs(gpu_->stream());
     auto nothing = [] { return true; };
     return launch(item, nothing, gpu_->pack(in));
   } catch (const std::exception&) {

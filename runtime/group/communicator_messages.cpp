@@ -36,9 +36,9 @@ void Communicator::begin_message(Item item) {
 bool Communicator::go_on_with_messages(const Turn& turn) {
   std::vector<Messages::Ended> ended;
   if (messages_->take_ended(ended)) {
-    for (Messages::Ended& one : ended)
-      conclude(one.what, one.to_launch.defined() ? launch_message(one.what, one.to_launch)
-                                                 : Outcome{std::move(one.error), false});
+    for (std::size_t i = 0; i < ended.size(); ++i)
+      conclude(ended[i].what, ended[i].to_launch.defined() ? launch_message(std::span(ended).subspan(i))
+                                                           : Outcome{std::move(ended[i].error), false});
     return true;
   }
   if (steady_ns() >= turn.until) return false;

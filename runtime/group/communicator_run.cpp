@@ -77,10 +77,8 @@ void Communicator::begin_collective(Collective& one) {
   if (fault.empty()) fault = path_->fault(operation);
   std::span<const std::byte> payload;
   plan.operation = &operation;
-  if (gpu_ != nullptr && fault.empty() && operation.kind != OpKind::barrier) {
-    gpu_->stream().wait_for(operation.producer);
-    item.is_on_stream = true;
-  }
+  if (gpu_ != nullptr && fault.empty() && operation.kind != OpKind::barrier)
+    item.wait_for_inputs(gpu_->stream());
   if (!fault.empty()) {
     header.flags = CheckHeader::kFault;
     payload = std::as_bytes(std::span(fault.data(), fault.size()));

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "core/base/clock.h"
 #include "runtime/group/agreement.h"
 #include "runtime/group/nccl_path.h"
 
@@ -25,11 +26,15 @@ struct Messages::Message {
   CheckHeader proposal;
   std::int64_t timestamp = 0;
   bool is_timestamp_final = false;
+  bool may_share_launch = false;
 
   const Tensor& tensor() const { return sends ? what.operation.in : what.operation.out; }
 };
 
 namespace {
+
+// The peer of the other half may not make its call before this half has finished, so the wait has a limit.
+constexpr std::int64_t kWaitForOtherHalfNs = 50'000'000;
 
 std::span<const std::byte> packed_bytes(const Tensor& packed) {
   return {static_cast<const std::byte*>(packed.data()), packed.nbytes()};
@@ -72,8 +77,8 @@ std::optional<Error> Messages::begin(Submission& what) {
     message->header.flags = CheckHeader::kFault;
     payload = std::as_bytes(std::span(fault.data(), fault.size()));
   } else if (gpu_ != nullptr) {
-    gpu_->stream().wait_for(operation.producer);
-    what.is_on_stream = true;
+    what.wait_for_inputs(gpu_->stream());
+    if (what.is_half) message->header.flags = CheckHeader::kHalf;
     const Tensor& tensor = message->sends ? operation.in : operation.out;
     if (tensor.is_contiguous() && !operation.copies_input)
       message->packed = tensor;
@@ -154,6 +159,9 @@ void Messages::meet(Direction& direction, const std::vector<std::byte>& note) {
       message->sends ? check_message(mine, rank_, theirs, peer) : check_message(theirs, peer, mine, rank_);
   const Contribution& sender = message->sends ? mine : theirs;
   std::size_t bytes = message->wrong ? 0 : message->packed.nbytes();
+  // The first launch in a direction waits for the peer to connect, which must not delay another message.
+  message->may_share_launch =
+      direction.has_launched && (mine.header.flags & theirs.header.flags & CheckHeader::kHalf) != 0;
   if (gpu_ != nullptr && bytes != 0) return propose_order(std::move(message));
   auto* elements = static_cast<std::byte*>(message->packed.defined() ? message->packed.data() : nullptr);
   std::uint64_t tag = Agreement::message_tag(message->what.sequence);
@@ -192,19 +200,37 @@ bool Messages::accept_order(int peer, const CheckHeader& proposal) {
   return false;
 }
 
-bool Messages::take_next_launch(std::vector<Ended>& out) {
-  auto key = [this](const Owned& one) {
+// Sorts the matched messages, and returns how many of the first ones are launched now.
+std::size_t Messages::size_of_next_launch() {
+  std::ranges::sort(unlaunched_, {}, [this](const Owned& one) {
     return std::tuple(one->timestamp, one->sends ? rank_ : one->peer, one->sends ? one->peer : rank_,
                       one->header.sequence);
-  };
-  auto first = std::min_element(unlaunched_.begin(), unlaunched_.end(),
-                                [&](const Owned& a, const Owned& b) { return key(a) < key(b); });
-  if (first == unlaunched_.end() || !(*first)->is_timestamp_final || (*first)->announcing.under_way != 0)
-    return false;
-  Owned message = std::move(*first);
-  unlaunched_.erase(first);
-  Tensor packed = message->packed;
-  retire(std::move(message), std::move(packed), out);
+  });
+  auto is_ready = [](const Owned& one) { return one->is_timestamp_final && one->announcing.under_way == 0; };
+  if (unlaunched_.empty() || !is_ready(unlaunched_.front())) return 0;
+  if (!unlaunched_.front()->may_share_launch) return 1;
+  auto end = std::ranges::find_if(unlaunched_,
+                                  [&](const Owned& one) { return !is_ready(one) || !one->may_share_launch; });
+  auto size = static_cast<std::size_t>(end - unlaunched_.begin());
+  if (size == open_ || (end != unlaunched_.end() && !(*end)->may_share_launch)) return size;
+  std::size_t halves = 0;
+  each([&](const Owned& one) { halves += one->what.is_half ? 1 : 0; });
+  if (held_since_ns_ == 0) held_since_ns_ = steady_ns();
+  return halves == size || steady_ns() - held_since_ns_ >= kWaitForOtherHalfNs ? size : 0;
+}
+
+bool Messages::take_next_launch(std::vector<Ended>& out) {
+  std::size_t size = size_of_next_launch();
+  if (size == 0) return false;
+  held_since_ns_ = 0;
+  for (std::size_t i = 0; i < size; ++i) {
+    Owned message = std::move(unlaunched_.front());
+    unlaunched_.erase(unlaunched_.begin());
+    direction(message->sends, message->peer).has_launched = true;
+    Tensor packed = message->packed;
+    retire(std::move(message), std::move(packed), out);
+    out.back().joins_previous = i > 0;
+  }
   return true;
 }
 

@@ -8,7 +8,7 @@
 // On GPUs, a send or receive blocks the stream until its peer runs too, so all ranks must launch their
 // messages in one global order. They find it with Skeen's algorithm: both sides of a matched message propose
 // a timestamp, the larger one is final, and a message is launched when no other message of this rank can get
-// a smaller timestamp.
+// a smaller timestamp. Halves of send_recv calls that are consecutive in this order are launched together.
 //
 // Owner and thread: the communicator's. After the mesh has failed, only give_up() may be called.
 #pragma once
@@ -47,6 +47,7 @@ class Messages {
     Submission what;
     std::optional<Error> error;
     Tensor to_launch;  // On a GPU: the contiguous elements. The caller launches the messages in this order.
+    bool joins_previous = false;  // It shares a launch with the previous message.
   };
   // Processes the data that has arrived, and returns whether any message has finished.
   bool take_ended(std::vector<Ended>& out);
@@ -67,6 +68,7 @@ class Messages {
     std::deque<Owned> waiting, announced;
     std::deque<std::vector<std::byte>> early;  // Notes for calls that this rank has not announced yet.
     std::size_t open = 0;                      // The announced, unfinished messages.
+    bool has_launched = false;
   };
 
   Direction& direction(bool sends, int peer) {
@@ -77,6 +79,7 @@ class Messages {
   void meet(Direction& direction, const std::vector<std::byte>& note);
   void propose_order(Owned message);
   bool accept_order(int peer, const CheckHeader& proposal);
+  std::size_t size_of_next_launch();
   bool take_next_launch(std::vector<Ended>& out);
   void stop_listening(Message& message);
   void retire(Owned message, Tensor to_launch, std::vector<Ended>& out);
@@ -86,8 +89,9 @@ class Messages {
   OpenMesh& mesh_;
   const int rank_, size_;
   StreamPath* const gpu_;
-  std::vector<Owned> unlaunched_;  // matched messages on a GPU
-  std::int64_t clock_ = 0;         // the largest timestamp so far
+  std::vector<Owned> unlaunched_;   // matched messages on a GPU
+  std::int64_t clock_ = 0;          // the largest timestamp so far
+  std::int64_t held_since_ns_ = 0;  // The next launch waits for the other half of a send_recv.
   std::vector<Direction> directions_;
   std::vector<int> with_;                  // The number of unfinished messages by peer.
   std::vector<Owned> met_;                 // The messages for which both notes are known.

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "runtime/group/collective_stream.h"
 #include "runtime/group/data_path.h"
@@ -23,7 +24,13 @@ class StreamPath : public DataPath {
   virtual Result<void> set_device(Device device) = 0;
   virtual CollectiveStream& stream() = 0;
 
-  virtual bool transfer(bool sends, int peer, const Tensor& packed) = 0;
+  struct Transfer {
+    bool sends = false;
+    int peer = 0;
+    Tensor packed;
+  };
+  // Launches one kernel, in which the transfers run at the same time.
+  virtual bool transfer(const std::vector<Transfer>& transfers) = 0;
   virtual State state() = 0;
 
   // Aborts the NCCL communicator, and waits a few seconds for its kernels, which write to the caller's

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "runtime/group/collective_stream.h"
 #include "runtime/group/launch_queue.h"
 #include "runtime/group/operation.h"
 #include "runtime/group/work.h"
@@ -15,11 +16,19 @@ struct Submission {
   std::uint64_t record = 0;    // Its entry in the flight recorder.
   std::uint64_t sequence = 0;  // Among the collectives, or the messages to or from its peer.
   bool joined = false;         // It forms a send_recv with the next submission.
+  bool is_half = false;        // It is either half of a send_recv.
   // Local submissions involve no other rank, and have no sequence number and no record.
   enum class Local : std::uint8_t { no, marker, self_copy };
   Local local = Local::no;
   LaunchQueue::Ticket ticket;
   bool is_on_stream = false;  // Work that uses its tensors may be queued on the GPU.
+
+  // Makes the stream wait for the caller's work, and for the other communicators that use the same elements.
+  void wait_for_inputs(const CollectiveStream& stream) {
+    stream.wait_for(operation.producer);
+    stream.wait_for(ticket.conflicting_work(operation));
+    is_on_stream = true;
+  }
 };
 
 }  // namespace troupe

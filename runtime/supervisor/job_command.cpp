@@ -13,7 +13,7 @@
 #include "core/text/strings.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
-#include "runtime/group/nccl_interface.h"
+#include "runtime/group/nccl_settings.h"
 #include "runtime/supervisor/job_environment.h"
 
 namespace troupe::node_tasks {

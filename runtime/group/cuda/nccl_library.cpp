@@ -40,6 +40,7 @@ Result<NcclLibrary> load() {
   int version = 0;
   if (l.nccl_version != nullptr && l.nccl_version(&version) == ncclSuccess) {
     l.path = library_of(reinterpret_cast<void*>(l.nccl_version));
+    l.version_code = version;
     l.version = nccl_version_text(version);
     if (version < kOldestNccl)
       return Error(ErrorKind::infeasible,

@@ -31,6 +31,7 @@ struct NcclLibrary {
   decltype(&ncclRecv) recv;
 
   std::string path, version;
+  int version_code;  // As NCCL_VERSION() computes it.
 
   // The error, kind infeasible, names the library or function that is missing, a version that is too old, or
   // the copies of NCCL if the process has loaded several.

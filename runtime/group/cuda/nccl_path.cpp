@@ -1,4 +1,4 @@
-// The NCCL communicator is non-blocking, and its work goes to the process's collective stream.
+// The NCCL communicator is non-blocking, and its work goes to a CollectiveStream.
 #include "runtime/group/nccl_path.h"
 
 #include <fmt/core.h>
@@ -18,13 +18,14 @@
 #include "runtime/device/devices.h"
 #include "runtime/group/cuda/nccl_end.h"
 #include "runtime/group/cuda/nccl_library.h"
-#include "runtime/group/nccl_interface.h"
+#include "runtime/group/nccl_settings.h"
 #include "runtime/group/ring.h"
 
 namespace troupe {
 namespace {
 
 constexpr std::int64_t kKernelsEndNs = 5'000'000'000;
+constexpr int kOldestOverlappingNccl = NCCL_VERSION(2, 26, 0);
 
 ncclDataType_t type_of(DType dtype) {
   switch (dtype) {
@@ -59,7 +60,12 @@ ncclRedOp_t op_of(ReduceOp op) {
 class NcclPath final : public StreamPath {
  public:
   NcclPath(Devices& devices, const CudaLibrary& library, const NcclLibrary& nccl, int rank, int size)
-      : devices_(devices), library_(library), nccl_(nccl), rank_(rank), size_(size) {}
+      : devices_(devices),
+        library_(library),
+        nccl_(nccl),
+        rank_(rank),
+        size_(size),
+        orders_launches_(nccl.version_code >= kOldestOverlappingNccl && enable_nccl_launch_order()) {}
   ~NcclPath() override { NcclPath::close(); }
 
   Device device() const override { return device_; }
@@ -73,7 +79,8 @@ class NcclPath final : public StreamPath {
   }
 
   Result<void> set_device(Device device) override {
-    auto stream = CollectiveStream::of(devices_.driver(), device.index);
+    auto stream = orders_launches_ ? CollectiveStream::create(devices_.driver(), device.index)
+                                   : CollectiveStream::shared(devices_.driver(), device.index);
     if (!stream) return stream.error();
     device_ = device;
     stream_ = std::move(*stream);
@@ -132,10 +139,13 @@ class NcclPath final : public StreamPath {
   bool run(const Plan& plan) override {
     return call_nccl([&] { return submit(plan); });
   }
-  bool transfer(bool sends, int peer, const Tensor& packed) override {
-    auto* data = static_cast<std::byte*>(packed.data());
-    return call_nccl(
-        [&] { return sends ? give(data, packed.nbytes(), peer) : take(data, packed.nbytes(), peer); });
+  bool transfer(const std::vector<Transfer>& transfers) override {
+    auto add = [this](const Transfer& one) {
+      auto* data = static_cast<std::byte*>(one.packed.data());
+      return one.sends ? give(data, one.packed.nbytes(), one.peer)
+                       : take(data, one.packed.nbytes(), one.peer);
+    };
+    return call_nccl([&] { return as_group([&] { return std::ranges::all_of(transfers, add); }); });
   }
 
   State state() override {
@@ -319,13 +329,20 @@ class NcclPath final : public StreamPath {
     return true;
   }
 
+  template <class Calls>
+  bool as_group(Calls calls) {
+    if (!nccl(nccl_.group_start(), "ncclGroupStart")) return false;
+    bool good = calls();
+    return nccl(nccl_.group_end(), "ncclGroupEnd") && good;
+  }
   // f for each rank, as one submission.
   template <class F>
   bool grouped(F f, const std::vector<std::size_t>& bounds) {
-    if (!nccl(nccl_.group_start(), "ncclGroupStart")) return false;
-    bool good = true;
-    for (int r = 0; good && r < size_; ++r) good = f(r, Bounds{bounds});
-    return nccl(nccl_.group_end(), "ncclGroupEnd") && good;
+    return as_group([&] {
+      bool good = true;
+      for (int r = 0; good && r < size_; ++r) good = f(r, Bounds{bounds});
+      return good;
+    });
   }
   struct Bounds {
     const std::vector<std::size_t>& bounds;
@@ -349,6 +366,7 @@ class NcclPath final : public StreamPath {
   const CudaLibrary& library_;
   const NcclLibrary& nccl_;
   const int rank_, size_;
+  const bool orders_launches_;
   Device device_ = Device::cuda(0);
   std::shared_ptr<CollectiveStream> stream_;
   std::atomic<bool> is_aborted_{false};

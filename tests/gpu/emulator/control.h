@@ -20,7 +20,7 @@ struct BasicCounters {
   Number allocations{}, host_allocations{}, mappings{}, streams{}, events{}, communicators{};
   // Totals.
   Number allocation_calls{}, free_calls{}, handles_opened{}, copies{}, bytes_to_device{}, bytes_to_host{};
-  Number communicators_finalized{}, communicators_aborted{};
+  Number communicators_finalized{}, communicators_aborted{}, nccl_launches{};
 };
 using Counters = BasicCounters<std::int64_t>;
 

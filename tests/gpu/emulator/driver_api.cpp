@@ -28,7 +28,8 @@ class EmulatorControl final : public Control {
             now.bytes_to_device,
             now.bytes_to_host,
             now.communicators_finalized,
-            now.communicators_aborted};
+            now.communicators_aborted,
+            now.nccl_launches};
   }
   std::uint64_t host_wide_memory_in_use() override {
     std::uint64_t total = 0;

@@ -85,8 +85,18 @@ std::uint64_t host_id() {
   return ::stat("/proc/self/ns/net", &status) == 0 ? status.st_ino : 0;
 }
 
+// CUDA and NVML list the GPUs once in each process.
+static int cards_at_start() {
+  const char* directory = std::getenv("TROUPE_EMULATOR_DIRECTORY");
+  const char* variable = std::getenv("CUDA_VISIBLE_DEVICES");
+  std::string own = variable != nullptr ? variable : "";
+  if (setting("LATE_GPUS", 0) == 0 || directory == nullptr || own.size() != 1) return kMaxGpus;
+  static const bool is_first = ::mkdir((std::string(directory) + "/started_" + own).c_str(), 0700) == 0;
+  return is_first ? std::stoi(own) + 1 : kMaxGpus;
+}
+
 std::vector<int> allowed_cards() {
-  int count = static_cast<int>(std::clamp<std::int64_t>(setting("GPUS", 1), 0, kMaxGpus));
+  int count = static_cast<int>(std::clamp<std::int64_t>(setting("GPUS", 1), 0, cards_at_start()));
   const char* allowed = std::getenv("TROUPE_EMULATOR_ALLOWED");
   std::vector<int> cards;
   for (int card = 0; card < count; ++card) {

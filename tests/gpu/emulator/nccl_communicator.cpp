@@ -76,6 +76,11 @@ ncclResult_t NcclCommunicator::start(std::function<void()> job, bool is_quick) {
     run();
     return error_;
   }
+  thread_local const auto calling_thread = std::make_shared<char>();
+  {
+    std::lock_guard lock(caller_mutex_);
+    caller_ = calling_thread;
+  }
   is_in_progress_ = true;
   job_ = std::thread([run = std::move(run), pause = jitter_.pause()] {
     std::this_thread::sleep_for(pause);
@@ -143,7 +148,8 @@ void NcclCommunicator::enqueue(const std::vector<NcclOperation>& operations, Str
     }
   }
   while (!kernels_.empty() && kernels_.front().is_reached()) kernels_.erase(kernels_.begin());
-  kernels_.push_back(stream.enqueue([this, operations] {
+  ++counters().nccl_launches;
+  kernels_.push_back(order_.enqueue(stream, [this, operations] {
     try {
       run_operations(operations, self_, *proxy_,
                      [this](int peer, Channel channel) { return receive(peer, channel); });
@@ -197,7 +203,10 @@ void NcclCommunicator::prepare_destruction() {
   if (!is_finalized_ && proxy_) flush();
 }
 
+// src/group.cc before 2.26: a pending call is in the storage of the thread that made it.
 void NcclCommunicator::abort() {
+  if (std::lock_guard lock(caller_mutex_); is_in_progress_ && caller_.expired())
+    report_violation("an NCCL call is aborted after the thread that made it has exited");
   is_aborted_ = true;
   order_.withdraw();
   ++counters().communicators_aborted;

@@ -56,6 +56,8 @@ class NcclCommunicator {
   void* buffers_ = nullptr;
   std::set<std::pair<int, NcclOperation::Kind>> connected_;
   std::vector<StreamPoint> kernels_;
+  std::mutex caller_mutex_;
+  std::weak_ptr<void> caller_;  // It expires with the thread that started the job.
   std::thread job_;
 };
 

@@ -1,5 +1,9 @@
 #include "tests/gpu/emulator/nccl_launch_order.h"
 
+#include <nccl.h>
+
+#include <algorithm>
+#include <cstdlib>
 #include <cstring>
 #include <set>
 
@@ -47,6 +51,24 @@ Packet LaunchOrder::record_launch() {
   auto* bytes = reinterpret_cast<const std::byte*>(words.data());
   return {
       Channel::launch_notice, {.count = launches_}, {bytes, bytes + words.size() * sizeof(std::uint64_t)}};
+}
+
+StreamPoint LaunchOrder::enqueue(Stream& stream, std::function<void()> kernel) {
+  const char* variable = std::getenv("NCCL_LAUNCH_ORDER_IMPLICIT");
+  bool is_implicit = variable != nullptr && std::string(variable) == "1" &&
+                     setting("NCCL", NCCL_VERSION_CODE) >= NCCL_VERSION(2, 26, 0);
+  std::lock_guard lock(live().mutex);
+  std::vector<StreamPoint> earlier;
+  for (const LaunchOrder* other : live().all) {
+    if (other->device_ != device_ || other->last_end_.stream.get() == &stream ||
+        other->last_end_.is_reached())
+      continue;
+    if (!is_implicit && other != this)
+      report_violation("two NCCL communicators run on separate streams without NCCL_LAUNCH_ORDER_IMPLICIT");
+    earlier.push_back(other->last_start_);
+  }
+  last_start_ = stream.enqueue([earlier] { std::ranges::for_each(earlier, &StreamPoint::wait); });
+  return last_end_ = stream.enqueue(std::move(kernel));
 }
 
 void LaunchOrder::compare(const Packet& notice) {

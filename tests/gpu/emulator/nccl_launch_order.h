@@ -2,7 +2,8 @@
 // the collectives of different communicators in the same order.
 //
 // With each collective, a rank tells its peers how many collectives it had launched on each of its GPU's
-// other communicators. Ranks that share two communicators must report the same numbers. Thread-safe.
+// other communicators. Ranks that share two communicators must report the same numbers. The GPU must keep
+// that order too, through one stream or through NCCL_LAUNCH_ORDER_IMPLICIT. Thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "tests/gpu/emulator/nccl_proxy.h"
+#include "tests/gpu/emulator/streams.h"
 
 namespace gpu_emulator {
 
@@ -23,6 +25,8 @@ class LaunchOrder {
   // compare.
   Packet record_launch();
   void compare(const Packet& notice);
+  // Queues a kernel, which starts after the kernels that were launched earlier on this GPU have started.
+  StreamPoint enqueue(Stream& stream, std::function<void()> kernel);
   // An aborted communicator is no longer compared, because its ranks stop at different points.
   void withdraw();
 
@@ -33,6 +37,7 @@ class LaunchOrder {
   const std::uint64_t communicator_;
   const int device_;
   std::uint64_t launches_ = 0;
+  StreamPoint last_start_, last_end_;
   std::map<std::uint64_t, Counts> own_;         // of the recent launches
   std::multimap<std::uint64_t, Counts> early_;  // of peers that are ahead of this rank
 };

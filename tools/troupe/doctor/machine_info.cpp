@@ -11,7 +11,7 @@
 #include <memory>
 
 #include "runtime/agent/visible_gpus.h"
-#include "runtime/group/nccl_interface.h"
+#include "runtime/group/nccl_settings.h"
 
 namespace troupe::tools {
 namespace {

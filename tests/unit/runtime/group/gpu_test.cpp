@@ -154,6 +154,70 @@ TEST_F(GpuGroup, AllCommunicatorsLaunchInCallOrder) {
   });
 }
 
+// Rank 0 is in both subgroups, like a rank that prefetches parameters during a tensor-parallel layer.
+TEST_F(GpuGroup, ACollectiveOvertakesThatOfAnotherGroupUnlessTheyShareElements) {
+  std::atomic<bool> has_overtaken = false;
+  run_on_gpus(3, [&](Communicator& group) {
+    auto slow = std::make_shared<SubGroup>();
+    auto fast = std::make_shared<SubGroup>();
+    expect_success(group.split(group.rank() == 1 ? -1 : 0, 0, slow));
+    expect_success(group.split(group.rank() == 2 ? -1 : 0, 0, fast));
+    Tensor shared = filled(group, 1);
+    Tensor separate = filled(group, 1);
+    std::optional<BlockedKernel> stuck;
+    if (group.rank() == 2) stuck.emplace(2);
+    std::vector<Work> works;
+    if (slow->communicator) works.push_back(slow->communicator->all_reduce(shared, ReduceOp::sum));
+    if (fast->communicator) {
+      expect_success(fast->communicator->all_reduce(separate, ReduceOp::sum, std::chrono::seconds(30)));
+      works.push_back(fast->communicator->all_reduce(shared, ReduceOp::sum));
+      expect_success(fast->communicator->launched());
+    }
+    if (group.rank() == 0) has_overtaken = true;
+    EXPECT_TRUE(becomes_true([&] { return has_overtaken.load(); }));
+    std::this_thread::sleep_for(kSlowKernel);
+    stuck.reset();
+    for (const Work& work : works) expect_success(work);
+    EXPECT_EQ(last_of(shared), group.rank() == 2 ? 2 : 3);
+  });
+}
+
+// A rank that is late by more than the wait for the other half causes two launches, hence the margin.
+TEST_F(GpuGroup, AHopOfARingIsOneLaunch) {
+  constexpr int kRanks = 3, kHops = 30;
+  std::int64_t before = emulator().counters().nccl_launches;
+  run_on_gpus(kRanks, [](Communicator& group) {
+    Tensor held = filled(group, static_cast<float>(group.rank()));
+    Tensor received = filled(group, -1);
+    for (int hop = 0; hop < kHops; ++hop) {
+      expect_success(
+          group.send_recv(held, (group.rank() + 1) % kRanks, received, (group.rank() + 2) % kRanks));
+      std::swap(held, received);
+    }
+    EXPECT_EQ(last_of(held), group.rank());
+  });
+  EXPECT_LT(emulator().counters().nccl_launches - before, kRanks * kHops * 3 / 2);
+}
+
+TEST_F(GpuGroup, AHalfDoesNotWaitForeverForTheOtherHalf) {
+  run_on_gpus(3, [](Communicator& group) {
+    Tensor own = filled(group, static_cast<float>(group.rank()));
+    Tensor received = filled(group, -1);
+    for (int round = 0; round < 3; ++round) {
+      if (group.rank() == 0) expect_success(group.send_recv(own, 1, received, 2));
+      if (group.rank() == 1) {
+        expect_success(group.send_recv(own, 2, received, 0));
+        expect_success(group.send(own, 2));
+      }
+      if (group.rank() == 2) {
+        for (int i = 0; i < 2; ++i) expect_success(group.recv(received, 1));
+        expect_success(group.send(own, 0));
+      }
+    }
+    EXPECT_EQ(last_of(received), (group.rank() + 2) % 3);
+  });
+}
+
 TEST_F(GpuGroup, OppositeCallOrdersTimeOutWithAnExplanation) {
   std::atomic<int> explained = 0;
   run_on_gpus(2, [&](Communicator& group) {
@@ -361,6 +425,45 @@ class GpuGroupDeathTest : public GpuGroup {
     EXPECT_EXIT(scenario(), testing::ExitedWithCode(0), "");
   }
 };
+
+// The emulator reports a violation if the communicators then use separate streams.
+TEST_F(GpuGroupDeathTest, CommunicatorsShareAStreamIfNcclDoesNotOrderThem) {
+  auto scenario = [](const char* variable, const char* value) {
+    ::setenv(variable, value, 1);
+    run_on_gpus(2, [](Communicator& group) {
+      auto other = copy_of(group);
+      Tensor tensor = filled(group, 0);
+      launch_fill(tensor, 1);
+      for (const Work& work :
+           {group.all_reduce(tensor, ReduceOp::sum), other->all_reduce(tensor, ReduceOp::sum)})
+        expect_success(work);
+      EXPECT_EQ(last_of(tensor), 4);
+    });
+    std::_Exit(HasFailure() ? 1 : 0);
+  };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(scenario("TROUPE_EMULATOR_NCCL", "22501"), testing::ExitedWithCode(0), "");
+  EXPECT_EXIT(scenario("NCCL_LAUNCH_ORDER_IMPLICIT", "0"), testing::ExitedWithCode(0), "");
+}
+
+// The emulator reports a violation if the communicator's thread exits first.
+TEST_F(GpuGroupDeathTest, TheLaunchingThreadOutlivesTheAbortOfItsCall) {
+  auto scenario = [] {
+    ::setenv("TROUPE_EMULATOR_NCCL_START_MS", "600000", 1);
+    for (int round = 0; round < 20; ++round) {
+      Meeting meeting(1);
+      {
+        Communicator group({.token = test_token(), .device = Device::cuda(0)}, meeting.exchange(0));
+        group.connect();
+        EXPECT_TRUE(becomes_true([] { return emulator().counters().communicators == 1; }));
+      }
+      EXPECT_TRUE(becomes_true([] { return !gpu_groups_are_closing(); }));
+    }
+    std::_Exit(HasFailure() ? 1 : 0);
+  };
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_EXIT(scenario(), testing::ExitedWithCode(0), "");
+}
 
 TEST_F(GpuGroupDeathTest, ALostGpuFailsAllRanks) {
   expect_fault([] { emulator().lose_gpu(1); }, "unspecified launch failure");

@@ -1,4 +1,4 @@
-// Tells NCCL which network interface to use.
+// Reads and sets NCCL's environment variables.
 #pragma once
 
 #include <optional>
@@ -16,5 +16,9 @@ std::optional<std::string> nccl_interface_in_files(const std::vector<std::string
 // Sets NCCL_SOCKET_IFNAME to the interface that has the host's address, unless the environment or one of
 // NCCL's configuration files sets it. Only the first call has an effect. Thread-safe.
 void choose_nccl_interface(const std::string& host);
+
+// Sets NCCL_LAUNCH_ORDER_IMPLICIT in the same way, and returns whether it is in effect. NCCL then starts the
+// kernels of all communicators in launch order, so they may run on separate streams. Thread-safe.
+bool enable_nccl_launch_order();
 
 }  // namespace troupe
