@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "core/os/process.h"
 #include "core/text/strings.h"
 #include "runtime/agent/nvml.h"
 
@@ -92,6 +93,15 @@ std::vector<std::string> gpu_uuids() {
     uuids.push_back(card.uuid);
   }
   return uuids;
+}
+
+std::string own_gpu_uuid() {
+  std::string entry = environment_value("CUDA_VISIBLE_DEVICES");
+  std::vector<std::string> uuids = gpu_uuids();
+  for (std::size_t index = 0; index < uuids.size(); ++index) {
+    if (entry == uuids[index] || entry == std::to_string(index)) return uuids[index];
+  }
+  return "";
 }
 
 bool has_mig() {

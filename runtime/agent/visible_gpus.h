@@ -13,6 +13,8 @@ namespace troupe {
 std::vector<std::string> visible_gpus(const std::optional<std::vector<std::string>>& listed);
 
 std::vector<std::string> gpu_uuids();  // Of the cards that NVML lists.
-bool has_mig();                        // Returns whether any card of this machine has MIG instances.
+// Returns the UUID of the GPU in this process's CUDA_VISIBLE_DEVICES, or "" unless that is one whole card.
+std::string own_gpu_uuid();
+bool has_mig();  // Returns whether any card of this machine has MIG instances.
 
 }  // namespace troupe

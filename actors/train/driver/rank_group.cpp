@@ -211,6 +211,7 @@ void RankGroup::add_rank(const Handle<Rank>& rank, const Prepared& prepared) {
                   prepared.samples, settings_.batch);
   ranks_.push_back(rank);
   views_.push_back(prepared.view);
+  gpus_.push_back(prepared.gpus);
   samples_ = prepared.samples;
   is_on_gpu_ = prepared.is_on_gpu;
   job_id_ = prepared.job_id;
@@ -242,6 +243,7 @@ void RankGroup::add_required(std::string& problem) {
   if (!problem.empty()) return;
   ranks_.clear();
   views_.clear();
+  gpus_.clear();
   for (std::size_t i = 0; i < all.size(); ++i) add_rank(required_[i], all[i]);
 }
 
@@ -277,11 +279,44 @@ Formation RankGroup::make_formation() {
   return formation;
 }
 
+// NCCL connects the GPUs of a machine directly, which fails if a process cannot open its peer's GPU.
+bool RankGroup::restart_ranks_that_miss_a_gpu() {
+  if (!is_on_gpu_) return false;
+  std::map<std::string, std::set<std::string>> in_use;  // By node.
+  for (std::size_t rank = 0; rank < ranks_.size(); ++rank) {
+    if (!gpus_[rank].own.empty()) in_use[views_[rank].node].insert(gpus_[rank].own);
+  }
+  std::vector<std::size_t> outdated;
+  for (std::size_t rank = 0; rank < ranks_.size(); ++rank) {
+    auto is_missing = [&](const std::string& gpu) {
+      return std::ranges::count(gpus_[rank].reachable, gpu) == 0;
+    };
+    if (!gpus_[rank].own.empty() && std::ranges::any_of(in_use[views_[rank].node], is_missing))
+      outdated.push_back(rank);
+  }
+  if (outdated.empty()) return false;
+  std::string problem;  // Without a copy, the state comes from the other ranks or from a checkpoint.
+  if (!copy_ && !tensors_.empty())
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+  std::vector<Future<void>> restarts;
+  for (std::size_t rank : outdated) {
+    announce(fmt::format("training is restarting {}, which cannot reach a GPU that its node has added",
+                         describe_rank(rank)));
+    restarts.push_back(ranks_[rank].restart());
+  }
+  for (Future<void>& restart : restarts) (void)restart.wait_for(kGpuJoinTimeout);
+  return true;
+}
+
 std::string RankGroup::form() {
   std::string problem;
-  add_required(problem);
-  if (!problem.empty()) return problem;
-  add_extras();
+  // Each round follows the arrival of a rank, so there are at most as many rounds as ranks.
+  for (std::size_t round = 0;; ++round) {
+    add_required(problem);
+    if (!problem.empty()) return problem;
+    add_extras();
+    if (round > extras_.size() || !restart_ranks_that_miss_a_gpu()) break;
+  }
   if (tensors_.empty()) {
     auto call = ranks_.front().call<&Rank::tensors>();
     tensors_ = result_of(call, problem).value_or(tensors_);

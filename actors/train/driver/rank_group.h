@@ -108,6 +108,7 @@ class RankGroup {
   void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
   void add_required(std::string& problem);
   void add_extras();
+  bool restart_ranks_that_miss_a_gpu();
   bool announce_wait() const;
   void wait_for_resources() const;
   void relieve_extras();
@@ -123,6 +124,7 @@ class RankGroup {
   std::chrono::steady_clock::time_point next_spare_request_;
   std::vector<Handle<Rank>> ranks_;  // The current group: the required ranks, then elastic ranks.
   std::vector<RankView> views_;
+  std::vector<GpuReach> gpus_;  // By rank.
   std::vector<StateTensor> tensors_;
   std::uint64_t samples_ = 0;
   std::string job_id_;

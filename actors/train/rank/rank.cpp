@@ -11,6 +11,7 @@
 #include "actors/train/rank/call_result.h"
 #include "actors/train/rank/host_engine.h"
 #include "actors/train/report/job_label.h"
+#include "runtime/agent/visible_gpus.h"
 #include "troupe/context.h"
 #include "troupe/device.h"
 #include "troupe/gang.h"
@@ -109,13 +110,16 @@ Prepared Rank::prepare() {
   for (auto end = Clock::now() + kLeaving; leaving_->is_asked && !leaving_->is_needed && Clock::now() < end;)
     std::this_thread::sleep_for(10ms);
   leaving_->is_needed = true;
+  GpuReach gpus;  // The list is made once, before the model starts CUDA.
+  if (settings_.gpus >= 1) gpus = {own_gpu_uuid(), gpu_uuids()};
   if (!engine_) construct();
   if (model_->samples() == 0) throw_invalid("the model has no samples to train on");
   return {model_->samples(),
           engine_->is_on_gpu(),
           {context().node_name(), ::getpid(), context().incarnation()},
           engine_->take_warnings(),
-          billed_job_id()};
+          billed_job_id(),
+          std::move(gpus)};
 }
 
 detail::Engine& Rank::engine() const {

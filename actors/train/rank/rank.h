@@ -22,6 +22,13 @@
 
 namespace troupe::train {
 
+// A job's device filter may gain GPUs, but a process keeps those that it found when it started CUDA. All are
+// UUIDs.
+struct GpuReach {
+  std::string own;  // Empty if it is unknown.
+  std::vector<std::string> reachable;
+};
+
 // Describes a constructed model.
 struct Prepared {
   std::uint64_t samples = 0;
@@ -29,6 +36,7 @@ struct Prepared {
   RankView view;
   std::vector<std::string> warnings;
   std::string job_id;  // For the labels of metrics.
+  GpuReach gpus;
 };
 
 struct Formation {

@@ -1,5 +1,6 @@
 """A user's project with the libtorch of PyPI, compared with that release's DistributedDataParallel."""
 
+import json
 import shutil
 import subprocess
 import unittest
@@ -64,6 +65,23 @@ class TorchEngine(TorchCase):
             # The first step includes the construction of the model.
             self.assertLess(max(step["copied"] for step in result["steps"][1:]), 1024)
             self.assertGreater(min(step["communicators"] for step in result["steps"]), 0)
+
+    def test_ranks_are_restarted_to_reach_the_gpus_that_their_job_has_gained(self):
+        self.use_emulated_gpus(3)
+        self.environment |= {"TROUPE_EMULATOR_LATE_GPUS": "1", "TROUPE_EMULATOR_DIRECTORY": str(self.directory)}
+        command = self.command("transformer ranks=2 max_ranks=3 gpus=1 stage=3 steps=1000 until=enough")
+        with subprocess.Popen(command, cwd=self.directory, env=self.environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+            output = ""
+            for line in process.stdout:
+                output += line
+                if line.startswith("ranks 3 "):
+                    (self.directory / "enough").touch()
+        self.assertEqual(process.returncode, 0, output)
+        self.assertIn("cannot reach a GPU that its node has added", output)
+        self.assertNotRegex(output, "rolled back|invalid device ordinal")
+        (result,) = [json.loads(line) for line in output.splitlines() if line.startswith("{")]
+        self.assertLess(result["step"], 1000)
+        self.assert_matches(result, self.pytorch({"model": "transformer", "steps": self.steps((1, result["step"]))})[0], tolerance=1e-4)
 
     @slow
     def test_devices_with_all_stages_failures_and_shared_gpus(self):
