@@ -23,7 +23,10 @@
 namespace troupe::test::emulated_device {
 
 const at::Device kDevice(at::kPrivateUse1, 0);
-std::atomic<std::int64_t> bytes_copied_by_libtorch{0};
+std::atomic<std::int64_t> bytes_copied_by_libtorch{0}, kernel_count{0}, host_wait_count{0};
+
+std::int64_t kernels() { return kernel_count; }
+std::int64_t host_waits() { return host_wait_count; }
 
 std::int64_t bytes_copied() {
   gpu_emulator::Counters counters = gpu_emulator::find_control()->counters();
@@ -92,18 +95,23 @@ const at::Tensor& resize_in_place(const at::Tensor& tensor, at::IntArrayRef size
   return tensor;
 }
 
-at::Tensor copy_from(const at::Tensor& from, const at::Tensor& to, bool /*non_blocking*/) {
+at::Tensor copy_from(const at::Tensor& from, const at::Tensor& to, bool non_blocking) {
+  ++(from.is_cpu() != to.is_cpu() && !non_blocking ? host_wait_count : kernel_count);
   if (from.is_cpu() != to.is_cpu()) bytes_copied_by_libtorch += static_cast<std::int64_t>(to.nbytes());
   on_host(to).copy_(on_host(from));
   return to;
 }
 
 at::Scalar read_scalar(const at::Tensor& tensor) {
+  ++host_wait_count;
   bytes_copied_by_libtorch += static_cast<std::int64_t>(tensor.nbytes());
   return on_host(tensor).item();
 }
 
 void run_cpu_kernel(const c10::OperatorHandle& operation, torch::jit::Stack* stack) {
+  ++(operation.hasTag(at::Tag::dynamic_output_shape) || operation.hasTag(at::Tag::data_dependent_output)
+         ? host_wait_count
+         : kernel_count);
   std::vector<std::pair<at::Tensor, at::Tensor>> arguments;  // On the host and on the device.
   auto to_host = [&](const at::Tensor& tensor) {
     TORCH_CHECK(!tensor.defined() || !tensor.is_cpu() || tensor.dim() == 0, operation.schema().name(),

@@ -15,5 +15,8 @@ c10::Device open();
 
 // Between host and device, in this process.
 std::int64_t bytes_copied();
+// The operations of this process, and those among them at which CUDA would make the host wait for the stream.
+std::int64_t kernels();
+std::int64_t host_waits();
 
 }  // namespace troupe::test::emulated_device

@@ -32,18 +32,18 @@ class PackedLayout {
       bounds.push_back(std::ssize(positions));
       longest_ = std::max(longest_, length);
     }
-    bounds_ = at::tensor(bounds).to(at::kInt).to(options.device());
+    bounds_ = train::detail::upload(at::tensor(bounds).to(at::kInt), options.device());
     std::vector<std::int64_t> sources;
     std::vector<std::int64_t> places(positions.size());
     for (const auto& [size, documents] : by_size) add_group(documents, sources, places);
     if (groups_.size() > 1 || sources.size() > places.size()) {
-      sources_ = at::tensor(sources, at::kLong).to(options.device());
-      places_ = at::tensor(places, at::kLong).to(options.device());
+      sources_ = train::detail::upload(at::tensor(sources, at::kLong), options.device());
+      places_ = train::detail::upload(at::tensor(places, at::kLong), options.device());
     }
     at::Tensor angles =
-        at::outer(at::tensor(positions, at::kFloat), at::tensor(config.rope_frequencies, at::kFloat))
-            .unsqueeze(1)
-            .to(options.device());
+        at::outer(train::detail::upload(at::tensor(positions, at::kFloat), options.device()),
+                  train::detail::upload(at::tensor(config.rope_frequencies, at::kFloat), options.device()))
+            .unsqueeze(1);
     at::Tensor cos = angles.cos() * config.rope_amplitude;
     at::Tensor sin = angles.sin() * config.rope_amplitude;
     cos_ = at::cat({cos, cos}, 2).to(options.dtype());

@@ -72,7 +72,7 @@ class ShardedLayout : public PackedLayout {
 
  private:
   at::Tensor on_device(const std::vector<std::int64_t>& numbers) const {
-    return at::tensor(numbers, at::kLong).to(device_);
+    return train::detail::upload(at::tensor(numbers, at::kLong), device_);
   }
 
   std::vector<std::int64_t> own_items(const std::vector<std::int64_t>& by_token) const {

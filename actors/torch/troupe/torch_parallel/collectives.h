@@ -25,6 +25,11 @@ at::Tensor with_backward(const at::Tensor& result, const TensorList& inputs, Bac
   return attach_backward({result.detach().requires_grad_()}, inputs, callback).front();
 }
 
+// A plain copy to a GPU would make the host wait for all earlier kernels.
+inline at::Tensor upload(const at::Tensor& tensor, at::Device device) {
+  return (device.is_cuda() ? tensor.pin_memory() : tensor).to(device, tensor.scalar_type(), true);
+}
+
 inline at::Tensor empty_rows(const at::Tensor& like, std::int64_t rows) {
   std::vector<std::int64_t> shape = like.sizes().vec();
   shape.at(0) = rows;

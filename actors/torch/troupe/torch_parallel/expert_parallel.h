@@ -8,6 +8,14 @@
 #include "troupe/torch_parallel/collectives.h"
 
 namespace troupe::train {
+namespace detail {
+
+// Unlike bincount(), it does not wait for a GPU to find the size of its result.
+inline at::Tensor count_each(const at::Tensor& indices, std::int64_t size) {
+  return at::zeros({size}, indices.options()).scatter_add_(0, indices, at::ones_like(indices));
+}
+
+}  // namespace detail
 
 struct Routing {
   at::Tensor probabilities;     // [tokens, experts] in f32.
@@ -24,7 +32,8 @@ inline Routing route_top_k(const at::Tensor& logits, std::int64_t k) {
 using Expert = std::function<at::Tensor(std::int64_t index, const at::Tensor& rows)>;
 
 // Sends each row of `x`, [tokens, features], to its experts, and returns the weighted sums of their results.
-// An expert without tokens also runs, so that all experts have a gradient in every step.
+// An expert without tokens also runs, so that all experts have a gradient in every step. The host reads
+// from the device once, because NCCL and the products need the numbers of rows.
 inline at::Tensor apply_experts(const MeshGroup& group, const at::Tensor& x, const Routing& routing,
                                 const Expert& expert) {
   std::int64_t experts = routing.probabilities.size(1);
@@ -38,18 +47,21 @@ inline at::Tensor apply_experts(const MeshGroup& group, const at::Tensor& x, con
     return std::vector(dense.data_ptr<std::int64_t>(), dense.data_ptr<std::int64_t>() + dense.numel());
   };
   // Both have the shape [ranks, experts of a rank].
-  at::Tensor sent = at::bincount(routing.choices.flatten(), {}, experts).view({group.size(), per_rank});
+  at::Tensor sent = detail::count_each(routing.choices.flatten(), experts).view({group.size(), per_rank});
   std::vector<std::int64_t> one_each(static_cast<std::size_t>(group.size()), 1);
-  at::Tensor received = all_to_all(group, sent, one_each, one_each);
+  at::Tensor counts = at::stack({sent, all_to_all(group, sent, one_each, one_each)});
+  // What does not depend on the counts is queued before the host waits.
+  at::Tensor order = routing.choices.flatten().argsort(true, 0, false);
+  at::Tensor inverse_order = order.argsort();
+  at::Tensor sorted = x.index_select(0, at::floor_divide(order, k));
+  counts = counts.cpu();
   group.channel().confirm();
-  received = received.cpu();
-  std::vector<std::int64_t> sent_rows = to_vector((group.size() == 1 ? received : sent.cpu()).sum(1));
+  at::Tensor received = counts[1];
+  std::vector<std::int64_t> sent_rows = to_vector(counts[0].sum(1));
   std::vector<std::int64_t> received_rows = to_vector(received.sum(1));
 
-  at::Tensor order = routing.choices.flatten().argsort(true, 0, false);
   detail::TensorList parts =
-      all_to_all(group, x.index_select(0, at::floor_divide(order, k)), sent_rows, received_rows)
-          .split_with_sizes(to_vector(received));
+      all_to_all(group, sorted, sent_rows, received_rows).split_with_sizes(to_vector(received));
   for (std::int64_t local = 0; local < per_rank; ++local) {
     auto part_from = [&](std::int64_t rank) -> at::Tensor& {
       return parts[static_cast<std::size_t>(rank * per_rank + local)];
@@ -62,7 +74,7 @@ inline at::Tensor apply_experts(const MeshGroup& group, const at::Tensor& x, con
       part_from(rank) = rows[static_cast<std::size_t>(rank)];
   }
   at::Tensor results =
-      all_to_all(group, at::cat(parts), received_rows, sent_rows).index_select(0, order.argsort());
+      all_to_all(group, at::cat(parts), received_rows, sent_rows).index_select(0, inverse_order);
   return (results.view({x.size(0), k, results.size(1)}) * routing.weights.unsqueeze(2))
       .sum(1)
       .to(x.scalar_type());
@@ -79,7 +91,7 @@ inline at::Tensor balancing_loss(const MeshGroup& context, const Routing& routin
                                  const at::Tensor& sequences, const at::Tensor& weights) {
   std::int64_t experts = routing.probabilities.size(1);
   at::Tensor pairs = (sequences.unsqueeze(1) * experts + routing.choices).flatten();
-  at::Tensor counts = all_reduce(context, at::bincount(pairs, {}, weights.size(0) * experts))
+  at::Tensor counts = all_reduce(context, detail::count_each(pairs, weights.size(0) * experts))
                           .view({-1, experts})
                           .to(at::kFloat);
   at::Tensor lengths = counts.sum(at::IntArrayRef{1}, true).div_(routing.choices.size(1)).clamp_min_(1);

@@ -49,7 +49,7 @@ class RingAttention {
       reject(c10::str("ring_attention() requires this rank's ", first_visible_.size(),
                       " striped tokens, got ", queries.size(0), " queries and ", keys.size(0), " keys"));
     first_visible_on_device_ =
-        at::tensor(first_visible_, at::kLong).to(queries.device()).view({1, queries.size(0), 1, 1});
+        upload(at::tensor(first_visible_, at::kLong), queries.device()).view({1, queries.size(0), 1, 1});
   }
 
   at::Tensor forward() {

@@ -31,7 +31,7 @@ struct HeadRanges {
     std::vector<std::int64_t> sources;
     for (std::int64_t head = queries.begin; head < queries.end; ++head)
       sources.push_back(head / per_key - keys.begin);
-    return x.index_select(1, at::tensor(sources, at::kLong).to(x.device()));
+    return x.index_select(1, upload(at::tensor(sources, at::kLong), x.device()));
   }
 
   std::int64_t per_key;

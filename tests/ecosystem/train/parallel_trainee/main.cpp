@@ -61,8 +61,13 @@ class Learner : public train::ParallelModel {
     if (output.balancing_loss.defined()) add_auxiliary_loss(output.balancing_loss);
     if (mesh().is_last_stage(stage)) set_loss_weight(static_cast<double>(output.targets));
     log_sum("groups_of_" + std::to_string(mesh().context().size()), 1);
-    if (options_.has("gpus"))
-      log_value("communicators", static_cast<double>(gpu_emulator::find_control()->counters().communicators));
+    if (options_.has("gpus")) {
+      gpu_emulator::Counters counters = gpu_emulator::find_control()->counters();
+      log_value("communicators", static_cast<double>(counters.communicators));
+      log_value("nccl_launches", static_cast<double>(counters.nccl_launches));
+      log_value("kernels", static_cast<double>(emulated_device::kernels()));
+      log_value("host_waits", static_cast<double>(emulated_device::host_waits()));
+    }
     return output.value;
   }
 
