@@ -126,7 +126,9 @@ class Actors(Emulated):
 
 class Check(Emulated):
     def check(self, gpus, kills):
-        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN)
+        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN, "--report", self.directory / "report")
+        self.assertEqual((self.directory / "report").read_text(), output)
+        self.assertRegex(output, r"a job on all nodes +ok")
         self.assertIn(f"collectives on {gpus} ranks", output)
         self.assertRegex(output, r"all_reduce .* busbw")
         self.assertIn("gpu-check: ok on the emulator", output)
@@ -144,7 +146,7 @@ class Check(Emulated):
         self.check(8, 2)
 
     def test_no_gpu_is_not_a_success(self):
-        output = self.call(TOP / "tools/lib/gpu_table", "--bin", BIN, status=3, TROUPE_EMULATOR_GPUS="0")
+        output = self.call(TOP / "tools/lib/gpu_table", "--bin", BIN, "--report", self.directory / "report", status=3, TROUPE_EMULATOR_GPUS="0")
         self.assertIn("no GPU was found", output)
 
 

@@ -4,12 +4,14 @@ import hashlib
 import json
 import shutil
 import signal
+from pathlib import Path
 
 import peft
 import torch
 import transformers
 from safetensors.torch import load_file
 
+from support import TOP
 from support.ecosystem import needs_model, read_lines, slow
 from support.waiting import wait_until
 
@@ -81,6 +83,16 @@ class FineTuningCase(ModelCase):
 
     def result(self, output="run"):
         return json.loads((self.work / output / "result.json").read_text())
+
+
+class GpuCheck(FineTuningCase):
+    @slow
+    def test_all_checks_pass_on_the_emulator(self):
+        programs = Path(shutil.which("troupe")).parent
+        if not (programs / "gpu_check").exists():
+            self.skipTest("the GPU emulator needs the CUDA headers")
+        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", "2", "--bin", programs, "--report", self.work / "report")
+        self.assertEqual(output.splitlines()[-1], "gpu-check: ok on the emulator")
 
 
 class Parity(FineTuningCase):

@@ -61,6 +61,8 @@ RULES = {
     "tools/lib/chaos/": "chaos",
     "tools/lib/checks/": "scripts",
     "tools/lib/gpu_table": "gpu",
+    "tools/lib/gpu_workloads.py": "gpu",
+    "tools/lib/gpu_reference.py": "gpu",
     "tools/lib/lint_": "scripts",
     "tools/lib/manual/": "cli manual package",
     "tools/lib/mypy.ini": "",

@@ -1,0 +1,143 @@
+"""The part of tools/gpu-check that uses a cluster as users do: a job on two nodes, a training and an engine.
+
+Usage: gpu_workloads.py BIN_DIR GPUS. GPUS has the GPUs' entries for CUDA_VISIBLE_DEVICES, separated by commas. The exit status is
+1 if a check has failed, and otherwise 4 if one was skipped for lack of software.
+"""
+
+import importlib.util
+import json
+import os
+import re
+import shutil
+import signal
+import statistics
+import subprocess
+import sys
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[1] / "bench"))
+from jobs_slurm import TIMEOUT_SECONDS, BenchmarkError, output_of, wait_until  # noqa: E402
+from local_cluster import LocalCluster  # noqa: E402
+
+STEPS, KILLED_AFTER, LR, RECORDS_PER_RANK = 50, 20, 2e-5, 8
+REFERENCE = str(Path(__file__).resolve().with_name("gpu_reference.py"))
+IS_EMULATED = "TROUPE_EMULATOR_GPUS" in os.environ
+
+
+class MissingSoftwareError(Exception):
+    """A check cannot run on this machine."""
+
+
+def read_metrics(path: Path) -> list[dict[str, float]]:
+    return [json.loads(line) for line in (path.read_text() if path.exists() else "").split("\n")[:-1]]
+
+
+class Workloads:
+    """Each public method is a check. It returns its details, and raises an exception if it fails."""
+
+    def __init__(self, cluster: LocalCluster, programs: Path, gpus: list[str]) -> None:
+        self._cluster, self._programs = cluster, programs
+        self._nodes = min(len(gpus), 2)
+        self._per_node = len(gpus) // self._nodes
+        cluster.start("listening", "head", "--heartbeat-timeout", "10s")
+        for index in range(self._nodes):
+            cluster.environment["CUDA_VISIBLE_DEVICES"] = ",".join(gpus[index * self._per_node : (index + 1) * self._per_node])
+            cpus = max((os.cpu_count() or 1) // self._nodes, self._per_node)
+            cluster.start("joined", "node", "--name", f"node{index}", "--cpus", str(cpus), "--object-memory", "256MiB")
+        del cluster.environment["CUDA_VISIBLE_DEVICES"]
+
+    def _submit(self, gpus: int, *arguments: str) -> str:
+        resources = ["--nodes", str(self._nodes), "--gpus", str(gpus), "--cpus", str(max(gpus, 1))]
+        return self._cluster.run("job", "submit", "--wait", "--time", "5min", *resources, *arguments)
+
+    def job(self) -> str:
+        output = self._submit(self._per_node, "--", str(self._programs / "gpu_check"), "0")
+        bandwidth = [" ".join(line.split()[1:]) for line in output.splitlines() if re.match(r"gpu: +all_reduce.*busbw", line)]
+        return f"{self._nodes} x {self._per_node} GPUs" + "".join(f"; {line}" for line in bandwidth[-1:])
+
+    def training(self) -> str:
+        trainer = os.environ.get("TROUPE_TRAINER") or shutil.which("troupe-train", path=f"{self._programs}:{os.environ['PATH']}")
+        if trainer is None or not all(map(importlib.util.find_spec, ("torch", "transformers"))):
+            raise MissingSoftwareError("run tools/install-trainer first")
+        self._cluster.environment["TROUPE_TRAINER"] = trainer
+        # The emulator runs no kernels, so both trainings then use CPUs.
+        device, gpus = ("cpu", 0) if IS_EMULATED else ("cuda", self._per_node)
+        ranks, home = self._nodes * max(gpus, 1), self._cluster.home
+        output_of([sys.executable, REFERENCE, "create", device, str(ranks * RECORDS_PER_RANK)], self._cluster.environment, home)
+        torchrun = [sys.executable, "-m", "torch.distributed.run"]
+        self._submit(gpus, "--launch", "node", "--", *torchrun, REFERENCE, "train", device, str(STEPS), str(LR))
+        expected = json.loads((home / "reference.json").read_text())
+        actual = self._train_and_kill_a_rank(ranks, min(gpus, 1))
+        print("  step   loss: Troupe  PyTorch   seconds: Troupe  PyTorch")
+        for ours, theirs in zip(actual, expected, strict=True):
+            print(f"  {ours['step']:4} {ours['loss']:14.4f} {theirs['loss']:8.4f} {ours['seconds']:17.3f} {theirs['seconds']:8.3f}")
+        difference = max(abs(ours["loss"] - theirs["loss"]) for ours, theirs in zip(actual, expected, strict=True))
+        if not difference <= (tolerance := 1e-3 if IS_EMULATED else 0.1):
+            raise BenchmarkError(f"the losses differ from PyTorch's by {difference:.2g}; at most {tolerance} is expected")
+        own, floor = (statistics.median(step["seconds"] for step in steps) for steps in (actual, expected))
+        return f"{ranks} ranks on {device}; losses within {difference:.1g}; {own:.3f} s per step, {own / floor:.2f} x PyTorch's time"
+
+    def _train_and_kill_a_rank(self, ranks: int, gpus: int) -> list[dict[str, float]]:
+        home = self._cluster.home
+        settings = {
+            "model": "base",
+            "data": {"files": ["train.jsonl"], "format": "chat", "loss": "all", "validation_fraction": 0},
+            "optimizer": {"lr": LR, "schedule": "constant"},
+            "parallel": {"ranks": ranks, "gpus": gpus, "zero": 3},
+            "batch_size": ranks * RECORDS_PER_RANK,
+            "steps": STEPS,
+            "checkpoint_every": KILLED_AFTER - 5,
+            "output": "run",
+        }
+        (home / "training.yaml").write_text(json.dumps(settings))
+        process = self._cluster.start("", "train", "training.yaml")
+        metrics = home / "run/metrics.jsonl"
+        wait_until(lambda: process.poll() is not None or len(read_metrics(metrics)) >= KILLED_AFTER, f"{KILLED_AFTER} steps")
+        actors = json.loads(self._cluster.run("list", "actors", "--json"))
+        for actor in [actor for actor in actors if actor["class"].endswith("Rank") and actor["phase"] == "alive"][-1:]:
+            os.kill(actor["pid"], signal.SIGKILL)
+        if process.wait(TIMEOUT_SECONDS) != 0 or "training is recovering" not in self._cluster.logs():
+            raise BenchmarkError(f"troupe train did not recover from a killed rank; its status is {process.returncode}")
+        return read_metrics(metrics)
+
+    def engine(self) -> str:
+        model = self._cluster.home / "run/model"
+        if not model.exists():
+            raise MissingSoftwareError("it serves the result of the training")
+        self._cluster.run("model", "push", "check", str(model))
+        (self._cluster.home / "deployment.yaml").write_text(f"model: check\ngpus: {0 if IS_EMULATED else 1}\n")
+        url = re.findall(r"http://[\w.]+:\d+", self._cluster.run("serve", "deploy", "deployment.yaml", "--port", "0"))[0]
+        body = json.dumps({"model": "check", "messages": [{"role": "user", "content": "red blue"}], "max_tokens": 8}).encode()
+        request = urllib.request.Request(f"{url}/v1/chat/completions", body, {"Content-Type": "application/json"})
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_SECONDS) as response:
+            return f"a chat completion of {json.load(response)['usage']['completion_tokens']} tokens"
+
+
+def run_check(name: str, check: Callable[[], str]) -> str:
+    try:
+        result, details = "ok", check()
+    except MissingSoftwareError as error:
+        result, details = "skipped", str(error)
+    except (BenchmarkError, OSError, subprocess.SubprocessError) as error:
+        result, details = "failed", str(error)
+    print(f"  {name:<38} {result}: {details}", flush=True)
+    return result
+
+
+def main() -> int:
+    programs = Path(sys.argv[1]).resolve()
+    with LocalCluster(str(programs / "troupe")) as cluster:
+        cluster.environment |= {name: value for name, value in os.environ.items() if name.startswith("TROUPE_EMULATOR_")}
+        work = Workloads(cluster, programs, sys.argv[2].split(","))
+        checks = {"a job on all nodes": work.job, "training with a killed rank": work.training, "an engine": work.engine}
+        results = {run_check(name, check) for name, check in checks.items()}
+        if "failed" in results:
+            print(cluster.logs()[-20000:])
+    return 1 if "failed" in results else 4 if "skipped" in results else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
