@@ -31,6 +31,12 @@ bool matches(const char* pattern, const std::filesystem::path& file) {
 
 }  // namespace
 
+bool is_part_of_library(const std::string& part, const std::string& library) {
+  return std::ranges::any_of(kParts, [&](const Part& known) {
+    return matches(known.library, library) && matches(known.pattern, part);
+  });
+}
+
 std::vector<std::string> parts_of_library(const std::string& path) {
   namespace fs = std::filesystem;
   std::vector<std::string> parts;

@@ -24,18 +24,20 @@ std::vector<std::string> Job::environment() const {
   std::vector<std::string> own = {kRoleVariable,     kWorkerVariable, kZygoteVariable,
                                   kLauncherVariable, "TROUPE_TOKEN",  "TROUPE_HEAD"};
   std::vector<std::string> environment;
+  bool is_service = find_variable(description_.environment, kAttributesVariable) == "";
   if (description_.owner) {
     // The agent's environment may hold the operator's secrets.
     environment = description_.environment;
     for (const std::string& name : own) erase_variable(environment, name);
-    if (find_variable(environment, kAttributesVariable) ==
-        "") {  // A shared service has neither from its driver.
-      replace_variable(environment, "PATH", environment_value("PATH"));
-      replace_variable(environment, "HOME", description_.owner->directory);
-    }
+    if (is_service)
+      replace_variable(environment, "PATH",
+                       find_variable(environment, "PATH").value_or("/bin") + ":" + environment_value("PATH"));
     set_owner_variables(environment, *description_.owner);
   } else {
-    environment = overlay_environment(description_.environment, own);
+    std::vector<std::string> inherited = description_.environment;
+    if (is_service)
+      std::erase_if(inherited, [](const std::string& entry) { return !entry.starts_with("TROUPE_"); });
+    environment = overlay_environment(inherited, own);
     // They describe the allocation of the agent. Lightning, for example, would take SLURM_NTASKS as its world
     // size.
     std::erase_if(environment, [this](const std::string& entry) {

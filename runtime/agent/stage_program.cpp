@@ -14,6 +14,7 @@
 #include "core/blobs/hash.h"
 #include "core/os/process.h"
 #include "core/programs/elf_file.h"
+#include "core/programs/library_parts.h"
 #include "core/programs/loader.h"
 #include "runtime/agent/program_cache.h"
 #include "runtime/worker/library_path.h"
@@ -85,6 +86,13 @@ class Staging {
     if (shipped_libraries_.empty()) directories_.insert(directories_.begin(), cache_->directory() + "/lib");
     shipped_libraries_.insert(index);
     redirect_preload(files_[index].name(), *path);
+    // The loader never asks for the parts of a system library. Other parts are staged like any library.
+    for (std::size_t part = 1; part < files_.size(); ++part) {
+      if (!is_system_library(files_[part].path) || shipped_libraries_.contains(part) ||
+          !is_part_of_library(files_[part].path, files_[index].path))
+        continue;
+      if (auto added = add_library(part); !added) return added;
+    }
     return {};
   }
 

@@ -183,10 +183,10 @@ Work Communicator::send_recv(Tensor in, int to, Tensor out, int from, Limit limi
   std::lock_guard lock(mutex_);
   if (auto refused = refuse(2)) return *refused;
   enqueue(std::move(give), true);
-  queue_.back().is_half = true;
+  std::uint64_t exchange = queue_.back().exchange = queue_.back().record + 1;
   Work sent = queue_.back().work;
   enqueue(std::move(take));
-  queue_.back().is_half = true;
+  queue_.back().exchange = exchange;
   return both(sent, queue_.back().work);
 }
 

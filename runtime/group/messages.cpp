@@ -78,7 +78,7 @@ std::optional<Error> Messages::begin(Submission& what) {
     payload = std::as_bytes(std::span(fault.data(), fault.size()));
   } else if (gpu_ != nullptr) {
     what.wait_for_inputs(gpu_->stream());
-    if (what.is_half) message->header.flags = CheckHeader::kHalf;
+    if (what.exchange != 0) message->header.flags = CheckHeader::kHalf;
     const Tensor& tensor = message->sends ? operation.in : operation.out;
     if (tensor.is_contiguous() && !operation.copies_input)
       message->packed = tensor;
@@ -208,15 +208,20 @@ std::size_t Messages::size_of_next_launch() {
   });
   auto is_ready = [](const Owned& one) { return one->is_timestamp_final && one->announcing.under_way == 0; };
   if (unlaunched_.empty() || !is_ready(unlaunched_.front())) return 0;
-  if (!unlaunched_.front()->may_share_launch) return 1;
-  auto end = std::ranges::find_if(unlaunched_,
-                                  [&](const Owned& one) { return !is_ready(one) || !one->may_share_launch; });
-  auto size = static_cast<std::size_t>(end - unlaunched_.begin());
-  if (size == open_ || (end != unlaunched_.end() && !(*end)->may_share_launch)) return size;
-  std::size_t halves = 0;
-  each([&](const Owned& one) { halves += one->what.is_half ? 1 : 0; });
+  const Message& first = *unlaunched_.front();
+  if (!first.may_share_launch) return 1;
+  if (unlaunched_.size() > 1) {
+    // NCCL runs two messages of one direction in sequence, which could deadlock with the peers' launches.
+    const Owned& second = unlaunched_[1];
+    if (!second->may_share_launch || second->sends == first.sends) return 1;
+    if (is_ready(second)) return 2;
+  }
+  bool has_other_half = false;
+  each([&](const Owned& one) {
+    has_other_half |= one.get() != &first && one->what.exchange == first.what.exchange;
+  });
   if (held_since_ns_ == 0) held_since_ns_ = steady_ns();
-  return halves == size || steady_ns() - held_since_ns_ >= kWaitForOtherHalfNs ? size : 0;
+  return has_other_half && steady_ns() - held_since_ns_ < kWaitForOtherHalfNs ? 0 : 1;
 }
 
 bool Messages::take_next_launch(std::vector<Ended>& out) {

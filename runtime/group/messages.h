@@ -8,7 +8,8 @@
 // On GPUs, a send or receive blocks the stream until its peer runs too, so all ranks must launch their
 // messages in one global order. They find it with Skeen's algorithm: both sides of a matched message propose
 // a timestamp, the larger one is final, and a message is launched when no other message of this rank can get
-// a smaller timestamp. Halves of send_recv calls that are consecutive in this order are launched together.
+// a smaller timestamp. A sending and a receiving half of send_recv that are adjacent in this order share a
+// launch.
 //
 // Owner and thread: the communicator's. After the mesh has failed, only give_up() may be called.
 #pragma once

@@ -54,10 +54,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   auto args = to.initArguments(static_cast<unsigned>(arguments.size()));
   for (unsigned i = 0; i < args.size(); ++i) args.set(i, arguments[i].c_str());
   std::vector<const char*> passed;
-  const char* attributes = std::getenv(kAttributesVariable);
-  bool starts_service = attributes != nullptr && *attributes == 0;
   for (char** entry = environ; *entry != nullptr; ++entry) {
-    if (starts_service && !std::string_view(*entry).starts_with("TROUPE_")) continue;
     if (is_passed_on(*entry) && !is_network_setting_of_node(*entry)) passed.push_back(*entry);
   }
   // What a job starts is its submitter's, whoever runs the node.
@@ -67,7 +64,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   std::string now = std::filesystem::current_path(gone), other = kFallbackDirectoryVariable + now;
   if (now != worker_directory()) passed.push_back(other.c_str());
   std::string heritage = kAttributesVariable + ("=" + own_attributes()), called = kCalledAs + program;
-  if (attributes == nullptr) passed.push_back(heritage.c_str());
+  if (std::getenv(kAttributesVariable) == nullptr) passed.push_back(heritage.c_str());
   passed.push_back(called.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);

@@ -47,7 +47,6 @@ std::vector<std::string> needed_libraries() {
       },
       &paths);
   for (std::size_t index = 0, loaded = paths.size(); index < loaded; ++index) {
-    if (is_system_library(paths[index])) continue;  // The node's package has its own parts.
     for (std::string& part : parts_of_library(paths[index])) {
       auto has_its_name = [&](const std::string& path) {
         return path.ends_with(part.substr(part.rfind('/')));

@@ -116,6 +116,16 @@ class Limits(SharedClusterCase):
         self.assertFalse(is_running(self.cluster.wait_for_pid()))
 
 
+class Retention(JobsCase):
+    def test_only_the_newest_finished_jobs_and_logs_are_kept(self):
+        cluster = self.new_cluster("--keep-jobs", "100")
+        cluster.start_node("a", "--cpus", "4", "--keep-job-logs", "100")
+        cluster.submit("--array", "1-120", "--", "echo", "output")
+        wait_until(lambda: [job["state"] for job in cluster.jobs()] == ["succeeded"] * 100, "100 finished jobs")
+        (tasks,) = cluster.directory.glob("home/tasks/*/a")
+        wait_until(lambda: sum(path.is_dir() for path in tasks.iterdir()) == 100, "100 logs")
+
+
 class Lifetime(JobsCase):
     def test_a_job_is_not_placed_on_a_node_that_expires_first(self):
         cluster = self.new_cluster()

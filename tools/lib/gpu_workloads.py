@@ -6,6 +6,7 @@ Usage: gpu_workloads.py BIN_DIR GPUS. GPUS has the GPUs' entries for CUDA_VISIBL
 
 import importlib.util
 import json
+import math
 import os
 import re
 import shutil
@@ -13,6 +14,7 @@ import signal
 import statistics
 import subprocess
 import sys
+import urllib.error
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -71,11 +73,13 @@ class Workloads:
         self._submit(gpus, "--launch", "node", "--", *torchrun, REFERENCE, "train", device, str(STEPS), str(LR))
         expected = json.loads((home / "reference.json").read_text())
         actual = self._train_and_kill_a_rank(ranks, min(gpus, 1))
+        if not all(math.isfinite(step["loss"] or math.nan) for step in (*actual, *expected)):
+            raise BenchmarkError(f"a loss is not finite; Troupe has {actual}, and PyTorch has {expected}")
         print("  step   loss: Troupe  PyTorch   seconds: Troupe  PyTorch")
         for ours, theirs in zip(actual, expected, strict=True):
             print(f"  {ours['step']:4} {ours['loss']:14.4f} {theirs['loss']:8.4f} {ours['seconds']:17.3f} {theirs['seconds']:8.3f}")
         difference = max(abs(ours["loss"] - theirs["loss"]) for ours, theirs in zip(actual, expected, strict=True))
-        if not difference <= (tolerance := 1e-3 if IS_EMULATED else 0.1):
+        if difference > (tolerance := 1e-3 if IS_EMULATED else 0.1):
             raise BenchmarkError(f"the losses differ from PyTorch's by {difference:.2g}; at most {tolerance} is expected")
         own, floor = (statistics.median(step["seconds"] for step in steps) for steps in (actual, expected))
         return f"{ranks} ranks on {device}; losses within {difference:.1g}; {own:.3f} s per step, {own / floor:.2f} x PyTorch's time"
@@ -109,9 +113,9 @@ class Workloads:
             raise MissingSoftwareError("it serves the result of the training")
         self._cluster.run("model", "push", "check", str(model))
         (self._cluster.home / "deployment.yaml").write_text(f"model: check\ngpus: {0 if IS_EMULATED else 1}\n")
-        url = re.findall(r"http://[\w.]+:\d+", self._cluster.run("serve", "deploy", "deployment.yaml", "--port", "0"))[0]
+        url = json.loads(self._cluster.run("serve", "deploy", "deployment.yaml", "--port", "0", "--json"))["address"]
         body = json.dumps({"model": "check", "messages": [{"role": "user", "content": "red blue"}], "max_tokens": 8}).encode()
-        request = urllib.request.Request(f"{url}/v1/chat/completions", body, {"Content-Type": "application/json"})
+        request = urllib.request.Request(f"{url}/chat/completions", body, {"Content-Type": "application/json"})
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_SECONDS) as response:
             return f"a chat completion of {json.load(response)['usage']['completion_tokens']} tokens"
 
@@ -121,7 +125,9 @@ def run_check(name: str, check: Callable[[], str]) -> str:
         result, details = "ok", check()
     except MissingSoftwareError as error:
         result, details = "skipped", str(error)
-    except (BenchmarkError, OSError, subprocess.SubprocessError) as error:
+    except urllib.error.HTTPError as error:
+        result, details = "failed", f"{error}: {error.read().decode()}"
+    except (BenchmarkError, OSError, subprocess.SubprocessError, LookupError, ValueError) as error:
         result, details = "failed", str(error)
     print(f"  {name:<38} {result}: {details}", flush=True)
     return result

@@ -280,7 +280,7 @@ Formation RankGroup::make_formation() {
 }
 
 // NCCL connects the GPUs of a machine directly, which fails if a process cannot open its peer's GPU.
-bool RankGroup::restart_ranks_that_miss_a_gpu() {
+bool RankGroup::restart_ranks_that_miss_a_gpu(bool must_keep_state, std::string& problem) {
   if (!is_on_gpu_) return false;
   std::map<std::string, std::set<std::string>> in_use;  // By node.
   for (std::size_t rank = 0; rank < ranks_.size(); ++rank) {
@@ -295,9 +295,16 @@ bool RankGroup::restart_ranks_that_miss_a_gpu() {
       outdated.push_back(rank);
   }
   if (outdated.empty()) return false;
-  std::string problem;  // Without a copy, the state comes from the other ranks or from a checkpoint.
-  if (!copy_ && !tensors_.empty())
-    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, problem);
+  if (must_keep_state && !copy_) {
+    std::string failure;
+    copy_ = DriverCopy::take(ranks_, tensors_, source_rule_, DriverCopy::Contents::resumable_state, failure);
+    // After a second failure, the state is taken to be lost.
+    if (!copy_ && !std::exchange(has_failed_to_copy_, true)) {
+      problem = failure;
+      return false;
+    }
+  }
+  has_failed_to_copy_ = false;
   std::vector<Future<void>> restarts;
   for (std::size_t rank : outdated) {
     announce(fmt::format("training is restarting {}, which cannot reach a GPU that its node has added",
@@ -308,15 +315,16 @@ bool RankGroup::restart_ranks_that_miss_a_gpu() {
   return true;
 }
 
-std::string RankGroup::form() {
+std::string RankGroup::form(bool must_keep_state) {
   std::string problem;
   // Each round follows the arrival of a rank, so there are at most as many rounds as ranks.
   for (std::size_t round = 0;; ++round) {
     add_required(problem);
     if (!problem.empty()) return problem;
     add_extras();
-    if (round > extras_.size() || !restart_ranks_that_miss_a_gpu()) break;
+    if (round > extras_.size() || !restart_ranks_that_miss_a_gpu(must_keep_state, problem)) break;
   }
+  if (!problem.empty()) return problem;
   if (tensors_.empty()) {
     auto call = ranks_.front().call<&Rank::tensors>();
     tensors_ = result_of(call, problem).value_or(tensors_);

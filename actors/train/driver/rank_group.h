@@ -29,7 +29,8 @@ class RankGroup {
 
   // Waits until the required ranks have constructed their models, and joins them and the available elastic
   // ranks into groups. Returns the problem, if any.
-  std::string form();
+  // `must_keep_state` says that a rank may be restarted only after its state has been copied.
+  std::string form(bool must_keep_state);
   bool has_more();  // Whether elastic ranks have become ready since.
 
   // These are valid after form().
@@ -108,7 +109,7 @@ class RankGroup {
   void add_rank(const Handle<Rank>& rank, const Prepared& prepared);
   void add_required(std::string& problem);
   void add_extras();
-  bool restart_ranks_that_miss_a_gpu();
+  bool restart_ranks_that_miss_a_gpu(bool must_keep_state, std::string& problem);
   bool announce_wait() const;
   void wait_for_resources() const;
   void relieve_extras();
@@ -128,7 +129,7 @@ class RankGroup {
   std::vector<StateTensor> tensors_;
   std::uint64_t samples_ = 0;
   std::string job_id_;
-  bool is_on_gpu_ = false, has_relieved_ = false;
+  bool is_on_gpu_ = false, has_relieved_ = false, has_failed_to_copy_ = false;
   std::vector<Future<Report>> running_;
   HangDetector::Call running_kind_ = HangDetector::Call::steps;
   std::optional<DriverCopy> copy_;

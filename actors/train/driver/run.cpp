@@ -62,7 +62,7 @@ void TrainingRun::failed(const std::string& problem) {
 }
 
 void TrainingRun::form() {
-  std::string problem = rank_group_.form();
+  std::string problem = rank_group_.form(has_begun_ && !is_saved() && !recovery_.is_rolling_back());
   std::optional<Cursor> cursor = problem.empty() ? recovery_.restore(problem) : std::nullopt;
   if (!cursor) return failed(problem);
   tracker_.log.set_job_id(rank_group_.job_id());

@@ -27,7 +27,7 @@ class CudaLibraries(EcosystemCase):
         self.assertRegex(self.call(self.program), r"nvrtc 0, cudnn 9\d+ from .*/programs/")
 
     def test_an_nvrtc_that_does_not_find_its_builtins(self):
-        """That of CUDA 13.0 has no search path. The copy's path is made to name a missing directory."""
+        # That of CUDA 13.0 has no search path. The copy's path names a missing directory.
         directory = self.work / "lib"
         directory.mkdir()
         for path in WHEELS.glob("*/lib/libnvrtc*.so.*"):

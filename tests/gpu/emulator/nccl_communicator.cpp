@@ -116,6 +116,12 @@ ncclResult_t NcclCommunicator::launch(std::vector<NcclOperation> operations, std
     report_violation("a receive of an NCCL group overwrites the input of a send");
     return ncclInvalidArgument;
   }
+  // src/enqueue.cc, addWorkBatchToPlan: they go into batches that run in sequence.
+  std::set<std::pair<int, NcclOperation::Kind>> directions;
+  for (const NcclOperation& operation : operations) {
+    if (!operation.is_collective() && !directions.emplace(operation.root, operation.kind).second)
+      report_violation("an NCCL group has two messages in one direction, which do not run at the same time");
+  }
   bool is_connected =
       std::all_of(operations.begin(), operations.end(), [this](const NcclOperation& operation) {
         return operation.is_collective() || connected_.contains({operation.root, operation.kind});

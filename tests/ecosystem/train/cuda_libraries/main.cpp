@@ -26,6 +26,9 @@ struct Caller {
   }
 };
 
+template <>
+inline constexpr auto troupe::actor<Caller> = troupe::describe<Caller>("Caller").methods<&Caller::call>();
+
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Caller>);
   std::cout << troupe::spawn<Caller>().call<&Caller::call>().get() << "\n";

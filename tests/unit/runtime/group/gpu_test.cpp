@@ -1,6 +1,7 @@
 // GPU groups: stream order, launch order, scratch memory, device faults and NCCL shutdown.
 #include <gtest/gtest.h>
 
+#include <array>
 #include <barrier>
 
 #include "core/base/clock.h"
@@ -197,6 +198,23 @@ TEST_F(GpuGroup, AHopOfARingIsOneLaunch) {
     EXPECT_EQ(last_of(held), group.rank());
   });
   EXPECT_LT(emulator().counters().nccl_launches - before, kRanks * kHops * 3 / 2);
+}
+
+// The backward pass of ring attention has two exchanges in flight.
+TEST_F(GpuGroup, TwoExchangesInFlightKeepTheirData) {
+  run_on_gpus(3, [](Communicator& group) {
+    int next = (group.rank() + 1) % 3, previous = (group.rank() + 2) % 3;
+    std::array own = {filled(group, static_cast<float>(group.rank())),
+                      filled(group, static_cast<float>(group.rank() + 10))};
+    std::array received = {filled(group, -1), filled(group, -1)};
+    for (int round = 0; round < 50; ++round) {
+      for (const Work& work : {group.send_recv(own[0], next, received[0], previous),
+                               group.send_recv(own[1], next, received[1], previous)})
+        expect_success(work);
+    }
+    EXPECT_EQ(last_of(received[0]), previous);
+    EXPECT_EQ(last_of(received[1]), previous + 10);
+  });
 }
 
 TEST_F(GpuGroup, AHalfDoesNotWaitForeverForTheOtherHalf) {
