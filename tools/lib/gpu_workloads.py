@@ -15,6 +15,7 @@ import statistics
 import subprocess
 import sys
 import urllib.error
+import urllib.parse
 import urllib.request
 from collections.abc import Callable
 from pathlib import Path
@@ -113,9 +114,9 @@ class Workloads:
             raise MissingSoftwareError("it serves the result of the training")
         self._cluster.run("model", "push", "check", str(model))
         (self._cluster.home / "deployment.yaml").write_text(f"model: check\ngpus: {0 if IS_EMULATED else 1}\n")
-        url = json.loads(self._cluster.run("serve", "deploy", "deployment.yaml", "--port", "0", "--json"))["address"]
+        address = json.loads(self._cluster.run("serve", "deploy", "deployment.yaml", "--port", "0", "--json"))["address"]
         body = json.dumps({"model": "check", "messages": [{"role": "user", "content": "red blue"}], "max_tokens": 8}).encode()
-        request = urllib.request.Request(f"{url}/chat/completions", body, {"Content-Type": "application/json"})
+        request = urllib.request.Request(urllib.parse.urljoin(address, "/v1/chat/completions"), body, {"Content-Type": "application/json"})
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=TIMEOUT_SECONDS) as response:
             return f"a chat completion of {json.load(response)['usage']['completion_tokens']} tokens"
 
