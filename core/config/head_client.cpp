@@ -34,9 +34,9 @@ HeadClient::HeadClient(const ClusterLocation& cluster, Deadline deadline)
   } catch (const HeadFailed& failure) {
     Error error = failure.error();
     if (error.kind == ErrorKind::unavailable) {
-      error.message =
-          fmt::format("cannot connect to the head at {} (from {}): {}; start one with `troupe head`",
-                      cluster.text(), cluster.source, error.message);
+      error.message = fmt::format(
+          "cannot connect to the head at {} (from {}): {}; if none is running, start one with `troupe head`",
+          cluster.text(), cluster.source, error.message);
     }
     throw HeadFailed(error);
   }

@@ -43,11 +43,15 @@ void Connections::declare_silent_nodes_lost(kj::TimePoint now) {
   bool was_outage = outages_.is_outage();
   std::optional<kj::Duration> allowed = outages_.update(census, now);
   if (outages_.is_outage() && !was_outage) {
-    log(Level::warning,
-        fmt::format("{} of {} nodes fell silent together, so the network or this machine may be at fault; "
-                    "waiting up to {} ms before declaring them lost, while their connections last",
-                    census.silent, census.nodes,
-                    OutageDetector::kOutageTimeouts * head_.options().heartbeat_timeout / kj::MILLISECONDS));
+    std::string what = fmt::format("{} of {} nodes fell silent together", census.silent, census.nodes);
+    std::string why = fmt::format(
+        "the network or the head's machine may be at fault; waiting up to {} ms before declaring them lost, "
+        "while their connections last",
+        OutageDetector::kOutageTimeouts * head_.options().heartbeat_timeout / kj::MILLISECONDS);
+    if (Observer* observer = head_.observer())
+      observer->record_event({head_.now(), "head", "the head", "saw that " + what, true, {why}});
+    else
+      log(Level::warning, what + ": " + why);
   }
   if (!allowed || census.silent == 0) return;
   for (const auto& [id, peer] : nodes_) {
@@ -59,7 +63,7 @@ void Connections::declare_silent_nodes_lost(kj::TimePoint now) {
 }
 
 kj::Duration Connections::heartbeat_interval() const {
-  constexpr auto kPerNode = 150 * kj::MICROSECONDS, kMaxInterval = 1 * kj::SECONDS;
+  constexpr auto kPerNode = 600 * kj::MICROSECONDS, kMaxInterval = 1 * kj::SECONDS;
   return std::min({static_cast<std::int64_t>(nodes_.size()) * kPerNode,
                    head_.options().heartbeat_timeout * 3 / 10, kMaxInterval});
 }

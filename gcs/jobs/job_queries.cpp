@@ -82,7 +82,9 @@ Result<std::vector<const BatchJob*>> JobTable::select(const JobFilter& filter) c
   JobId covered;
   for (JobId id : std::set(filter.ids.begin(), filter.ids.end())) {
     if (!knows(id))
-      return Error(ErrorKind::not_found, fmt::format("job {} not found; see `troupe job list`", id.value));
+      return Error(ErrorKind::not_found,
+                   fmt::format("job {} not found; see `troupe job list`, which has the last {} finished jobs",
+                               id.value, options_.max_finished));
     if (id <= covered) continue;
     const Submission* array = submission(id);
     covered = {id.value + (array != nullptr ? array->array_size : 0)};

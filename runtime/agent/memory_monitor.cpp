@@ -9,7 +9,7 @@ void MemoryMonitor::start() {
   std::weak_ptr<int> alive = alive_;
   loop_.spawn("watching memory", loop_.timer().afterDelay(kPeriod).then([this, alive] {
     if (alive.expired()) return;
-    look();
+    if (!workers_.empty()) look();
     start();
   }));
 }

@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import unittest
 
 from support.waiting import wait_until
@@ -31,6 +32,18 @@ class Stalls(HealthCase):
                     self.assertRegex(run["error"], VERDICTS[run["fault"]].format(run["culprit"]))
                     if run["fault"] == "hang":
                         self.assertRegex(run["error"], rf"the stack of rank {run['culprit']}:(?s:.*)(wait_for_release|troupe stack)")
+
+    def test_nodes_that_stall_together_are_reported_and_kept(self):
+        self.start_head("--heartbeat-timeout", "4s")
+        nodes = [self.add_node(name) for name in "abc"]
+        for node in nodes:
+            node.send_signal(signal.SIGSTOP)
+            self.addCleanup(node.send_signal, signal.SIGCONT)
+        wait_until(lambda: "nodes fell silent together" in self.call("troupe", "events"))
+        for node in nodes:
+            node.send_signal(signal.SIGCONT)
+        self.call("troupe", "job", "submit", "--wait", "--nodes", "3", "--launch", "node", "--", "true")
+        self.assertNotIn("was lost", self.call("troupe", "events"))
 
     def test_the_report_of_a_hang_includes_the_stack(self):
         self.start_head()

@@ -120,7 +120,8 @@ class Retention(JobsCase):
     def test_only_the_newest_finished_jobs_and_logs_are_kept(self):
         cluster = self.new_cluster("--keep-jobs", "100")
         cluster.start_node("a", "--cpus", "4", "--keep-job-logs", "100")
-        cluster.submit("--array", "1-120", "--", "echo", "output")
+        array = cluster.submit("--array", "1-120", "--", "echo", "output")
+        self.assertIn(b"omits at least 20 finished jobs", cluster.run("job", "wait", array).stderr)
         wait_until(lambda: [job["state"] for job in cluster.jobs()] == ["succeeded"] * 100, "100 finished jobs")
         (tasks,) = cluster.directory.glob("home/tasks/*/a")
         wait_until(lambda: sum(path.is_dir() for path in tasks.iterdir()) == 100, "100 logs")

@@ -4,7 +4,7 @@ Usage: gpu_workloads.py BIN_DIR GPUS. GPUS has the GPUs' entries for CUDA_VISIBL
 1 if a check has failed, and otherwise 4 if one was skipped for lack of software.
 """
 
-import importlib.util
+import importlib.metadata
 import json
 import math
 import os
@@ -45,6 +45,8 @@ class Workloads:
         self._cluster, self._programs = cluster, programs
         self._nodes = min(len(gpus), 2)
         self._per_node = len(gpus) // self._nodes
+        if len(gpus) % self._nodes != 0:
+            print(f"  GPU {gpus[-1]} is left out, because the nodes need equally many")
         cluster.start("listening", "head", "--heartbeat-timeout", "10s")
         for index in range(self._nodes):
             cluster.environment["CUDA_VISIBLE_DEVICES"] = ",".join(gpus[index * self._per_node : (index + 1) * self._per_node])
@@ -63,8 +65,12 @@ class Workloads:
 
     def training(self) -> str:
         trainer = os.environ.get("TROUPE_TRAINER") or shutil.which("troupe-train", path=f"{self._programs}:{os.environ['PATH']}")
-        if trainer is None or not all(map(importlib.util.find_spec, ("torch", "transformers"))):
-            raise MissingSoftwareError("run tools/install-trainer first")
+        if trainer is None:
+            raise MissingSoftwareError("troupe-train is missing; run tools/install-trainer")
+        try:
+            print("  " + ", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("torch", "transformers")))
+        except importlib.metadata.PackageNotFoundError as error:
+            raise MissingSoftwareError(f"{sys.executable} lacks {error.name}; activate the trainer's environment") from error
         self._cluster.environment["TROUPE_TRAINER"] = trainer
         # The emulator runs no kernels, so both trainings then use CPUs.
         device, gpus = ("cpu", 0) if IS_EMULATED else ("cuda", self._per_node)

@@ -323,7 +323,8 @@ Run add_head(App& app) {
                "number of jobs that fail on a node and succeed elsewhere before that node is taken out of "
                "service; 0 disables this"},
               0, 1000);
-  add_integer(app, options->keep_jobs, {"--keep-jobs", "N", "number of finished batch jobs to remember"}, 100,
+  add_integer(app, options->keep_jobs,
+              {"--keep-jobs", "N", "number of finished batch jobs to remember, at least 100"}, 100,
               1'000'000);
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",

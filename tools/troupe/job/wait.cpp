@@ -3,6 +3,7 @@
 
 #include <fmt/core.h>
 
+#include <set>
 #include <sstream>
 #include <unordered_map>
 
@@ -60,6 +61,19 @@ int wait_for_each(jobs::JobSession& session, const std::vector<jobs::BatchJob>& 
   return first_status;
 }
 
+// The IDs of an array's jobs follow its own without gaps.
+std::uint64_t count_forgotten(const std::vector<jobs::BatchJob>& jobs, const jobs::JobIds& ids) {
+  std::unordered_map<std::uint64_t, std::set<std::uint64_t>> arrays;
+  for (const jobs::BatchJob& job : jobs) {
+    if (job.is_in_array()) arrays[job.submission].insert(job.id);
+  }
+  std::uint64_t count = 0;
+  for (const auto& [array, members] : arrays) {
+    if (std::ranges::count(ids, array) > 0) count += *members.rbegin() - array - members.size();
+  }
+  return count;
+}
+
 int report_summary(jobs::JobSession& session, const std::vector<jobs::BatchJob>& jobs, Expected expected) {
   int first_status = kOk;
   std::size_t failures = 0;
@@ -106,7 +120,12 @@ int wait_for_jobs(jobs::JobSession& session, const jobs::JobIds& ids, Expected e
     jobs::wait_until_finished(session, ids);
     jobs = fetch_as_listed(session, ids);
   }
-  return report_summary(session, jobs, expected);
+  int status = report_summary(session, jobs, expected);
+  if (std::uint64_t forgotten = count_forgotten(jobs, ids); forgotten > 0)
+    fmt::print(stderr,
+               "warning: this omits at least {} that the head has forgotten; see `troupe head --keep-jobs`\n",
+               count_of(forgotten, "finished job", "finished jobs"));
+  return status;
 }
 
 Run add_job_wait(App& app) {
