@@ -56,7 +56,7 @@ class Workloads:
 
     def _submit(self, gpus: int, *arguments: str) -> str:
         resources = ["--nodes", str(self._nodes), "--gpus", str(gpus), "--cpus", str(max(gpus, 1))]
-        return self._cluster.run("job", "submit", "--wait", "--time", "5min", *resources, *arguments)
+        return str(self._cluster.run("job", "submit", "--wait", "--time", "5min", *resources, *arguments))
 
     def job(self) -> str:
         output = self._submit(self._per_node, "--", str(self._programs / "gpu_check"), "0")
