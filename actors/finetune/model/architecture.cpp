@@ -11,14 +11,18 @@
 namespace troupe::finetune {
 namespace {
 
+std::string list_model_types(bool (*is_wanted)(const Family&)) {
+  std::vector<std::string> types;
+  for (const Family& family : families())
+    if (is_wanted(family)) types.emplace_back(family.model_type);
+  return fmt::format("{}", fmt::join(types, ", "));
+}
+
 const Family& read_family(const ConfigKeys& keys) {
   const Json type = keys.object.value("model_type", Json());
   const Family* family = type.is_string() ? find_family(type) : nullptr;
-  if (family == nullptr) {
-    std::vector<std::string> types;
-    for (const Family& known : families()) types.emplace_back(known.model_type);
-    keys.fail("model_type", fmt::format("one of {}", fmt::join(types, ", ")));
-  }
+  if (family == nullptr)
+    keys.fail("model_type", "one of " + list_model_types([](const Family&) { return true; }));
   // Another head would have other weights.
   const Json classes = keys.object.value("architectures", Json());
   auto is_listed = [&](const Family& one) {
@@ -97,12 +101,12 @@ Architecture Architecture::load(const std::string& directory) {
   family.describe(keys, config, variant);
   if (!variant.uses_gelu && object.value("hidden_act", Json()) != "swish")
     keys.require_default("hidden_act", "silu");
-  // Phi's files still name the code that it needed before transformers had it, and only Phi rotates a part of
-  // a head.
-  if (variant.fuses_projections) return result;
-  keys.require_default("auto_map", nullptr);
-  if (std::ssize(config.rope_frequencies) * 2 != config.head_dim || variant.ropes[0].short_length > 0)
-    throw_invalid("{}: partial_rotary_factor and longrope require the model_type phi3, got {}", keys.file,
+  if (!family.has_obsolete_auto_map) keys.require_default("auto_map", nullptr);
+  bool is_partial =
+      std::ssize(config.rope_frequencies) * 2 != config.head_dim || variant.ropes[0].short_length > 0;
+  if (is_partial && !family.supports_partial_rope)
+    throw_invalid("{}: partial_rotary_factor and longrope require the model_type {}, got {}", keys.file,
+                  list_model_types([](const Family& one) { return one.supports_partial_rope; }),
                   config.model_type);
   return result;
 }

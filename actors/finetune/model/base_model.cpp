@@ -136,7 +136,7 @@ std::string weights_path(const std::string& directory) {
 WeightMap map_weights(const std::string& directory, const Architecture& architecture) {
   const DecoderConfig& config = architecture.config;
   std::string path = weights_path(directory);
-  WeightMap weights = to_decoder_names(train::map_all(train::SafetensorsReader(path), path), architecture);
+  WeightMap weights = to_decoder_names(train::detail::map_safetensors(path), architecture);
   const std::string head = std::string(kOutputLayer) + ".weight";
   const std::string embedding = std::string(kEmbedding) + ".weight";
   if (config.ties_embeddings && weights.contains(head) && weights.contains(embedding)) {
@@ -174,7 +174,7 @@ void read_weights(const std::string& directory, const std::vector<std::string>& 
                   const std::function<void(const std::string& name, const Tensor& values)>& use) {
   WeightMap weights = map_weights(directory, Architecture::load(directory));
   std::string path = weights_path(directory);
-  weights.merge(train::map_all(train::SafetensorsReader(path), path));
+  weights.merge(train::detail::map_safetensors(path));
   train::MappedWeights reader(weights);
   for (const std::string& name : names) {
     auto found = reader.shapes().find(name);

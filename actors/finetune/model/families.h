@@ -19,6 +19,11 @@ struct Family {
   // Sets what differs from Llama without biases. The sizes have been read, and each layer has the first RoPE.
   void (*describe)(const ConfigKeys& keys, DecoderConfig& config, detail::DecoderVariant& variant);
   Form form = Form::varied;
+  // Whether its class in transformers can rotate a part of each head, and can change the RoPE with the
+  // length.
+  bool supports_partial_rope = false;
+  // Whether its published files name the code that they needed before transformers had the class.
+  bool has_obsolete_auto_map = false;
 };
 
 std::span<const Family> families();

@@ -87,7 +87,10 @@ train::Trainer make_trainer(const ExportSource& source, const RunOptions& option
   if (config.checkpoint_every > 0) trainer.checkpoint_every(config.checkpoint_every);
   if (config.precision == Precision::bf16) trainer.mixed_precision(train::MixedPrecision::bf16);
   if (!config.starts_from_random_weights) trainer.initial_weights(weights_path(base.directory));
-  trainer.extensions() = {weights, !config.lora, {}};
+  trainer.extensions() = {[weights](const std::string&) { return weights; },
+                          "the weights do not match config.json",
+                          !config.lora,
+                          {}};
   if (options.exports_best) trainer.keep_best_checkpoint("val_loss", train::MetricGoal::minimize);
   if (config.lora)
     return options.adapter.empty() ? trainer.new_parameters({"*.lora_A", "*.lora_B"}) : trainer;

@@ -76,9 +76,8 @@ void append_rows(detail::MappedTensor& tensor, const detail::MappedTensor& more)
   tensor.pieces.insert(tensor.pieces.end(), more.pieces.begin(), more.pieces.end());
 }
 
-std::unique_ptr<TensorSource> open_weights(const std::string& path, const detail::WeightMap& map) {
-  if (map.empty()) return std::make_unique<SafetensorsReader>(path);
-  return std::make_unique<MappedWeights>(map);
+detail::WeightMap detail::map_safetensors(const std::string& path) {
+  return map_all(SafetensorsReader(path), path);
 }
 
 }  // namespace troupe::train

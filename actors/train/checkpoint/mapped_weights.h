@@ -33,7 +33,4 @@ detail::MappedTensor map_rows(const detail::MappedTensor& tensor, std::int64_t f
 // Appends the rows of `more`. An empty `tensor` takes its shape.
 void append_rows(detail::MappedTensor& tensor, const detail::MappedTensor& more);
 
-// Returns `map` if it is not empty, and otherwise the safetensors file or directory.
-std::unique_ptr<TensorSource> open_weights(const std::string& path, const detail::WeightMap& map);
-
 }  // namespace troupe::train

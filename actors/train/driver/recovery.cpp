@@ -156,13 +156,16 @@ std::optional<Cursor> Recovery::from_checkpoint(const Manifest& manifest, std::s
     if (is_optional && !reader.shapes().contains(tensor.name)) missing.push_back(tensor.name);
   }
   if (!missing.empty()) {
-    // Initial weights are the place of the frozen tensors that a checkpoint leaves out.
+    // A run whose checkpoints leave out the frozen tensors reads them from its initial weights.
+    detail::WeightMap frozen = extensions_.saves_frozen_weights
+                                   ? detail::WeightMap()
+                                   : extensions_.map_weights(settings_.initial_weights);
     std::vector<std::string> unknown = missing;
-    std::erase_if(unknown, [&](const std::string& name) { return weights_.contains(name); });
+    std::erase_if(unknown, [&](const std::string& name) { return frozen.contains(name); });
     if (!unknown.empty())
       announce("the checkpoint lacks these tensors, which keep their initial values: " + list_some(unknown));
     initialize();
-    if (!weights_.empty()) load_initial_weights();
+    load_initial_weights(frozen);
   }
   if (!problem_.empty()) return std::nullopt;
   std::string text = manifest.to_text();
@@ -186,10 +189,10 @@ void Recovery::initialize() {
                        problem_);
 }
 
-void Recovery::load_initial_weights() {
+void Recovery::load_initial_weights(const detail::WeightMap& weights) {
   if (!problem_.empty()) return;
   rank_group_.call_all(
-      [&](const RankHandle& rank, std::size_t) { return rank.call<&Rank::load_initial_weights>(weights_); },
+      [&](const RankHandle& rank, std::size_t) { return rank.call<&Rank::load_initial_weights>(weights); },
       problem_);
 }
 
@@ -204,11 +207,11 @@ void Recovery::load_best(std::string& problem) {
     throw_invalid("cannot read the best checkpoint in {}: {}", settings_.folder, damage);
 }
 
-void Recovery::check_initial_weights() const {
+void Recovery::check_initial_weights(const detail::WeightMap& weights) const {
   const std::string& path = settings_.initial_weights;
-  const char* option = weights_.empty() ? "initial_weights()" : "the weights do not match config.json";
-  std::unique_ptr<TensorSource> reader = open_weights(path, weights_);
-  TensorSource::Shapes unused = reader->shapes();
+  const std::string& option = extensions_.mismatch_prefix;
+  MappedWeights reader(weights);
+  TensorSource::Shapes unused = reader.shapes();
   std::vector<std::string> missing_parameters;
   std::vector<std::string> missing_buffers;
   for (const StateTensor& tensor : rank_group_.tensors()) {
@@ -225,7 +228,7 @@ void Recovery::check_initial_weights() const {
         throw_invalid(fmt::format("{}: {} has the shape [{}] in {}, but [{}] in the model", option, name,
                                   fmt::join(stored.mapped(), ", "), path, fmt::join(tensor.shape, ", ")));
       if (!stored) continue;
-      if (!found.empty() && !reader->are_equal(found, name, tensor.dtype))
+      if (!found.empty() && !reader.are_equal(found, name, tensor.dtype))
         throw_invalid(
             "{}: {} and {} are tied in the model, but differ in {}; "
             "untie them, or remove one of them from the file",
@@ -252,9 +255,11 @@ void Recovery::check_initial_weights() const {
 
 Cursor Recovery::from_initial_values() {
   bool loads_weights = !settings_.initial_weights.empty();
-  if (loads_weights && !has_restored_) check_initial_weights();
+  detail::WeightMap weights =
+      loads_weights ? extensions_.map_weights(settings_.initial_weights) : detail::WeightMap();
+  if (loads_weights && !has_restored_) check_initial_weights(weights);
   initialize();
-  if (loads_weights) load_initial_weights();
+  if (loads_weights) load_initial_weights(weights);
   Cursor cursor = as_new_lineage({});
   adopt(cursor, loads_weights ? Held::share : Held::all);
   return cursor;

@@ -16,10 +16,10 @@ namespace troupe::train {
 
 class Recovery {
  public:
-  Recovery(const Settings& settings, const detail::WeightMap& weights, RankGroup& rank_group,
+  Recovery(const Settings& settings, const detail::Extensions& extensions, RankGroup& rank_group,
            CheckpointManager& checkpoint_manager, PeerCheckpoints& peers)
       : settings_(settings),
-        weights_(weights),
+        extensions_(extensions),
         rank_group_(rank_group),
         checkpoint_manager_(checkpoint_manager),
         peers_(peers) {}
@@ -39,14 +39,14 @@ class Recovery {
   std::optional<Cursor> from_checkpoints();
   std::optional<Cursor> from_checkpoint(const Manifest& manifest, std::string& damage);
   Cursor from_initial_values();
-  void check_initial_weights() const;
+  void check_initial_weights(const detail::WeightMap& weights) const;
   void initialize();
-  void load_initial_weights();
+  void load_initial_weights(const detail::WeightMap& weights);
   Cursor as_new_lineage(Cursor cursor) const;
   std::vector<Report> adopt(const Cursor& cursor, Held held);
 
   const Settings& settings_;
-  const detail::WeightMap& weights_;
+  const detail::Extensions& extensions_;
   RankGroup& rank_group_;
   CheckpointManager& checkpoint_manager_;
   PeerCheckpoints& peers_;

@@ -31,7 +31,7 @@ TrainingRun::TrainingRun(const detail::Recipe& recipe, const Settings& settings,
       alerts_(settings_),
       rank_group_(recipe, settings),
       peers_(rank_group_),
-      recovery_(settings_, extensions.weights, rank_group_, checkpoint_manager_, peers_) {
+      recovery_(settings_, extensions_, rank_group_, checkpoint_manager_, peers_) {
   if (!checkpoint_manager_.has_directory()) return;
   if (settings.local_sgd) exchange_.emplace(settings);
   on_preempt([notice = notice_](std::chrono::milliseconds left) { notice->wait(left); });

@@ -108,7 +108,10 @@ std::string Rank::load_checkpoint(const std::string& manifest_text) {
 }
 
 Report Rank::load_initial_weights(const detail::WeightMap& map) {
-  return together([&](Report&) { load_share(*open_weights(settings_.initial_weights, map)); });
+  return together([&](Report&) {
+    MappedWeights weights(map);
+    load_share(weights);
+  });
 }
 
 Report Rank::adopt(const Cursor& cursor, Held held) {

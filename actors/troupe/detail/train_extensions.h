@@ -34,8 +34,13 @@ class Sampler {
   virtual TokenLists sample() = 0;
 };
 
+// Presents the tensors of a safetensors file or directory unchanged.
+WeightMap map_safetensors(const std::string& path);
+
 struct Extensions {
-  WeightMap weights;  // If it is not empty, it replaces the contents of Settings::initial_weights.
+  // Receives Settings::initial_weights, and returns the tensors that the model starts from.
+  std::function<WeightMap(const std::string& path)> map_weights = map_safetensors;
+  std::string mismatch_prefix = "initial_weights()";  // Begins the error if they do not fit the model.
   // If false, checkpoints leave out the frozen parameters, which a resume reads from the initial weights.
   bool saves_frozen_weights = true;
   // Receives the samples of the best checkpoint if one is kept, and otherwise those of the last step.
