@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "actors/api/internal/interruptible.h"
 #include "actors/api/workers/lending.h"
 #include "core/base/clock.h"
 #include "runtime/call/actor_cell.h"
@@ -14,6 +15,19 @@
 
 namespace troupe::detail {
 
+namespace {
+
+[[gnu::noinline]] bool wait_with_checks(CallState& state, std::int64_t limit, Interruptible::Check check) {
+  for (;; check()) {
+    std::int64_t until = steady_ns() + Interruptible::kIntervalNs;
+    if (limit != 0 && limit <= until) return wait_outside_actors(state, limit);
+    if (wait_outside_actors(state, until)) return true;
+    if (state.lane().stopping()) return false;
+  }
+}
+
+}  // namespace
+
 bool wait(CallState& state, std::int64_t limit_ns) {
   struct Completion {
     const CallState& state;
@@ -25,6 +39,7 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   if (state.done()) return true;
   Inside inside;
   ActorCell* cell = current().cell;
+  if (Interruptible::Check check = Interruptible::check()) return wait_with_checks(state, limit_ns, check);
   if (cell == nullptr) return wait_outside_actors(state, limit_ns);
   if (CallState* result = current().result) {
     struct Beside {

@@ -249,6 +249,7 @@ class Handle {
     actor_ = id ? std::make_shared<detail::ActorRef>(id, std::move(life)) : nullptr;
   }
   static std::string structure() { return "handle"; }
+  const std::shared_ptr<detail::ActorRef>& actor_ref() const { return actor_; }  // For the runtime.
 
  private:
   template <class>
@@ -265,6 +266,7 @@ class Handle {
     CallRequest request;
     request.method = ordinal<M>;
     request.of = &detail::face_of<T>;
+    request.type = &detail::method_type<M>;
     return request;
   }
 

@@ -195,6 +195,10 @@ class ObjectRef {
 
   using Referent = T;  // for Structure
   static std::string structure() { return "reference to " + Structure::of<T>(); }
+  static constexpr codec_internal::Meaning object_meaning() {
+    using codec_internal::Meaning;
+    return std::is_same_v<typename Object<T>::View, T> ? Meaning::encoded_object : Meaning::plain_object;
+  }
   template <class Archive>
   void save(Archive& archive) const {
     std::uint32_t place = 0;  // among the message's attachments, from 1; 0: none
@@ -214,8 +218,11 @@ class ObjectRef {
       object_ = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(&archive.reader().attachment(place - 1)));
   }
 
+  Ref<ObjectHandle> handle() const {
+    return object_ ? detail::current_object(object_) : nullptr;
+  }  // For the runtime.
+
  private:
-  Ref<ObjectHandle> handle() const { return detail::current_object(object_); }
   ObjectBytes open_now(std::chrono::milliseconds patience) const {
     return detail::open_object_now(checked(), patience);
   }

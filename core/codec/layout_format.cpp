@@ -134,19 +134,25 @@ std::string text_within(const std::vector<LayoutType>& types, TypeIndex index, i
   std::string parts;
   for (TypeIndex part : type.parts)
     if (budget >= 0) parts += (parts.empty() ? "" : ", ") + text_within(types, part, budget);
-  switch (type.form) {
+  return type.form == Form::sequence && parts == "int8" ? "text" : form_text(type.form, type.size, parts);
+}
+
+}  // namespace
+
+std::string form_text(Form form, std::uint64_t size, const std::string& parts) {
+  switch (form) {
     case Form::boolean:
       return "bool";
     case Form::signed_integer:
-      return fmt::format("int{}", 8 * type.size);
+      return fmt::format("int{}", 8 * size);
     case Form::unsigned_integer:
-      return fmt::format("uint{}", 8 * type.size);
+      return fmt::format("uint{}", 8 * size);
     case Form::floating_point:
-      return fmt::format("float{}", 8 * type.size);
+      return fmt::format("float{}", 8 * size);
     case Form::array:
-      return fmt::format("[{} x {}]", parts, type.size);
+      return fmt::format("[{} x {}]", parts, size);
     case Form::sequence:
-      return parts == "int8" ? "text" : fmt::format("[{}]", parts);
+      return fmt::format("[{}]", parts);
     case Form::optional:
       return parts + " or nothing";
     case Form::variant:
@@ -159,8 +165,6 @@ std::string text_within(const std::vector<LayoutType>& types, TypeIndex index, i
       return fmt::format("({})", parts);
   }
 }
-
-}  // namespace
 
 std::string type_text(const std::vector<LayoutType>& types, TypeIndex index) {
   int budget = 32;

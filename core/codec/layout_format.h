@@ -33,7 +33,8 @@ inline bool is_product(const LayoutType& type) {
   return type.form >= Form::enumeration && type.form <= Form::array;
 }
 
-// The name of a type for messages.
+// The name of a type for messages. `parts` are the names of its parts.
+std::string form_text(Form form, std::uint64_t size, const std::string& parts);
 std::string type_text(const std::vector<LayoutType>& types, TypeIndex index);
 
 // Collects the types of this build.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <initializer_list>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <vector>
 
@@ -18,6 +19,15 @@ struct TypeFacts;
 // The function that describes a type also identifies it.
 using Shape = void (*)(TypeFacts&);
 
+// Tells types apart that have the same encoding, for other languages. Snapshots do not store it.
+enum class Meaning : std::uint8_t {
+  none,
+  text,
+  complex,
+  encoded_object,  // A reference to an object that holds the encoding of its referent.
+  plain_object,    // A reference to an object that holds the elements of its referent as they are in memory.
+};
+
 struct TypeFacts {
   void set(Form its_form, std::uint64_t its_size, std::initializer_list<Shape> its_parts);
   void set_name(const char* spelling);  // Takes the result of member_names::spelling_of().
@@ -30,6 +40,8 @@ struct TypeFacts {
   member_names::Type names;
   Shape in_archive = nullptr;  // The shape by which the archives identify a struct.
   bool has_defaults = false;
+  Meaning meaning = Meaning::none;
+  Shape referent = nullptr;
 };
 
 // Finding enumerators takes long to compile, so the archives, which calls use too, leave them out.
@@ -44,6 +56,12 @@ void describe_parts(TypeFacts& facts, Form form, std::uint64_t size, TypeList<Pa
   facts.set(form, size, {kPartShape<std::remove_cvref_t<Part>, WithEnumerators>...});
 }
 
+template <class T>
+concept RefersToIncompleteType = requires {
+  typename T::Referent;
+}
+&&!requires { sizeof(typename T::Referent); };
+
 template <class T, bool WithEnumerators>
 void describe(TypeFacts& facts) {
   using Is = Encoding<T>;
@@ -51,7 +69,7 @@ void describe(TypeFacts& facts) {
     facts.set(Is::kForm, sizeof(T), {});
   } else if constexpr (Is::kForm != Form::custom) {
     describe_parts<WithEnumerators>(facts, Is::kForm, Is::kLength, typename Is::Parts());
-  } else if constexpr (requires { facts.names.name = T::structure(); }) {
+  } else if constexpr (requires { facts.names.name = T::structure(); } && !RefersToIncompleteType<T>) {
     facts.set(Form::custom, IsVersioned<T>, {});
     facts.names.name = T::structure();
   } else {
@@ -72,7 +90,22 @@ void describe(TypeFacts& facts) {
     if constexpr (Is::Parts::kSize > 0) member_names::add_members<T>(facts.names);
     facts.in_archive = &describe<T, false>;
     facts.has_defaults = std::is_default_constructible_v<T>;
+  } else if constexpr (Is::kForm == Form::sequence) {
+    if constexpr (rare_types::Path<T> || requires { typename T::traits_type; }) facts.meaning = Meaning::text;
+  } else if constexpr (rare_types::Complex<T>) {
+    facts.meaning = Meaning::complex;
+  } else if constexpr (!RefersToIncompleteType<T> && requires { T::object_meaning(); }) {
+    facts.meaning = T::object_meaning();
+    facts.referent = kPartShape<typename T::Referent, WithEnumerators>;
   }
 }
+
+// A method's types, for callers and actors in other languages (core/codec/signature.h).
+struct MethodType {
+  std::string_view name;
+  Shape parameters;  // A tuple.
+  Shape result;      // The empty tuple stands for void.
+  bool streams;
+};
 
 }  // namespace troupe::codec_internal

@@ -61,6 +61,7 @@ struct LinkHello {
   lane @6 :UInt16;          # which lane of the callee
   release @7 :UInt32;       # Release.protocol; releases 0.1 and 0.2 send 0
   gpus @8 :Text;            # CUDA_VISIBLE_DEVICES, or "all"; not set by releases 0.1 and 0.2
+  wantsTypes @9 :Bool;      # The caller is in another language, and needs the signatures of all methods.
 }
 
 struct LinkWelcome {

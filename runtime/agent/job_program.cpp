@@ -61,7 +61,6 @@ std::string Job::working_directory() {
     std::string later = entry.substr(entry.find('=') + 1);
     if (entry.starts_with(kFallbackDirectoryVariable) && exists(later)) return later;
   }
-  if (description_.manifest.files.empty()) return description_.directory;
   std::error_code ignored;  // Starting the process reports the problem.
   {
     FileAccessAs as_owner(account());

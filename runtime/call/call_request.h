@@ -9,6 +9,9 @@ class Invocation;
 class Writer;
 struct ClassFace;
 struct Route;
+namespace codec_internal {
+struct MethodType;
+}
 
 // Provides the arguments of a call.
 class CallSource {
@@ -26,6 +29,7 @@ struct CallRequest {
   std::uint16_t ping = kNoPing;   // For one-way messages: kPing, which confirms their delivery.
   const ClassFace* of = nullptr;  // The class that numbers the method, or null for the actor's own.
   std::uint64_t key = 0;          // Unless it is 0, it identifies the method by signature (interface.h).
+  const codec_internal::MethodType* type = nullptr;  // An actor in another language needs it.
   int retries = 0;
   std::int64_t deadline = 0;  // In steady nanoseconds, or 0 for no deadline.
   std::uint32_t credit = 0;

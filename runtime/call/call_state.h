@@ -56,6 +56,8 @@ class CallState : public Pooled {
 
   // Runs `next` on the state's lane once it is done; at most one. Any thread.
   void set_continuation(Runnable* next);
+  // Call it before the state is done if its continuation does not count as a reader of the error.
+  void expect_reader() { heeded_.store(false, std::memory_order_relaxed); }
   // Before it is done: takes the continuation back; false when it was scheduled already. On the lane.
   bool clear_continuation();
   // For watch.h: its end is told to the watcher; false when it is done. Any thread.

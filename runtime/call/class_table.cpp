@@ -4,6 +4,9 @@
 
 #include <map>
 
+#include "core/codec/signature.h"
+#include "runtime/call/dynamic_classes.h"
+
 namespace troupe {
 namespace {
 
@@ -37,7 +40,8 @@ Result<void> register_classes(std::span<const ClassTable* const> tables) {
 
 const ClassTable* find_class(const std::string& name) {
   auto at = classes().find(name);
-  return at == classes().end() ? nullptr : at->second;
+  if (at != classes().end()) return at->second;
+  return dynamic_classes() != nullptr ? &dynamic_classes()->table_for(name) : nullptr;
 }
 
 const Interfaces& shared_interfaces() {
@@ -46,6 +50,22 @@ const Interfaces& shared_interfaces() {
     for (const auto& [name, table] : classes()) {
       if (table->face != nullptr && table->face->interface != nullptr)
         made->push_back(table->face->interface->get());
+    }
+    return made;
+  }();
+  return *all;
+}
+
+const Interfaces& typed_interfaces() {
+  static const auto* all = [] {
+    auto* made = new Interfaces;  // Threads may outlive main.
+    for (const auto& [name, table] : classes()) {
+      ClassInterface& typed = made->emplace_back(ClassInterface{name, {}});
+      for (const MethodEntry& method : std::span(table->methods, table->method_count)) {
+        if (method.type == nullptr) break;
+        typed.methods.push_back(
+            {std::string(method.name), codec_internal::format_signature(*method.type), ""});
+      }
     }
     return made;
   }();

@@ -15,6 +15,9 @@ namespace troupe {
 
 class ActorCell;
 class Invocation;
+namespace codec_internal {
+struct MethodType;
+}
 
 // Methods that every class has, under the same number in every build: the last in its table.
 inline constexpr std::uint16_t kPing = 0xfffe, kVigil = 0xfffd;
@@ -23,9 +26,10 @@ inline constexpr std::uint16_t kFirstBuiltIn = kVigil;
 struct MethodEntry {
   // Reads the arguments; throws DecodeError. The invocation is the caller's to hand on.
   Invocation* (*decode)(Reader& args);
-  bool writes = true;          // false: a const method, or one that is built in
-  std::uint16_t group = 0;     // An index into ClassTable::group_limits.
-  std::string_view name = {};  // For messages. It is empty for a built-in method.
+  bool writes = true;                                // false: a const method, or one that is built in
+  std::uint16_t group = 0;                           // An index into ClassTable::group_limits.
+  std::string_view name = {};                        // For messages. It is empty for a built-in method.
+  const codec_internal::MethodType* type = nullptr;  // It is null unless other languages may call the method.
 };
 
 // A class as those see it that call it. Its address tells it from another one of the same name.
@@ -60,6 +64,8 @@ const ClassTable* find_class(const std::string& name);
 std::string class_names();  // for messages
 // What other builds may call here.
 const Interfaces& shared_interfaces();
+// What other languages may call here. The `takes` of each method is its signature (core/codec/signature.h).
+const Interfaces& typed_interfaces();
 
 // The error for an exception that is being handled, with its type, message and where it was thrown.
 Error current_error();

@@ -15,6 +15,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/backtrace.h"
 #include "runtime/call/class_table.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/call/own_exceptions.h"
 
 namespace troupe {
@@ -54,6 +55,8 @@ Error current_error() {
     error.type = readable_type(type->name());
   try {
     throw;
+  } catch (const ForeignException& e) {
+    return e.error();
   } catch (const ThrowsError& e) {
     error.message = e.error().message;
     error.cause = std::make_shared<const Error>(e.error());

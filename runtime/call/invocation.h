@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string_view>
 #include <vector>
 
 #include "core/base/owned.h"
@@ -40,6 +41,9 @@ class Invocation : public LaneTask, public Pooled {
   virtual void part_with_result() = 0;
   virtual void deliver(CallState& state) = 0;
   virtual void encode_arguments(Writer&) const {}  // Only functions implement it.
+  virtual std::string_view dynamic_name() const {
+    return {};
+  }  // For the timeline, if the type does not tell.
   // Streams: the consumer takes `more` items.
   virtual void grant(std::uint32_t) {}
   virtual bool pausable() const { return false; }  // a stream, whose pauses let other calls run
@@ -68,6 +72,7 @@ class Invocation : public LaneTask, public Pooled {
   Lane* states_lane =
       nullptr;  // kept here: a look at the state would take its memory from the caller's processor
   bool one_way = false;
+  bool is_foreign = false;  // The caller is another user.
   bool is_timer = false;
   bool refused = false;  // the mailbox was full
   bool cancelled = false;

@@ -15,7 +15,8 @@ namespace {
 constexpr std::size_t kMaxTimed = 32;  // At once, because the end of each call scans them.
 
 // Invocations are templates of their method or function: "…<Counter, &Counter::add>", "…<&(hits(long))>".
-const std::string& called_name(const Invocation& call) {
+std::string called_name(const Invocation& call) {
+  if (!call.dynamic_name().empty()) return std::string(call.dynamic_name());
   thread_local std::map<const std::type_info*, std::string> known;
   std::string& name = known[&typeid(call)];
   if (!name.empty()) return name;

@@ -11,8 +11,11 @@
 #include "core/base/fault_point.h"
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
+#include "core/codec/archive.h"
+#include "core/codec/signature.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/call_state.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/link_lender.h"
 #include "runtime/call/route.h"
@@ -104,6 +107,7 @@ std::unique_ptr<Peer> Peer::calling(Lane& lane, std::unique_ptr<Link> link, cons
   bool cheap = link->flush_is_cheap();
   auto peer = std::unique_ptr<Peer>(new Peer(lane, std::move(link), false, cheap));
   peer->place_ = place;
+  peer->has_dynamic_classes_ = theirs != nullptr && find_in(*theirs, kDynamicInterface) != nullptr;
   peer->theirs_ = std::move(theirs);
   return peer;
 }
@@ -200,9 +204,18 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
     }
     header.id = index | static_cast<std::uint64_t>(slots_[index].generation) << 32;
   }
+  std::optional<Writer> with_signature;
+  if (has_dynamic_classes_ && request.type != nullptr) [[unlikely]] {
+    std::string& signature = signatures_[request.type];
+    if (signature.empty()) signature = codec_internal::format_signature(*request.type);
+    encode_text(with_signature.emplace(), signature);
+    with_signature->append(args.data(), args.size());
+    args = with_signature->bytes();
+  }
   Attachments with_outside;
-  // Another build may be of a release that does not reply if it cannot fetch the arguments.
-  if (args.size() > kInlineResult && number == nullptr && theirs_ == nullptr) [[unlikely]] {
+  // Another C++ program may be of a release that does not reply if it cannot fetch the arguments.
+  if (args.size() > kInlineResult && number == nullptr &&
+      (theirs_ == nullptr || has_dynamic_classes_ || dynamic_classes() != nullptr)) [[unlikely]] {
     auto stored = store_if_oversize(args, attachments);
     if (!stored) {
       refuse(stored.error());

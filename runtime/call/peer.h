@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -68,8 +69,9 @@ class Peer final : private Link::Sink {
   void drop(const std::string& why) { link_->close(why); }    // what it still brings is not listened to
   const Endpoint& place() const { return place_; }            // of a calling peer
   const Interfaces* theirs() const { return theirs_.get(); }  // null: it is of this build
-  void shutdown(const std::string& why);                      // the lane ends
-  std::string check() const;                                  // what is wrong with its table, or nothing
+  bool has_dynamic_classes() const { return has_dynamic_classes_; }  // See dynamic_classes.h.
+  void shutdown(const std::string& why);                             // the lane ends
+  std::string check() const;  // what is wrong with its table, or nothing
 
   // ---- caller ----
   // False: the link is ending and took nothing; its loss will be told soon, and the call may wait for that.
@@ -145,6 +147,8 @@ class Peer final : private Link::Sink {
   bool serves_, cheap_;
   Endpoint place_;
   std::shared_ptr<const Interfaces> theirs_;
+  bool has_dynamic_classes_ = false;
+  std::map<const codec_internal::MethodType*, std::string> signatures_;  // Of the calls to dynamic classes.
   std::vector<Slot> slots_;
   std::uint32_t free_head_ = 0, in_flight_ = 0;  // free_head_: index + 1
   std::vector<Invocation*> serving_;             // by the slot in the caller's number

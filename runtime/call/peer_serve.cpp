@@ -65,6 +65,7 @@ void Peer::on_call(const FrameView& view) {
     return refuse(FrameKind::failure, cell.overloaded());
   }
   call->one_way = view.call.one_way;
+  call->is_foreign = place_.is_foreign;
   call->method = view.call.method;
   call->target = view.call.actor;
   call->incarnation = view.call.incarnation;

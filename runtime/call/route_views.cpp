@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "runtime/call/class_table.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
 
@@ -72,6 +73,13 @@ Result<std::uint16_t> RouteViews::find(std::uint64_t key) const {
 
 Result<std::uint16_t> RouteTable::number_there(Route& route, const CallRequest& request) {
   if (request.key == 0 && request.method >= kFirstBuiltIn) return request.method;
+  if (route.state == Route::open && route.peer->has_dynamic_classes()) {
+    if (request.type != nullptr) return kTypedMethod;
+    return Error(ErrorKind::mismatch,
+                 fmt::format("{} is a Python class, whose methods cannot be callbacks or be "
+                             "called by durable actors; use Handle::call() in another actor",
+                             route.class_name));
+  }
   const Interfaces* theirs = route.state == Route::open ? route.peer->theirs() : nullptr;
   if (request.key == 0 && theirs == nullptr && route.class_name == request.of->name) {
     const ClassTable* own = find_class(route.class_name);

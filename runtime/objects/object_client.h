@@ -79,6 +79,10 @@ class ObjectClient {
   void read_ranges(std::vector<ObjectRange> ranges, const std::function<void(Parts)>& done);
   // The same bytes, to be written by the only reader there is: of an object made for one message.
   std::byte* writable(const ObjectHandle& pinned);
+  // Maps the same bytes again, so that writes change only this process's copy of a page. The object must stay
+  // pinned meanwhile. Returns null if the bytes are not in shared memory or cannot be mapped.
+  static std::shared_ptr<std::byte> map_copy_on_write(const ObjectHandle& pinned, std::uint64_t offset,
+                                                      std::uint64_t size);
   // What seal() keeps for an object that this process watches; null: it does not, or it is gone.
   std::shared_ptr<const void> kept(const ObjectId& id) const;
   std::size_t watched() const;  // objects; for tests

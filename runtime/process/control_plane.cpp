@@ -281,7 +281,7 @@ void ControlPlane::find(const std::string& name, const std::string& class_name, 
         return call.send().then([answer, name,
                                  class_name](capnp::Response<wire::Session::FindResults> response) {
           auto state = response.getState();
-          if (state.getClassName() != class_name.c_str()) {
+          if (!class_name.empty() && state.getClassName() != class_name.c_str()) {
             answer(Error(
                 ErrorKind::invalid_argument,
                 "the actor \"" + name + "\" is a " + state.getClassName().cStr() + ", not a " + class_name));

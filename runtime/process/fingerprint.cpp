@@ -14,6 +14,7 @@
 
 #include "core/os/fd.h"
 #include "core/programs/elf_file.h"
+#include "runtime/worker/interpreter.h"
 
 namespace troupe {
 namespace {
@@ -55,12 +56,14 @@ std::uint64_t fingerprint() {
     ::dl_iterate_phdr(build_id, &id);
     std::uint64_t plugin = 0;
     ::dl_iterate_phdr(plugin_build_id, &plugin);
+    if (interpreter() != nullptr) return plugin;  // The nodes may have other patches of the interpreter.
     return (id != 0 ? id : content_hash()) ^ plugin;
   }();
   return value;
 }
 
 std::string executable_path() {
+  if (interpreter() != nullptr) return interpreter()->executable;
   char path[4096];
   ssize_t n = ::readlink("/proc/self/exe", path, sizeof path);
   return n > 0 ? std::string(path, static_cast<std::size_t>(n)) : std::string();

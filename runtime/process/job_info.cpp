@@ -15,6 +15,7 @@
 #include "runtime/process/worker_directory.h"
 #include "runtime/worker/fallback_directory.h"
 #include "runtime/worker/inherited_attributes.h"
+#include "runtime/worker/interpreter.h"
 
 extern char** environ;
 
@@ -48,7 +49,8 @@ std::string user_at_host() {
 void write_job_info(wire::JobInfo::Builder to, const std::string& program,
                     const std::vector<std::string>& arguments, const LinkIdentity& self) {
   to.setJob(self.job.value);
-  to.setName(std::filesystem::path(program).filename().c_str());
+  to.setName(
+      std::filesystem::path(interpreter() != nullptr ? interpreter()->job_name : program).filename().c_str());
   to.setExecutable(executable_path().c_str());
   to.setFingerprint(self.fingerprint);
   auto args = to.initArguments(static_cast<unsigned>(arguments.size()));

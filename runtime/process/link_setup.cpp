@@ -13,6 +13,7 @@
 #include "core/link/tcp_link.h"
 #include "core/protocol/call.capnp.h"
 #include "runtime/call/class_table.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/device/visible_devices.h"
 
 namespace troupe {
@@ -69,10 +70,16 @@ std::unique_ptr<Link> finish(SocketStream& stream, bool shared, UniqueFd memory,
   return take(RingLink::open(std::move(parts)));
 }
 
-std::string classes_for_other_build(std::uint32_t callers_protocol) {
+Interfaces interfaces_for(bool wants_types) {
+  if (dynamic_classes() != nullptr) return {{kDynamicInterface, {{"", dynamic_classes()->describe(), ""}}}};
+  if (wants_types) return typed_interfaces();
   Interfaces all = shared_interfaces();
   for (ClassInterface& one : callback_interfaces()) all.push_back(std::move(one));
-  std::string classes = encode_interfaces(all);
+  return all;
+}
+
+std::string classes_for_other_build(std::uint32_t callers_protocol, bool wants_types) {
+  std::string classes = encode_interfaces(interfaces_for(wants_types));
   // Release f7f83ad would ignore the list and call methods by its own numbers. Its hello equals that of
   // ff7d47d, but only f7f83ad rejects a welcome of this size.
   if (callers_protocol == 0) classes.resize(std::max<std::size_t>(classes.size(), kMaxHello));
@@ -120,6 +127,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
         hello.setShared(shared);
         hello.setLane(place.lane);
         hello.setRelease(Release::current().protocol);
+        hello.setWantsTypes(dynamic_classes() != nullptr);
         if (shared) hello.setGpus(visible_devices());
         UniqueFd memory;
         if (shared) {
@@ -180,7 +188,8 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     else if (is_foreign && hello.getShared())
       refuse(ErrorKind::unauthenticated, "the processes of different users cannot share memory");
     std::string classes;
-    if (hello.getFingerprint() != self.fingerprint) classes = classes_for_other_build(hello.getRelease());
+    if (hello.getFingerprint() != self.fingerprint || hello.getWantsTypes())
+      classes = classes_for_other_build(hello.getRelease(), hello.getWantsTypes());
     if (classes.size() > kMostClasses)
       refuse(ErrorKind::mismatch, "the actor's program has more shared classes than a link supports");
     capnp::MallocMessageBuilder message;

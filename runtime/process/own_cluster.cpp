@@ -15,6 +15,7 @@
 #include "core/config/home.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
+#include "runtime/worker/interpreter.h"
 
 namespace troupe {
 namespace {
@@ -60,6 +61,7 @@ Result<std::string> command() {
 std::optional<std::string> find_troupe_command() {
   std::error_code none;
   auto beside = std::filesystem::path(own_executable()).parent_path() / "troupe";
+  if (interpreter() != nullptr) beside = interpreter()->troupe_command;
   if (std::filesystem::exists(beside, none)) return beside.string();
   auto found = find_program("troupe");
   return found ? std::optional(*found) : std::nullopt;

@@ -17,6 +17,7 @@
 #include "core/programs/library_parts.h"
 #include "runtime/process/fingerprint.h"
 #include "runtime/process/worker_directory.h"
+#include "runtime/worker/interpreter.h"
 
 namespace troupe {
 namespace {
@@ -61,7 +62,7 @@ const OwnProgram& own_program() {
   // It is never destroyed, because the control thread serves files while the process exits.
   static const OwnProgram* const program = [] {
     auto* made = new OwnProgram;
-    made->add(executable_path(), "/proc/self/exe", true);
+    if (interpreter() == nullptr) made->add(executable_path(), "/proc/self/exe", true);
     if (made->manifest.files.empty()) return made;
     for (const std::string& loaded : needed_libraries()) {
       std::filesystem::path absolute = std::filesystem::path(worker_directory()) / loaded;

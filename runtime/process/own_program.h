@@ -11,7 +11,7 @@
 
 namespace troupe {
 
-// The manifest has no files if the executable is not readable.
+// The manifest has no files if the executable is an interpreter or is not readable.
 const ProgramManifest& own_manifest();
 
 // Returns the next piece of a file in the manifest, or an empty string at the end of the file.

@@ -42,6 +42,7 @@
 #include "runtime/process/participant.h"
 #include "runtime/process/reports.h"
 #include "runtime/process/worker_servant.h"
+#include "runtime/worker/interpreter.h"
 #include "runtime/worker/worker_exit.h"
 
 namespace troupe {
@@ -394,6 +395,7 @@ Process::~Process() {
 
 void Process::run_worker(const WorkerStart& start, const ProcessOptions& options) {
   tsan::LibraryScope hidden;
+  if (interpreter() != nullptr) interpreter()->on_worker_start();
   begin_worker_exit_handlers();
   try {
     start_worker(start, options);

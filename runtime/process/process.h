@@ -106,7 +106,7 @@ class Process {
   ActorId spawn(SpawnRequest request);
   // The same, answered when the record is durable: names that are taken, get-or-create.
   void spawn_named(SpawnRequest request, Answer<ActorId> answer);
-  // invalid_argument when the actor of that name is of another class.
+  // invalid_argument when the actor of that name is of another class. An empty class name matches all.
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
   // Its next incarnations come from this process's job. A timeout of 0 is the head's default.

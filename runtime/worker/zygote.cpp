@@ -25,6 +25,7 @@
 #include "core/os/process_tree.h"
 #include "core/os/socket_message.h"
 #include "runtime/worker/entropy.h"
+#include "runtime/worker/interpreter.h"
 #include "runtime/worker/thread_libraries.h"
 
 namespace troupe {
@@ -55,7 +56,7 @@ class Zygote {
     // If the system itself runs out of memory: workers before agents, heads and stores.
     std::ofstream("/proc/self/oom_score_adj") << 500;
     if (program_.empty()) {
-      bool drew_entropy = entropy::was_drawn();  // before OpenSSL may draw some
+      bool drew_entropy = interpreter() == nullptr && entropy::was_drawn();  // before OpenSSL may draw some
       prepare_proofs();
       if (int threads = threads_of_this_process(); threads > 1 || drew_entropy) {
         Notice notice;

@@ -73,6 +73,18 @@ install_boost() {
   rm -rf "$fetched"
 }
 
+# The Python package needs nanobind, which Debian 12 lacks. Without PyPI, the build leaves the package out.
+install_nanobind() {
+  local own="${XDG_CACHE_HOME:-$HOME/.cache}/troupe/nanobind" requirement
+  requirement=$(grep -o 'nanobind==[0-9.]*' pyproject.toml)
+  [ ! -d "$own/${requirement/==/-}.dist-info" ] || return 0
+  say "installing nanobind"
+  rm -rf "$own.new"
+  /usr/bin/python3 -m pip install --quiet --disable-pip-version-check --target "$own.new" "$requirement" || return 0
+  rm -rf "$own"
+  mv "$own.new" "$own"
+}
+
 # configure PRESET
 configure() {
   say "configuring $1"

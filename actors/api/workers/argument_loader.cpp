@@ -57,8 +57,10 @@ void ArgumentLoader::load(Invocation& function) {
     bool is_cheap = ids == std::exchange(previous_, ids) || bytes < kBytesWorthAdmission;
     auto is_here = [&](const Ref<ObjectHandle>& object) { return client.try_open(*object).has_value(); };
     if (is_cheap && std::ranges::all_of(objects, is_here)) return;
-    ticket = tickets_[&function] = client.prepare_task(name_of_function(function.method), std::move(objects),
-                                                       [loaded] { finish_on_lane<void>(loaded, {}); });
+    ticket = tickets_[&function] =
+        client.prepare_task(function.dynamic_name().empty() ? name_of_function(function.method)
+                                                            : std::string(function.dynamic_name()),
+                            std::move(objects), [loaded] { finish_on_lane<void>(loaded, {}); });
   }
   KeepResources keep;
   Future<void>(loaded).get();

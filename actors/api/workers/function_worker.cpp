@@ -295,7 +295,7 @@ bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources)
   if (!submitted_.empty() && (piece.deadline != 0 || piece.retries == 0)) return false;
   // A function that submits itself already has to be reentrant. It cannot time out while the lane is busy.
   auto is_same = [&](const Invocation* call) {
-    return call->method == piece.method || call->method >= function_count();
+    return piece.calls_same_function_as(*call) || call->method >= function_count();
   };
   return timed_waits_ == 0 && std::all_of(cell_.started().begin(), cell_.started().end(), is_same);
 }

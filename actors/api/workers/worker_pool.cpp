@@ -267,9 +267,11 @@ void WorkerPool::ended(Piece& piece) {
   } else {
     if (why == nullptr && piece.lineage) record_results(piece, *tried);
     if (lost && trade_.name_of && !closed_)
-      piece.fail(Error(why->kind, fmt::format("the process that ran {} exited, and no retries are left",
-                                              trade_.name_of(piece.method)))
-                     .because(*why));
+      piece.fail(
+          Error(why->kind, fmt::format("the process that ran {} exited, and no retries are left",
+                                       piece.dynamic_name().empty() ? trade_.name_of(piece.method)
+                                                                    : std::string(piece.dynamic_name())))
+              .because(*why));
     else
       piece.settle(*tried);
     delete &piece;

@@ -43,7 +43,10 @@ class Piece : public CallSource, public Runnable, public Pooled, public WorkItem
   virtual void fail(Error why) = 0;
   virtual CallState& result() = 0;
   virtual ResultObjects outputs(CallState& succeeded) = 0;  // The objects in an attempt's result.
-  void find_inputs();                                       // Requires the submitter's thread.
+  // A language binding has one method for all of its functions, so it overrides these two.
+  virtual std::string_view dynamic_name() const { return {}; }
+  virtual bool calls_same_function_as(const Invocation& call) const { return call.method == method; }
+  void find_inputs();  // Requires the submitter's thread.
 
   void run() override;  // Notifies the pool that an attempt has finished.
   void discard() override;

@@ -56,6 +56,18 @@ constexpr std::string_view method_name() {
   return method_in(__PRETTY_FUNCTION__);
 }
 
+template <auto M>
+constexpr codec_internal::MethodType type_of_method() {
+  using Traits = MethodTraits<decltype(M)>;
+  using Given = Outcome<typename Traits::Returned>;
+  using Value =
+      std::conditional_t<std::is_void_v<typename Given::Value>, std::tuple<>, typename Given::Value>;
+  return {method_name<M>(), &codec_internal::describe<typename Traits::Arguments, false>,
+          codec_internal::kPartShape<std::remove_cv_t<Value>, false>, Given::streams};
+}
+template <auto M>
+inline constexpr codec_internal::MethodType method_type = type_of_method<M>();
+
 template <class... A>
 std::string structure_of(std::tuple<A...>*) {
   return Structure::of<A...>();
@@ -200,7 +212,7 @@ struct TableOf {
   static constexpr std::array<MethodEntry, sizeof...(M) + 2> entries_of(MethodList<M...> list) {
     static_assert(listed_once(decltype(list){}), "a method is listed twice");
     return {MethodEntry{&decode_invocation<T, M>, writes<decltype(M)>,
-                        FeatureTableOf<T>::template group_of<M>(), method_name<M>()}...,
+                        FeatureTableOf<T>::template group_of<M>(), method_name<M>(), &method_type<M>}...,
             MethodEntry{&decode_exit_watch, false}, MethodEntry{&decode_ping, false}};
   }
   static constexpr ClassTable make_table() {

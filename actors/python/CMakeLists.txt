@@ -1,0 +1,46 @@
+# The Python package. A build has it in python/troupe, and pyproject.toml makes a wheel of it.
+set(TROUPE_PYTHON AUTO CACHE STRING "AUTO, ON or OFF")
+set_property(CACHE TROUPE_PYTHON PROPERTY STRINGS AUTO ON OFF)
+set(TROUPE_HAS_PYTHON OFF CACHE INTERNAL "")
+if(NOT TROUPE_PYTHON OR NOT PROJECT_IS_TOP_LEVEL)
+  return()
+endif()
+if(NOT Python_EXECUTABLE AND EXISTS /usr/bin/python3)
+  set(Python_EXECUTABLE /usr/bin/python3)  # The tests run in it.
+endif()
+find_package(Python 3.10 QUIET COMPONENTS Interpreter Development.Module)
+if(Python_FOUND)
+  # Debian 12 has no nanobind, so tools/lib/setup.sh installs it from PyPI.
+  find_package(nanobind 3 CONFIG QUIET PATHS $ENV{XDG_CACHE_HOME}/troupe/nanobind/nanobind/cmake $ENV{HOME}/.cache/troupe/nanobind/nanobind/cmake)
+endif()
+if(NOT nanobind_FOUND)
+  if(NOT TROUPE_PYTHON STREQUAL "AUTO")
+    message(FATAL_ERROR "TROUPE_PYTHON is ON, but the headers of Python 3.10 or later, or nanobind 3, were not found: install "
+            "python3-dev, and build with `pip install .`")
+  endif()
+  message(STATUS "the Python package is left out: python3-dev or nanobind is not installed (tools/test installs them)")
+  return()
+endif()
+set(TROUPE_HAS_PYTHON ON CACHE INTERNAL "")
+
+set(package ${troupe_BINARY_DIR}/python/troupe)
+file(GLOB sources CONFIGURE_DEPENDS native/*.cpp)
+nanobind_add_module(troupe_python NB_DOMAIN troupe NB_SUPPRESS_WARNINGS NOMINSIZE NOSTRIP PROTECT_STACK ${sources})
+target_link_libraries(troupe_python PRIVATE troupe_jobs troupe_actors fmt::fmt)
+target_include_directories(troupe_python SYSTEM PRIVATE ${DLPACK_INCLUDE})
+# Other extensions, such as PyTorch, have their own copies of the same libraries.
+target_link_options(troupe_python PRIVATE LINKER:--exclude-libs,ALL)
+set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPUT_DIRECTORY ${package})
+troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp)
+troupe_batch(troupe_python calls FILES native/*)
+add_dependencies(troupe_python troupe)
+
+file(MAKE_DIRECTORY ${package})
+file(GLOB scripts CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/troupe troupe/*.py troupe/*.pyi troupe/py.typed)
+foreach(script ${scripts})
+  file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/troupe/${script} ${package}/${script} SYMBOLIC)
+endforeach()
+file(CREATE_LINK ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${package}/bin SYMBOLIC)
+
+install(TARGETS troupe_python LIBRARY DESTINATION troupe COMPONENT wheel EXCLUDE_FROM_ALL)
+install(PROGRAMS $<TARGET_FILE:troupe> DESTINATION troupe/bin COMPONENT wheel EXCLUDE_FROM_ALL)

@@ -1,0 +1,139 @@
+#include "actors/python/native/arrays.h"
+
+#include <dlpack/dlpack.h>
+#include <nanobind/ndarray.h>
+
+#include <map>
+
+#include "core/tensor/dlpack.h"
+#include "runtime/objects/object_client.h"
+
+namespace troupe::python {
+namespace {
+
+// The GIL guards it.
+std::multimap<const std::byte*, const ObjectMemory*>& open_objects() {
+  static auto* const all = new std::multimap<const std::byte*, const ObjectMemory*>;
+  return *all;
+}
+
+int get_object_buffer(PyObject* self, Py_buffer* view, int flags) {
+  std::span<const std::byte> bytes = nb::inst_ptr<ObjectMemory>(self)->bytes();
+  return PyBuffer_FillInfo(view, self, const_cast<std::byte*>(bytes.data()),
+                           static_cast<Py_ssize_t>(bytes.size()), 1, flags);
+}
+
+template <class... Annotation>
+std::optional<Tensor> import_array(nb::handle source) {
+  auto array = std::make_shared<nb::ndarray<Annotation...>>();
+  if (!nb::try_cast(source, *array, false) || !array->is_valid()) return std::nullopt;
+  DLManagedTensor managed{};
+  managed.dl_tensor = {const_cast<void*>(static_cast<const void*>(array->data())),
+                       {static_cast<DLDeviceType>(array->device_type()), array->device_id()},
+                       static_cast<int>(array->ndim()),
+                       {array->dtype().code, array->dtype().bits, array->dtype().lanes},
+                       const_cast<std::int64_t*>(array->shape_ptr()),
+                       const_cast<std::int64_t*>(array->stride_ptr()),
+                       0};
+  Tensor view = from_dlpack(&managed);
+  return Tensor::over(view.data(), view.dtype(), view.shape(), view.strides(), view.device(),
+                      release_with_gil(std::move(array)));
+}
+
+template <class... Annotation>
+nb::object export_array(const Tensor& tensor, nb::handle owner) {
+  DLManagedTensor* managed = to_dlpack(tensor);
+  nb::capsule capsule(managed, [](void* exported) noexcept {
+    auto* self = static_cast<DLManagedTensor*>(exported);
+    self->deleter(self);
+  });
+  nb::object owners = nb::make_tuple(capsule, owner ? owner : nb::none());
+  const DLTensor& from = managed->dl_tensor;
+  std::vector<std::size_t> shape(from.shape, from.shape + from.ndim);
+  static std::max_align_t no_elements;  // An empty tensor may have no address.
+  nb::ndarray<Annotation...> array(
+      from.data != nullptr ? from.data : &no_elements, shape.size(), shape.data(), owners, from.strides,
+      {from.dtype.code, from.dtype.bits, from.dtype.lanes}, from.device.device_type, from.device.device_id);
+  return nb::cast(array, nb::rv_policy::reference);
+}
+
+}  // namespace
+
+nb::object ObjectMemory::open(const AnyObject& object, std::chrono::milliseconds patience) {
+  if (!object) detail::no_object();
+  ObjectBytes bytes = without_gil([&] { return detail::open_object_now(object.handle(), patience); });
+  return nb::cast(new ObjectMemory(object, std::move(bytes)), nb::rv_policy::take_ownership);
+}
+
+const ObjectMemory* ObjectMemory::containing(std::span<const std::byte> bytes) {
+  auto after = open_objects().upper_bound(bytes.data());
+  if (after == open_objects().begin()) return nullptr;
+  const ObjectMemory* memory = std::prev(after)->second;
+  bool contains = bytes.data() + bytes.size() <= memory->bytes().data() + memory->bytes().size();
+  return contains && !memory->object().handle()->lost() ? memory : nullptr;
+}
+
+void ObjectMemory::bind(nb::module_& module) {
+  static const PyType_Slot slots[] = {{Py_bf_getbuffer, reinterpret_cast<void*>(get_object_buffer)},
+                                      {0, nullptr}};
+  nb::class_<ObjectMemory>(module, "ObjectMemory", nb::type_slots(slots));  // NOLINT(bugprone-unused-raii)
+}
+
+ObjectMemory::ObjectMemory(AnyObject object, ObjectBytes bytes)
+    : object_(object.handle()), bytes_(std::move(bytes)) {
+  open_objects().emplace(bytes_.bytes.data(), this);
+}
+
+ObjectMemory::~ObjectMemory() {
+  auto entry = open_objects().lower_bound(bytes_.bytes.data());
+  while (entry->second != this) ++entry;
+  open_objects().erase(entry);
+}
+
+Tensor ObjectMemory::tensor() const { return *detail::ObjectFormat<Tensor>::open(bytes_); }
+
+Tensor ObjectMemory::private_tensor() const {
+  Tensor shared = tensor();
+  auto pages = shared.nbytes() >= kMinStoredBytes
+                   ? ObjectClient::map_copy_on_write(*object_.handle(), 0, shared.nbytes())
+                   : nullptr;
+  if (!pages) return without_gil([&] { return shared.clone(); });
+  void* data = pages.get();
+  auto owner = std::make_shared<std::pair<Tensor, std::shared_ptr<std::byte>>>(shared, std::move(pages));
+  return Tensor::over(data, shared.dtype(), shared.shape(), shared.strides(), Device::cpu(),
+                      std::move(owner));
+}
+
+std::optional<Tensor> view_as_tensor(nb::handle array, bool is_written) {
+  if (PyObject_CheckBuffer(array.ptr()) != 0)
+    return is_written ? import_array<>(array) : import_array<nb::ro>(array);
+  static nb::handle prepare = package_attribute("_serialization", "prepare_tensor");
+  nb::object prepared = prepare(array);
+  return is_written ? import_array<>(prepared) : import_array<nb::ro>(prepared);
+}
+
+AnyObject store_tensor(const Tensor& tensor) {
+  if (tensor.defined() && tensor.device().is_cpu() && tensor.is_contiguous()) {
+    const ObjectMemory* memory =
+        ObjectMemory::containing({static_cast<const std::byte*>(tensor.data()), tensor.nbytes()});
+    try {
+      Tensor stored = memory != nullptr ? memory->tensor() : Tensor();
+      if (stored.defined() && stored.data() == tensor.data() && stored.dtype() == tensor.dtype() &&
+          stored.shape() == tensor.shape())
+        return memory->object();
+    } catch (const DecodeError&) {  // It is a part of an object of another type.
+    }
+  }
+  return without_gil([&] { return put(tensor); });
+}
+
+nb::object to_array(const Tensor& tensor, nb::handle owner) {
+  if (!tensor.defined()) return nb::none();
+  if (!tensor.device().is_cpu()) return to_torch(tensor);
+  if (tensor.dtype() == DType::bf16) return to_torch(tensor.clone());
+  return export_array<nb::numpy, nb::ro>(tensor, owner);
+}
+
+nb::object to_torch(const Tensor& tensor) { return export_array<nb::pytorch>(tensor, {}); }
+
+}  // namespace troupe::python

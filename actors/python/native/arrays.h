@@ -1,0 +1,52 @@
+// Shares memory between tensors, objects, and the arrays of NumPy and PyTorch.
+//
+// All of it requires the GIL. Errors: Failure, and Python's exceptions.
+#pragma once
+
+#include <chrono>
+#include <optional>
+#include <span>
+
+#include "actors/python/native/gil.h"
+#include "actors/python/native/value.h"
+
+namespace troupe::python {
+
+// Smaller arrays travel in messages.
+inline constexpr std::size_t kMinStoredBytes = 64 << 10;
+
+// The bytes of an object as a read-only Python buffer. They stay in memory while it exists.
+class ObjectMemory {
+ public:
+  // Waits until the object is on this node.
+  static nb::object open(const AnyObject& object, std::chrono::milliseconds patience);
+  // Returns the open object that contains the bytes, or null.
+  static const ObjectMemory* containing(std::span<const std::byte> bytes);
+  static void bind(nb::module_& module);
+
+  ObjectMemory(AnyObject object, ObjectBytes bytes);
+  ~ObjectMemory();
+  ObjectMemory(const ObjectMemory&) = delete;
+
+  const AnyObject& object() const { return object_; }
+  std::span<const std::byte> bytes() const { return bytes_.bytes; }
+  Tensor tensor() const;  // Throws DecodeError if the object has another format.
+  // Returns the same elements, but writes to them affect nobody else.
+  Tensor private_tensor() const;
+
+ private:
+  AnyObject object_;
+  ObjectBytes bytes_;
+};
+
+// Returns a view of anything with DLPack or the buffer protocol, or nothing. Throws for an unsupported dtype.
+std::optional<Tensor> view_as_tensor(nb::handle array, bool is_written = false);
+// Returns the object that already holds exactly this tensor, or a new one.
+AnyObject store_tensor(const Tensor& tensor);
+
+// Returns a read-only NumPy array. For what NumPy cannot hold, it returns a PyTorch tensor, as a copy on the
+// CPU.
+nb::object to_array(const Tensor& tensor, nb::handle owner = {});
+nb::object to_torch(const Tensor& tensor);
+
+}  // namespace troupe::python

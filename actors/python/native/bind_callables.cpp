@@ -1,0 +1,294 @@
+// Actors, their methods, and remote functions.
+#include <fmt/core.h>
+#include <nanobind/stl/map.h>
+#include <nanobind/stl/optional.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "actors/python/native/bindings.h"
+#include "actors/python/native/host.h"
+#include "core/base/log.h"
+#include "troupe/runtime.h"
+
+namespace troupe::python {
+namespace {
+
+// The options of troupe._options.Options that the runtime applies.
+class Settings {
+ public:
+  explicit Settings(nb::handle options) : options_(options) {}
+
+  template <class T>
+  T get(const char* name) const {
+    return nb::cast<T>(options_.attr(name));
+  }
+
+  template <class Options>
+  Options with_retries(Options options) const {
+    options.retries(get<int>("retries"))
+        .retry_exceptions(nb::cast<bool>(nb::bool_(options_.attr("retry_exceptions"))));
+    if (auto timeout = get<std::optional<double>>("timeout"))
+      options.timeout(duration_of(*timeout, "timeout"));
+    return options;
+  }
+
+  template <class Options>
+  Options with_resources(Options options) const {
+    for (const auto& [name, amount] : get<std::map<std::string, double>>("resources"))
+      options.resource(name, amount);
+    return options.node(get<std::string>("node"));
+  }
+
+  FunctionOptions function_options() const {
+    FunctionOptions options;
+    if (auto* gang = get<PyGang*>("gang"))
+      bundle() < 0 ? options.bundle(gang->get()) : options.bundle(gang->get(), bundle());
+    return with_retries(with_resources(options));
+  }
+
+  ActorOptions actor_options() const {
+    ActorOptions options;
+    if (auto* gang = get<PyGang*>("gang"))
+      options = bundle() < 0 ? gang->get().bundle() : gang->get().bundle(bundle());
+    options.name(get<std::string>("name"))
+        .detached(get<bool>("is_detached"))
+        .get_or_create(get<bool>("get_if_exists"));
+    options.max_restarts(get<int>("max_restarts"))
+        .ends_with_handles(options.name().empty() && !get<bool>("is_detached"));
+    // Python's programs learn of a death from their calls, and do not exit because of it.
+    if (!get<bool>("is_detached")) options.on_failure(warn_of_death);
+    return with_resources(options);
+  }
+
+ private:
+  static void warn_of_death(const ActorFailure& failure) {
+    log(Level::warning,
+        fmt::format("an actor of class {} has died: {}", failure.class_name, failure.error.message));
+  }
+  int bundle() const { return get<int>("bundle"); }
+
+  nb::handle options_;
+};
+
+void wait_for_arguments(const Call& call) {
+  if (Outcomes pending = call.pending(); !pending.empty())
+    without_gil([&] { wait_for_some(pending, pending.size(), 0); });
+}
+
+// Sending a small value never waits, and releasing the GIL would cost more than the call.
+template <class F>
+auto send_value(bool is_small, F send) {
+  return is_small ? send() : without_gil(send);
+}
+
+bool is_small(const Value& value) { return value.parts.empty() && value.bytes.size() < kMaxInlineBytes; }
+
+nb::object to_references(const std::shared_ptr<Outcome>& outcome, std::size_t count) {
+  if (count <= 1) return count == 0 ? nb::none() : to_reference(outcome);
+  nb::list references;
+  for (auto& result : split_results(outcome, count)) references.append(to_reference(std::move(result)));
+  return references;
+}
+
+struct PythonMethod {
+  PythonMethod(const PyActor& callee, std::string its_name, bool is_generator, nb::handle settings)
+      : actor(callee.actor),
+        name(std::move(its_name)),
+        streams(is_generator),
+        returns(Settings(settings).get<std::uint16_t>("num_returns")),
+        options(Settings(settings).with_retries(CallOptions())) {}
+
+  nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
+    Call call = to_call(args, kwargs);
+    call.name = name;
+    call.returns = returns;
+    call.streams = streams;
+    if (streams) {
+      wait_for_arguments(call);
+      return to_generator(
+          without_gil([&] { return stream_from_python_actor(actor, std::move(call), options); }));
+    }
+    bool is_quick = std::ranges::all_of(call.arguments, is_small);
+    return to_references(
+        send_value(is_quick, [&] { return call_python_actor(actor, std::move(call), options); }), returns);
+  }
+
+  std::shared_ptr<Actor> actor;
+  std::string name;
+  bool streams;
+  std::uint16_t returns;
+  CallOptions options;
+};
+
+struct CppMethod {
+  CppMethod(const PyActor& callee, std::string its_name, const std::vector<nb::bytes>& signatures,
+            nb::handle settings)
+      : actor(callee.actor),
+        name(std::move(its_name)),
+        options(Settings(settings).with_retries(CallOptions())) {
+    for (const nb::bytes& text : signatures)
+      overloads.push_back(TypedMethod::parse({text.c_str(), text.size()}));
+  }
+
+  nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
+    if (kwargs.size() > 0)
+      throw nb::type_error(
+          fmt::format("{}() is a C++ method, which takes no keyword arguments", name).c_str());
+    Value arguments = convert(args);
+    if (arguments.method->streams)
+      return to_generator(without_gil([&] { return stream_from_cpp_actor(actor, arguments, options); }));
+    return to_reference(
+        send_value(is_small(arguments), [&] { return call_cpp_actor(actor, arguments, options); }));
+  }
+
+  // Of several overloads, it takes the only one that needs no conversion, or else the only one that fits.
+  Value convert(const nb::args& args) const {
+    if (overloads.size() == 1) return to_cpp_arguments(overloads.front(), args, name);
+    std::vector<std::shared_ptr<const TypedMethod>> exact, fitting;
+    std::string problems;
+    Value arguments;
+    for (const auto& overload : overloads) {
+      try {
+        arguments = to_cpp_arguments(overload, args, name);
+        (has_exact_kinds(*overload, args) ? exact : fitting).push_back(overload);
+        problems +=
+            fmt::format("\n  {}{} fits", name, overload->text_of(overload->types[overload->parameters]));
+      } catch (const nb::builtin_exception& e) {
+        problems += fmt::format("\n  {}", e.what());
+      }
+    }
+    const auto& best = exact.empty() ? fitting : exact;
+    if (best.size() != 1)
+      throw nb::type_error(
+          fmt::format("the arguments must fit exactly one overload of {}():{}", name, problems).c_str());
+    return arguments.method == best.front() ? arguments : to_cpp_arguments(best.front(), args, name);
+  }
+
+  std::shared_ptr<Actor> actor;
+  std::string name;
+  CallOptions options;
+  std::vector<std::shared_ptr<const TypedMethod>> overloads;
+};
+
+// Equal definitions have the same ID, so a worker loads a function once, also if other workers submit it.
+PyObjectRef export_function(nb::handle function) {
+  constexpr std::size_t kMaxInlineDefinition = 4 << 10;
+  Call call;
+  Value& value = call.arguments.emplace_back(to_value(function));
+  wait_for_arguments(call);
+  XXH128_hash_t hash = XXH3_128bits(value.bytes.data(), value.bytes.size());
+  Outcome::Id id = value.parts.empty() ? Outcome::Id(hash.high64, hash.low64) : Outcome::next_id();
+  store_if_large(value, kMaxInlineDefinition);
+  return {std::make_shared<Outcome>(std::move(value), Origin::runtime, id)};
+}
+
+struct Function {
+  Function(const PyObjectRef& exported, const std::string& its_name, nb::handle settings)
+      : definition{.tag = Value::Tag::reference, .parts = {{exported.outcome}}},
+        name(its_name),
+        returns(Settings(settings).get<std::uint16_t>("num_returns")),
+        options(Settings(settings).function_options()),
+        kind(kind_of(its_name)) {}
+
+  static detail::WorkKind& kind_of(const std::string& name) {
+    static auto* const kinds = new std::map<std::string, detail::WorkKind>;  // The GIL guards it.
+    return (*kinds)[name];
+  }
+
+  nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
+    expect_session(session);
+    Call call = to_call(args, kwargs);
+    bool is_quick = std::ranges::all_of(call.arguments, is_small);
+    call.arguments.insert(call.arguments.begin(), definition);
+    call.name = name;
+    call.returns = returns;
+    return to_references(send_value(is_quick, [&] { return call_function(std::move(call), options, kind); }),
+                         returns);
+  }
+
+  Value definition;
+  std::string name;
+  std::uint16_t returns;
+  FunctionOptions options;
+  detail::WorkKind& kind;
+  std::uint32_t session = current_session();
+};
+
+PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb::tuple& args,
+                    const nb::dict& kwargs) {
+  const ActorOptions options = Settings(settings).actor_options();
+  // The head keeps the arguments of a detached actor longer than any object lives.
+  Call call = to_call(nb::borrow<nb::args>(args), nb::borrow<nb::kwargs>(kwargs),
+                      options.detached() ? kNeverStored : kMaxInlineBytes);
+  wait_for_arguments(call);
+  WithoutGil released;
+  Writer arguments;
+  call.write(arguments);
+  try {
+    return {std::make_shared<Actor>(detail::spawn_ref(python_class(class_name), options, arguments))};
+  } catch (const Unavailable& failure) {
+    if (!options.ends_with_handles()) throw;
+    static std::atomic<bool> has_warned = false;
+    if (!has_warned.exchange(true))
+      log(Level::warning,
+          "actors run until troupe.kill() or the end of this program, because their handles cannot be "
+          "counted: " +
+              failure.error().message);
+    return {std::make_shared<Actor>(detail::spawn_ref(
+        python_class(class_name), ActorOptions(options).ends_with_handles(false), arguments))};
+  }
+}
+
+PyActor actor_with_id(ActorId id) {
+  return {std::make_shared<Actor>(std::make_shared<detail::ActorRef>(id))};
+}
+
+nb::tuple describe(const PyActor& self) {
+  ActorDescription description = without_gil([&] { return describe_actor(self.actor); });
+  nb::list methods;
+  for (const std::string& text : description.signatures)
+    methods.append(nb::make_tuple(TypedMethod::parse(text)->name, nb::bytes(text.data(), text.size())));
+  return nb::make_tuple(description.class_name, description.is_foreign, description.python, methods);
+}
+
+// It waits for the end, so that the running call does not reply first.
+void exit_actor(const PyActor& self) {
+  WithoutGil released;
+  Future<Error> ended = detail::end_of(self.actor->get());
+  detail::kill(self.actor->get()->id(), true).get();
+  ended.get(std::chrono::minutes(1));
+}
+
+}  // namespace
+
+void bind_callables(nb::module_& module) {
+  nb::class_<PyActor>(module, "Actor")
+      .def_prop_ro("id", [](const PyActor& self) { return to_string(self.actor->unchecked()->id()); })
+      .def("describe", &describe)
+      .def("kill",
+           [](const PyActor& self, bool no_restart) {
+             without_gil([&] { detail::kill(self.actor->get()->id(), no_restart).get(); });
+           })
+      .def("exit", &exit_actor)
+      .def("__reduce__", [](const PyActor& self) { return reduce_part({self.actor}, "an actor handle"); });
+  nb::class_<PythonMethod>(module, "PythonMethod")
+      .def(nb::init<const PyActor&, std::string, bool, nb::handle>())
+      .def("remote", &PythonMethod::remote);
+  nb::class_<CppMethod>(module, "CppMethod")
+      .def(nb::init<const PyActor&, std::string, const std::vector<nb::bytes>&, nb::handle>())
+      .def("remote", &CppMethod::remote);
+  nb::class_<Function>(module, "Function")
+      .def(nb::init<const PyObjectRef&, const std::string&, nb::handle>())
+      .def("remote", &Function::remote);
+  module.def("export_function", &export_function);
+  module.def("spawn", &spawn_actor);
+  module.def("find", [](const std::string& name) {
+    return actor_with_id(without_gil([&] { return detail::find("", name); }));
+  });
+  module.def("actor_with_id", [](const std::string& id) { return actor_with_id(parse_actor_id(id)); });
+}
+
+}  // namespace troupe::python

@@ -1,0 +1,376 @@
+#include "actors/python/native/host.h"
+
+#include <fmt/core.h>
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/tuple.h>
+#include <nanobind/stl/vector.h>
+
+#include <map>
+#include <mutex>
+
+#include "actors/api/internal/finish_on_lane.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/call/dynamic_classes.h"
+#include "troupe/detail/function_list.h"
+
+namespace troupe::python {
+namespace {
+
+constexpr std::size_t kMaxCachedFunctions = 1024;
+
+Error error_of_exception(nb::handle exception, bool is_for_python) {
+  static nb::handle pack = package_attribute("exceptions", "_pack");
+  Error error(ErrorKind::actor_error, "");
+  nb::bytes pickled;
+  std::tie(error.type, error.message, error.backtrace, pickled) =
+      nb::cast<std::tuple<std::string, std::string, std::vector<std::string>, nb::bytes>>(pack(exception));
+  if (is_for_python) error.exception.assign(pickled.c_str(), pickled.size());
+  return error;
+}
+
+// Runs Python code for a call. Throws ForeignException for what the code raises.
+template <class F>
+auto run_python(bool is_for_python, F code) {
+  WithGil gil;
+  try {
+    try {
+      return code();
+    } catch (const nb::builtin_exception& e) {
+      PyErr_SetString(e.type() == nb::exception_type::type_error ? PyExc_TypeError : PyExc_ValueError,
+                      e.what());
+      throw nb::python_error();
+    }
+  } catch (const nb::python_error& e) {
+    throw ForeignException(error_of_exception(e.value(), is_for_python));
+  }
+}
+
+void expect_own_user(const Invocation& invocation, const Call& call) {
+  if (invocation.is_foreign && !call.method)
+    throw ForeignException(
+        Error(ErrorKind::unauthenticated, "a Python actor accepts pickled calls only from its own user"));
+}
+
+std::pair<nb::tuple, nb::dict> arguments_of(const Call& call, std::size_t first = 0) {
+  if (call.method) {
+    nb::object all = to_python(call.arguments.at(0));
+    return {all.is_none() ? nb::tuple() : nb::borrow<nb::tuple>(all), nb::dict()};
+  }
+  std::size_t end = call.arguments.size() - call.keywords.size();
+  nb::list positional;
+  for (std::size_t i = first; i < end; ++i) positional.append(to_python(call.arguments[i]));
+  nb::dict named;
+  for (std::size_t i = 0; i < call.keywords.size(); ++i)
+    named[call.keywords[i].c_str()] = to_python(call.arguments[end + i]);
+  return {nb::tuple(positional), std::move(named)};
+}
+
+nb::object invoke(nb::handle callable, const Call& call, std::size_t first = 0) {
+  auto [positional, named] = arguments_of(call, first);
+  PyObject* result =
+      PyObject_Call(callable.ptr(), positional.ptr(), call.keywords.empty() ? nullptr : named.ptr());
+  if (result == nullptr) throw nb::python_error();
+  return nb::steal(result);
+}
+
+// What a caller expects.
+struct ResultFormat {
+  std::shared_ptr<const TypedMethod> method;
+  std::size_t count = 1;
+
+  Value convert(nb::handle result) const {
+    if (method) return to_cpp_result(method, result);
+    if (count <= 1) return count == 0 ? Value() : to_value(result);
+    nb::tuple results(result);
+    if (results.size() != count)
+      throw nb::value_error(
+          fmt::format("num_returns is {}, but the call returned {} values", count, results.size()).c_str());
+    Value several{.tag = Value::Tag::several};
+    for (nb::handle one : results) several.parts.push_back({std::make_shared<Outcome>(to_value(one))});
+    return several;
+  }
+};
+
+// Lets the thread or the event loop of a concurrent actor answer a call. It has no value at the end of a
+// stream.
+struct Reply {
+  using State = detail::FutureState<std::optional<Value>>;
+
+  Ref<State> state;
+  ResultFormat format;
+
+  void finish(Result<std::optional<Value>> result) const { detail::finish_on_lane(state, std::move(result)); }
+  void resolve(nb::handle result) const {
+    Value value = format.convert(result);
+    // The actor continues before the lane has written the value.
+    for (Part& part : value.parts) {
+      auto* tensor = std::get_if<Tensor>(&part.what);
+      if (format.method && tensor != nullptr && tensor->defined() && tensor->device().is_cpu())
+        *tensor = tensor->clone();
+    }
+    finish(std::optional(std::move(value)));
+  }
+  void reject(nb::handle exception) const { finish(error_of_exception(exception, !format.method)); }
+};
+
+Reply make_reply(const Call& call) {
+  return {Ref<Reply::State>::adopt(new Reply::State(detail::default_lane())), {call.method, call.returns}};
+}
+
+// A Python object whose close() is called when the lane drops it.
+class Closing {
+ public:
+  explicit Closing(nb::object object) : object_(std::move(object)) {}
+  Closing(Closing&&) = default;
+  ~Closing() {
+    if (!object_.is_valid()) return;
+    WithGil gil;
+    if (PyObject_HasAttrString(object_.ptr(), "close") != 0 &&
+        !nb::steal(PyObject_CallMethod(object_.ptr(), "close", nullptr)).is_valid())
+      PyErr_WriteUnraisable(object_.ptr());
+    object_.reset();
+  }
+  nb::handle get() const { return object_; }
+
+ private:
+  nb::object object_;
+};
+
+// See troupe._worker.Host.
+struct HostedActor {
+  Closing host;
+  nb::handle instance, runner;  // The host owns them. The runner is null unless the actor is concurrent.
+
+  nb::object method_of(const Call& call) const {
+    return instance.attr(nb::str(call.name.data(), call.name.size()));
+  }
+  // Hands the call to the runner.
+  template <class... More>
+  Closing delegate(const char* how, const Call& call, More... more) const {
+    return run_python(!call.method, [&] {
+      auto [positional, named] = arguments_of(call);
+      return Closing(runner.attr(how)(method_of(call), positional, named, more...));
+    });
+  }
+  Generator<Value> stream(Call call) const;
+};
+
+Generator<Value> HostedActor::stream(Call call) const {
+  expect_own_user(*current().call, call);
+  bool is_for_python = !call.method;
+  Closing items =
+      runner ? delegate("stream", call)
+             : run_python(is_for_python, [&] { return Closing(nb::iter(invoke(method_of(call), call))); });
+  for (;;) {
+    std::optional<Value> item;
+    if (runner) {
+      Reply reply = make_reply(call);
+      run_python(is_for_python, [&] { items.get().attr("request")(nb::cast(reply, nb::rv_policy::copy)); });
+      Future<std::optional<Value>> answer(reply.state);
+      try {
+        item = co_await std::move(answer);
+      } catch (const Failure& failure) {
+        throw ForeignException(failure.error());
+      }
+    } else {
+      run_python(is_for_python, [&] {
+        nb::object next = nb::steal(PyIter_Next(items.get().ptr()));
+        if (next.is_valid()) item = ResultFormat{call.method}.convert(next);
+        if (PyErr_Occurred() != nullptr) throw nb::python_error();
+      });
+    }
+    if (!item) co_return;
+    Outcomes pending;
+    item->add_pending(pending);
+    if (!pending.empty()) {
+      Future<void> all = when_all_are_done(pending);
+      co_await std::move(all);
+    }
+    co_yield *item;
+  }
+}
+
+nb::object function_of(const Call& call) {
+  static auto* const known = new std::map<Outcome::Id, nb::object>;  // The GIL guards it.
+  const Outcome& definition = *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(0).what);
+  if (auto found = known->find(definition.id()); found != known->end()) return found->second;
+  nb::object function = to_python(definition);
+  if (known->size() >= kMaxCachedFunctions) std::exchange(*known, {});
+  return (*known)[definition.id()] = function;
+}
+
+// A call with one reply. That waits for the runner, if there is one, and then for the references in the
+// result.
+class PythonInvocation final : public Invocation {
+ public:
+  PythonInvocation(Call call, bool is_function) : call_(std::move(call)), is_function_(is_function) {
+    may_share = false;
+  }
+
+  void start(void* object) override {
+    try {
+      expect_own_user(*this, call_);
+      const auto* actor = is_function_ ? nullptr : static_cast<const HostedActor*>(object);
+      if (actor != nullptr && actor->runner) return delegate(*actor);
+      if (has_object_arguments) {
+        Outside outside;
+        detail::await_object_arguments(*this);
+      }
+      result_ = run_python(!call_.method, [&] {
+        nb::object result =
+            actor != nullptr ? invoke(actor->method_of(call_), call_) : invoke(function_of(call_), call_, 1);
+        return ResultFormat{call_.method, call_.returns}.convert(result);
+      });
+    } catch (...) {
+      return failed(current_error());
+    }
+    finish_when_complete();
+  }
+  void abandon() override {
+    if (awaited_) stop_waiting();
+  }
+  bool pausable() const override { return true; }
+  void grant(std::uint32_t) override {  // The caller has canceled the paused call.
+    if (awaited_) awaited_->cancel(Error(ErrorKind::cancelled, "the caller canceled the call"));
+  }
+  void encode_result(Writer& to) override { result_.write(to); }
+  void part_with_result() override {}
+  void deliver(CallState& to) override { static_cast<Outcome::State&>(to).value = std::move(result_); }
+  void encode_arguments(Writer& to) const override { call_.write(to); }
+  std::string_view dynamic_name() const override { return call_.name; }
+
+ private:
+  void delegate(const HostedActor& actor) {
+    Reply reply = make_reply(call_);
+    auto work = std::make_shared<Closing>(actor.delegate("call", call_, reply));
+    wait_for(reply.state, [this, work](Reply::State& answered) {
+      result_ = std::move(answered.value)->value_or(Value());
+      finish_when_complete();
+    });
+  }
+
+  void finish_when_complete() {
+    Outcomes pending;
+    result_.add_pending(pending);
+    if (pending.empty()) return finished();
+    if (!is_function_) pause();  // The references may be those of later calls to this actor.
+    wait_for(when_all_are_done(pending).release(), [this](const CallState&) { finished(); });
+  }
+
+  template <class State, class F>
+  void wait_for(const Ref<State>& signal, F next) {
+    awaited_ = Ref<CallState>::share(signal.get());
+    is_waiting_ = std::make_shared<bool>(true);
+    note_wait(signal.get());
+    detail::when_done(signal, [this, is_waiting = is_waiting_, next = std::move(next)](State& done) {
+      if (!*is_waiting) return;
+      stop_waiting();
+      done.status() == CallState::kFailed ? failed(done.error()) : next(done);
+    });
+  }
+  void stop_waiting() {
+    *is_waiting_ = false;
+    awaited_ = nullptr;
+    note_wait(nullptr);
+  }
+  void note_wait(CallState* signal) {
+    is_function_ ? detail::answer_waits_for(*this, signal) : cell->call_waits_for(this, signal);
+  }
+
+  Call call_;
+  bool is_function_;
+  Value result_;
+  Ref<CallState> awaited_;
+  std::shared_ptr<bool> is_waiting_;
+};
+
+Invocation* decode_function(Reader& args) {
+  Invocation* invocation = make_function_invocation(Call::read(args));
+  invocation->has_object_arguments = args.attachments() != nullptr;
+  return invocation;
+}
+
+detail::FunctionEntry function_entry("of Python", &decode_function);
+
+struct Classes {
+  std::mutex mutex;
+  std::map<std::string, ClassTable> tables;
+  std::string description;  // Of the hosted actor.
+};
+
+Classes& python_classes() {
+  static auto* const all = new Classes;
+  return *all;
+}
+
+void* construct_actor(Reader& args) {
+  Call call = Call::read(args);
+  return run_python(true, [&] {
+    nb::object host = invoke(package_attribute("_worker", "Host"), call);
+    nb::object instance = host.attr("instance"), runner = host.attr("runner");
+    auto concurrency = nb::cast<int>(host.attr("concurrency"));
+    auto description = nb::cast<std::string>(host.attr("description"));
+    std::lock_guard lock(python_classes().mutex);
+    python_classes().tables.at(current().cell->table().name).concurrency = concurrency;
+    python_classes().description = std::move(description);
+    return new HostedActor{Closing(std::move(host)), instance,
+                           runner.is_none() ? nb::handle() : nb::handle(runner)};
+  });
+}
+
+constexpr MethodEntry kPythonMethods[] = {
+    {[](Reader& args) { return make_method_invocation(Call::read_typed(args)); }, true, 0, "a Python method"},
+    {[](Reader& args) { return make_method_invocation(Call::read(args)); }, true, 0, "a Python method"},
+    {&detail::decode_exit_watch, false},
+    {&detail::decode_ping, false}};
+
+const ClassTable& table_for(const std::string& name) {
+  std::lock_guard lock(python_classes().mutex);
+  auto [entry, is_new] = python_classes().tables.try_emplace(name);
+  if (is_new) {
+    entry->second = {entry->first.c_str(),
+                     &construct_actor,
+                     [](void* actor) { delete static_cast<HostedActor*>(actor); },
+                     kPythonMethods,
+                     std::size(kPythonMethods),
+                     1};
+  }
+  return entry->second;
+}
+
+constexpr DynamicClasses kPythonClasses{&table_for, &describe_hosted_actor};
+
+}  // namespace
+
+void bind_host(nb::module_& module) {
+  install_dynamic_classes(kPythonClasses);
+  nb::class_<Reply>(module, "Reply")
+      .def("resolve", &Reply::resolve, nb::arg("result").none())
+      .def("reject", &Reply::reject)
+      .def("end_stream", [](const Reply& reply) { reply.finish(std::optional<Value>()); });
+  module.def("run_worker", [] { run_worker([] { package_attribute("_worker", "on_start")(); }); });
+}
+
+const ClassTable& python_class(const std::string& name) {
+  const ClassTable* table = find_class(name);
+  if (table->methods != kPythonMethods)
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("the class name '{}' is reserved; rename the class", name)));
+  return *table;
+}
+
+std::string describe_hosted_actor() {
+  std::lock_guard lock(python_classes().mutex);
+  return python_classes().description;
+}
+
+std::uint16_t function_method() { return function_entry.number(); }
+
+Invocation* make_function_invocation(Call call) { return new PythonInvocation(std::move(call), true); }
+
+Invocation* make_method_invocation(Call call) {
+  if (!call.streams) return new PythonInvocation(std::move(call), false);
+  return new detail::InvocationOf<HostedActor, &HostedActor::stream>(std::tuple(std::move(call)));
+}
+
+}  // namespace troupe::python

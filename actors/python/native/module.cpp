@@ -1,0 +1,123 @@
+// The module troupe._native: the connection to a cluster, errors, and the other parts.
+#include <nanobind/stl/string.h>
+#include <nanobind/stl/vector.h>
+#include <unistd.h>
+
+#include "actors/python/native/arrays.h"
+#include "actors/python/native/bindings.h"
+#include "actors/python/native/host.h"
+#include "actors/python/native/mailbox.h"
+#include "core/cluster/release.h"
+#include "runtime/call/actor_cell.h"
+#include "runtime/process/process.h"
+#include "troupe/context.h"
+#include "troupe/detail/function_list.h"
+#include "troupe/runtime.h"
+
+namespace troupe::python {
+namespace {
+
+// Messages can quote any bytes.
+nb::object readable(const std::string& text) {
+  return nb::steal(
+      PyUnicode_DecodeUTF8(text.data(), static_cast<Py_ssize_t>(text.size()), "backslashreplace"));
+}
+
+void bind_errors(nb::module_& module) {
+  nb::class_<Error>(module, "Error")
+      .def_prop_ro("kind", [](const Error& self) { return static_cast<int>(self.kind); })
+      .def_prop_ro("message", [](const Error& self) { return readable(self.message); })
+      .def_prop_ro("type", [](const Error& self) { return readable(self.type); })
+      .def_prop_ro("exception",
+                   [](const Error& self) { return nb::bytes(self.exception.data(), self.exception.size()); })
+      .def_prop_ro("backtrace",
+                   [](const Error& self) {
+                     nb::list lines;
+                     for (const std::string& line : self.backtrace) lines.append(readable(line));
+                     return lines;
+                   })
+      .def_prop_ro("cause", [](const Error& self) {
+        return self.cause ? nb::cast(*self.cause, nb::rv_policy::copy) : nb::none();
+      });
+  nb::register_exception_translator([](const std::exception_ptr& thrown, void*) {
+    try {
+      std::rethrow_exception(thrown);
+    } catch (const ThrowsError& failure) {
+      nb::object exception = to_exception(failure.error(), Origin::runtime);
+      PyErr_SetObject(exception.type().ptr(), exception.ptr());
+    }
+  });
+}
+
+PyMailbox start(std::vector<std::string> worker_command, std::string job_name, std::string troupe_command,
+                std::string head, std::vector<std::string> local_cluster) {
+  StartOptions options{std::move(worker_command), std::move(job_name), std::move(troupe_command),
+                       std::move(head), std::move(local_cluster)};
+  return run_in_background([options = std::move(options)](const auto&) -> Mailbox::Letter {
+    return [connection = connect(options)] {
+      begin_session(connection);
+      return nb::none();
+    };
+  });
+}
+
+nb::dict amounts_of(const Resources& resources) {
+  nb::dict amounts;
+  for (const auto& entry : resources.all()) amounts[entry.first.c_str()] = resources.amount(entry.first);
+  return amounts;
+}
+
+nb::list list_nodes() {
+  nb::list all;
+  for (const NodeDescription& node : without_gil([] { return nodes(); }))
+    all.append(nb::make_tuple(node.name, node.alive, amounts_of(node.total), amounts_of(node.free)));
+  return all;
+}
+
+nb::list environment_entries() {
+  nb::list entries;
+  for (char** entry = environ; *entry != nullptr; ++entry) entries.append(nb::bytes(*entry));
+  return entries;
+}
+
+// See troupe._runtime.RuntimeContext.
+nb::dict identity() {
+  nb::dict known;
+  known["job_id"] = to_string(Process::get().job());
+  known["node"] = Process::get().node_name();
+  const ActorCell* cell = current().cell;
+  if (cell == nullptr) return known;
+  known["gpus"] = cell->identity().gpus;
+  if (&cell->table() == &detail::function_table()) return known;
+  known["actor_id"] = to_string(cell->identity().id);
+  known["actor_name"] = cell->identity().name;
+  known["incarnation"] = cell->identity().incarnation;
+  return known;
+}
+
+}  // namespace
+}  // namespace troupe::python
+
+NB_MODULE(_native, module) {
+  using namespace troupe::python;
+  nb::set_leak_warnings(false);  // The package's classes and functions are kept until the process exits.
+  module.attr("version") = troupe::Release::current().version;
+  module.def("start", &start);
+  module.def("shutdown", &end_session);
+  module.def("session", &current_session);
+  module.def("is_worker", &is_worker);
+  module.def("environment", &environment_entries);
+  module.def("nodes", &list_nodes);
+  module.def("identity", &identity);
+  module.def("is_canceled", [] {
+    return troupe::current().cell != nullptr && without_gil([] { return troupe::context().cancelled(); });
+  });
+  bind_errors(module);
+  ObjectMemory::bind(module);
+  bind_parts(module);
+  bind_references(module);
+  bind_host(module);
+  bind_groups(module);
+  bind_callables(module);
+  bind_jobs(module);
+}

@@ -1,0 +1,332 @@
+// Values for Python callees. The bytes of a pickled value are the pickle, its small buffers, a BufferPlace
+// for each buffer, and their count.
+#include <nanobind/stl/string.h>
+
+#include <cstring>
+
+#include "actors/python/native/arrays.h"
+#include "actors/python/native/convert.h"
+#include "core/base/clock.h"
+#include "core/tensor/tensor_error.h"
+
+namespace troupe::python {
+namespace {
+
+using Tag = Value::Tag;
+
+constexpr int kPickleProtocol = 5;
+constexpr std::size_t kBufferAlignment = 16;
+// A smaller share of an object is copied, because another node would have to fetch all of the object.
+constexpr std::size_t kMaxObjectPerView = 16;
+
+struct BufferPlace {
+  static constexpr std::uint64_t kInBytes = ~std::uint64_t{0};
+  std::uint64_t part = kInBytes, offset = 0, size = 0;
+};
+
+// What this thread is pickling or unpickling.
+struct Pickling {
+  Value* written = nullptr;
+  std::size_t max_inline_bytes = 0;
+  const Value* read = nullptr;
+  Patience patience{};
+};
+constinit thread_local Pickling pickling;
+
+class PicklingScope {
+ public:
+  explicit PicklingScope(Pickling now) : outer_(std::exchange(pickling, now)) {}
+  ~PicklingScope() { pickling = outer_; }
+  PicklingScope(const PicklingScope&) = delete;
+
+ private:
+  Pickling outer_;
+};
+
+template <class T>
+void append_plain(std::string& to, const T& value) {
+  to.append(reinterpret_cast<const char*>(&value), sizeof value);
+}
+
+template <class T>
+Value plain_value(Tag tag, T number) {
+  Value value{.tag = tag};
+  append_plain(value.bytes, number);
+  return value;
+}
+
+template <class T>
+T plain_of(const Value& value) {
+  Reader from(std::as_bytes(std::span(value.bytes)));
+  return detail::decode_one<T>(from);
+}
+
+nb::object checked(PyObject* result) {
+  if (result == nullptr) throw nb::python_error();
+  return nb::steal(result);
+}
+
+// The standard pickler is several times faster than cloudpickle for small values of built-in types.
+bool is_built_in(PyObject* object, int& budget) {
+  if (--budget < 0) return false;
+  if (object == Py_None || PyBool_Check(object) || PyLong_CheckExact(object) || PyFloat_CheckExact(object) ||
+      PyUnicode_CheckExact(object) || PyBytes_CheckExact(object))
+    return true;
+  if (PyTuple_CheckExact(object) || PyList_CheckExact(object)) {
+    std::span items(PySequence_Fast_ITEMS(object),
+                    static_cast<std::size_t>(PySequence_Fast_GET_SIZE(object)));
+    return std::ranges::all_of(items, [&](PyObject* item) { return is_built_in(item, budget); });
+  }
+  if (!PyDict_CheckExact(object)) return false;
+  PyObject *key = nullptr, *item = nullptr;
+  for (Py_ssize_t position = 0; PyDict_Next(object, &position, &key, &item) != 0;) {
+    if (!is_built_in(key, budget) || !is_built_in(item, budget)) return false;
+  }
+  return true;
+}
+
+Tensor byte_tensor(std::span<const std::byte> bytes) {
+  return Tensor::over(
+      std::span(reinterpret_cast<std::uint8_t*>(const_cast<std::byte*>(bytes.data())), bytes.size()),
+      {static_cast<std::int64_t>(bytes.size())});
+}
+
+// Returns an empty reference on a machine without an object store.
+AnyObject try_to_store(const Tensor& tensor) {
+  try {
+    return store_tensor(tensor);
+  } catch (const Unavailable&) {
+    return {};
+  }
+}
+
+bool is_worth_storing(std::size_t bytes) {
+  return bytes >= kMinStoredBytes && pickling.max_inline_bytes != kNeverStored;
+}
+
+// An object with the array's dtype and shape can also be passed to C++ as it is.
+Tensor tensor_of_buffer(nb::handle buffer, std::span<const std::byte> bytes) {
+  try {
+    if (std::optional<Tensor> tensor = view_as_tensor(buffer); tensor && tensor->is_contiguous())
+      return *tensor;
+  } catch (const ThrowsError&) {  // A tensor cannot have this dtype or rank.
+  }
+  return byte_tensor(bytes);
+}
+
+BufferPlace add_buffer(Value& value, nb::handle buffer) {
+  nb::object raw = buffer.attr("raw")();
+  const Py_buffer* view = PyMemoryView_GET_BUFFER(raw.ptr());
+  std::span bytes(static_cast<const std::byte*>(view->buf), static_cast<std::size_t>(view->len));
+  BufferPlace place{.size = bytes.size()};
+  if (is_worth_storing(bytes.size())) {
+    const ObjectMemory* memory = ObjectMemory::containing(bytes);
+    bool is_shared = memory != nullptr && memory->bytes().size() / kMaxObjectPerView <= bytes.size();
+    if (is_shared) place.offset = static_cast<std::uint64_t>(bytes.data() - memory->bytes().data());
+    if (AnyObject object = is_shared ? memory->object() : try_to_store(tensor_of_buffer(buffer, bytes))) {
+      place.part = value.parts.size();
+      value.parts.push_back({std::move(object)});
+      return place;
+    }
+  }
+  place.offset = (value.bytes.size() + kBufferAlignment - 1) / kBufferAlignment * kBufferAlignment;
+  value.bytes.resize(place.offset);
+  value.bytes.append(reinterpret_cast<const char*>(bytes.data()), bytes.size());
+  return place;
+}
+
+Value pickle(nb::handle object, std::size_t max_inline_bytes) {
+  static nb::handle standard_dumps = nb::object(nb::module_::import_("pickle").attr("dumps")).release();
+  static nb::handle dumps = package_attribute("_serialization", "dumps");
+  constexpr int kMaxBuiltInValues = 512;
+  Value value{.tag = Tag::pickled};
+  PicklingScope scope({.written = &value, .max_inline_bytes = max_inline_bytes});
+  int budget = kMaxBuiltInValues;
+  nb::list buffers;
+  auto data = nb::cast<nb::bytes>(is_built_in(object.ptr(), budget) ? standard_dumps(object, kPickleProtocol)
+                                                                    : dumps(object, buffers));
+  value.bytes.assign(data.c_str(), data.size());
+  std::vector<BufferPlace> places;
+  for (nb::handle buffer : buffers) places.push_back(add_buffer(value, buffer));
+  for (const BufferPlace& place : places) append_plain(value.bytes, place);
+  append_plain(value.bytes, std::uint64_t{places.size()});
+  store_if_large(value, max_inline_bytes);
+  return value;
+}
+
+nb::object slice_of(nb::handle memory, const BufferPlace& place) {
+  return checked(PyMemoryView_FromObject(memory.ptr()))[nb::slice(
+      static_cast<Py_ssize_t>(place.offset), static_cast<Py_ssize_t>(place.offset + place.size))];
+}
+
+nb::object unpickle(const Value& value, Patience patience) {
+  static nb::handle loads = nb::object(nb::module_::import_("pickle").attr("loads")).release();
+  nb::object memory;
+  std::span<const std::byte> bytes = std::as_bytes(std::span(value.bytes));
+  if (value.tag == Tag::stored) {
+    memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(value.parts.size() - 1).what), patience);
+    const ObjectMemory& opened = *nb::inst_ptr<ObjectMemory>(memory);
+    bytes = opened.bytes().first(opened.tensor().nbytes());
+  } else {
+    memory = nb::bytes(value.bytes.data(), value.bytes.size());
+  }
+  PicklingScope scope({.read = &value, .patience = patience});
+  Reader from(bytes);
+  std::uint64_t count = 0;
+  from.read_back(&count, sizeof count);
+  if (count == 0) return loads(memory);
+  nb::list buffers;
+  for (BufferPlace place; count > 0; --count) {
+    from.read_back(&place, sizeof place);
+    bool is_in_bytes = place.part == BufferPlace::kInBytes;
+    buffers.append(slice_of(
+        is_in_bytes ? memory
+                    : ObjectMemory::open(std::get<AnyObject>(value.parts.at(place.part).what), patience),
+        place));
+  }
+  buffers.reverse();
+  return loads(memory, nb::arg("buffers") = buffers);
+}
+
+nb::object restore_part(std::size_t index) {
+  if (pickling.read == nullptr) throw nb::type_error("only Troupe can unpickle its own references");
+  const auto& part = pickling.read->parts.at(index).what;
+  if (const auto* outcome = std::get_if<std::shared_ptr<Outcome>>(&part))
+    return nb::cast(PyObjectRef{*outcome});
+  if (const auto* actor = std::get_if<std::shared_ptr<Actor>>(&part)) return nb::cast(PyActor{*actor});
+  // PyTorch has no read-only tensors.
+  if (const auto* tensor = std::get_if<Tensor>(&part)) return to_torch(tensor->clone());
+  nb::object memory = ObjectMemory::open(std::get<AnyObject>(part), pickling.patience);
+  return to_torch(nb::inst_ptr<ObjectMemory>(memory)->private_tensor());
+}
+
+// Returns None for a tensor that PyTorch has to pickle.
+nb::object reduce_torch_tensor(nb::handle source) {
+  std::optional<Tensor> tensor;
+  try {
+    tensor = view_as_tensor(source);
+  } catch (const ThrowsError&) {  // A tensor cannot have this dtype or rank.
+  }
+  if (!tensor) return nb::none();
+  AnyObject object = is_worth_storing(tensor->nbytes()) ? try_to_store(*tensor) : AnyObject();
+  return reduce_part(object ? Part{std::move(object)} : Part{tensor->clone()}, "a tensor");
+}
+
+Value to_argument(nb::handle object, std::size_t max_inline_bytes) {
+  if (!nb::isinstance<PyObjectRef>(object)) return to_value(object, max_inline_bytes);
+  return {.tag = Tag::reference, .parts = {{nb::cast<const PyObjectRef&>(object).outcome}}};
+}
+
+}  // namespace
+
+void store_if_large(Value& value, std::size_t max_inline_bytes) {
+  if (value.tag != Tag::pickled || value.bytes.size() <= max_inline_bytes) return;
+  AnyObject object = try_to_store(byte_tensor(std::as_bytes(std::span(value.bytes))));
+  if (!object) return;
+  value.tag = Tag::stored;
+  value.parts.push_back({std::move(object)});
+  std::string().swap(value.bytes);
+}
+
+Value to_value(nb::handle object, std::size_t max_inline_bytes) {
+  PyObject* raw = object.ptr();
+  if (raw == Py_None) return {};
+  if (PyBool_Check(raw)) return plain_value(Tag::boolean, raw == Py_True);
+  if (PyFloat_CheckExact(raw)) return plain_value(Tag::real, PyFloat_AS_DOUBLE(raw));
+  if (PyLong_CheckExact(raw)) {
+    int overflow = 0;
+    std::int64_t number = PyLong_AsLongLongAndOverflow(raw, &overflow);
+    if (overflow == 0) return plain_value(Tag::integer, number);
+  } else if (PyUnicode_CheckExact(raw) && PyUnicode_IS_ASCII(raw)) {
+    auto size = static_cast<std::size_t>(PyUnicode_GET_LENGTH(raw));
+    if (size <= max_inline_bytes)
+      return {.tag = Tag::text, .bytes = {static_cast<const char*>(PyUnicode_DATA(raw)), size}};
+  } else if (PyBytes_CheckExact(raw)) {
+    auto size = static_cast<std::size_t>(PyBytes_GET_SIZE(raw));
+    if (size <= max_inline_bytes) return {.tag = Tag::bytes, .bytes = {PyBytes_AS_STRING(raw), size}};
+  }
+  return pickle(object, max_inline_bytes);
+}
+
+Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inline_bytes) {
+  Call call;
+  call.arguments.reserve(args.size() + kwargs.size() + 1);
+  for (nb::handle argument : args) call.arguments.push_back(to_argument(argument, max_inline_bytes));
+  for (auto [keyword, argument] : kwargs) {
+    call.keywords.push_back(nb::cast<std::string>(keyword));
+    call.arguments.push_back(to_argument(argument, max_inline_bytes));
+  }
+  return call;
+}
+
+nb::object to_python(const Value& value, Patience patience) {
+  switch (value.tag) {
+    case Tag::none:
+      return nb::none();
+    case Tag::boolean:
+      return nb::bool_(plain_of<bool>(value));
+    case Tag::integer:
+      return nb::int_(plain_of<std::int64_t>(value));
+    case Tag::real:
+      return nb::float_(plain_of<double>(value));
+    case Tag::text:
+      return nb::str(value.bytes.data(), value.bytes.size());
+    case Tag::bytes:
+      return nb::bytes(value.bytes.data(), value.bytes.size());
+    case Tag::pickled:
+    case Tag::stored:
+      return unpickle(value, patience);
+    case Tag::reference:
+      return to_python(*std::get<std::shared_ptr<Outcome>>(value.parts.at(0).what), patience);
+    case Tag::typed:
+    case Tag::object:
+      return from_cpp(value, patience);
+    case Tag::several:
+      break;
+  }
+  throw DecodeError("a value has several results");
+}
+
+nb::object to_exception(const Error& error, Origin origin) {
+  static nb::handle from_error = package_attribute("exceptions", "_from_error");
+  return from_error(nb::cast(error, nb::rv_policy::copy), origin != Origin::runtime,
+                    origin == Origin::python_function);
+}
+
+nb::object to_python(const Outcome& outcome, Patience patience) {
+  const Error* error = outcome.error();
+  if (error == nullptr) return to_python(outcome.value(), patience);
+  nb::object exception = to_exception(*error, outcome.origin());
+  PyErr_SetObject(exception.type().ptr(), exception.ptr());
+  throw nb::python_error();
+}
+
+nb::object wait_and_read(Outcome& outcome, std::int64_t limit) {
+  if (!outcome.is_done() && !without_gil([&] { return outcome.wait(limit); })) {
+    PyErr_SetString(package_attribute("exceptions", "GetTimeoutError").ptr(),
+                    "the result is not ready after the timeout; the call continues");
+    throw nb::python_error();
+  }
+  if (limit == 0) return to_python(outcome);
+  // Even with a timeout of 0, an object on this node has to be opened.
+  constexpr Patience kMinPatience{1000};
+  return to_python(outcome, std::max(kMinPatience, std::chrono::duration_cast<Patience>(
+                                                       std::chrono::nanoseconds(limit - steady_ns()))));
+}
+
+nb::tuple reduce_part(Part part, const char* class_name) {
+  static nb::handle restore = package_attribute("_serialization", "restore_part");
+  if (pickling.written == nullptr)
+    throw nb::type_error((std::string(class_name) +
+                          " can be pickled only as an argument or a result of a call, or by troupe.put()")
+                             .c_str());
+  pickling.written->parts.push_back(std::move(part));
+  return nb::make_tuple(restore, nb::make_tuple(pickling.written->parts.size() - 1));
+}
+
+void bind_parts(nb::module_& module) {
+  module.def("restore_part", &restore_part);
+  module.def("reduce_torch_tensor", &reduce_torch_tensor);
+}
+
+}  // namespace troupe::python

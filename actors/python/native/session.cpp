@@ -1,0 +1,144 @@
+#include "actors/python/native/session.h"
+
+#include <Python.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <mutex>
+#include <optional>
+#include <thread>
+
+#include "runtime/process/own_cluster.h"
+#include "runtime/process/process.h"
+#include "runtime/worker/interpreter.h"
+#include "troupe/runtime.h"
+
+namespace troupe::python {
+
+class Connection {
+ public:
+  explicit Connection(const StartOptions& options) {
+    std::lock_guard lock(mutex());
+    install_interpreter({options.worker_command.at(0), options.job_name, options.troupe_command});
+    if (!options.local_cluster.empty()) {
+      auto launched = OwnCluster::launch(options.local_cluster);
+      if (!launched) throw_failure(launched.error());
+      cluster_ = std::move(*launched);
+      cluster_->make_current();
+    }
+    std::vector<std::string> words = options.worker_command;
+    std::vector<char*> arguments;
+    arguments.reserve(words.size());
+    for (std::string& word : words) arguments.push_back(word.data());
+    runtime_.emplace(
+        static_cast<int>(arguments.size()), arguments.data(), classes<>,
+        options.head == "auto" ? RuntimeOptions().own_cluster(false) : RuntimeOptions().head(options.head));
+  }
+  ~Connection() {
+    if (::getpid() != creator_) {
+      keep_forever(std::move(cluster_));  // It is the parent's.
+      return;
+    }
+    std::lock_guard lock(mutex());
+    runtime_.reset();
+    cluster_.reset();
+  }
+  Connection(const Connection&) = delete;
+
+ private:
+  // The connection of an interrupted troupe.init() may still be starting or ending.
+  static std::mutex& mutex() {
+    static std::mutex one;
+    return one;
+  }
+
+  pid_t creator_ = ::getpid();
+  std::unique_ptr<OwnCluster> cluster_;
+  std::optional<Runtime> runtime_;
+};
+
+namespace {
+
+constinit std::atomic<std::uint32_t> running_session{0};
+constinit std::uint32_t last_session = 0;
+constinit bool has_worker_role = false;
+constinit std::atomic<int> session_uses{0};
+constinit thread_local int own_session_uses = 0;
+void (*on_worker_start)() = nullptr;
+
+std::shared_ptr<Connection>& current_connection() {
+  static auto* const connection = new std::shared_ptr<Connection>;
+  return *connection;
+}
+
+void start_worker() {
+  PyOS_AfterFork_Child();
+  has_worker_role = true;
+  running_session = ++last_session;
+  on_worker_start();
+  PyEval_SaveThread();  // This thread becomes the control thread, which runs no Python.
+}
+
+}  // namespace
+
+std::uint32_t current_session() { return running_session.load(std::memory_order_relaxed); }
+
+bool is_worker() { return has_worker_role; }
+
+void expect_session(std::uint32_t session) {
+  if (session != 0 && session == current_session()) return;
+  throw_failure(Error(ErrorKind::invalid_argument,
+                      "troupe.shutdown() has ended the connection to the cluster that this belongs to"));
+}
+
+std::shared_ptr<Connection> connect(const StartOptions& options) {
+  return std::make_shared<Connection>(options);
+}
+
+void begin_session(std::shared_ptr<Connection> connection) {
+  current_connection() = std::move(connection);
+  running_session = ++last_session;
+}
+
+void end_session() {
+  std::shared_ptr<Connection> connection = std::move(current_connection());
+  if (!connection) return;
+  running_session = 0;
+  PyThreadState* state = PyEval_SaveThread();
+  // Each wait notices the end at its next check. A forked child has no other threads.
+  while (Process::running() && session_uses > own_session_uses)
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  connection.reset();
+  PyEval_RestoreThread(state);
+}
+
+void run_worker(void (*on_start)()) {
+  on_worker_start = on_start;
+  install_interpreter({.on_worker_start = start_worker});
+  PyOS_BeforeFork();
+  // Python is not finalized, so the static objects of its extensions must not be destroyed either.
+  Runtime runtime(0, nullptr, classes<>, RuntimeOptions().own_cluster(false).worker_exit_handlers(false));
+  throw_failure(Error(ErrorKind::invalid_argument, "only a node can start a worker"));
+}
+
+SessionUse::SessionUse() {
+  expect_session(current_session());
+  ++session_uses;
+  ++own_session_uses;
+}
+
+SessionUse::~SessionUse() {
+  --own_session_uses;
+  --session_uses;
+}
+
+void keep_forever(std::shared_ptr<const void> value) {
+  static std::mutex mutex;
+  static auto* const kept = new std::vector<std::shared_ptr<const void>>;
+  std::lock_guard lock(mutex);
+  kept->push_back(std::move(value));
+}
+
+bool may_release(std::uint32_t session) { return session == current_session() || !Process::running(); }
+
+}  // namespace troupe::python

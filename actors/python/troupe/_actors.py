@@ -1,0 +1,188 @@
+"""Actor classes, and the handles of Python and C++ actors."""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+import json
+from collections.abc import Callable, Sequence
+from typing import Any, Generic, NoReturn, TypeVar
+
+from . import _native
+from ._options import Given, Options, merged
+from ._runtime import PYTHON_VERSION, connect, get_runtime_context
+from .exceptions import PermissionDeniedError, TroupeError
+
+T = TypeVar("T")
+_BUILD = f"Troupe {_native.version} on Python {PYTHON_VERSION}"
+
+
+def is_generator(function: object) -> bool:
+    return inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function)
+
+
+@dataclasses.dataclass
+class Description:
+    """What a caller needs to know about an actor. A Python actor sends it to its callers as JSON."""
+
+    class_name: str
+    methods: dict[str, Any]  # For Python, whether each streams, and its options. For C++, the signatures of its overloads.
+    build: str | None = _BUILD  # It is None for C++.
+
+    @staticmethod
+    def ask(actor: _native.Actor) -> Description:
+        class_name, is_foreign, text, signatures = actor.describe()
+        if text is None:
+            if not signatures:
+                raise TroupeError(f"the C++ class {class_name} has no methods, or its program was built with a release of Troupe before {_native.version}")
+            return Description(class_name, {name: [one for same, one in signatures if same == name] for name, _ in signatures}, None)
+        if is_foreign:
+            raise PermissionDeniedError(f"this {class_name} is a Python actor of another user, and pickles are exchanged only within one user's processes")
+        description = json.loads(text)
+        if description["build"] != _BUILD:
+            raise TroupeError(f"this {class_name} runs {description['build']}, but its caller runs {_BUILD}; use the same versions")
+        return Description(**description)
+
+
+class ActorMethod:
+    """`remote(*args, **kwargs)` sends a call, and returns an ObjectRef, a list of them, or an ObjectRefGenerator."""
+
+    def __init__(self, actor: _native.Actor, description: Description, name: str, given: Given) -> None:
+        self._arguments = actor, description, name
+        self._given = given
+        method = description.methods[name]
+        self.remote: Callable[..., Any]
+        if description.build is None:
+            self.remote = _native.CppMethod(actor, f"{description.class_name}.{name}", method, Options.of(given)).remote
+        else:
+            self.remote = _native.PythonMethod(actor, name, method["streams"], Options.of(method["options"] | given, method["streams"])).remote
+
+    def options(self, **options: Any) -> ActorMethod:
+        subject = "a C++ method" if self._arguments[1].build is None else "a method"
+        return ActorMethod(*self._arguments, merged(subject, self._given, options))
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        name = self._arguments[2]
+        raise TypeError(f"an actor's method cannot be called directly; use {name}.remote() instead of {name}()")
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ActorMethod, (*self._arguments, self._given)
+
+
+class ActorHandle:
+    """Has an attribute for each method of the actor. An actor without a name ends when its last handle is dropped.
+
+    The first use of a handle from find() or from C++ waits until the actor has been constructed."""
+
+    def __init__(self, actor: _native.Actor, description: Description | None = None) -> None:
+        self._troupe_actor = actor
+        self._troupe_description = description
+
+    def __getattr__(self, name: str) -> ActorMethod:
+        description = self._troupe_description
+        if description is None:
+            # Libraries and notebooks probe objects for such names.
+            if name.startswith(("__", "_ipython_", "_repr_")) and name != "__call__":
+                raise AttributeError(name)
+            description = self._troupe_description = Description.ask(self._troupe_actor)
+        if name not in description.methods:
+            raise AttributeError(f"the actor class {description.class_name} has no method {name!r}; it has {', '.join(description.methods)}")
+        method = self.__dict__[name] = ActorMethod(self._troupe_actor, description, name, {})
+        return method
+
+    def __dir__(self) -> list[str]:
+        return list(self._troupe_description.methods) if self._troupe_description else []
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return ActorHandle, (self._troupe_actor, self._troupe_description)
+
+    def __deepcopy__(self, memo: object) -> ActorHandle:
+        return self
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, ActorHandle) and self._troupe_actor.id == other._troupe_actor.id
+
+    def __hash__(self) -> int:
+        return hash(self._troupe_actor.id)
+
+    def __repr__(self) -> str:
+        return f"ActorHandle({self._troupe_description.class_name + ', ' if self._troupe_description else ''}{self._troupe_actor.id})"
+
+
+class ActorClass(Generic[T]):
+    """The result of @troupe.remote on a class."""
+
+    def __init__(self, cls: type[T], given: Given, class_name: str | None = None) -> None:
+        self.__wrapped__ = cls
+        self.__name__ = class_name or cls.__name__
+        self.__doc__ = cls.__doc__
+        self._given = given
+
+    def options(self, **options: Any) -> ActorClass[T]:
+        """Returns the class with some options replaced."""
+        return ActorClass(self.__wrapped__, merged("an actor", self._given, options), self.__name__)
+
+    def remote(self, /, *args: Any, **kwargs: Any) -> ActorHandle:
+        """Starts an actor with these constructor arguments. Calls to it wait until it has been constructed."""
+        cls, given = self.__wrapped__, self._given
+        members = {name: one for name, one in inspect.getmembers(cls, inspect.isroutine) if name not in dir(object)}
+        defaults = {name: value for name, value in given.items() if name == "max_task_retries"}
+        methods = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
+        description = Description(self.__name__, methods)
+        is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values())
+        concurrency = given.get("max_concurrency", 1000 if is_async else 1)
+        connect()
+        actor = _native.spawn(self.__name__, Options.of(given), (cls, json.dumps(vars(description)), is_async, concurrency, *args), kwargs)
+        return ActorHandle(actor, None if given.get("get_if_exists") else description)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self.__wrapped__, name)
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        raise TypeError(f"an actor class cannot be instantiated directly; use {self.__name__}.remote() instead of {self.__name__}()")
+
+    def __mro_entries__(self, bases: object) -> NoReturn:
+        raise TypeError(f"a class cannot inherit from the actor class {self.__name__}; inherit from a plain class, and decorate the subclasses")
+
+
+def method(**options: Any) -> Callable[[T], T]:
+    """Sets the default options of one method of an actor class."""
+    given = merged("a method", {}, options)
+
+    def decorate(function: T) -> T:
+        getattr(function, "__func__", function)._troupe_options = given  # type: ignore[attr-defined]
+        return function
+
+    return decorate
+
+
+def find(name: str) -> ActorHandle:
+    """Returns the live Python or C++ actor with this name. Raises NotFoundError, a ValueError, if there is none."""
+    connect()
+    return ActorHandle(_native.find(name))
+
+
+def _actor_of(handle: ActorHandle, caller: str) -> _native.Actor:
+    if not isinstance(handle, ActorHandle):
+        raise ValueError(f"{caller}() takes an actor handle, got {type(handle).__name__}")
+    return handle._troupe_actor
+
+
+def kill(actor: ActorHandle, *, no_restart: bool = True) -> None:
+    """Ends the actor. Its pending calls fail with ActorDiedError. With no_restart=False, it restarts if it has restarts left."""
+    _actor_of(actor, "kill").kill(no_restart)
+
+
+def exit_actor() -> NoReturn:
+    """Ends the actor that calls it, without a restart."""
+    if (context := get_runtime_context()).actor_id is None:
+        raise TypeError("exit_actor() can be called only inside an actor")
+    context.current_actor._troupe_actor.exit()
+    raise SystemExit
+
+
+def make_group(actors: Sequence[ActorHandle], *, gpu: bool = False, timeout: float = 300, join_timeout: float = 30) -> _native.Group:
+    """Describes a group for collectives, in which the rank of an actor is its index. Pass it to the actors, which call join()."""
+    return _native.Group([_actor_of(actor, "make_group") for actor in actors], gpu, timeout, join_timeout)

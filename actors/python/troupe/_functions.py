@@ -1,0 +1,133 @@
+"""Remote functions, and the decorator for functions and classes."""
+
+from __future__ import annotations
+
+import functools
+import inspect
+from collections.abc import AsyncIterator, Callable, Iterator
+from typing import Any, Generic, NoReturn, Protocol, TypeVar, overload
+
+from . import _native
+from ._actors import ActorClass, is_generator
+from ._options import ALLOWED, Given, Options, merged
+from ._runtime import connect
+from .exceptions import _pack, _raise_packed, _Reduced
+
+T = TypeVar("T")
+
+
+def _retrying_only(classes: tuple[type[BaseException], ...], results: int, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+    """The runtime retries every exception, so the others become results that raise when they are read."""
+    try:
+        return function(*args, **kwargs)
+    except classes:
+        raise
+    except Exception as error:
+        raising = _Reduced(_raise_packed, *_pack(error))
+        return raising if results <= 1 else [raising] * results
+
+
+class _GeneratorHost:
+    """Only actors can stream, so each call of a generator function gets one."""
+
+    def run(self, function: Callable[..., Iterator[Any]], /, *args: Any, **kwargs: Any) -> Iterator[Any]:
+        yield from function(*args, **kwargs)
+
+
+class _AsyncGeneratorHost:
+    async def run(self, function: Callable[..., AsyncIterator[Any]], /, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:
+        async for item in function(*args, **kwargs):
+            yield item
+
+
+class _Definition:
+    """A function is pickled at its first call in a session, with the values that it captures at that time."""
+
+    def __init__(self, function: Callable[..., Any]) -> None:
+        self.function = function
+        self.exported: tuple[int, _native.ObjectRef[Any]] | None = None
+
+    def export(self) -> _native.ObjectRef[Any]:
+        if self.exported is None or self.exported[0] != _native.session():
+            self.exported = _native.session(), _native.export_function(self.function)
+        return self.exported[1]
+
+    def __getstate__(self) -> dict[str, Any]:
+        return {"function": self.function, "exported": None}
+
+
+class RemoteFunction(Generic[T]):
+    """The result of @troupe.remote on a function."""
+
+    def __init__(self, definition: _Definition, given: Given) -> None:
+        function = self.__wrapped__ = definition.function
+        self.__name__ = getattr(function, "__name__", type(function).__name__)
+        self.__doc__ = function.__doc__
+        self._definition = definition
+        self._given = given
+        self._session = -1  # The session for which _submit is valid.
+        self._submit: Callable[..., Any] = self.remote
+
+    def options(self, **options: Any) -> RemoteFunction[T]:
+        """Returns the function with some options replaced."""
+        return RemoteFunction(self._definition, merged("a function", self._given, options))
+
+    def remote(self, /, *args: Any, **kwargs: Any) -> Any:
+        """Submits a call, and returns an ObjectRef, a list of them, or an ObjectRefGenerator."""
+        if self._session != _native.session():
+            connect()
+            self._submit = self._prepare()
+            self._session = _native.session()
+        return self._submit(*args, **kwargs)
+
+    def _prepare(self) -> Callable[..., Any]:
+        function, given = self.__wrapped__, {"max_retries": 3, **self._given}
+        name = given.pop("name", self.__name__)
+        options = Options.of(given, is_generator(function))
+        if is_generator(function):
+            return self._prepare_generator(name, given)
+        definition = self._definition
+        if isinstance(classes := given.get("retry_exceptions"), list | tuple):
+            definition = _Definition(functools.partial(_retrying_only, tuple(classes), options.num_returns, function))
+        return _native.Function(definition.export(), name, options).remote
+
+    def _prepare_generator(self, name: str, given: Given) -> Callable[..., Any]:
+        if given.get("retry_exceptions"):
+            raise ValueError("retry_exceptions is not an option of a generator")
+        host: type = _AsyncGeneratorHost if inspect.isasyncgenfunction(self.__wrapped__) else _GeneratorHost
+        placed = {option: value for option, value in given.items() if option in ALLOWED["an actor"]}
+        hosts: ActorClass[Any] = ActorClass(host, {"cpus": 1, **placed, "max_restarts": given["max_retries"], "max_task_retries": given["max_retries"]}, name)
+        definition = self._definition.export()
+        return lambda *args, **kwargs: hosts.remote().run.options(timeout=given.get("timeout")).remote(definition, *args, **kwargs)
+
+    def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
+        raise TypeError(f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()")
+
+    def __getstate__(self) -> dict[str, Any]:
+        return self.__dict__ | {"_session": -1, "_submit": None}
+
+
+class _Decorator(Protocol):
+    @overload
+    def __call__(self, target: type[T], /) -> ActorClass[T]: ...  # type: ignore[misc]
+    @overload
+    def __call__(self, target: Callable[..., T], /) -> RemoteFunction[T]: ...
+
+
+@overload
+def remote(target: type[T], /, **options: Any) -> ActorClass[T]: ...  # type: ignore[misc]
+@overload
+def remote(target: Callable[..., T], /, **options: Any) -> RemoteFunction[T]: ...
+@overload
+def remote(**options: Any) -> _Decorator: ...
+def remote(target: Any = None, /, **options: Any) -> Any:
+    """Turns a class into an actor class, or a function into a remote function. Use it as @remote or @remote(**options)."""
+    if target is None:
+        return functools.partial(remote, **options)
+    if isinstance(target, type):
+        return ActorClass(target, merged("an actor", {}, options))
+    if not callable(target) or isinstance(target, ActorClass | RemoteFunction):
+        raise TypeError(f"remote() takes a plain class or function, got {type(target).__name__}")
+    if inspect.iscoroutinefunction(target):
+        raise ValueError("a remote function cannot be `async def`; call asyncio.run() in a plain function, or use an actor")
+    return RemoteFunction(_Definition(target), merged("a function", {}, options))

@@ -1,0 +1,155 @@
+"""Object references: waiting for them in threads and coroutines, and streams of them."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import threading
+import time
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
+
+from . import _native
+from ._native import ObjectRef
+from ._runtime import connect, receive
+
+if TYPE_CHECKING:
+    import concurrent.futures
+
+T = TypeVar("T")
+
+
+@overload
+def get(refs: ObjectRef[T], *, timeout: float | None = None) -> T: ...
+@overload
+def get(refs: Sequence[ObjectRef[T]], *, timeout: float | None = None) -> list[T]: ...
+def get(refs: Any, *, timeout: float | None = None) -> Any:
+    """Waits for the value of a reference, or for those of a list. Raises GetTimeoutError after `timeout` seconds."""
+    if type(refs) is ObjectRef:
+        return refs.get(timeout)
+    if isinstance(refs, ObjectRefGenerator):
+        return refs
+    if not isinstance(refs, list | tuple):
+        raise ValueError(f"get() takes an ObjectRef or a list of them, got {type(refs).__name__}")
+    for ref in refs:
+        if type(ref) is not ObjectRef:
+            raise TypeError(f"get() takes a list of ObjectRefs, got an element of type {type(ref).__name__}")
+    if timeout is None:
+        return [ref.get() for ref in refs]
+    end = time.monotonic() + timeout
+    return [ref.get(timeout if index == 0 else max(0, end - time.monotonic())) for index, ref in enumerate(refs)]
+
+
+def put(value: T) -> ObjectRef[T]:
+    """Stores a copy of the value. Readers on the same node share the memory of its large arrays."""
+    if isinstance(value, ObjectRef):
+        raise TypeError("put() of an ObjectRef is not allowed; pass the reference itself, or put a list that contains it")
+    connect()
+    return _native.put(value)
+
+
+def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True) -> tuple[list[T], list[T]]:
+    """Returns the first `num_returns` references that are ready, and the others. After the timeout, it returns fewer.
+
+    A generator is ready when its next item is. Objects are fetched only by get(), whatever `fetch_local` is."""
+    if not isinstance(refs, list):
+        raise TypeError(f"wait() takes a list of ObjectRefs, got {type(refs).__name__}")
+    if not refs:
+        return [], []
+    if not 1 <= num_returns <= len(refs):
+        raise ValueError(f"num_returns must be from 1 to the number of references, {len(refs)}, got {num_returns}")
+    if ObjectRefGenerator not in map(type, refs):
+        return _native.wait(refs, num_returns, timeout)
+    given = {one._stream.peek() if isinstance(one, ObjectRefGenerator) else one: one for one in refs}
+    ready, others = _native.wait(list(given), num_returns, timeout)
+    return [given[ref] for ref in ready], [given[ref] for ref in others]
+
+
+def cancel(ref: ObjectRef[Any] | ObjectRefGenerator[Any], *, force: bool = False, recursive: bool = True) -> None:
+    """Makes the call fail with TaskCancelledError, unless it has finished.
+
+    A call that has not started never runs, and a coroutine gets CancelledError. The process of a function that does not
+    return within 5 s is killed, whatever `force` is."""
+    if not recursive:
+        raise ValueError("recursive must be True, because the nested calls of a canceled call are always canceled")
+    if isinstance(ref, ObjectRefGenerator):
+        ref._stream.cancel()
+    elif isinstance(ref, ObjectRef):
+        _native.cancel(ref)
+    else:
+        raise TypeError(f"cancel() takes an ObjectRef, got {type(ref).__name__}; use kill() for an actor")
+
+
+class _Notifier:
+    """Completes the futures of references on a thread of its own."""
+
+    lock = threading.Lock()
+    of_process: dict[int, _Notifier] = {}
+
+    def __init__(self) -> None:
+        self.mailbox = _native.Mailbox()
+        self.tags = itertools.count()
+        self.waiting: dict[int, tuple[ObjectRef[Any], concurrent.futures.Future[Any]]] = {}
+        threading.Thread(target=self.run, name="troupe-futures", daemon=True).start()
+
+    def run(self) -> None:
+        while True:
+            self.complete(*self.waiting.pop(receive(self.mailbox)))
+
+    @staticmethod
+    def complete(ref: ObjectRef[Any], future: concurrent.futures.Future[Any]) -> None:
+        if future.set_running_or_notify_cancel():
+            try:
+                future.set_result(ref.get())
+            except BaseException as error:
+                future.set_exception(error)
+
+
+def future_of(ref: ObjectRef[T]) -> concurrent.futures.Future[T]:
+    import concurrent.futures
+
+    with _Notifier.lock:
+        notifier = _Notifier.of_process.get(os.getpid()) or _Notifier.of_process.setdefault(os.getpid(), _Notifier())
+    future: concurrent.futures.Future[T] = concurrent.futures.Future()
+    tag = next(notifier.tags)
+    notifier.waiting[tag] = ref, future
+    _native.notify(ref, notifier.mailbox, tag)
+    return future
+
+
+async def await_reference(ref: ObjectRef[T]) -> T:
+    import asyncio  # Most workers never need it, and it takes longer to import than all of this package.
+
+    return await asyncio.wrap_future(future_of(ref))
+
+
+class ObjectRefGenerator(Generic[T]):
+    """Yields a reference to each item of a remote generator. If that raises, the last reference has the exception.
+
+    The generator runs up to 64 items ahead, and is closed when this object is dropped."""
+
+    def __init__(self, stream: _native.Stream) -> None:
+        self._stream = stream
+
+    def __iter__(self) -> ObjectRefGenerator[T]:
+        return self
+
+    def __next__(self) -> ObjectRef[T]:
+        if (ref := self._stream.take()) is None:
+            raise StopIteration
+        return ref
+
+    def __aiter__(self) -> ObjectRefGenerator[T]:
+        return self
+
+    async def __anext__(self) -> ObjectRef[T]:
+        try:
+            await self._stream.peek()
+        except Exception:
+            pass  # The reference that take() returns has the exception.
+        if (ref := self._stream.take()) is None:
+            raise StopAsyncIteration
+        return ref
+
+    def __reduce__(self) -> Any:
+        raise TypeError("an ObjectRefGenerator cannot be passed to another process; pass the references that it yields")

@@ -1,0 +1,57 @@
+"""Pickling of arguments and results. The extension moves their arrays and references."""
+
+from __future__ import annotations
+
+import dataclasses
+import io
+import pickle
+import sys
+from typing import Any
+
+import cloudpickle
+
+from . import _native
+
+
+def restore_part(index: int) -> Any:
+    return _native.restore_part(index)
+
+
+def _requiring_gradients(tensor: Any) -> Any:
+    return tensor.requires_grad_()
+
+
+class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
+    def reducer_override(self, value: Any) -> Any:
+        torch = sys.modules.get("torch")
+        if type(value) is getattr(torch, "Tensor", None) and torch and value.device.type == "cpu" and value.layout == torch.strided and not value.__dict__:
+            if value.requires_grad:
+                return _requiring_gradients, (value.detach(),)
+            if not value.is_quantized and (reduced := _native.reduce_torch_tensor(value)):
+                return reduced
+        return super().reducer_override(value)
+
+
+def dumps(value: object, buffers: list[pickle.PickleBuffer]) -> bytes:
+    file = io.BytesIO()
+    _Pickler(file, protocol=5, buffer_callback=buffers.append).dump(value)
+    return file.getvalue()
+
+
+def prepare_tensor(value: Any) -> Any:
+    """Makes the memory of a PyTorch tensor hold its values, so that DLPack can share it."""
+    torch = sys.modules.get("torch")
+    if torch is None or not isinstance(value, torch.Tensor):
+        return value
+    if value.is_cuda:
+        torch.cuda.current_stream(value.device).synchronize()
+    return value.detach().resolve_conj().resolve_neg()
+
+
+def fields_of(value: Any) -> dict[str, Any] | None:
+    """Returns the fields of a dataclass, a named tuple or a mapping."""
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
+    if hasattr(value, "_asdict"):
+        return dict(value._asdict())
+    return dict(value) if hasattr(value, "keys") else None

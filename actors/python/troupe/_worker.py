@@ -1,0 +1,50 @@
+"""The Python side of a worker process. The runtime calls into it; see native/host.cpp."""
+
+from __future__ import annotations
+
+import atexit
+import json
+import os
+import sys
+from typing import TYPE_CHECKING, Any
+
+from . import _native, _runtime
+from ._actors import ActorHandle, Description
+
+if TYPE_CHECKING:
+    from ._runners import Runner
+
+
+def main(drivers_version: str) -> None:
+    if drivers_version != _runtime.PYTHON_VERSION:
+        sys.exit(f"troupe: {sys.executable} is Python {_runtime.PYTHON_VERSION} on this node, but the driver runs Python {drivers_version}")
+    sys.argv[:] = [""]
+    _native.run_worker()
+
+
+def on_start() -> None:
+    """The runtime has set this worker's variables, such as CUDA_VISIBLE_DEVICES, after Python read the environment."""
+    variables = dict(entry.split(b"=", 1) for entry in _native.environment() if b"=" in entry[1:])
+    for name in os.environb.keys() - variables.keys():
+        del os.environb[name]
+    os.environb.update({name: value for name, value in variables.items() if os.environb.get(name) != value})
+
+
+class Host:
+    """Constructs and owns the actor of this process."""
+
+    def __init__(self, cls: type, description: str, is_async: bool, concurrency: int, /, *args: Any, **kwargs: Any) -> None:
+        identity = _native.identity()
+        _runtime.hosted_actor.update(identity, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"]), Description(**json.loads(description))))
+        self.description = description
+        self.concurrency = concurrency
+        self.runner: Runner | None = None
+        if is_async or concurrency > 1:
+            from ._runners import LoopRunner, ThreadRunner
+
+            self.runner = LoopRunner() if is_async else ThreadRunner(concurrency)
+        self.instance = self.runner.construct(lambda: cls(*args, **kwargs)) if self.runner else cls(*args, **kwargs)
+
+    def close(self) -> None:
+        self.instance = None
+        atexit._run_exitfuncs()

@@ -1,0 +1,23 @@
+// Describes the interpreter into which a binding has loaded Troupe. Its workers are other processes of that
+// interpreter, which must be installed on their nodes, so no files are shipped.
+//
+// A binding installs it before it creates the Runtime. Thread-safe afterward.
+#pragma once
+
+#include <string>
+
+namespace troupe {
+
+struct Interpreter {
+  std::string executable;
+  std::string job_name;
+  std::string troupe_command;
+  // Runs on the main thread of a new worker, before it has other threads. It reseeds what the zygote has
+  // seeded.
+  void (*on_worker_start)() = nullptr;
+};
+
+void install_interpreter(Interpreter interpreter);
+const Interpreter* interpreter();  // Returns null in a C++ program.
+
+}  // namespace troupe
