@@ -1,0 +1,35 @@
+"""Where Troupe deliberately differs from Ray. docs/migration.md must contain each phrase."""
+
+DIFFERENCES = {
+    "pending references inside a value": "A value that contains pending references is sent only when they are done, whereas Ray sends it at once.",
+    "pending arguments of constructors and generators": "The remote() of a constructor or generator waits for pending references among its arguments, whereas Ray's returns at once.",
+    "wrong argument counts": "Arguments that do not fit the signature raise TypeError at get(), whereas Ray raises it at remote().",
+    "lifetime of named actors": "A named actor lives until its job ends, whereas Ray ends it when its handles are dropped.",
+    "infeasible resources": "A request that no node could satisfy raises InfeasibleError, whereas Ray waits for such a node.",
+    "64 items ahead": "A generator runs at most 64 items ahead of its reader, whereas Ray runs it to its end.",
+    "dropped generators": "A generator stops when its reader drops it, whereas Ray runs it to its end.",
+    "no KeyboardInterrupt": "cancel() raises nothing in a running function and kills its worker after 5 s, whereas Ray raises KeyboardInterrupt in it.",
+    "kill is graceful": "kill() runs the actor's destructor and atexit handlers, whereas Ray runs neither.",
+    "main thread": "Methods do not run on the main thread of their process, whereas those of a plain Ray actor do.",
+    "runtime_env": "There is no runtime_env option.",
+    "namespaces": "There is no namespace option.",
+    "concurrency groups": "There are no concurrency groups.",
+    "max_calls": "There is no max_calls option.",
+    "SPREAD": 'Functions and actors have no "SPREAD" scheduling strategy.',
+    "node affinity": "There is no NodeAffinitySchedulingStrategy; the option node names a node instead.",
+    "get_placement_group": "A placement group cannot be looked up by its name.",
+    "out-of-band pickling": "A reference can be pickled only as part of an argument, a result or a stored object, whereas Ray's cloudpickle accepts it anywhere.",
+    "actors reserve no CPU": "An actor without options needs no CPU, whereas Ray places it only where there is one.",
+}
+
+
+def differs(phrase):
+    """Marks a test that asserts one behavior for Ray and another for Troupe."""
+    if phrase not in DIFFERENCES:
+        raise KeyError(f"add {phrase!r} to DIFFERENCES")
+
+    def mark(test):
+        test.difference = phrase
+        return test
+
+    return mark
