@@ -7,7 +7,7 @@ endif()
 troupe_embed_python(PYTHON_FILES supervisor/python)
 configure_file(supervisor/requirements_module.cpp.in requirements_module.cpp @ONLY)
 troupe_library(troupe_runtime SOURCES ${sources} ${CMAKE_CURRENT_BINARY_DIR}/requirements_module.cpp
-               DEPENDS troupe_core PRIVATE dw dl gloo)
+               DEPENDS troupe_core PRIVATE dw dl gloo ZLIB::ZLIB)
 # Otherwise each forked worker would look up the same symbols again.
 target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
 # Loops over elements are worth it.

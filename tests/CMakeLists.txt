@@ -252,6 +252,8 @@ troupe_gtests(test_chaos_unit chaos)
 troupe_test(Chaos.Short LABELS chaos slow NEEDS troupe chaos_load TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON
             COMMAND ${troupe_SOURCE_DIR}/tools/chaos --kills 200 --seed 1 --bin ${troupe_BINARY_DIR}/bin)
 
+include(python/tests.cmake)
+
 troupe_test(DoorbellModel LABELS core COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/doorbell_model/check_doorbell)
 
 troupe_write_test_list()

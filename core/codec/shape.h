@@ -56,11 +56,26 @@ void describe_parts(TypeFacts& facts, Form form, std::uint64_t size, TypeList<Pa
   facts.set(form, size, {kPartShape<std::remove_cvref_t<Part>, WithEnumerators>...});
 }
 
+// It looks at the arguments of a template first, because its size would instantiate it.
+template <class T>
+struct Completeness {
+  static constexpr bool kHolds = std::is_void_v<T> || requires { sizeof(T); };
+};
+template <template <class...> class Template, class... Argument>
+struct Completeness<Template<Argument...>> {
+  static constexpr bool kHolds = requires {
+    requires(Completeness<Argument>::kHolds && ...);
+    sizeof(Template<Argument...>);
+  };
+};
+template <class T, std::size_t N>
+struct Completeness<std::array<T, N>> : Completeness<T> {};
+
+// A file may pass on an object reference whose referent it has only declared.
 template <class T>
 concept RefersToIncompleteType = requires {
-  typename T::Referent;
-}
-&&!requires { sizeof(typename T::Referent); };
+  requires !Completeness<typename T::Referent>::kHolds;
+};
 
 template <class T, bool WithEnumerators>
 void describe(TypeFacts& facts) {
@@ -69,7 +84,9 @@ void describe(TypeFacts& facts) {
     facts.set(Is::kForm, sizeof(T), {});
   } else if constexpr (Is::kForm != Form::custom) {
     describe_parts<WithEnumerators>(facts, Is::kForm, Is::kLength, typename Is::Parts());
-  } else if constexpr (requires { facts.names.name = T::structure(); } && !RefersToIncompleteType<T>) {
+  } else if constexpr (RefersToIncompleteType<T>) {
+    facts.names.name = "a reference to an incomplete type";
+  } else if constexpr (requires { facts.names.name = T::structure(); }) {
     facts.set(Form::custom, IsVersioned<T>, {});
     facts.names.name = T::structure();
   } else {

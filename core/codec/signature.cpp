@@ -14,7 +14,8 @@ namespace {
 
 constexpr std::uint64_t kSignatureVersion = 1;
 constexpr std::uint64_t kMaxSignatureTypes = 1024;
-constexpr std::uint64_t kMaxValuesWithoutBytes = 1 << 24;
+constexpr std::uint64_t kMaxValuesWithoutBytes = 1 << 20;
+constexpr std::size_t kMaxSignatureBytes = 32 << 10;
 
 class SignatureWriter {
  public:
@@ -148,7 +149,8 @@ class ValueSkipper {
         skip_elements(type, 1);
     }
     if (from_.remaining() == before && ++values_without_bytes_ > kMaxValuesWithoutBytes)
-      throw DecodeError("a message contains too many empty values");
+      throw DecodeError(
+          fmt::format("a message must contain at most {} empty values", kMaxValuesWithoutBytes));
   }
 
  private:
@@ -214,6 +216,9 @@ Signature parse_signature(std::string_view text) {
                     "release of Troupe on both sides",
                     version, kSignatureVersion));
   }
+  if (text.size() > kMaxSignatureBytes)
+    throw DecodeError(fmt::format("a method's signature must be at most {} bytes, got {}", kMaxSignatureBytes,
+                                  text.size()));
   Signature signature;
   signature.name = take_name(text);
   signature.streams = take_at_most(text, 1) == 1;

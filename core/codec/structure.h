@@ -144,13 +144,13 @@ class Structure {
   void note_names() {
     note(member_names::of<T>(type_in(member_names::spelling_of<T>())));
   }
-  void note(member_names::Type type);  // Records the type that is described next.
-  bool enter(const void* aggregate);   // Returns false, and writes a marker, for a recursive type.
+  void note(member_names::Type type);                  // Records the type that is described next.
+  static std::vector<const void*>& open_aggregates();  // It spans the nested calls of of() on this thread.
+  bool enter(const void* aggregate);  // Returns false, and writes a marker, for a recursive type.
   void leave();
 
   std::string text_;
   member_names::Types names_;
-  std::vector<const void*> open_;  // The enclosing aggregates.
 };
 
 }  // namespace troupe

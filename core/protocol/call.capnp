@@ -69,4 +69,5 @@ struct LinkWelcome {
   failure @1 :Common.Failure;
   classes @2 :Data;         # to another build: the shared classes of this one (runtime/call/interface.h)
   gpus @3 :Text;            # as in LinkHello
+  inflatedSize @4 :UInt32;  # For a caller that wants types, `classes` is compressed with zlib.
 }

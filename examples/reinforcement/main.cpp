@@ -1,5 +1,8 @@
 // Deep Q-learning on CartPole with rollout actors, a replay buffer and a learner. It stops when the mean
-// return reaches 195, but not before ROUNDS rounds. Usage: reinforcement [ROUNDS]
+// return reaches 195, but not before ROUNDS rounds. Usage: reinforcement [ROUNDS [LEARNER]]
+//
+// LEARNER is the name of a running learner, such as the PyTorch actor of learner.py, which replaces the one
+// below.
 //
 // Training continues if an actor, a node or the head is lost: the actors restart, each call is retried, the
 // driver has the latest weights, and the buffer fills again.
@@ -100,7 +103,7 @@ int main(int argc, char** argv) {
   auto retried = troupe::CallOptions().retries(-1);
   std::vector rollouts{troupe::spawn<Rollout>(restarting), troupe::spawn<Rollout>(restarting)};
   auto buffer = troupe::spawn<ReplayBuffer>(restarting);
-  auto learner = troupe::spawn<Learner>(restarting);
+  auto learner = argc > 2 ? troupe::find<Learner>(argv[2]) : troupe::spawn<Learner>(restarting);
 
   Network policy = Network::random(1);
   for (long round = 1;; ++round) {

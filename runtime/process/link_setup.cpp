@@ -2,6 +2,7 @@
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
+#include <zlib.h>
 #include <algorithm>
 
 #include "core/auth/claim.h"
@@ -86,6 +87,28 @@ std::string classes_for_other_build(std::uint32_t callers_protocol, bool wants_t
   return classes;
 }
 
+// Each signature has its own copy of the structs that it uses.
+std::string deflated(const std::string& classes) {
+  uLongf size = ::compressBound(classes.size());
+  std::string packed(size, 0);
+  ::compress(reinterpret_cast<Bytef*>(packed.data()), &size, reinterpret_cast<const Bytef*>(classes.data()),
+             classes.size());
+  packed.resize(size);
+  return packed;
+}
+
+Result<Interfaces> interfaces_in(wire::LinkWelcome::Reader welcome) {
+  constexpr uLongf kMaxInflatedSize = 64 << 20;
+  auto classes = welcome.getClasses();
+  if (welcome.getInflatedSize() == 0)
+    return decode_interfaces(std::as_bytes(std::span(classes.begin(), classes.size())));
+  uLongf size = std::min<uLongf>(welcome.getInflatedSize(), kMaxInflatedSize);
+  std::vector<Bytef> inflated(size);
+  if (::uncompress(inflated.data(), &size, classes.begin(), classes.size()) != Z_OK)
+    return Error(ErrorKind::mismatch, "a method list could not be decompressed");
+  return decode_interfaces(std::as_bytes(std::span(inflated)));
+}
+
 template <class T>
 kj::Promise<T> within(ControlLoop& loop, int ms, kj::Promise<T> promise, const char* what) {
   auto late = loop.timer().afterDelay(ms * kj::MILLISECONDS).then([what]() -> kj::Promise<T> {
@@ -150,8 +173,7 @@ kj::Promise<kj::Own<OpenedLink>> open_link(ControlLoop& loop, const Endpoint& pl
           }
           OpenedLink opened;
           if (welcome.hasClasses()) {
-            auto classes = welcome.getClasses();
-            auto theirs = decode_interfaces(std::as_bytes(std::span(classes.begin(), classes.size())));
+            auto theirs = interfaces_in(welcome);
             if (!theirs) kj::throwFatalException(kj_exception(theirs.error()));
             opened.theirs = std::make_shared<const Interfaces>(std::move(*theirs));
           }
@@ -190,11 +212,14 @@ kj::Promise<void> serve_link(ControlLoop& loop, kj::Own<SocketStream> stream, co
     std::string classes;
     if (hello.getFingerprint() != self.fingerprint || hello.getWantsTypes())
       classes = classes_for_other_build(hello.getRelease(), hello.getWantsTypes());
+    auto inflated_size = static_cast<std::uint32_t>(hello.getWantsTypes() ? classes.size() : 0);
+    if (inflated_size > 0) classes = deflated(classes);
     if (classes.size() > kMostClasses)
       refuse(ErrorKind::mismatch, "the actor's program has more shared classes than a link supports");
     capnp::MallocMessageBuilder message;
     auto welcome = message.initRoot<wire::LinkWelcome>();
     welcome.setAccepted(accepted);
+    welcome.setInflatedSize(inflated_size);
     if (!accepted)
       write_failure(welcome.initFailure(), error);
     else if (!classes.empty())

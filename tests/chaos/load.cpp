@@ -11,6 +11,7 @@
 
 #include "burst.h"
 #include "caller.h"
+#include "python_actors.h"
 
 namespace chaos {
 namespace {
@@ -105,6 +106,7 @@ class Load {
     auto lasting = ActorOptions().max_restarts(-1);
     auto once = CallOptions().deadline(kDeadlineMs * 1ms);
     auto repeated = CallOptions().deadline(kDeadlineMs * 1ms).retries(5);
+    if (const char* command = std::getenv("CHAOS_PYTHON_ACTORS")) add_python_callers(command, once, repeated);
     for (auto& node : nodes_) {
       auto here = ActorOptions(lasting).node(node);
       add({}, [&](std::uint32_t id) { return steady(folder_, id, ActorOptions(here).cpus(0.5), once); });
@@ -196,8 +198,32 @@ class Load {
     callers_.push_back(std::make_unique<Caller>(options, aim(options.id)));
   }
 
+  // The first counter is called at most once, the second with retries, and the third by the relay.
+  void add_python_callers(const std::string& command, CallOptions once, CallOptions repeated) {
+    std::vector<std::string> prefixes{prefix_for(folder_), prefix_for(folder_), prefix_for(folder_)};
+    const PythonActors& actors = python_.emplace(command, prefixes);
+    for (std::size_t i = 0; i < prefixes.size(); ++i) {
+      CallerOptions options;
+      options.retries = i == 1;
+      add(options, [&](std::uint32_t id) -> Caller::Aim {
+        Caller::Make make = [id, counter = actors.counters[i].with(options.retries ? repeated : once)](
+                                std::uint64_t number) { return counter.call<&Counter::run>(id, 0U, number); };
+        if (i == 2) {
+          make = [id, relay = actors.relay.with(once), counter = actors.counters[i]](std::uint64_t number) {
+            return relay.call<&Relay::forward>(counter, id, number, kDeadlineMs);
+          };
+        }
+        return [make, own = prefixes[i]](std::string& prefix) {
+          prefix = own;
+          return make;
+        };
+      });
+    }
+  }
+
   std::string folder_;
   std::vector<std::string> nodes_;
+  std::optional<PythonActors> python_;
   std::vector<std::unique_ptr<Caller>> callers_;
 };
 

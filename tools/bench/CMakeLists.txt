@@ -15,12 +15,14 @@ troupe_batch(troupe-bench head FILES scale.cpp scheduling.cpp)
 troupe_batch(troupe-bench runtime FILES * EXCEPT calls.cpp functions.cpp raw.cpp main.cpp)
 add_executable(troupe-bench-nodes simulated_nodes.cpp)
 target_link_libraries(troupe-bench-nodes PRIVATE troupe_runtime)
-add_dependencies(troupe-bench troupe-bench-nodes)
+add_executable(troupe-bench-counter python_counter.cpp)
+target_link_libraries(troupe-bench-counter PRIVATE troupe_actors)
+add_dependencies(troupe-bench troupe-bench-nodes troupe-bench-counter)
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_pipelines
                finetune finetune_peer.py parallel shuffle cluster local_cluster.py serve_embeddings shuffle_peer.py workflows
-               data_pipeline_peers.py)
+               data_pipeline_peers.py python_calls python_peer.py)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()
 add_subdirectory(sweeps)

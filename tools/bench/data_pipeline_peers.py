@@ -12,6 +12,8 @@ import types
 from pathlib import Path
 from typing import Any
 
+from local_cluster import ray_environment
+
 package = importlib.import_module
 
 
@@ -52,7 +54,7 @@ def chat(directory: Path, model: str, length: str) -> tuple[float, int]:
 
 def shuffle(directory: Path, store_bytes: str) -> tuple[float, int]:
     """Counts the records."""
-    os.environ.update(RAY_AUTH_MODE="disabled", RAY_USAGE_STATS_ENABLED="0", RAY_TMPDIR=str(directory))
+    os.environ.update(ray_environment(directory))
     ray = package("ray")
     ray.init(address="local", num_cpus=2, object_store_memory=int(store_bytes), include_dashboard=False, _node_ip_address="127.0.0.1")
     try:

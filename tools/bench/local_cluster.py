@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import site
 import subprocess
 import tempfile
 import time
@@ -10,6 +11,14 @@ from pathlib import Path
 from jobs_slurm import BenchmarkError
 
 Process = subprocess.Popen[str]
+
+
+def ray_environment(directory: str | Path) -> dict[str, str]:
+    """Returns an environment in which Ray keeps its files in the directory, and stays on this machine."""
+    # Without this file in its home, Ray queries the metadata addresses of cloud providers.
+    Path(directory, "ray_bootstrap_config.yaml").write_text("{}\n")
+    quiet = {"RAY_AUTH_MODE": "disabled", "RAY_USAGE_STATS_ENABLED": "0", "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0"}
+    return os.environ | quiet | {"HOME": str(directory), "RAY_TMPDIR": str(directory), "PYTHONUSERBASE": site.getuserbase()}
 
 
 class LocalCluster:

@@ -73,11 +73,6 @@ class Settings {
   nb::handle options_;
 };
 
-void wait_for_arguments(const Call& call) {
-  if (Outcomes pending = call.pending(); !pending.empty())
-    without_gil([&] { wait_for_some(pending, pending.size(), 0); });
-}
-
 // Sending a small value never waits, and releasing the GIL would cost more than the call.
 template <class F>
 auto send_value(bool is_small, F send) {
@@ -94,31 +89,41 @@ nb::object to_references(const std::shared_ptr<Outcome>& outcome, std::size_t co
 }
 
 struct PythonMethod {
-  PythonMethod(const PyActor& callee, std::string its_name, bool is_generator, nb::handle settings)
+  PythonMethod(const PyActor& callee, std::string its_name, bool keeps_order, nb::handle settings)
       : actor(callee.actor),
         name(std::move(its_name)),
-        streams(is_generator),
+        is_ordered(keeps_order),
+        streams(Settings(settings).get<bool>("streams")),
         returns(Settings(settings).get<std::uint16_t>("num_returns")),
         options(Settings(settings).with_retries(CallOptions())) {}
 
   nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
+    static nb::handle resolved_by_callee = package_attribute("_objects", "resolved_by_callee");
     Call call = to_call(args, kwargs);
     call.name = name;
     call.returns = returns;
     call.streams = streams;
     if (streams) {
-      wait_for_arguments(call);
+      // The runtime cannot hold a stream back until its arguments are done. The callee then resolves all of
+      // them, so that the first failed argument is the call's error, as in other calls.
+      bool has_pending = !call.pending().empty();
+      for (Value& argument : call.arguments) {
+        if (!has_pending || argument.tag != Value::Tag::reference) continue;
+        auto outcome = std::get<std::shared_ptr<Outcome>>(argument.parts.at(0).what);
+        argument = to_value(resolved_by_callee(to_reference(outcome)));
+      }
       return to_generator(
           without_gil([&] { return stream_from_python_actor(actor, std::move(call), options); }));
     }
     bool is_quick = std::ranges::all_of(call.arguments, is_small);
     return to_references(
-        send_value(is_quick, [&] { return call_python_actor(actor, std::move(call), options); }), returns);
+        send_value(is_quick, [&] { return call_python_actor(actor, std::move(call), options, is_ordered); }),
+        returns);
   }
 
   std::shared_ptr<Actor> actor;
   std::string name;
-  bool streams;
+  bool is_ordered, streams;
   std::uint16_t returns;
   CallOptions options;
 };
@@ -176,9 +181,7 @@ struct CppMethod {
 // Equal definitions have the same ID, so a worker loads a function once, also if other workers submit it.
 PyObjectRef export_function(nb::handle function) {
   constexpr std::size_t kMaxInlineDefinition = 4 << 10;
-  Call call;
-  Value& value = call.arguments.emplace_back(to_value(function));
-  wait_for_arguments(call);
+  Value value = to_value(function);
   XXH128_hash_t hash = XXH3_128bits(value.bytes.data(), value.bytes.size());
   Outcome::Id id = value.parts.empty() ? Outcome::Id(hash.high64, hash.low64) : Outcome::next_id();
   store_if_large(value, kMaxInlineDefinition);
@@ -223,23 +226,11 @@ PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb
   // The head keeps the arguments of a detached actor longer than any object lives.
   Call call = to_call(nb::borrow<nb::args>(args), nb::borrow<nb::kwargs>(kwargs),
                       options.detached() ? kNeverStored : kMaxInlineBytes);
-  wait_for_arguments(call);
   WithoutGil released;
+  if (Outcomes pending = call.pending(); !pending.empty()) wait_for_some(pending, pending.size(), 0);
   Writer arguments;
   call.write(arguments);
-  try {
-    return {std::make_shared<Actor>(detail::spawn_ref(python_class(class_name), options, arguments))};
-  } catch (const Unavailable& failure) {
-    if (!options.ends_with_handles()) throw;
-    static std::atomic<bool> has_warned = false;
-    if (!has_warned.exchange(true))
-      log(Level::warning,
-          "actors run until troupe.kill() or the end of this program, because their handles cannot be "
-          "counted: " +
-              failure.error().message);
-    return {std::make_shared<Actor>(detail::spawn_ref(
-        python_class(class_name), ActorOptions(options).ends_with_handles(false), arguments))};
-  }
+  return {spawn_counted(python_class(class_name), options, arguments)};
 }
 
 PyActor actor_with_id(ActorId id) {

@@ -7,6 +7,7 @@
 
 #include "actors/python/native/bindings.h"
 #include "actors/python/native/mailbox.h"
+#include "actors/python/native/promises.h"
 
 namespace troupe::python {
 namespace {
@@ -19,45 +20,79 @@ std::string hex_of(const PyObjectRef& ref) {
   return fmt::format("{:016x}{:016x}", ref.outcome->id().first, ref.outcome->id().second);
 }
 
-nb::object put_value(nb::handle object) {
-  Value value = to_value(object);
-  Outcomes pending;
-  value.add_pending(pending);
-  if (pending.empty()) return to_reference(std::make_shared<Outcome>(std::move(value)));
-  DuringMethods during_methods(true);
-  Future<Value> complete = when_all_are_done(pending).then([value = std::move(value)] { return value; });
-  return to_reference(std::make_shared<Outcome>(complete.release(), Origin::runtime));
+nb::tuple reduce_reference(const PyObjectRef& ref) {
+  static nb::handle borrow = package_attribute("_serialization", "borrow");
+  Outcome& outcome = *ref.outcome;
+  if (outcome.is_done() || !is_pickling()) return reduce_part({ref.outcome}, "an ObjectRef");
+  std::shared_ptr<Actor> promise = outcome.promise.lock();
+  if (!promise) outcome.promise = promise = without_gil([&] { return publish(ref.outcome); });
+  return nb::make_tuple(borrow, nb::make_tuple(PyActor{promise}, outcome.id()));
+}
+
+PyObjectRef borrow_reference(const PyActor& promise, const Outcome::Id& id) {
+  auto outcome = std::make_shared<Outcome>(await_published(promise.actor), Origin::runtime, id);
+  outcome->keep_alive(promise.actor);
+  outcome->promise = promise.actor;
+  outcome->is_borrowed = true;
+  return {outcome};
+}
+
+void cancel_reference(const PyObjectRef& ref) {
+  if (ref.outcome->is_borrowed && !ref.outcome->is_done())
+    throw nb::value_error("only the process that has made a call can cancel it");
+  ref.outcome->cancel();
+}
+
+Outcomes outcomes_of(const nb::tuple& refs, const char* caller) {
+  Outcomes outcomes;
+  for (nb::handle ref : refs) {
+    if (!nb::isinstance<PyObjectRef>(ref))
+      throw nb::type_error(fmt::format("{}() takes a list of ObjectRefs, got an element of type {}", caller,
+                                       nb::inst_name(ref).c_str())
+                               .c_str());
+    outcomes.push_back(nb::cast<const PyObjectRef&>(ref).outcome);
+  }
+  return outcomes;
+}
+
+Outcomes pending_among(Outcomes outcomes) {
+  std::erase_if(outcomes, [](const auto& outcome) { return outcome->is_done(); });
+  return outcomes;
+}
+
+nb::list get_values(nb::handle refs, std::optional<double> timeout) {
+  std::int64_t limit = limit_of(timeout);
+  Outcomes all = outcomes_of(nb::tuple(refs), "get");
+  if (!pending_among(all).empty()) without_gil([&] { wait_for_values(all, limit); });
+  for (const auto& outcome : all) {
+    if (outcome->is_done() && outcome->error() != nullptr) raise_error(*outcome->error(), outcome->origin());
+  }
+  nb::list values;
+  for (const auto& outcome : all) values.append(wait_and_read(*outcome, limit));
+  return values;
 }
 
 std::pair<nb::list, nb::list> wait_for_references(const nb::list& refs, std::size_t count,
                                                   std::optional<double> timeout) {
   std::int64_t limit = limit_of(timeout);
-  std::vector<std::pair<nb::object, std::shared_ptr<Outcome>>> all;
+  nb::tuple given(refs);
+  Outcomes all = outcomes_of(given, "wait"), pending = pending_among(all);
   std::vector<Outcome::Id> ids;
-  Outcomes pending;
-  for (nb::handle ref : refs) {
-    if (!nb::isinstance<PyObjectRef>(ref))
-      throw nb::type_error(fmt::format("wait() takes a list of ObjectRefs, got an element of type {}",
-                                       nb::inst_name(ref).c_str())
-                               .c_str());
-    const auto& outcome = all.emplace_back(nb::borrow(ref), nb::cast<const PyObjectRef&>(ref).outcome).second;
-    ids.push_back(outcome->id());
-    if (!outcome->is_done()) pending.push_back(outcome);
-  }
+  for (const auto& outcome : all) ids.push_back(outcome->id());
   std::ranges::sort(ids);
   if (std::ranges::adjacent_find(ids) != ids.end())
     throw nb::value_error("wait() takes distinct ObjectRefs, got one of them twice");
   if (std::size_t done = all.size() - pending.size(); done < count)
     without_gil([&] { wait_for_some(pending, count - done, limit); });
   std::pair<nb::list, nb::list> lists;
-  for (const auto& [ref, outcome] : all)
-    (lists.first.size() < count && outcome->is_done() ? lists.first : lists.second).append(ref);
+  for (std::size_t i = 0; i < all.size(); ++i)
+    (lists.first.size() < count && all[i]->is_done() ? lists.first : lists.second).append(given[i]);
   return lists;
 }
 
 void notify(const PyObjectRef& ref, const PyMailbox& to, std::uint64_t tag) {
   ref.outcome->subscribe(std::make_shared<Outcome::Listener>(
-      [mailbox = to.mailbox, tag] { mailbox->post([tag] { return nb::int_(tag); }); }));
+      [mailbox = to.mailbox, tag](const Outcome&) { mailbox->post([tag] { return nb::int_(tag); }); }));
 }
 
 // Reads a stream one item ahead, so that a wait that is interrupted loses nothing.
@@ -153,7 +188,7 @@ void bind_references(nb::module_& module) {
           nb::is_operator())
       .def("__copy__", [](nb::object self) { return self; })
       .def("__deepcopy__", [](nb::object self, nb::handle) { return self; })
-      .def("__reduce__", [](const PyObjectRef& self) { return reduce_part({self.outcome}, "an ObjectRef"); });
+      .def("__reduce__", &reduce_reference);
   nb::class_<PyStream>(module, "Stream")
       .def("peek",
            [](PyStream& self) {
@@ -165,9 +200,13 @@ void bind_references(nb::module_& module) {
       .def(nb::init<>())
       .def("fileno", [](const PyMailbox& self) { return self.mailbox->descriptor(); })
       .def("take", [](const PyMailbox& self) { return self.mailbox->take(); });
-  module.def("put", &put_value, nb::arg("value").none());
+  module.def(
+      "put", [](nb::handle value) { return PyObjectRef{std::make_shared<Outcome>(to_value(value))}; },
+      nb::arg("value").none());
   module.def("wait", &wait_for_references, nb::arg("refs"), nb::arg("count"), nb::arg("timeout").none());
-  module.def("cancel", [](const PyObjectRef& ref) { ref.outcome->cancel(); });
+  module.def("cancel", &cancel_reference);
+  module.def("borrow", &borrow_reference);
+  module.def("get", &get_values, nb::arg("refs"), nb::arg("timeout").none());
   module.def("notify", &notify);
 }
 

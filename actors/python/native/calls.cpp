@@ -222,7 +222,7 @@ Value StreamItem::to_value(const std::shared_ptr<const TypedMethod>& method) con
 }
 
 std::shared_ptr<Outcome> call_python_actor(const std::shared_ptr<Actor>& actor, Call call,
-                                           const CallOptions& options) {
+                                           const CallOptions& options, bool is_ordered) {
   Outcomes pending = call.pending();
   if (pending.empty() && !options.retry_exceptions()) {
     PickledSource source(call);
@@ -233,14 +233,18 @@ std::shared_ptr<Outcome> call_python_actor(const std::shared_ptr<Actor>& actor, 
     return outcome_of_call(send_as_future(actor->get(), call, options).release(), Origin::python_actor,
                            actor);
   DuringMethods during_methods(true);
-  detail::CallTurn turn(actor->get());
+  std::optional<detail::CallTurn> turn;
+  if (is_ordered) turn.emplace(actor->get());
   auto send_in_turn = [turn, callee = actor->get(), call = std::move(call)](const CallOptions& left) mutable {
-    detail::CallTurn::Use use(turn);
+    std::optional<detail::CallTurn::Use> use;
+    if (turn) use.emplace(*turn);
     return send_as_future(callee, call, left);
   };
-  return outcome_of_call(
-      send_when(when_all(turn.future(), when_all_are_done(pending)), options, std::move(send_in_turn)),
-      Origin::python_actor, actor);
+  Future<void> ready = when_all_are_done(pending);
+  ValueState state =
+      turn ? send_when(when_all(turn->future(), std::move(ready)), options, std::move(send_in_turn))
+           : send_when(std::move(ready), options, std::move(send_in_turn));
+  return outcome_of_call(std::move(state), Origin::python_actor, actor);
 }
 
 std::shared_ptr<Outcome> call_function(Call call, const FunctionOptions& options, detail::WorkKind& kind) {

@@ -35,9 +35,10 @@ struct ItemStream {
   Origin origin() const { return method ? Origin::runtime : Origin::python_actor; }
 };
 
-// A call whose arguments contain pending references is sent when those are done, in its caller's order.
+// A call with pending references as arguments is sent when those are done. If the actor is ordered, the
+// caller's later calls wait for it.
 std::shared_ptr<Outcome> call_python_actor(const std::shared_ptr<Actor>& actor, Call call,
-                                           const CallOptions& options);
+                                           const CallOptions& options, bool is_ordered);
 std::shared_ptr<Outcome> call_function(Call call, const FunctionOptions& options, detail::WorkKind& kind);
 std::shared_ptr<Outcome> call_cpp_actor(const std::shared_ptr<Actor>& actor, const Value& arguments,
                                         const CallOptions& options);

@@ -34,11 +34,12 @@ Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inl
 nb::object to_python(const Value& value, Patience patience = kDefaultPatience);
 // Returns the value of an outcome that is done, or raises its error.
 nb::object to_python(const Outcome& outcome, Patience patience = kDefaultPatience);
-nb::object to_exception(const Error& error, Origin origin);
+[[noreturn]] void raise_error(const Error& error, Origin origin);
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit = 0);  // See Outcome::wait().
 
 // For __reduce__() during to_value(). Returns a callable and its arguments.
 nb::tuple reduce_part(Part part, const char* class_name);
+bool is_pickling();
 void bind_parts(nb::module_& module);
 
 // These raise a TypeError that names `callee` and the part of the value. The tensors of the result are views.

@@ -144,7 +144,7 @@ nb::object read_referent(const Value& value, Patience patience) {
     Reader from(opened.bytes());
     return from_cpp(Value::read_typed(from, value.method, reference.parts[0]), patience);
   }
-  const ValueType& element = value.method->part(type);
+  const ValueType& element = value.method->unwrapped(value.method->part(type));
   if (value.method->kind_of(type) == Kind::text) return decode_characters(opened.bytes(), element.size);
   Dims shape{static_cast<std::int64_t>(opened.bytes().size() / element.size)};
   return to_array(Tensor::over(const_cast<std::byte*>(opened.bytes().data()), dtype_of_number(element), shape,

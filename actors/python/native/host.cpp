@@ -39,16 +39,12 @@ auto run_python(bool is_for_python, F code) {
       PyErr_SetString(e.type() == nb::exception_type::type_error ? PyExc_TypeError : PyExc_ValueError,
                       e.what());
       throw nb::python_error();
+    } catch (const ThrowsError& failure) {
+      raise_error(failure.error(), Origin::runtime);
     }
   } catch (const nb::python_error& e) {
     throw ForeignException(error_of_exception(e.value(), is_for_python));
   }
-}
-
-void expect_own_user(const Invocation& invocation, const Call& call) {
-  if (invocation.is_foreign && !call.method)
-    throw ForeignException(
-        Error(ErrorKind::unauthenticated, "a Python actor accepts pickled calls only from its own user"));
 }
 
 std::pair<nb::tuple, nb::dict> arguments_of(const Call& call, std::size_t first = 0) {
@@ -142,7 +138,9 @@ struct HostedActor {
   nb::handle instance, runner;  // The host owns them. The runner is null unless the actor is concurrent.
 
   nb::object method_of(const Call& call) const {
-    return instance.attr(nb::str(call.name.data(), call.name.size()));
+    nb::str name(call.name.data(), call.name.size());
+    return call.method ? host.get().attr("method_for_cpp")(name, call.streams)
+                       : nb::object(instance.attr(name));
   }
   // Hands the call to the runner.
   template <class... More>
@@ -156,7 +154,7 @@ struct HostedActor {
 };
 
 Generator<Value> HostedActor::stream(Call call) const {
-  expect_own_user(*current().call, call);
+  if (!call.method) expect_own_user(*current().call);
   bool is_for_python = !call.method;
   Closing items =
       runner ? delegate("stream", call)
@@ -180,12 +178,6 @@ Generator<Value> HostedActor::stream(Call call) const {
       });
     }
     if (!item) co_return;
-    Outcomes pending;
-    item->add_pending(pending);
-    if (!pending.empty()) {
-      Future<void> all = when_all_are_done(pending);
-      co_await std::move(all);
-    }
     co_yield *item;
   }
 }
@@ -195,12 +187,16 @@ nb::object function_of(const Call& call) {
   const Outcome& definition = *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(0).what);
   if (auto found = known->find(definition.id()); found != known->end()) return found->second;
   nb::object function = to_python(definition);
+  // The actors and references that a function captures must not outlive its calls.
+  auto is_data = [](const Part& part) {
+    return std::holds_alternative<Tensor>(part.what) || std::holds_alternative<AnyObject>(part.what);
+  };
+  if (!std::ranges::all_of(definition.value().parts, is_data)) return function;
   if (known->size() >= kMaxCachedFunctions) std::exchange(*known, {});
   return (*known)[definition.id()] = function;
 }
 
-// A call with one reply. That waits for the runner, if there is one, and then for the references in the
-// result.
+// A call with one reply.
 class PythonInvocation final : public Invocation {
  public:
   PythonInvocation(Call call, bool is_function) : call_(std::move(call)), is_function_(is_function) {
@@ -209,7 +205,7 @@ class PythonInvocation final : public Invocation {
 
   void start(void* object) override {
     try {
-      expect_own_user(*this, call_);
+      if (!call_.method) expect_own_user(*this);
       const auto* actor = is_function_ ? nullptr : static_cast<const HostedActor*>(object);
       if (actor != nullptr && actor->runner) return delegate(*actor);
       if (has_object_arguments) {
@@ -224,14 +220,10 @@ class PythonInvocation final : public Invocation {
     } catch (...) {
       return failed(current_error());
     }
-    finish_when_complete();
+    finished();
   }
   void abandon() override {
-    if (awaited_) stop_waiting();
-  }
-  bool pausable() const override { return true; }
-  void grant(std::uint32_t) override {  // The caller has canceled the paused call.
-    if (awaited_) awaited_->cancel(Error(ErrorKind::cancelled, "the caller canceled the call"));
+    if (is_waiting_) stop_waiting();
   }
   void encode_result(Writer& to) override { result_.write(to); }
   void part_with_result() override {}
@@ -243,44 +235,24 @@ class PythonInvocation final : public Invocation {
   void delegate(const HostedActor& actor) {
     Reply reply = make_reply(call_);
     auto work = std::make_shared<Closing>(actor.delegate("call", call_, reply));
-    wait_for(reply.state, [this, work](Reply::State& answered) {
-      result_ = std::move(answered.value)->value_or(Value());
-      finish_when_complete();
-    });
-  }
-
-  void finish_when_complete() {
-    Outcomes pending;
-    result_.add_pending(pending);
-    if (pending.empty()) return finished();
-    if (!is_function_) pause();  // The references may be those of later calls to this actor.
-    wait_for(when_all_are_done(pending).release(), [this](const CallState&) { finished(); });
-  }
-
-  template <class State, class F>
-  void wait_for(const Ref<State>& signal, F next) {
-    awaited_ = Ref<CallState>::share(signal.get());
     is_waiting_ = std::make_shared<bool>(true);
-    note_wait(signal.get());
-    detail::when_done(signal, [this, is_waiting = is_waiting_, next = std::move(next)](State& done) {
+    cell->call_waits_for(this, reply.state.get());
+    detail::when_done(reply.state, [this, work, is_waiting = is_waiting_](Reply::State& answered) {
       if (!*is_waiting) return;
       stop_waiting();
-      done.status() == CallState::kFailed ? failed(done.error()) : next(done);
+      if (answered.status() == CallState::kFailed) return failed(answered.error());
+      result_ = std::move(answered.value).value_or(std::nullopt).value_or(Value());
+      finished();
     });
   }
   void stop_waiting() {
     *is_waiting_ = false;
-    awaited_ = nullptr;
-    note_wait(nullptr);
-  }
-  void note_wait(CallState* signal) {
-    is_function_ ? detail::answer_waits_for(*this, signal) : cell->call_waits_for(this, signal);
+    cell->call_waits_for(this, nullptr);
   }
 
   Call call_;
   bool is_function_;
   Value result_;
-  Ref<CallState> awaited_;
   std::shared_ptr<bool> is_waiting_;
 };
 

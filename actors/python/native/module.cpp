@@ -43,8 +43,11 @@ void bind_errors(nb::module_& module) {
     try {
       std::rethrow_exception(thrown);
     } catch (const ThrowsError& failure) {
-      nb::object exception = to_exception(failure.error(), Origin::runtime);
-      PyErr_SetObject(exception.type().ptr(), exception.ptr());
+      try {
+        raise_error(failure.error(), Origin::runtime);
+      } catch (nb::python_error& raised) {
+        raised.restore();
+      }
     }
   });
 }

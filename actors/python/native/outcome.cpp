@@ -12,12 +12,46 @@ namespace {
 
 using Signal = detail::FutureState<void>;
 
-// Returns a listener that finishes the signal when it is called for the `count`-th time.
-std::shared_ptr<Outcome::Listener> count_down(const Ref<Signal>& signal, std::size_t count) {
+// Returns a listener that finishes the signal when it is called for the `count`-th time, or for a failure.
+std::shared_ptr<Outcome::Listener> count_down(const Ref<Signal>& signal, std::size_t count,
+                                              bool ends_on_failure = false) {
   return std::make_shared<Outcome::Listener>(
-      [signal, left = std::make_shared<std::atomic<std::size_t>>(count)] {
-        if (left->fetch_sub(1) == 1) detail::finish_on_lane<void>(signal, {});
+      [signal, ends_on_failure,
+       left = std::make_shared<std::atomic<std::size_t>>(count)](const Outcome& done) {
+        if (left->fetch_sub(1) == 1 || (ends_on_failure && done.error() != nullptr))
+          detail::finish_on_lane<void>(signal, {});
       });
+}
+
+// It tells the detector of deadlocks which calls its waiter needs.
+class NeedsAll final : public Signal {
+ public:
+  explicit NeedsAll(Outcomes outcomes)
+      : FutureState(detail::default_lane()), outcomes_(std::move(outcomes)) {}
+  void add_awaited(std::vector<CallState*>& out) override {
+    for (const auto& outcome : outcomes_) {
+      if (!outcome->is_done() && &outcome->state()->lane() == &lane()) out.push_back(outcome->state());
+    }
+  }
+
+ private:
+  Outcomes outcomes_;
+};
+
+void wait_for_signal(Signal& signal, const Outcomes& outcomes, std::shared_ptr<Outcome::Listener> listener,
+                     std::int64_t limit) {
+  struct Subscription {
+    const Outcomes& outcomes;
+    std::shared_ptr<Outcome::Listener> listener;
+    ~Subscription() {
+      for (const auto& outcome : outcomes) outcome->unsubscribe(listener);
+    }
+  } subscription{outcomes, std::move(listener)};
+  for (const auto& outcome : outcomes) outcome->subscribe(subscription.listener);
+  if (detail::wait(signal, limit))
+    detail::take_error(signal);
+  else if (limit == 0)
+    detail::throw_unanswered();
 }
 
 // One of several results. Canceling it cancels the call.
@@ -48,6 +82,23 @@ Outcome::Id Outcome::next_id() {
   static const std::uint64_t process = std::uint64_t{std::random_device()()} << 32U | std::random_device()();
   static std::atomic<std::uint64_t> count{0};
   return {process, count.fetch_add(1, std::memory_order_relaxed)};
+}
+
+// A chain of nested references can be too long for recursion.
+Outcome::~Outcome() {
+  static constinit thread_local std::vector<Part>* outermost = nullptr;
+  Value* own = state_ ? (!state_->is_shared() && state_->value ? &*state_->value : nullptr)
+                      : (*result_ ? &**result_ : nullptr);
+  if (own == nullptr || own->parts.empty()) return;
+  if (outermost != nullptr) {
+    std::ranges::move(own->parts, std::back_inserter(*outermost));
+    return;
+  }
+  for (outermost = &own->parts; !outermost->empty();) {
+    Part last = std::move(outermost->back());
+    outermost->pop_back();
+  }
+  outermost = nullptr;
 }
 
 const Error* Outcome::error() const {
@@ -83,7 +134,7 @@ void Outcome::observe_state(std::shared_ptr<Actor> kept) {
       std::lock_guard lock(self->mutex_);
       listeners.swap(self->listeners_);
     }
-    for (const auto& listener : listeners) (*listener)();
+    for (const auto& listener : listeners) (*listener)(*self);
   });
 }
 
@@ -91,7 +142,7 @@ void Outcome::subscribe(const std::shared_ptr<Listener>& listener) {
   std::unique_lock lock(mutex_);
   if (is_done()) {
     lock.unlock();
-    return (*listener)();
+    return (*listener)(*this);
   }
   expect_session(session_);
   listeners_.push_back(listener);
@@ -107,27 +158,21 @@ void Outcome::unsubscribe(const std::shared_ptr<Listener>& listener) {
 
 Future<void> when_all_are_done(const Outcomes& outcomes) {
   auto signal = Ref<Signal>::adopt(new Signal(detail::default_lane()));
-  auto listener = count_down(signal, outcomes.size() + 1);
+  auto listener = count_down(signal, outcomes.size());
   for (const auto& outcome : outcomes) outcome->subscribe(listener);
-  (*listener)();
   return Future<void>(std::move(signal));
 }
 
 void wait_for_some(const Outcomes& outcomes, std::size_t count, std::int64_t limit) {
   auto signal = Ref<Signal>::adopt(new Signal(detail::default_lane()));
-  struct Subscription {
-    const Outcomes& outcomes;
-    std::shared_ptr<Outcome::Listener> listener;
-    ~Subscription() {
-      for (const auto& outcome : outcomes) outcome->unsubscribe(listener);
-    }
-  } subscription{outcomes, count_down(signal, count)};
-  for (const auto& outcome : outcomes) outcome->subscribe(subscription.listener);
   // A function's wait with a timeout keeps its children out of its process, so the fastest one can end it.
-  if (detail::wait(*signal, limit != 0 ? limit : detail::limit_after(std::chrono::years(100))))
-    detail::take_error(*signal);
-  else if (limit == 0)
-    detail::throw_unanswered();
+  wait_for_signal(*signal, outcomes, count_down(signal, count),
+                  limit != 0 ? limit : detail::limit_after(std::chrono::years(100)));
+}
+
+void wait_for_values(const Outcomes& outcomes, std::int64_t limit) {
+  auto signal = Ref<Signal>::adopt(new NeedsAll(outcomes));
+  wait_for_signal(*signal, outcomes, count_down(signal, outcomes.size(), true), limit);
 }
 
 Outcomes split_results(const std::shared_ptr<Outcome>& call, std::size_t count) {
@@ -135,8 +180,9 @@ Outcomes split_results(const std::shared_ptr<Outcome>& call, std::size_t count) 
   for (std::size_t index = 0; index < count; ++index) {
     auto state = Ref<ResultState>::adopt(new ResultState(call->state()->lane(), call));
     results.push_back(std::make_shared<Outcome>(Ref<Outcome::State>::share(state.get()), call->origin()));
-    call->subscribe(std::make_shared<Outcome::Listener>(
-        [state, index] { detail::run_on(state->lane(), [state, index] { state->take(index); }); }));
+    call->subscribe(std::make_shared<Outcome::Listener>([state, index](const Outcome&) {
+      detail::run_on(state->lane(), [state, index] { state->take(index); });
+    }));
   }
   return results;
 }

@@ -22,13 +22,17 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
   using Id = std::pair<std::uint64_t, std::uint64_t>;
   using State = detail::FutureState<Value>;
   // It runs on any thread, perhaps while a method occupies the lane, so it must not wait or run Python.
-  using Listener = std::function<void()>;
+  using Listener = std::function<void(const Outcome&)>;
 
   static Id next_id();
 
-  Outcome(Ref<State> state, Origin origin) : state_(std::move(state)), origin_(origin) {}
+  Outcome(Ref<State> state, Origin origin, Id id = next_id())
+      : state_(std::move(state)), id_(std::move(id)), origin_(origin) {}
   explicit Outcome(Result<Value> result, Origin origin = Origin::runtime, Id id = next_id())
       : result_(std::move(result)), id_(std::move(id)), origin_(origin) {}
+
+  ~Outcome();
+  Outcome(const Outcome&) = delete;
 
   const Id& id() const { return id_; }
   Origin origin() const { return origin_; }
@@ -42,8 +46,12 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
   // ended.
   bool wait(std::int64_t limit);
   void cancel();
-  // Keeps an actor that ends with its handles alive until the call is done. Call it before the call is sent.
+  // Keeps an actor that ends with its handles alive until the call is done. Call it before subscribe().
   void keep_alive(std::shared_ptr<Actor> actor);
+
+  // See promises.h. The GIL guards these two.
+  std::weak_ptr<Actor> promise;
+  bool is_borrowed = false;  // Another process has made the call.
 
   // Calls the listener once, at once if this is done.
   void subscribe(const std::shared_ptr<Listener>& listener);
@@ -54,7 +62,7 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
 
   Ref<State> state_;  // It is null if the result was known from the start.
   std::optional<Result<Value>> result_;
-  Id id_ = next_id();
+  Id id_;
   Origin origin_;
   std::uint32_t session_ = current_session();
   std::mutex mutex_;  // Guards the members below.
@@ -64,10 +72,13 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
 
 using Outcomes = std::vector<std::shared_ptr<Outcome>>;
 
-// These do not fail with the outcomes, and do not cancel them.
+// These need at least one outcome. They do not fail with the outcomes, and do not cancel them.
 Future<void> when_all_are_done(const Outcomes& outcomes);
 // Returns when `count` of the outcomes are done, or at the limit. Throws Cancelled in a canceled call.
 void wait_for_some(const Outcomes& outcomes, std::size_t count, std::int64_t limit);
+
+// Like that for all of them, but it also returns when one has failed.
+void wait_for_values(const Outcomes& outcomes, std::int64_t limit);
 
 // Returns an outcome for each result of a call whose value has the tag `several`.
 Outcomes split_results(const std::shared_ptr<Outcome>& call, std::size_t count);

@@ -287,18 +287,17 @@ nb::object to_python(const Value& value, Patience patience) {
   throw DecodeError("a value has several results");
 }
 
-nb::object to_exception(const Error& error, Origin origin) {
+void raise_error(const Error& error, Origin origin) {
   static nb::handle from_error = package_attribute("exceptions", "_from_error");
-  return from_error(nb::cast(error, nb::rv_policy::copy), origin != Origin::runtime,
-                    origin == Origin::python_function);
+  nb::object exception = from_error(nb::cast(error, nb::rv_policy::copy), origin != Origin::runtime,
+                                    origin == Origin::python_function);
+  PyErr_SetObject(exception.type().ptr(), exception.ptr());
+  throw nb::python_error();
 }
 
 nb::object to_python(const Outcome& outcome, Patience patience) {
-  const Error* error = outcome.error();
-  if (error == nullptr) return to_python(outcome.value(), patience);
-  nb::object exception = to_exception(*error, outcome.origin());
-  PyErr_SetObject(exception.type().ptr(), exception.ptr());
-  throw nb::python_error();
+  if (const Error* error = outcome.error()) raise_error(*error, outcome.origin());
+  return to_python(outcome.value(), patience);
 }
 
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit) {
@@ -323,6 +322,8 @@ nb::tuple reduce_part(Part part, const char* class_name) {
   pickling.written->parts.push_back(std::move(part));
   return nb::make_tuple(restore, nb::make_tuple(pickling.written->parts.size() - 1));
 }
+
+bool is_pickling() { return pickling.written != nullptr; }
 
 void bind_parts(nb::module_& module) {
   module.def("restore_part", &restore_part);

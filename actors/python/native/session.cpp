@@ -8,6 +8,7 @@
 #include <optional>
 #include <thread>
 
+#include "actors/python/native/promises.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/interpreter.h"
@@ -31,7 +32,7 @@ class Connection {
     arguments.reserve(words.size());
     for (std::string& word : words) arguments.push_back(word.data());
     runtime_.emplace(
-        static_cast<int>(arguments.size()), arguments.data(), classes<>,
+        static_cast<int>(arguments.size()), arguments.data(), promise_classes(),
         options.head == "auto" ? RuntimeOptions().own_cluster(false) : RuntimeOptions().head(options.head));
   }
   ~Connection() {
@@ -117,7 +118,8 @@ void run_worker(void (*on_start)()) {
   install_interpreter({.on_worker_start = start_worker});
   PyOS_BeforeFork();
   // Python is not finalized, so the static objects of its extensions must not be destroyed either.
-  Runtime runtime(0, nullptr, classes<>, RuntimeOptions().own_cluster(false).worker_exit_handlers(false));
+  Runtime runtime(0, nullptr, promise_classes(),
+                  RuntimeOptions().own_cluster(false).worker_exit_handlers(false));
   throw_failure(Error(ErrorKind::invalid_argument, "only a node can start a worker"));
 }
 

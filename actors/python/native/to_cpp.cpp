@@ -163,7 +163,7 @@ class CppWriter {
   }
 
   void write_real(const ValueType& type, nb::handle object) {
-    require(!PyComplex_Check(object.ptr()), type, object);
+    if (!PyFloat_CheckExact(object.ptr())) require(natural_kind(object) != Kind::complex, type, object);
     double number = PyFloat_AsDouble(object.ptr());
     require(PyErr_Occurred() == nullptr, type, object);
     if (type.size == sizeof number) return append(number);

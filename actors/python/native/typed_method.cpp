@@ -148,7 +148,8 @@ std::string TypedMethod::find_problem(const ValueType& type) const {
   }
   if (type.meaning == Meaning::plain_object) {
     const ValueType& referent = part(type);
-    if (referent.form != Form::sequence || referent.parts.size() != 1 || !is_number_type(part(referent)))
+    if (referent.form != Form::sequence || referent.parts.size() != 1 ||
+        !is_number_type(unwrapped(part(referent))))
       return "an object of " + text_of(referent) + " has the memory layout of C++";
   }
   if (kind != Kind::optional && kind != Kind::variant) return "";

@@ -1,4 +1,4 @@
-// A C++ method's signature, and what each of its types is in Python. docs/reference/python.md has the table.
+// A C++ method's signature, and what each of its types is in Python. ../README.md has the table.
 //
 // Immutable and thread-safe.
 #pragma once
@@ -46,6 +46,9 @@ class TypedMethod : public codec_internal::Signature {
   Kind kind_of(const ValueType& type) const { return kinds_[index_of(type)]; }
   std::uint32_t index_of(const ValueType& type) const {
     return static_cast<std::uint32_t>(&type - types.data());
+  }
+  const ValueType& unwrapped(const ValueType& type) const {
+    return kind_of(type) == Kind::wrapper ? part(type) : type;
   }
   // Names a type whose values Python cannot represent exactly, or is empty.
   const std::string& problem() const { return problem_; }

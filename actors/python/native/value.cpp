@@ -1,7 +1,10 @@
 #include "actors/python/native/value.h"
 
 #include "actors/python/native/outcome.h"
+#include "core/base/log.h"
 #include "core/tensor/tensor_codec.h"
+#include "runtime/call/dynamic_classes.h"
+#include "troupe/runtime.h"
 
 namespace troupe::python {
 namespace {
@@ -105,15 +108,27 @@ bool has_type(Value::Tag tag) { return tag == Value::Tag::typed || tag == Value:
 
 }  // namespace
 
-void Value::add_pending(std::vector<std::shared_ptr<Outcome>>& pending) const {
-  for (const Part& part : parts) {
-    const auto* outcome = std::get_if<std::shared_ptr<Outcome>>(&part.what);
-    if (outcome == nullptr) continue;
-    if (!(*outcome)->is_done())
-      pending.push_back(*outcome);
-    else if (tag == Tag::several)
-      (*outcome)->value().add_pending(pending);
+std::shared_ptr<Actor> spawn_counted(const ClassTable& table, const ActorOptions& options,
+                                     const Writer& arguments) {
+  try {
+    return std::make_shared<Actor>(detail::spawn_ref(table, options, arguments));
+  } catch (const Unavailable& failure) {
+    if (!options.ends_with_handles()) throw;
+    static std::atomic<bool> has_warned = false;
+    if (!has_warned.exchange(true))
+      log(Level::warning,
+          "actors run until troupe.kill() or the end of this program, because their handles cannot be "
+          "counted: " +
+              failure.error().message);
+    return std::make_shared<Actor>(
+        detail::spawn_ref(table, ActorOptions(options).ends_with_handles(false), arguments));
   }
+}
+
+void expect_own_user(const Invocation& call) {
+  if (call.is_foreign)
+    throw ForeignException(
+        Error(ErrorKind::unauthenticated, "a Python actor accepts pickled calls only from its own user"));
 }
 
 void Value::write(Writer& to) const {
@@ -176,7 +191,12 @@ Value Value::read_typed(Reader& from, std::shared_ptr<const TypedMethod> method,
 
 std::vector<std::shared_ptr<Outcome>> Call::pending() const {
   std::vector<std::shared_ptr<Outcome>> found;
-  for (const Value& argument : arguments) argument.add_pending(found);
+  for (const Value& argument : arguments) {
+    if (argument.tag != Value::Tag::reference) continue;
+    if (const auto& outcome = std::get<std::shared_ptr<Outcome>>(argument.parts.at(0).what);
+        !outcome->is_done())
+      found.push_back(outcome);
+  }
   return found;
 }
 

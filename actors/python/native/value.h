@@ -19,6 +19,12 @@ namespace troupe::python {
 class Outcome;
 
 using Actor = InSession<std::shared_ptr<detail::ActorRef>>;
+
+// Without an object store, no actor can end with its handles, so it runs until its owner ends.
+std::shared_ptr<Actor> spawn_counted(const ClassTable& table, const ActorOptions& options,
+                                     const Writer& arguments);
+void expect_own_user(const Invocation& call);  // Only they may send pickles. Throws ForeignException.
+
 using AnyObject = ObjectRef<Tensor>;  // The value that refers to it knows its format.
 
 // What a value refers to besides its bytes.
@@ -50,8 +56,6 @@ struct Value {
   std::vector<Part> parts;
   std::shared_ptr<const TypedMethod> method;
 
-  // Adds the outcomes among the parts that are not done. The value cannot be written before they are.
-  void add_pending(std::vector<std::shared_ptr<Outcome>>& pending) const;
   void write(Writer& to) const;
   static Value read(Reader& from);
   // Reads what C++ has written.
@@ -76,6 +80,7 @@ struct Call {
   std::vector<Value> arguments;       // A call from C++ has one typed tuple, and a function is its first.
   std::shared_ptr<const TypedMethod> method;  // It is null unless the caller is C++, and is not written.
 
+  // Returns the references among the arguments that are not done. The call cannot be written before they are.
   std::vector<std::shared_ptr<Outcome>> pending() const;
   void write(Writer& to) const;
   static Call read(Reader& from);

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import dataclasses
 import inspect
 import json
@@ -27,6 +28,7 @@ class Description:
 
     class_name: str
     methods: dict[str, Any]  # For Python, whether each streams, and its options. For C++, the signatures of its overloads.
+    is_ordered: bool = True  # A concurrent actor may start a caller's calls in any order.
     build: str | None = _BUILD  # It is None for C++.
 
     @staticmethod
@@ -35,7 +37,7 @@ class Description:
         if text is None:
             if not signatures:
                 raise TroupeError(f"the C++ class {class_name} has no methods, or its program was built with a release of Troupe before {_native.version}")
-            return Description(class_name, {name: [one for same, one in signatures if same == name] for name, _ in signatures}, None)
+            return Description(class_name, {name: [one for same, one in signatures if same == name] for name, _ in signatures}, build=None)
         if is_foreign:
             raise PermissionDeniedError(f"this {class_name} is a Python actor of another user, and pickles are exchanged only within one user's processes")
         description = json.loads(text)
@@ -55,7 +57,7 @@ class ActorMethod:
         if description.build is None:
             self.remote = _native.CppMethod(actor, f"{description.class_name}.{name}", method, Options.of(given)).remote
         else:
-            self.remote = _native.PythonMethod(actor, name, method["streams"], Options.of(method["options"] | given, method["streams"])).remote
+            self.remote = _native.PythonMethod(actor, name, description.is_ordered, Options.of(method["options"] | given, method["streams"])).remote
 
     def options(self, **options: Any) -> ActorMethod:
         subject = "a C++ method" if self._arguments[1].build is None else "a method"
@@ -128,9 +130,9 @@ class ActorClass(Generic[T]):
         members = {name: one for name, one in inspect.getmembers(cls, inspect.isroutine) if name not in dir(object)}
         defaults = {name: value for name, value in given.items() if name == "max_task_retries"}
         methods = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
-        description = Description(self.__name__, methods)
         is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values())
         concurrency = given.get("max_concurrency", 1000 if is_async else 1)
+        description = Description(self.__name__, methods, concurrency == 1)
         connect()
         actor = _native.spawn(self.__name__, Options.of(given), (cls, json.dumps(vars(description)), is_async, concurrency, *args), kwargs)
         return ActorHandle(actor, None if given.get("get_if_exists") else description)
@@ -179,6 +181,7 @@ def exit_actor() -> NoReturn:
     """Ends the actor that calls it, without a restart."""
     if (context := get_runtime_context()).actor_id is None:
         raise TypeError("exit_actor() can be called only inside an actor")
+    atexit._run_exitfuncs()
     context.current_actor._troupe_actor.exit()
     raise SystemExit
 

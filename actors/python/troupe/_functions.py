@@ -84,7 +84,7 @@ class RemoteFunction(Generic[T]):
         function, given = self.__wrapped__, {"max_retries": 3, **self._given}
         name = given.pop("name", self.__name__)
         options = Options.of(given, is_generator(function))
-        if is_generator(function):
+        if options.streams:
             return self._prepare_generator(name, given)
         definition = self._definition
         if isinstance(classes := given.get("retry_exceptions"), list | tuple):
@@ -98,7 +98,14 @@ class RemoteFunction(Generic[T]):
         placed = {option: value for option, value in given.items() if option in ALLOWED["an actor"]}
         hosts: ActorClass[Any] = ActorClass(host, {"cpus": 1, **placed, "max_restarts": given["max_retries"], "max_task_retries": given["max_retries"]}, name)
         definition = self._definition.export()
-        return lambda *args, **kwargs: hosts.remote().run.options(timeout=given.get("timeout")).remote(definition, *args, **kwargs)
+
+        def submit(*args: Any, **kwargs: Any) -> Any:
+            # The actor must not hold the resources that the calls behind its arguments need.
+            refs = list({one for one in (*args, *kwargs.values()) if isinstance(one, _native.ObjectRef)})
+            _native.wait(refs, len(refs), None)
+            return hosts.remote().run.options(timeout=given.get("timeout")).remote(definition, *args, **kwargs)
+
+        return submit
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         raise TypeError(f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()")

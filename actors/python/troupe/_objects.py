@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import itertools
 import os
+import queue
 import threading
-import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, overload
 
 from . import _native
 from ._native import ObjectRef
-from ._runtime import connect, receive
+from ._runtime import connect, hosted_actor, receive
+from .exceptions import _Reduced
 
 if TYPE_CHECKING:
     import concurrent.futures
@@ -31,13 +32,7 @@ def get(refs: Any, *, timeout: float | None = None) -> Any:
         return refs
     if not isinstance(refs, list | tuple):
         raise ValueError(f"get() takes an ObjectRef or a list of them, got {type(refs).__name__}")
-    for ref in refs:
-        if type(ref) is not ObjectRef:
-            raise TypeError(f"get() takes a list of ObjectRefs, got an element of type {type(ref).__name__}")
-    if timeout is None:
-        return [ref.get() for ref in refs]
-    end = time.monotonic() + timeout
-    return [ref.get(timeout if index == 0 else max(0, end - time.monotonic())) for index, ref in enumerate(refs)]
+    return _native.get(refs, timeout)
 
 
 def put(value: T) -> ObjectRef[T]:
@@ -61,6 +56,8 @@ def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, f
     if ObjectRefGenerator not in map(type, refs):
         return _native.wait(refs, num_returns, timeout)
     given = {one._stream.peek() if isinstance(one, ObjectRefGenerator) else one: one for one in refs}
+    if len(given) != len(refs):
+        raise ValueError("wait() takes distinct ObjectRefs, got one of them twice")
     ready, others = _native.wait(list(given), num_returns, timeout)
     return [given[ref] for ref in ready], [given[ref] for ref in others]
 
@@ -80,6 +77,10 @@ def cancel(ref: ObjectRef[Any] | ObjectRefGenerator[Any], *, force: bool = False
         raise TypeError(f"cancel() takes an ObjectRef, got {type(ref).__name__}; use kill() for an actor")
 
 
+def resolved_by_callee(ref: ObjectRef[Any]) -> object:
+    return _Reduced(get, ref)
+
+
 class _Notifier:
     """Completes the futures of references on a thread of its own."""
 
@@ -91,6 +92,16 @@ class _Notifier:
         self.tags = itertools.count()
         self.waiting: dict[int, tuple[ObjectRef[Any], concurrent.futures.Future[Any]]] = {}
         threading.Thread(target=self.run, name="troupe-futures", daemon=True).start()
+        self.awaited: queue.SimpleQueue[ObjectRef[Any]] | None = None
+        if _native.is_worker() and not hosted_actor:
+            self.awaited = queue.SimpleQueue()
+            threading.Thread(target=self.lend_cpus, args=[self.awaited], name="troupe-waits", daemon=True).start()
+
+    @staticmethod
+    def lend_cpus(awaited: queue.SimpleQueue[ObjectRef[Any]]) -> None:
+        """A function lends its CPUs to other work only while one of its threads waits in the runtime."""
+        while True:
+            _native.wait([awaited.get()], 1, None)
 
     def run(self) -> None:
         while True:
@@ -114,6 +125,8 @@ def future_of(ref: ObjectRef[T]) -> concurrent.futures.Future[T]:
     tag = next(notifier.tags)
     notifier.waiting[tag] = ref, future
     _native.notify(ref, notifier.mailbox, tag)
+    if notifier.awaited:
+        notifier.awaited.put(ref)
     return future
 
 

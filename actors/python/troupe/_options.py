@@ -89,16 +89,18 @@ class Options:
     retry_exceptions: bool
     timeout: float | None
     num_returns: int
+    streams: bool
 
     @staticmethod
-    def of(given: Given, streams: bool = False) -> Options:
-        returns = given.get("num_returns", "streaming" if streams else 1)
-        if streams != (returns == "streaming"):
-            raise ValueError(f'num_returns must be "streaming" for a generator, and a number otherwise, got {returns!r}')
+    def of(given: Given, is_generator: bool = False) -> Options:
+        returns = given.get("num_returns", "streaming" if is_generator else 1)
+        streams = returns == "streaming"
+        if returns in (0, 1) if is_generator else streams:
+            raise ValueError(f'num_returns must be "streaming" or at least 2 for a generator, and a number otherwise, got {returns!r}')
         own = {resource: given[option] for option, resource in (("cpus", "cpu"), ("gpus", "gpu"), ("memory", "memory")) if option in given}
         group = given.get("placement_group")
         return Options(
             {**given.get("resources", {}), **own}, given.get("node", ""), group and group._gang, given.get("placement_group_bundle_index", -1),
             given.get("name", ""), given.get("lifetime") == "detached", given.get("get_if_exists", False), given.get("max_restarts", 0),
-            given.get("max_retries", given.get("max_task_retries", 0)), bool(given.get("retry_exceptions")), given.get("timeout"), 1 if streams else returns,
+            given.get("max_retries", given.get("max_task_retries", 0)), bool(given.get("retry_exceptions")), given.get("timeout"), 1 if streams else returns, streams,
         )

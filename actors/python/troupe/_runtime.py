@@ -23,6 +23,7 @@ RESOURCE_NAMES = {"CPU": "cpu", "GPU": "gpu"}
 _WORKER_CODE = "import sys; sys.path[:] = sys.argv[2:]; import troupe._worker; troupe._worker.main(sys.argv[1])"
 
 _lock = threading.RLock()
+_exiting = threading.Event()
 kept_until_shutdown: dict[str, object] = {}
 hosted_actor: dict[str, Any] = {}  # The identity of this process's actor, for all of its threads.
 
@@ -59,6 +60,8 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
             if ignore_reinit_error:
                 return
             raise RuntimeError("troupe.init() has already been called; call troupe.shutdown() first, or pass ignore_reinit_error=True")
+        if _exiting.is_set():
+            raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
         paths = [os.path.abspath(path) for path in sys.path]
         command = [sys.executable, "-u", "-c", _WORKER_CODE, PYTHON_VERSION, *paths]
         job_name = getattr(sys.modules.get("__main__"), "__file__", None) or sys.executable
@@ -67,7 +70,6 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
         receive(_native.start(command, job_name, COMMAND, address or "", local))
 
 
-@atexit.register
 def shutdown() -> None:
     """Ends this program's job, and with it the actors that are not detached. It also happens when Python exits."""
     if _native.is_worker() or not is_initialized():
@@ -82,15 +84,22 @@ def shutdown() -> None:
             os.putenv(name, os.environ[name])  # A new local cluster has replaced them.
 
 
+@atexit.register
+def _at_exit() -> None:
+    with _lock:
+        _exiting.set()
+    shutdown()
+
+
 def _with_names_of_ray(amounts: dict[str, float]) -> dict[str, float]:
     names = {ours: theirs for theirs, ours in RESOURCE_NAMES.items()}
     return {names.get(name, name): amount for name, amount in amounts.items()}
 
 
 def nodes() -> list[dict[str, Any]]:
-    """Returns the NodeName, Alive, Resources and Available resources of each node."""
+    """Returns the NodeName, NodeID (the same), Alive, Resources and Available of each node."""
     connect()
-    return [{"NodeName": name, "Alive": is_alive, "Resources": _with_names_of_ray(total), "Available": _with_names_of_ray(free)}
+    return [{"NodeID": name, "NodeName": name, "Alive": is_alive, "Resources": _with_names_of_ray(total), "Available": _with_names_of_ray(free)}
             for name, is_alive, total, free in _native.nodes()]
 
 
@@ -124,6 +133,9 @@ class RuntimeContext:
 
     def get_job_id(self) -> str:
         return self.job_id
+
+    def get_node_id(self) -> str:
+        return self.node
 
     def get_actor_id(self) -> str | None:
         return self.actor_id

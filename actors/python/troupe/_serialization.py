@@ -6,6 +6,7 @@ import dataclasses
 import io
 import pickle
 import sys
+import types
 from typing import Any
 
 import cloudpickle
@@ -17,12 +18,23 @@ def restore_part(index: int) -> Any:
     return _native.restore_part(index)
 
 
+def borrow(promise: _native.Actor, ref_id: tuple[int, int]) -> _native.ObjectRef[Any]:
+    return _native.borrow(promise, ref_id)
+
+
 def _requiring_gradients(tensor: Any) -> Any:
     return tensor.requires_grad_()
 
 
+def _with_file_name(reduced: tuple[Any, ...], name: str) -> types.CodeType:
+    code: types.CodeType = reduced[0](*reduced[1])
+    return code.replace(co_filename=name)
+
+
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     def reducer_override(self, value: Any) -> Any:
+        if type(value) is types.CodeType:  # cloudpickle drops the name, which tracebacks need.
+            return _with_file_name, (self.dispatch_table[types.CodeType](value), value.co_filename)
         torch = sys.modules.get("torch")
         if type(value) is getattr(torch, "Tensor", None) and torch and value.device.type == "cpu" and value.layout == torch.strided and not value.__dict__:
             if value.requires_grad:

@@ -35,7 +35,9 @@ class Host:
 
     def __init__(self, cls: type, description: str, is_async: bool, concurrency: int, /, *args: Any, **kwargs: Any) -> None:
         identity = _native.identity()
-        _runtime.hosted_actor.update(identity, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"]), Description(**json.loads(description))))
+        own = Description(**json.loads(description))
+        _runtime.hosted_actor.update(identity, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"]), own))
+        self.methods = own.methods
         self.description = description
         self.concurrency = concurrency
         self.runner: Runner | None = None
@@ -44,6 +46,14 @@ class Host:
 
             self.runner = LoopRunner() if is_async else ThreadRunner(concurrency)
         self.instance = self.runner.construct(lambda: cls(*args, **kwargs)) if self.runner else cls(*args, **kwargs)
+
+    def method_for_cpp(self, name: str, streams: bool) -> Any:
+        """The caller may be another user, so it reaches only the methods of the class."""
+        if name not in self.methods:
+            raise AttributeError(f"the actor class {type(self.instance).__name__} has no method {name!r}")
+        if self.methods[name]["streams"] and not streams:
+            raise TypeError(f"{name}() is a generator, so its C++ declaration must return a Generator")
+        return getattr(self.instance, name)
 
     def close(self) -> None:
         self.instance = None

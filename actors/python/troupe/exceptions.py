@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
+import copyreg
 import functools
 import os
 import pickle
+import reprlib
 import sys
 import traceback
 from typing import Any, NoReturn
@@ -23,17 +26,15 @@ class TaskError(TroupeError):
 
     `cause` is the exception itself, or None if it is from C++ or cannot be unpickled here."""
 
-    cause: BaseException | None
-    type_name: str
-    remote_traceback: str
-    _troupe_text: str
-    _troupe_packed: tuple[str, str, list[str], bytes]
+    cause: BaseException | None = None
+    type_name = remote_traceback = _troupe_text = ""
+    _troupe_packed: tuple[str, str, list[str], bytes] | None = None
 
     def __str__(self) -> str:
-        return self._troupe_text
+        return self._troupe_text or super().__str__()
 
-    def __reduce__(self) -> tuple[Any, ...]:
-        return _unpack, self._troupe_packed
+    def __reduce__(self) -> Any:
+        return (_unpack, self._troupe_packed) if self._troupe_packed else super().__reduce__()
 
 
 class ActorDiedError(TroupeError):
@@ -96,6 +97,7 @@ class ObjectStoreFullError(TroupeError):
     """Neither the memory nor the disk of the node can hold the object."""
 
 
+_MAX_PICKLED_BYTES = 1 << 20  # For each attribute of an exception.
 _ACTOR_DIED, _ACTOR_ERROR = 5, 6
 _CLASSES: dict[int, type[TroupeError]] = {
     1: InvalidArgumentError, 2: NotFoundError, 3: AlreadyExistsError, 4: UnavailableError, _ACTOR_DIED: ActorDiedError,
@@ -126,7 +128,8 @@ def _builtin_parts(exception: BaseException) -> tuple[type[BaseException], tuple
     """Returns what restores an exception without its class's own constructor, which may take other arguments."""
     base = next(one for one in type(exception).__mro__ if one.__module__ == "builtins")
     _, arguments, *state = base.__reduce__(exception)  # type: ignore[call-arg]
-    return base, arguments, dict(state[0]) if state else {}  # type: ignore[return-value, arg-type]
+    slots = {name: getattr(exception, name) for name in copyreg._slotnames(type(exception)) if hasattr(exception, name)}  # type: ignore[attr-defined]
+    return base, arguments, slots | (dict(state[0]) if state else {})  # type: ignore[return-value, arg-type]
 
 
 def _restore(cls: type[BaseException], base: type[BaseException], arguments: tuple[Any, ...], state: dict[str, Any]) -> BaseException:
@@ -137,12 +140,11 @@ def _restore(cls: type[BaseException], base: type[BaseException], arguments: tup
     return exception
 
 
-def _is_picklable(value: object) -> bool:
-    try:
-        cloudpickle.dumps(value)
-    except Exception:
-        return False
-    return True
+def _sendable(value: object) -> object:
+    with contextlib.suppress(Exception):
+        if len(cloudpickle.dumps(value)) <= _MAX_PICKLED_BYTES:
+            return value
+    return f"<not sent, because it is too large or cannot be pickled: {reprlib.repr(value)}>"
 
 
 class _Reduced:
@@ -154,18 +156,14 @@ class _Reduced:
 
 
 def _pickle(exception: BaseException) -> bytes:
-    """What cannot be pickled inside the exception arrives as its repr()."""
     base, arguments, state = _builtin_parts(exception)
-    arguments = tuple(one if _is_picklable(one) else repr(one) for one in arguments)
-    state = {name: one if _is_picklable(one) else repr(one) for name, one in state.items()}
+    arguments, state = tuple(map(_sendable, arguments)), {name: _sendable(one) for name, one in state.items()}
     has_own_reduce = type(exception).__reduce__ is not base.__reduce__
     for candidate in [exception] * has_own_reduce + [_Reduced(_restore, type(exception), base, arguments, state)]:  # type: ignore[list-item]
-        try:
+        with contextlib.suppress(Exception):
             data: bytes = cloudpickle.dumps(candidate)
-            pickle.loads(data)
-        except Exception:
-            continue
-        return data
+            if len(data) <= 8 * _MAX_PICKLED_BYTES and isinstance(pickle.loads(data), type(exception)):
+                return data
     return b""
 
 
@@ -179,14 +177,17 @@ def _pack(exception: BaseException) -> tuple[str, str, list[str], bytes]:
     """Returns the type, the message, the traceback and the pickle of what a call has raised."""
     if isinstance(exception, SystemExit):
         _exit_process(exception)
-    text = "".join(traceback.format_exception(exception)).encode(errors="backslashreplace").decode().replace("\0", "\\0")
-    if isinstance(exception, TaskError):  # The call passes on the failure of another one.
+    text = "".join(traceback.format_exception(exception))[-_MAX_PICKLED_BYTES:].encode(errors="backslashreplace").decode().replace("\0", "\\0")
+    if isinstance(exception, TaskError) and exception._troupe_packed:  # The call passes on the failure of another one.
         name, message, _, data = exception._troupe_packed
         return name, message, text.splitlines(), data
     cls = type(exception)
     name = cls.__qualname__ if cls.__module__ in ("builtins", "__main__") else f"{cls.__module__}.{cls.__qualname__}"
     message = "".join(traceback.format_exception_only(exception)).strip().partition(": ")[2]
-    return name, message.encode(errors="backslashreplace").decode(), text.splitlines(), _pickle(exception)
+    data = b""
+    with contextlib.suppress(Exception):
+        data = _pickle(exception)
+    return name, message[:_MAX_PICKLED_BYTES].encode(errors="backslashreplace").decode(), text.splitlines(), data
 
 
 @functools.lru_cache(maxsize=256)
@@ -206,14 +207,14 @@ def _unpack(type_name: str, message: str, lines: list[str], data: bytes) -> Base
     private = {"_troupe_text": text, "_troupe_packed": (type_name, message, lines, data)}
     plain = TaskError(message)
     plain.__dict__.update(details | private, _troupe_text=f"{type_name}: {text}")
-    if not isinstance(cause, Exception):  # A remote KeyboardInterrupt must not look like this process's.
+    # A remote KeyboardInterrupt must not look like this process's, and a remote StopIteration must not end its loops.
+    if not isinstance(cause, Exception) or isinstance(cause, StopIteration | StopAsyncIteration | TaskError):
         return plain
     try:
         base, arguments, state = _builtin_parts(cause)
         return _restore(_task_error_class(type(cause)), base, arguments, details | state | private)
     except Exception:  # The class cannot have subclasses.
-        cause.__cause__ = plain
-        return cause
+        return plain
 
 
 def _raise_packed(*packed: Any) -> NoReturn:

@@ -1,6 +1,7 @@
 // Builds a class's ClassTable, and the metadata for other builds, from its description.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <string>
 #include <string_view>
@@ -56,13 +57,26 @@ constexpr std::string_view method_name() {
   return method_in(__PRETTY_FUNCTION__);
 }
 
+// The instances of a method template share its name, like overloads.
+template <auto M>
+constexpr std::string_view plain_method_name() {
+  std::string_view text = __PRETTY_FUNCTION__;
+  text.remove_prefix(text.find("M = "));
+  text = text.substr(0, std::min(text.find(';'), text.rfind(']')));
+  bool is_operator = text.find("::operator") != text.npos;
+  for (int depth = 0; !is_operator && !text.empty() && (depth > 0 || text.ends_with('>'));
+       text.remove_suffix(1))
+    depth += static_cast<int>(text.ends_with('>')) - static_cast<int>(text.ends_with('<'));
+  return text.substr(text.rfind(':') + 1);
+}
+
 template <auto M>
 constexpr codec_internal::MethodType type_of_method() {
   using Traits = MethodTraits<decltype(M)>;
   using Given = Outcome<typename Traits::Returned>;
   using Value =
       std::conditional_t<std::is_void_v<typename Given::Value>, std::tuple<>, typename Given::Value>;
-  return {method_name<M>(), &codec_internal::describe<typename Traits::Arguments, false>,
+  return {plain_method_name<M>(), &codec_internal::describe<typename Traits::Arguments, false>,
           codec_internal::kPartShape<std::remove_cv_t<Value>, false>, Given::streams};
 }
 template <auto M>

@@ -1,8 +1,10 @@
 """Where Troupe deliberately differs from Ray. docs/migration.md must contain each phrase."""
 
 DIFFERENCES = {
-    "pending references inside a value": "A value that contains pending references is sent only when they are done, whereas Ray sends it at once.",
-    "pending arguments of constructors and generators": "The remote() of a constructor or generator waits for pending references among its arguments, whereas Ray's returns at once.",
+    "not retried after its first item": "A generator is not retried after its first item, whereas Ray runs it again and skips the delivered items.",
+    "force and recursive": "cancel() ignores force and always cancels nested calls, whereas Ray refuses force for a method and can spare nested calls.",
+    "list of exception classes": "retry_exceptions takes a list of exception classes only for functions, whereas Ray also takes one for methods.",
+    "pending arguments": "The remote() of a constructor or generator function waits for pending references among its arguments, whereas Ray's returns at once.",
     "wrong argument counts": "Arguments that do not fit the signature raise TypeError at get(), whereas Ray raises it at remote().",
     "lifetime of named actors": "A named actor lives until its job ends, whereas Ray ends it when its handles are dropped.",
     "infeasible resources": "A request that no node could satisfy raises InfeasibleError, whereas Ray waits for such a node.",

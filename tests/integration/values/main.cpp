@@ -1,6 +1,5 @@
 // Sends each value of the table through a call, a stream, put() and a snapshot. With the argument
 // `in_process`, the calls stay within one process. It prints each difference and exits with 1.
-#include <bit>
 #include <cstdio>
 
 #include "core/codec/layout.h"
@@ -8,28 +7,12 @@
 
 namespace values {
 
-// `is_moved` tells that the value may not have been serialized.
-#define DEFINE_ROW(name, value, condition)                             \
-  struct name##Row {                                                   \
-    static constexpr const char* kName = #name;                        \
-    static auto make() { return value; }                               \
-    template <class V>                                                 \
-    static bool is_equal(const V& v, [[maybe_unused]] bool is_moved) { \
-      [[maybe_unused]] auto sent = make();                             \
-      return condition;                                                \
-    }                                                                  \
-  };
-VALUE_TABLE(DEFINE_ROW)
-
 template <class... Row>
 struct Rows {};
-#define LIST_ROW(name, value, condition) , name##Row
+#define LIST_ROW(name, value, condition, python) , name##Row
 template <class Unused, class... Row>
 using RowsAfter = Rows<Row...>;
 using Table = RowsAfter<void VALUE_TABLE(LIST_ROW)>;
-
-template <class Row>
-using TypeOf = decltype(Row::make());
 
 class Mirror {
  public:

@@ -31,7 +31,7 @@ class Actors(Behaviors):
         counter = api.remote(Counter).remote(value=api.put(5))
         self.assertEqual(get(counter.add.remote(amount=counter.add.remote(api.put(1)))), 12)
 
-    @differs("pending arguments of constructors and generators")
+    @differs("pending arguments")
     def test_constructor_takes_a_pending_reference(self):
         gate, handles = self.gate(), []
         pending = self.task(gate.hold, 5)

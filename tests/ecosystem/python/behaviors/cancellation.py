@@ -84,13 +84,17 @@ class Cancellation(Behaviors):
         api.cancel(ref)
         cancellations.wait()
 
+    @differs("force and recursive")
     def test_nested_calls_continue_without_recursive(self):
         gate, ends = self.gate(), self.events()
         child = api.remote(lambda: gate.hold(ends).add())
         ref = self.task(lambda: get(child.remote()))
         gate.arrivals.wait()
-        api.cancel(ref, recursive=False)
-        self.assert_canceled(ref)
+        if ON_RAY:
+            api.cancel(ref, recursive=False)
+            self.assert_canceled(ref)
+        else:
+            self.assertRaisesRegex(ValueError, "recursive", api.cancel, ref, recursive=False)
         gate.open()
         ends.wait()
 
@@ -124,11 +128,16 @@ class Cancellation(Behaviors):
         self.assert_canceled(ref)
         self.assertEqual(get(actor.run.remote(asyncio.sleep, 0, "next")), "next")
 
+    @differs("force and recursive")
     def test_force_is_refused_for_a_method(self):
         gate = self.gate()
         ref = self.actor().run.remote(gate.hold)
         gate.arrivals.wait()
-        self.assertRaises(ValueError, api.cancel, ref, force=True)
+        if ON_RAY:
+            self.assertRaises(ValueError, api.cancel, ref, force=True)
+        else:
+            api.cancel(ref, force=True)
+            self.assert_canceled(ref)
 
     def test_cancel_takes_only_references(self):
         self.assertRaises(TypeError, api.cancel, "call")

@@ -104,6 +104,7 @@ class Generators(Behaviors):
     def test_generator_cannot_be_passed_on(self):
         self.assertRaises(TypeError, self.task, identity, api.remote(count).remote(1))
 
+    @differs("not retried after its first item")
     def test_generator_is_retried_without_repeating_items(self):
         @api.remote
         def crashing(attempts, gate):
@@ -116,7 +117,10 @@ class Generators(Behaviors):
         generator = crashing.remote(self.events(), gate)
         self.assertEqual(get([next(generator), next(generator)]), [0, 1])
         gate.open()
-        self.assertEqual(values(generator), [2])
+        if ON_RAY:
+            self.assertEqual(values(generator), [2])
+        else:
+            self.assertRaises(api.exceptions.ActorDiedError, values, generator)
 
     def test_canceled_generator_ends_with_an_error(self):
         gate = self.gate()

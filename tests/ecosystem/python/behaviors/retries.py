@@ -3,7 +3,8 @@
 import os
 import sys
 
-from ..framework import ActorError, Behaviors, Counter, api, get, wait_until
+from ..differences import differs
+from ..framework import ON_RAY, ActorError, Behaviors, Counter, api, get, wait_until
 
 
 def crash(attempts, times):
@@ -87,7 +88,11 @@ class Retries(Behaviors):
         self.assert_fails(counter.run.remote(fail, self.events(), KeyError), KeyError)
         self.assertEqual(get(counter.run.options(retry_exceptions=True).remote(fail, self.events(), KeyError, OSError)), 3)
 
+    @differs("list of exception classes")
     def test_method_retries_only_the_listed_classes(self):
+        if not ON_RAY:
+            self.assertRaisesRegex(ValueError, "retry_exceptions", self.actor().run.options, retry_exceptions=[KeyError])
+            return
         method = self.actor().run.options(max_task_retries=3, retry_exceptions=[KeyError])
         self.assert_fails(method.remote(fail, self.events(), KeyError, OSError), OSError)
 

@@ -77,13 +77,9 @@ class Tasks(Behaviors):
         received = get(self.task(lambda box: (isinstance(box["key"][0], api.ObjectRef), get(box["key"][0])), {"key": [ref]}))
         self.assertEqual(received, (True, "inner"))
 
-    @differs("pending references inside a value")
     def test_call_with_a_pending_reference_in_a_list(self):
         gate = self.gate()
         ref = self.task(len, [self.task(gate.hold)])
-        if not ON_RAY:
-            self.assertTrue(is_pending(ref))
-            gate.open()
         self.assertEqual(get(ref), 1)
 
     def test_closure_keeps_the_values_of_its_first_call(self):

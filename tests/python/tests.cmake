@@ -1,0 +1,23 @@
+# The Python package.
+if(NOT TROUPE_HAS_PYTHON OR TROUPE_SANITIZE STREQUAL "thread")  # The interpreter has no ThreadSanitizer.
+  return()
+endif()
+troupe_test_program(python_peer SOURCES python/peer.cpp DEPENDS troupe_actors)
+troupe_test_program(python_table_peer SOURCES python/table_peer.cpp DEPENDS troupe_actors)
+troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python TESTS Cpp Generated Library Table)
+troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Programs)
+troupe_test_needs(Python.Cpp python_peer)
+troupe_test_needs(Python.Table python_table_peer)
+if(TROUPE_SANITIZE)
+  # The interpreter is not linked with the sanitizer, and does not free its memory when it exits.
+  set(preload "")
+  foreach(library libasan.so libstdc++.so)
+    execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library} OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE)
+    string(APPEND preload "${path} ")
+  endforeach()
+  set_property(TEST Python.Cpp Python.Generated Python.Library Python.Programs Python.Table APPEND PROPERTY ENVIRONMENT
+               "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)
+else()
+  troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON
+              COMMAND ${troupe_SOURCE_DIR}/tools/chaos --python --kills 200 --seed 1 --bin ${troupe_BINARY_DIR}/bin)
+endif()

@@ -1,0 +1,27 @@
+// The C++ side of the case python_to_cpp. It hosts the actor `counter`, prints how many sequential calls it
+// answers per second, and exits when its input ends.
+#include <troupe/troupe.h>
+
+#include <chrono>
+#include <cstdio>
+
+struct Counter {
+  int add(int n) { return value += n; }
+  int value = 0;
+};
+
+template <>
+inline constexpr auto troupe::actor<Counter> = troupe::describe<Counter>("Counter").methods<&Counter::add>();
+
+int main(int argc, char** argv) {
+  constexpr int kCalls = 500'000;
+  troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
+  auto counter = troupe::spawn<Counter>(troupe::ActorOptions().name("counter"));
+  counter.ready().get();
+  auto begin = std::chrono::steady_clock::now();
+  for (int i = 0; i < kCalls; ++i) counter.call<&Counter::add>(1).get();
+  std::printf("%f\n",
+              kCalls / std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count());
+  std::fflush(stdout);
+  std::getchar();
+}
