@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "core/os/futex.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/call/route.h"
 #include "runtime/call/watch.h"
 #include "runtime/lane/lane.h"
@@ -28,10 +29,14 @@ void tell_of_unheeded(const Error& error) {
   static thread_local RateLimit limit(5);
   std::uint64_t more = 0;
   if (!limit.pass(std::chrono::steady_clock::now(), more)) return;
+  std::string text = error.describe();
+  if (!error.exception.empty() && dynamic_classes() != nullptr) {
+    for (const std::string& line : error.backtrace) text += "\n" + line;
+  }
   log(Level::warning, "a call whose future was dropped has failed" +
                           (error.actor ? " in actor " + to_string(error.actor) : "") +
                           (more > 0 ? fmt::format(" ({} similar warnings suppressed): ", more) : ": ") +
-                          error.describe());
+                          text);
 }
 
 }  // namespace

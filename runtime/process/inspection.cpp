@@ -6,6 +6,7 @@
 #include "core/os/signals.h"
 #include "runtime/process/group_member.h"
 #include "runtime/process/thread_stacks.h"
+#include "runtime/worker/interpreter.h"
 
 namespace troupe {
 
@@ -20,7 +21,9 @@ kj::Promise<std::string> Inspection::capture(kj::Duration max_age) {
     latest_ = std::make_shared<Capture>();
     started_ = timer_.now();
     thread_without_signals([capture = latest_] {
-      capture->text = describe_thread_stacks();
+      if (interpreter() != nullptr && interpreter()->describe_stacks != nullptr)
+        capture->text = interpreter()->describe_stacks();
+      capture->text += describe_thread_stacks();
       capture->is_done = true;
     }).detach();
   }

@@ -152,6 +152,11 @@ void Process::leave_to_parent() {
 }
 
 Error Process::error_of_forks() {
+  if (interpreter() != nullptr)
+    return Error(
+        ErrorKind::invalid_argument,
+        "this process was forked from one that is connected to a cluster, and cannot use that connection: "
+        "fork before the first call of Troupe, or use the start method \"spawn\" of multiprocessing");
   return Error(ErrorKind::invalid_argument,
                "this process was forked from a process with a troupe::Runtime, which only the parent can "
                "use: fork before creating the Runtime, or execute a program that creates its own");

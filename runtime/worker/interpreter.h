@@ -15,6 +15,7 @@ struct Interpreter {
   // Runs on the main thread of a new worker, before it has other threads. It reseeds what the zygote has
   // seeded.
   void (*on_worker_start)() = nullptr;
+  std::string (*describe_stacks)() = nullptr;  // For `troupe stack`. It must return within a second.
 };
 
 void install_interpreter(Interpreter interpreter);

@@ -86,6 +86,7 @@ class Cpp(PeerCase):
             ("is_last", ({"next": 1},), "parameter 1.next must be Link"),
             ("add_to", ("counter", 1), "must be an actor handle"),
             ("kind", ([],), "exactly one overload"),
+            ("twice", (2**63 + 1,), "must be int64"),
         ]
         for name, arguments, message in cases:
             with self.subTest(message), self.assertRaisesRegex(TypeError, message):
@@ -101,7 +102,7 @@ class Cpp(PeerCase):
 
     def test_overloads_and_templates(self):
         self.assertEqual([self.call("kind", one) for one in (1, 1.0, "1", numpy.float32(1))], ["int", "double", "text", "double"])
-        self.assertEqual([repr(self.call("twice", one)) for one in (2, 2.0)], ["4", "4.0"])
+        self.assertEqual([repr(self.call("twice", one)) for one in (2, 2.0, troupe.put(2))], ["4", "4.0", "4"])
 
     def test_an_exception_has_its_cpp_type(self):
         with self.assertRaisesRegex(troupe.exceptions.TaskError, "std::out_of_range: too far") as raised:

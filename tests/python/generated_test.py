@@ -99,7 +99,7 @@ class Serial:
         def value_of(one):
             return one.get() if isinstance(one, Local) else one
 
-        whole = Local(lambda: function(*map(value_of, args), **{name: value_of(one) for name, one in kwargs.items()}))
+        whole = Local(lambda: function(*[value_of(one) for one in args], **{name: value_of(one) for name, one in kwargs.items()}))
         return [whole] if results == 1 else [Local(lambda index=index: whole.get()[index]) for index in range(results)]
 
     def spawn(self, cls, value):

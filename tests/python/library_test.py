@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import subprocess
 import sys
 import threading
 import unittest
@@ -9,6 +10,7 @@ from pathlib import Path
 
 import numpy
 from python_case import PACKAGES, TIMEOUT
+from support.waiting import wait_until
 
 import troupe
 
@@ -112,6 +114,57 @@ class Library(unittest.TestCase):
 
         planner = troupe.remote(Planner).remote()
         self.assertEqual(planner.plan.remote().get(TIMEOUT)[0].get(TIMEOUT), 5)
+
+    def test_backpressure_pauses_a_generator(self):
+        class Source:
+            count = 0
+
+            def items(self):
+                while True:
+                    self.count += 1
+                    yield self.count
+
+            def produced(self):
+                return self.count
+
+        source = troupe.remote(Source).remote()
+        items = source.items.options(backpressure=True).remote()
+        self.assertEqual(source.produced.remote().get(TIMEOUT), 64)
+        self.assertEqual([next(items).get() for _ in range(200)], [*range(1, 201)])
+
+    def test_a_failed_argument_is_passed_on_unchanged(self):
+        first = last = troupe.remote(lambda: 1 / 0).remote()
+        same = troupe.remote(lambda value: value)
+        for _ in range(5000):
+            last = same.remote(last)
+        self.assertEqual(str(last.future().exception(TIMEOUT)), str(first.future().exception(TIMEOUT)))
+
+    def test_a_result_does_not_reset_its_class(self):
+        class Settings:
+            rate = 1
+
+        ref = troupe.remote(lambda value: value).remote(Settings())
+        Settings.rate = 5
+        self.assertEqual((type(ref.get(TIMEOUT)), Settings.rate), (Settings, 5))
+
+    def test_a_function_that_cannot_be_pickled_is_named(self):
+        lock = threading.Lock()
+
+        def locks():
+            return lock.locked()
+
+        with self.assertRaisesRegex(TypeError, "locks.*cannot pickle '_thread.lock'"):
+            troupe.remote(locks).remote()
+
+    def test_troupe_stack_shows_python_frames(self):
+        class Sleeper:
+            def stuck_here(self):
+                threading.Event().wait()
+
+        sleeper = troupe.remote(Sleeper, name="sleeper").remote()
+        self.addCleanup(troupe.kill, sleeper)
+        sleeper.stuck_here.remote()
+        wait_until(lambda: "in stuck_here" in subprocess.getoutput("troupe stack sleeper"))
 
     def test_a_pending_reference_inside_a_value_is_not_awaited(self):
         @troupe.remote

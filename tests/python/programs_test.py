@@ -79,7 +79,7 @@ class OwnCluster(ProgramCase):
         self.assertEqual(output.count("troupe.shutdown() has ended the connection"), 4, output)
 
     def test_a_forked_child_leaves_the_cluster_to_its_parent(self):
-        self.assertIn("forked from a process", self.call(*self.script("""
+        self.assertIn("start method", self.call(*self.script("""
             troupe.init(num_cpus=1)
             worker = Worker.remote()
             pid = worker.pid.remote().get()

@@ -94,6 +94,7 @@ struct PythonMethod {
         name(std::move(its_name)),
         is_ordered(keeps_order),
         streams(Settings(settings).get<bool>("streams")),
+        has_backpressure(Settings(settings).get<bool>("backpressure")),
         returns(Settings(settings).get<std::uint16_t>("num_returns")),
         options(Settings(settings).with_retries(CallOptions())) {}
 
@@ -112,8 +113,8 @@ struct PythonMethod {
         auto outcome = std::get<std::shared_ptr<Outcome>>(argument.parts.at(0).what);
         argument = to_value(resolved_by_callee(to_reference(outcome)));
       }
-      return to_generator(
-          without_gil([&] { return stream_from_python_actor(actor, std::move(call), options); }));
+      return to_generator(without_gil(
+          [&] { return stream_from_python_actor(actor, std::move(call), options, has_backpressure); }));
     }
     bool is_quick = std::ranges::all_of(call.arguments, is_small);
     return to_references(
@@ -123,7 +124,7 @@ struct PythonMethod {
 
   std::shared_ptr<Actor> actor;
   std::string name;
-  bool is_ordered, streams;
+  bool is_ordered, streams, has_backpressure;
   std::uint16_t returns;
   CallOptions options;
 };
@@ -149,27 +150,26 @@ struct CppMethod {
         send_value(is_small(arguments), [&] { return call_cpp_actor(actor, arguments, options); }));
   }
 
-  // Of several overloads, it takes the only one that needs no conversion, or else the only one that fits.
+  // Overloads that need a conversion count only if all do. Exactly one must fit.
   Value convert(const nb::args& args) const {
     if (overloads.size() == 1) return to_cpp_arguments(overloads.front(), args, name);
-    std::vector<std::shared_ptr<const TypedMethod>> exact, fitting;
+    auto exact = overloads;
+    std::erase_if(exact, [&](const auto& overload) { return !has_exact_kinds(*overload, args); });
+    std::vector<Value> fitting;
     std::string problems;
-    Value arguments;
-    for (const auto& overload : overloads) {
+    for (const auto& overload : exact.empty() ? overloads : exact) {
       try {
-        arguments = to_cpp_arguments(overload, args, name);
-        (has_exact_kinds(*overload, args) ? exact : fitting).push_back(overload);
+        fitting.push_back(to_cpp_arguments(overload, args, name));
         problems +=
             fmt::format("\n  {}{} fits", name, overload->text_of(overload->types[overload->parameters]));
       } catch (const nb::builtin_exception& e) {
         problems += fmt::format("\n  {}", e.what());
       }
     }
-    const auto& best = exact.empty() ? fitting : exact;
-    if (best.size() != 1)
+    if (fitting.size() != 1)
       throw nb::type_error(
           fmt::format("the arguments must fit exactly one overload of {}():{}", name, problems).c_str());
-    return arguments.method == best.front() ? arguments : to_cpp_arguments(best.front(), args, name);
+    return std::move(fitting.front());
   }
 
   std::shared_ptr<Actor> actor;

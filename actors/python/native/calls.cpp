@@ -170,9 +170,9 @@ class FunctionPiece final : public detail::Piece {
 };
 
 ItemStream open_stream(const std::shared_ptr<Actor>& actor, CallSource& source, const CallOptions& options,
-                       const std::shared_ptr<const TypedMethod>& method) {
+                       const std::shared_ptr<const TypedMethod>& method, std::uint32_t credit) {
   CallRequest request = request_for(options, method.get());
-  request.credit = kStreamWindow;
+  request.credit = credit;
   auto state = Ref<detail::StreamState<StreamItem>>::adopt(
       new detail::StreamState<StreamItem>(detail::calling_lane()));
   ItemStream items{InSession(Stream<StreamItem>(state)), actor, method};
@@ -265,15 +265,15 @@ std::shared_ptr<Outcome> call_cpp_actor(const std::shared_ptr<Actor>& actor, con
 }
 
 ItemStream stream_from_python_actor(const std::shared_ptr<Actor>& actor, Call call,
-                                    const CallOptions& options) {
+                                    const CallOptions& options, bool has_backpressure) {
   PickledSource source(call);
-  return open_stream(actor, source, options, nullptr);
+  return open_stream(actor, source, options, nullptr, has_backpressure ? kStreamWindow : kUnlimitedCredit);
 }
 
 ItemStream stream_from_cpp_actor(const std::shared_ptr<Actor>& actor, const Value& arguments,
                                  const CallOptions& options) {
   TypedSource source(arguments);
-  return open_stream(actor, source, options, arguments.method);
+  return open_stream(actor, source, options, arguments.method, kStreamWindow);
 }
 
 // No method has an even key, so the call fails as soon as its route is open, and never reaches the actor.

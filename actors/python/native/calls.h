@@ -45,7 +45,7 @@ std::shared_ptr<Outcome> call_cpp_actor(const std::shared_ptr<Actor>& actor, con
 
 // The arguments must have no pending references.
 ItemStream stream_from_python_actor(const std::shared_ptr<Actor>& actor, Call call,
-                                    const CallOptions& options);
+                                    const CallOptions& options, bool has_backpressure);
 ItemStream stream_from_cpp_actor(const std::shared_ptr<Actor>& actor, const Value& arguments,
                                  const CallOptions& options);
 

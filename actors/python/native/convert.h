@@ -45,7 +45,7 @@ void bind_parts(nb::module_& module);
 // These raise a TypeError that names `callee` and the part of the value. The tensors of the result are views.
 Value to_cpp_arguments(const std::shared_ptr<const TypedMethod>& method, const nb::args& args,
                        const std::string& callee);
-// Returns whether each argument already has the Python type of its parameter. Their numbers must be equal.
+// Returns whether each argument already has the Python type of its parameter. It waits for references.
 bool has_exact_kinds(const TypedMethod& method, const nb::args& args);
 Value to_cpp_result(const std::shared_ptr<const TypedMethod>& method, nb::handle result);
 

@@ -155,6 +155,7 @@ struct HostedActor {
 
 Generator<Value> HostedActor::stream(Call call) const {
   if (!call.method) expect_own_user(*current().call);
+  if (current().call->credit == kUnlimitedCredit) current().call->counts_bytes = false;
   bool is_for_python = !call.method;
   Closing items =
       runner ? delegate("stream", call)

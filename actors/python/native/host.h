@@ -7,6 +7,9 @@
 
 namespace troupe::python {
 
+// With this credit, a generator never pauses, so no other call of a serial actor runs in the middle of it.
+inline constexpr std::uint32_t kUnlimitedCredit = ~std::uint32_t{0};
+
 inline constexpr std::uint16_t kPickledMethod = 1;  // It follows kTypedMethod, and takes a Call.
 
 // Installs the dynamic classes, and defines what troupe._worker needs.

@@ -4,10 +4,12 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <future>
 #include <mutex>
 #include <optional>
 #include <thread>
 
+#include "actors/python/native/gil.h"
 #include "actors/python/native/promises.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/process/process.h"
@@ -72,6 +74,22 @@ std::shared_ptr<Connection>& current_connection() {
   return *connection;
 }
 
+// Native code may hold the GIL for any time, so another thread waits for it.
+std::string describe_python_stacks() {
+  std::packaged_task<std::string()> describe([] {
+    WithGil gil;
+    try {
+      return std::string(nb::str(nb::module_::import_("troupe._worker").attr("describe_stacks")()).c_str());
+    } catch (const nb::python_error& e) {
+      return std::string(e.what());
+    }
+  });
+  std::future<std::string> text = describe.get_future();
+  std::thread(std::move(describe)).detach();
+  bool is_ready = text.wait_for(std::chrono::milliseconds(500)) == std::future_status::ready;
+  return is_ready ? text.get() : "Python's stacks are unavailable, because native code holds the GIL.\n\n";
+}
+
 void start_worker() {
   PyOS_AfterFork_Child();
   has_worker_role = true;
@@ -115,7 +133,7 @@ void end_session() {
 
 void run_worker(void (*on_start)()) {
   on_worker_start = on_start;
-  install_interpreter({.on_worker_start = start_worker});
+  install_interpreter({.on_worker_start = start_worker, .describe_stacks = describe_python_stacks});
   PyOS_BeforeFork();
   // Python is not finalized, so the static objects of its extensions must not be destroyed either.
   Runtime runtime(0, nullptr, promise_classes(),

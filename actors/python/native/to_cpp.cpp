@@ -336,6 +336,15 @@ class CppWriter {
   Value value_;
 };
 
+// Replaces a reference by its value, unless the parameter takes references.
+nb::object resolved(const TypedMethod& method, const ValueType& type, nb::object argument) {
+  auto is_object = [](const auto& alternative) { return alternative.first == Kind::object; };
+  while (nb::isinstance<PyObjectRef>(argument) &&
+         std::ranges::none_of(method.alternatives_of(type), is_object))
+    argument = wait_and_read(*nb::cast<const PyObjectRef&>(argument).outcome);
+  return argument;
+}
+
 [[noreturn]] void raise_mismatch(const std::string& subject, const Mismatch& mismatch) {
   throw nb::type_error(
       fmt::format("{}{} must be {}, got {}", subject, mismatch.path, mismatch.expected, mismatch.got)
@@ -357,11 +366,7 @@ Value to_cpp_arguments(const std::shared_ptr<const TypedMethod>& method, const n
   CppWriter writer(method, method->parameters);
   for (std::size_t i = 0; i < args.size(); ++i) {
     const ValueType& type = method->part(parameters, i);
-    nb::object argument = args[i];
-    auto is_object = [](const auto& alternative) { return alternative.first == Kind::object; };
-    while (nb::isinstance<PyObjectRef>(argument) &&
-           std::ranges::none_of(method->alternatives_of(type), is_object))
-      argument = wait_and_read(*nb::cast<const PyObjectRef&>(argument).outcome);
+    nb::object argument = resolved(*method, type, args[i]);
     try {
       writer.write(type, argument);
     } catch (const Mismatch& mismatch) {
@@ -372,8 +377,11 @@ Value to_cpp_arguments(const std::shared_ptr<const TypedMethod>& method, const n
 }
 
 bool has_exact_kinds(const TypedMethod& method, const nb::args& args) {
+  const ValueType& parameters = method.types[method.parameters];
+  if (args.size() != parameters.parts.size() || !method.problem().empty()) return false;
   for (std::size_t i = 0; i < args.size(); ++i) {
-    if (!has_exact_kind(method, method.part(method.types[method.parameters], i), args[i])) return false;
+    const ValueType& type = method.part(parameters, i);
+    if (!has_exact_kind(method, type, resolved(method, type, args[i]))) return false;
   }
   return true;
 }

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import functools
 import inspect
+import pickle
 from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any, Generic, NoReturn, Protocol, TypeVar, overload
 
@@ -49,7 +50,10 @@ class _Definition:
 
     def export(self) -> _native.ObjectRef[Any]:
         if self.exported is None or self.exported[0] != _native.session():
-            self.exported = _native.session(), _native.export_function(self.function)
+            try:
+                self.exported = _native.session(), _native.export_function(self.function)
+            except (TypeError, pickle.PicklingError) as error:
+                raise TypeError(f"cannot send {self.function!r} with the variables that it uses: {error}") from error
         return self.exported[1]
 
     def __getstate__(self) -> dict[str, Any]:
@@ -103,7 +107,7 @@ class RemoteFunction(Generic[T]):
             # The actor must not hold the resources that the calls behind its arguments need.
             refs = list({one for one in (*args, *kwargs.values()) if isinstance(one, _native.ObjectRef)})
             _native.wait(refs, len(refs), None)
-            return hosts.remote().run.options(timeout=given.get("timeout")).remote(definition, *args, **kwargs)
+            return hosts.remote().run.options(timeout=given.get("timeout"), backpressure=given.get("backpressure")).remote(definition, *args, **kwargs)
 
         return submit
 

@@ -139,7 +139,7 @@ async def await_reference(ref: ObjectRef[T]) -> T:
 class ObjectRefGenerator(Generic[T]):
     """Yields a reference to each item of a remote generator. If that raises, the last reference has the exception.
 
-    The generator runs up to 64 items ahead, and is closed when this object is dropped."""
+    Only a generator with the option `backpressure` waits for its reader. It is closed when this object is dropped."""
 
     def __init__(self, stream: _native.Stream) -> None:
         self._stream = stream

@@ -36,6 +36,7 @@ _RULES: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "name": ("a string that is not empty", lambda value: isinstance(value, str) and value != ""),
     "lifetime": ('"detached" or "non_detached"', lambda value: value in ("detached", "non_detached")),
     "get_if_exists": ("True or False", lambda value: isinstance(value, bool)),
+    "backpressure": ("True or False", lambda value: isinstance(value, bool)),
     "max_concurrency": ("an integer >= 1", _is_count(1)),
     "num_returns": ('an integer from 0 to 32000, or "streaming"', lambda value: value == "streaming" or (_is_count(0)(value) and value <= 32000)),
     "retry_exceptions": ("True, False or a list of exception classes", _is_retry_rule),
@@ -47,8 +48,8 @@ _ALIASES = {"num_cpus": "cpus", "num_gpus": "gpus"}
 _PLACE = {"cpus", "gpus", "memory", "resources", "node", "placement_group", "placement_group_bundle_index", "scheduling_strategy"}
 ALLOWED = {
     "an actor": _PLACE | {"name", "lifetime", "get_if_exists", "max_restarts", "max_task_retries", "max_concurrency"},
-    "a function": _PLACE | {"name", "max_retries", "retry_exceptions", "num_returns", "timeout"},
-    "a method": {"max_task_retries", "retry_exceptions", "num_returns", "timeout"},
+    "a function": _PLACE | {"name", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
+    "a method": {"max_task_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a C++ method": {"max_task_retries", "timeout"},
 }
 
@@ -90,6 +91,7 @@ class Options:
     timeout: float | None
     num_returns: int
     streams: bool
+    backpressure: bool
 
     @staticmethod
     def of(given: Given, is_generator: bool = False) -> Options:
@@ -97,10 +99,13 @@ class Options:
         streams = returns == "streaming"
         if returns in (0, 1) if is_generator else streams:
             raise ValueError(f'num_returns must be "streaming" or at least 2 for a generator, and a number otherwise, got {returns!r}')
+        if given.get("backpressure") and not streams:
+            raise ValueError("backpressure is an option of generators only")
         own = {resource: given[option] for option, resource in (("cpus", "cpu"), ("gpus", "gpu"), ("memory", "memory")) if option in given}
         group = given.get("placement_group")
         return Options(
             {**given.get("resources", {}), **own}, given.get("node", ""), group and group._gang, given.get("placement_group_bundle_index", -1),
             given.get("name", ""), given.get("lifetime") == "detached", given.get("get_if_exists", False), given.get("max_restarts", 0),
             given.get("max_retries", given.get("max_task_retries", 0)), bool(given.get("retry_exceptions")), given.get("timeout"), 1 if streams else returns, streams,
+            given.get("backpressure", False),
         )

@@ -3,15 +3,20 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 import io
 import pickle
 import sys
 import types
+import weakref
+from collections.abc import Callable
 from typing import Any
 
 import cloudpickle
 
 from . import _native
+
+_defined_here: weakref.WeakKeyDictionary[type, bool] = weakref.WeakKeyDictionary()
 
 
 def restore_part(index: int) -> Any:
@@ -31,6 +36,12 @@ def _with_file_name(reduced: tuple[Any, ...], name: str) -> types.CodeType:
     return code.replace(co_filename=name)
 
 
+def _set_class_state(set_state: Callable[[type, Any], object], cls: type, state: Any) -> None:
+    """A class that returns to the process that defined it must not overwrite the original's attributes."""
+    if not _defined_here.setdefault(cls, False):
+        set_state(cls, state)
+
+
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     def reducer_override(self, value: Any) -> Any:
         if type(value) is types.CodeType:  # cloudpickle drops the name, which tracebacks need.
@@ -41,7 +52,11 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
                 return _requiring_gradients, (value.detach(),)
             if not value.is_quantized and (reduced := _native.reduce_torch_tensor(value)):
                 return reduced
-        return super().reducer_override(value)
+        general = super().reducer_override(value)
+        if isinstance(value, type) and isinstance(general, tuple) and len(general) == 6:
+            _defined_here.setdefault(value, True)
+            return *general[:5], functools.partial(_set_class_state, general[5])
+        return general
 
 
 def dumps(value: object, buffers: list[pickle.PickleBuffer]) -> bytes:

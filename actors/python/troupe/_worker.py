@@ -6,6 +6,8 @@ import atexit
 import json
 import os
 import sys
+import threading
+import traceback
 from typing import TYPE_CHECKING, Any
 
 from . import _native, _runtime
@@ -28,6 +30,12 @@ def on_start() -> None:
     for name in os.environb.keys() - variables.keys():
         del os.environb[name]
     os.environb.update({name: value for name, value in variables.items() if os.environb.get(name) != value})
+
+
+def describe_stacks() -> str:
+    frames = [frame for thread, frame in sys._current_frames().items() if thread != threading.get_ident()]
+    text = "".join(f"Python thread (most recent call last):\n{''.join(traceback.format_stack(frame))}\n" for frame in frames)
+    return text.encode(errors="backslashreplace").decode()
 
 
 class Host:

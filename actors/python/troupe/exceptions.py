@@ -177,6 +177,8 @@ def _pack(exception: BaseException) -> tuple[str, str, list[str], bytes]:
     """Returns the type, the message, the traceback and the pickle of what a call has raised."""
     if isinstance(exception, SystemExit):
         _exit_process(exception)
+    if isinstance(exception, TaskError) and exception._troupe_packed and exception.__traceback__ is None:
+        return exception._troupe_packed  # An argument has failed, so the call has not run.
     text = "".join(traceback.format_exception(exception))[-_MAX_PICKLED_BYTES:].encode(errors="backslashreplace").decode().replace("\0", "\\0")
     if isinstance(exception, TaskError) and exception._troupe_packed:  # The call passes on the failure of another one.
         name, message, _, data = exception._troupe_packed

@@ -133,14 +133,27 @@ class Generators(Behaviors):
     def test_generator_fills_a_fixed_number_of_returns(self):
         self.assertEqual(get(api.remote(count).options(num_returns=3).remote(3)), [0, 1, 2])
 
-    @differs("64 items ahead")
     def test_generator_runs_ahead_of_its_reader(self):
         items = self.events()
         generator = api.remote(count).remote(200, items)
-        items.wait(200 if ON_RAY else 64)
-        if not ON_RAY:
-            self.assertTrue(is_pending(self.task(items.wait, 65)))
+        items.wait(200)
         self.assertEqual(values(generator), list(range(200)))
+
+    def test_no_other_method_runs_during_a_generator(self):
+        @api.remote
+        class Table:
+            rows = [bytes(200_000)] * 100
+
+            def scan(self):
+                yield from self.rows
+
+            def clear(self):
+                self.rows.clear()
+
+        table = Table.remote()
+        scan = table.scan.remote()
+        get(table.clear.remote())
+        self.assertEqual(len(values(scan)), 100)
 
     @differs("dropped generators")
     def test_dropped_generator(self):
@@ -148,7 +161,7 @@ class Generators(Behaviors):
         def watched(gate, items, ends):
             try:
                 gate.hold()
-                yield from count(200, items)
+                yield from count(200 if ON_RAY else 10**9, items)
             finally:
                 ends.add()
 
@@ -158,4 +171,4 @@ class Generators(Behaviors):
         del generator
         gate.open()
         ends.wait()
-        self.assertEqual(items.count() == 200, ON_RAY)
+        self.assertEqual(items.count(), 200) if ON_RAY else self.assertLess(items.count(), 10**9)
