@@ -59,9 +59,9 @@ nb::object export_array(const Tensor& tensor, nb::handle owner) {
 
 }  // namespace
 
-nb::object ObjectMemory::open(const AnyObject& object, std::chrono::milliseconds patience) {
+nb::object ObjectMemory::open(const AnyObject& object, std::chrono::milliseconds timeout) {
   if (!object) detail::no_object();
-  ObjectBytes bytes = without_gil([&] { return detail::open_object_now(object.handle(), patience); });
+  ObjectBytes bytes = without_gil([&] { return detail::open_object_now(object.handle(), timeout); });
   return nb::cast(new ObjectMemory(object, std::move(bytes)), nb::rv_policy::take_ownership);
 }
 

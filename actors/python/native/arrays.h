@@ -19,7 +19,7 @@ inline constexpr std::size_t kMinStoredBytes = 64 << 10;
 class ObjectMemory {
  public:
   // Waits until the object is on this node.
-  static nb::object open(const AnyObject& object, std::chrono::milliseconds patience);
+  static nb::object open(const AnyObject& object, std::chrono::milliseconds timeout);
   // Returns the open object that contains the bytes, or null.
   static const ObjectMemory* containing(std::span<const std::byte> bytes);
   static void bind(nb::module_& module);
@@ -31,7 +31,7 @@ class ObjectMemory {
   const AnyObject& object() const { return object_; }
   std::span<const std::byte> bytes() const { return bytes_.bytes; }
   Tensor tensor() const;  // Throws DecodeError if the object has another format.
-  // Returns the same elements, but writes to them affect nobody else.
+  // Returns the same elements, but writes to them affect no other reader.
   Tensor private_tensor() const;
 
  private:

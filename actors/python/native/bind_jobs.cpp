@@ -29,7 +29,7 @@ PyMailbox watch(const Client& client, JobNumber job) {
   return run_in_background([client, job](const std::weak_ptr<Mailbox>& weak) -> Mailbox::Letter {
     Status status = client.watch(job, [&](jobs::OutputStream stream, std::string_view text) {
       auto mailbox = weak.lock();
-      if (!mailbox) throw_failure(Error(ErrorKind::cancelled, "nobody reads the output any more"));
+      if (!mailbox) throw_failure(Error(ErrorKind::cancelled, "the caller has stopped reading the output"));
       mailbox->post([is_error = stream == jobs::OutputStream::error, text = std::string(text)] {
         return nb::make_tuple(is_error, nb::bytes(text.data(), text.size()));
       });

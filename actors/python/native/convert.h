@@ -19,8 +19,8 @@ struct PyActor {
   std::shared_ptr<Actor> actor;
 };
 
-using Patience = std::chrono::milliseconds;
-inline constexpr Patience kDefaultPatience = std::chrono::minutes(10);  // For fetching one object.
+using FetchTimeout = std::chrono::milliseconds;
+inline constexpr FetchTimeout kDefaultFetchTimeout = std::chrono::minutes(10);  // For fetching one object.
 inline constexpr std::size_t kMaxInlineBytes = 100 << 10;
 inline constexpr std::size_t kNeverStored = ~std::size_t{0};
 
@@ -31,9 +31,9 @@ void store_if_large(Value& value, std::size_t max_inline_bytes);
 // An ObjectRef among the arguments stands for its value.
 Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inline_bytes = kMaxInlineBytes);
 
-nb::object to_python(const Value& value, Patience patience = kDefaultPatience);
+nb::object to_python(const Value& value, FetchTimeout timeout = kDefaultFetchTimeout);
 // Returns the value of an outcome that is done, or raises its error.
-nb::object to_python(const Outcome& outcome, Patience patience = kDefaultPatience);
+nb::object to_python(const Outcome& outcome, FetchTimeout timeout = kDefaultFetchTimeout);
 [[noreturn]] void raise_error(const Error& error, Origin origin);
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit = 0);  // See Outcome::wait().
 
@@ -49,6 +49,6 @@ Value to_cpp_arguments(const std::shared_ptr<const TypedMethod>& method, const n
 bool has_exact_kinds(const TypedMethod& method, const nb::args& args);
 Value to_cpp_result(const std::shared_ptr<const TypedMethod>& method, nb::handle result);
 
-nb::object from_cpp(const Value& value, Patience patience);
+nb::object from_cpp(const Value& value, FetchTimeout timeout);
 
 }  // namespace troupe::python

@@ -134,15 +134,15 @@ class CppReader {
   std::size_t next_part_ = 0;
 };
 
-nb::object read_referent(const Value& value, Patience patience) {
+nb::object read_referent(const Value& value, FetchTimeout timeout) {
   const ValueType& reference = value.method->types[value.type];
   const ValueType& type = value.method->types[reference.parts.at(0)];
-  nb::object memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(0).what), patience);
+  nb::object memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(0).what), timeout);
   const ObjectMemory& opened = *nb::inst_ptr<ObjectMemory>(memory);
   if (value.method->kind_of(type) == Kind::tensor) return to_array(opened.tensor(), memory);
   if (reference.meaning == codec_internal::Meaning::encoded_object) {
     Reader from(opened.bytes());
-    return from_cpp(Value::read_typed(from, value.method, reference.parts[0]), patience);
+    return from_cpp(Value::read_typed(from, value.method, reference.parts[0]), timeout);
   }
   const ValueType& element = value.method->unwrapped(value.method->part(type));
   if (value.method->kind_of(type) == Kind::text) return decode_characters(opened.bytes(), element.size);
@@ -154,8 +154,8 @@ nb::object read_referent(const Value& value, Patience patience) {
 
 }  // namespace
 
-nb::object from_cpp(const Value& value, Patience patience) {
-  if (value.tag == Value::Tag::object) return read_referent(value, patience);
+nb::object from_cpp(const Value& value, FetchTimeout timeout) {
+  if (value.tag == Value::Tag::object) return read_referent(value, timeout);
   return CppReader(value).read(value.method->types[value.type]);
 }
 

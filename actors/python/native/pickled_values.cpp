@@ -29,7 +29,7 @@ struct Pickling {
   Value* written = nullptr;
   std::size_t max_inline_bytes = 0;
   const Value* read = nullptr;
-  Patience patience{};
+  FetchTimeout timeout{};
 };
 constinit thread_local Pickling pickling;
 
@@ -159,18 +159,18 @@ nb::object slice_of(nb::handle memory, const BufferPlace& place) {
       static_cast<Py_ssize_t>(place.offset), static_cast<Py_ssize_t>(place.offset + place.size))];
 }
 
-nb::object unpickle(const Value& value, Patience patience) {
+nb::object unpickle(const Value& value, FetchTimeout timeout) {
   static nb::handle loads = nb::object(nb::module_::import_("pickle").attr("loads")).release();
   nb::object memory;
   std::span<const std::byte> bytes = std::as_bytes(std::span(value.bytes));
   if (value.tag == Tag::stored) {
-    memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(value.parts.size() - 1).what), patience);
+    memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(value.parts.size() - 1).what), timeout);
     const ObjectMemory& opened = *nb::inst_ptr<ObjectMemory>(memory);
     bytes = opened.bytes().first(opened.tensor().nbytes());
   } else {
     memory = nb::bytes(value.bytes.data(), value.bytes.size());
   }
-  PicklingScope scope({.read = &value, .patience = patience});
+  PicklingScope scope({.read = &value, .timeout = timeout});
   Reader from(bytes);
   std::uint64_t count = 0;
   from.read_back(&count, sizeof count);
@@ -181,7 +181,7 @@ nb::object unpickle(const Value& value, Patience patience) {
     bool is_in_bytes = place.part == BufferPlace::kInBytes;
     buffers.append(slice_of(
         is_in_bytes ? memory
-                    : ObjectMemory::open(std::get<AnyObject>(value.parts.at(place.part).what), patience),
+                    : ObjectMemory::open(std::get<AnyObject>(value.parts.at(place.part).what), timeout),
         place));
   }
   buffers.reverse();
@@ -196,7 +196,7 @@ nb::object restore_part(std::size_t index) {
   if (const auto* actor = std::get_if<std::shared_ptr<Actor>>(&part)) return nb::cast(PyActor{*actor});
   // PyTorch has no read-only tensors.
   if (const auto* tensor = std::get_if<Tensor>(&part)) return to_torch(tensor->clone());
-  nb::object memory = ObjectMemory::open(std::get<AnyObject>(part), pickling.patience);
+  nb::object memory = ObjectMemory::open(std::get<AnyObject>(part), pickling.timeout);
   return to_torch(nb::inst_ptr<ObjectMemory>(memory)->private_tensor());
 }
 
@@ -259,7 +259,7 @@ Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inl
   return call;
 }
 
-nb::object to_python(const Value& value, Patience patience) {
+nb::object to_python(const Value& value, FetchTimeout timeout) {
   switch (value.tag) {
     case Tag::none:
       return nb::none();
@@ -275,12 +275,12 @@ nb::object to_python(const Value& value, Patience patience) {
       return nb::bytes(value.bytes.data(), value.bytes.size());
     case Tag::pickled:
     case Tag::stored:
-      return unpickle(value, patience);
+      return unpickle(value, timeout);
     case Tag::reference:
-      return to_python(*std::get<std::shared_ptr<Outcome>>(value.parts.at(0).what), patience);
+      return to_python(*std::get<std::shared_ptr<Outcome>>(value.parts.at(0).what), timeout);
     case Tag::typed:
     case Tag::object:
-      return from_cpp(value, patience);
+      return from_cpp(value, timeout);
     case Tag::several:
       break;
   }
@@ -295,9 +295,9 @@ void raise_error(const Error& error, Origin origin) {
   throw nb::python_error();
 }
 
-nb::object to_python(const Outcome& outcome, Patience patience) {
+nb::object to_python(const Outcome& outcome, FetchTimeout timeout) {
   if (const Error* error = outcome.error()) raise_error(*error, outcome.origin());
-  return to_python(outcome.value(), patience);
+  return to_python(outcome.value(), timeout);
 }
 
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit) {
@@ -308,9 +308,9 @@ nb::object wait_and_read(Outcome& outcome, std::int64_t limit) {
   }
   if (limit == 0) return to_python(outcome);
   // Even with a timeout of 0, an object on this node has to be opened.
-  constexpr Patience kMinPatience{1000};
-  return to_python(outcome, std::max(kMinPatience, std::chrono::duration_cast<Patience>(
-                                                       std::chrono::nanoseconds(limit - steady_ns()))));
+  constexpr FetchTimeout kMinFetchTimeout{1000};
+  return to_python(outcome, std::max(kMinFetchTimeout, std::chrono::duration_cast<FetchTimeout>(
+                                                           std::chrono::nanoseconds(limit - steady_ns()))));
 }
 
 nb::tuple reduce_part(Part part, const char* class_name) {
