@@ -34,6 +34,8 @@ set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPU
 troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
+add_library(troupe_python_headers INTERFACE)  # For tools/lint.
+target_include_directories(troupe_python_headers SYSTEM INTERFACE ${Python_INCLUDE_DIRS} ${NB_DIR}/include ${DLPACK_INCLUDE})
 
 file(MAKE_DIRECTORY ${package})
 file(GLOB scripts CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/troupe troupe/*.py troupe/*.pyi troupe/py.typed)

@@ -20,7 +20,6 @@ def action_values(weights: torch.Tensor, states: torch.Tensor) -> torch.Tensor:
     return torch.relu(scaled @ weights[:, :4].T + weights[:, 4]) @ weights[:, 5:]
 
 
-@troupe.remote(cpus=0.25, max_restarts=-1)
 class Learner:
     def __init__(self) -> None:
         torch.set_num_threads(1)
@@ -42,5 +41,5 @@ class Learner:
 
 
 if __name__ == "__main__":
-    Learner.options(name="learner").remote()
+    troupe.remote(Learner, name="learner", cpus=0.25, max_restarts=-1).remote()
     sys.exit(subprocess.run(["reinforcement", sys.argv[1] if len(sys.argv) > 1 else "0", "learner"], check=False).returncode)

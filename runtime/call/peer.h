@@ -16,6 +16,7 @@
 #include "core/base/ref.h"
 #include "core/codec/buffer.h"
 #include "core/link/link.h"
+#include "runtime/call/call_request.h"
 #include "runtime/call/directory.h"
 #include "runtime/call/frame.h"
 #include "runtime/call/interface.h"
@@ -27,7 +28,6 @@ class CallState;
 class Invocation;
 class Lane;
 class LinkLender;
-struct CallRequest;
 struct Route;
 
 class Peer final : private Link::Sink {

@@ -15,7 +15,7 @@ struct Node {
   std::map<std::string, std::optional<int>> labels;
   std::variant<std::monostate, std::array<short, 2>> value;
   std::vector<Node> children;
-  std::unique_ptr<std::chrono::seconds> age;
+  std::optional<std::chrono::seconds> age;
 };
 using Parameters = std::tuple<Node, std::vector<double>>;
 
@@ -45,7 +45,7 @@ std::vector<Input> seeds() {
   signature::Parameters parameters;
   auto& [root, numbers] = parameters;
   root.labels = {{"a", 1}, {"b", std::nullopt}};
-  root.children.emplace_back().age = std::make_unique<std::chrono::seconds>(5);
+  root.children.emplace_back().age = std::chrono::seconds(5);
   numbers = {1, 2};
   Writer bytes;
   encode(bytes, parameters);

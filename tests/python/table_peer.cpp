@@ -31,7 +31,7 @@ void expect_equal(const V& value) {
 
 struct TableMirror {
 #define DEFINE_METHODS(name, ...)                                                                         \
-  TypeOf<name##Row> reflect_##name(TypeOf<name##Row> value) {                                             \
+  TypeOf<name##Row> reflect_##name(const TypeOf<name##Row>& value) {                                      \
     expect_equal<name##Row>(value);                                                                       \
     return name##Row::make();                                                                             \
   }                                                                                                       \

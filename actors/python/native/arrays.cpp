@@ -79,7 +79,7 @@ void ObjectMemory::bind(nb::module_& module) {
   nb::class_<ObjectMemory>(module, "ObjectMemory", nb::type_slots(slots));  // NOLINT(bugprone-unused-raii)
 }
 
-ObjectMemory::ObjectMemory(AnyObject object, ObjectBytes bytes)
+ObjectMemory::ObjectMemory(const AnyObject& object, ObjectBytes bytes)
     : object_(object.handle()), bytes_(std::move(bytes)) {
   open_objects().emplace(bytes_.bytes.data(), this);
 }

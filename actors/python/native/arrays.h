@@ -24,7 +24,7 @@ class ObjectMemory {
   static const ObjectMemory* containing(std::span<const std::byte> bytes);
   static void bind(nb::module_& module);
 
-  ObjectMemory(AnyObject object, ObjectBytes bytes);
+  ObjectMemory(const AnyObject& object, ObjectBytes bytes);
   ~ObjectMemory();
   ObjectMemory(const ObjectMemory&) = delete;
 

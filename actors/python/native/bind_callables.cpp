@@ -140,7 +140,7 @@ struct CppMethod {
   }
 
   nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
-    if (kwargs.size() > 0)
+    if (!kwargs.empty())
       throw nb::type_error(
           fmt::format("{}() is a C++ method, which takes no keyword arguments", name).c_str());
     Value arguments = convert(args);

@@ -127,6 +127,7 @@ void Outcome::keep_alive(std::shared_ptr<Actor> actor) {
 }
 
 void Outcome::observe_state(std::shared_ptr<Actor> kept) {
+  if (!state_) return;
   DuringMethods during_methods(true);
   detail::when_done(state_, [self = shared_from_this(), kept = std::move(kept)](const State&) {
     std::vector<std::shared_ptr<Listener>> listeners;

@@ -55,11 +55,11 @@ void send_outcome(const std::shared_ptr<Actor>& promise, const std::shared_ptr<O
   }
   auto sent = Ref<CallState>::adopt(new detail::CallFutureState<void>(detail::calling_lane()));
   DuringMethods during_methods(true);
+  call_promise(promise->unchecked(), PendingReference::kFulfill, arguments, *sent);
   detail::when_done(sent, [promise](const CallState& done) {
     if (done.status() == CallState::kFailed && current_session() != 0)
       (void)detail::kill(promise->unchecked()->id(), true);  // Its readers must not wait forever.
   });
-  call_promise(promise->unchecked(), PendingReference::kFulfill, arguments, *sent);
 }
 
 }  // namespace

@@ -154,7 +154,8 @@ def method(**options: Any) -> Callable[[T], T]:
     given = merged("a method", {}, options)
 
     def decorate(function: T) -> T:
-        getattr(function, "__func__", function)._troupe_options = given  # type: ignore[attr-defined]
+        plain: Any = getattr(function, "__func__", function)
+        plain._troupe_options = given
         return function
 
     return decorate

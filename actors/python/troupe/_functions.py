@@ -85,7 +85,8 @@ class RemoteFunction(Generic[T]):
         return self._submit(*args, **kwargs)
 
     def _prepare(self) -> Callable[..., Any]:
-        function, given = self.__wrapped__, {"max_retries": 3, **self._given}
+        function = self.__wrapped__
+        given: Given = {"max_retries": 3, **self._given}
         name = given.pop("name", self.__name__)
         options = Options.of(given, is_generator(function))
         if options.streams:

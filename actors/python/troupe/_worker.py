@@ -26,7 +26,7 @@ def main(drivers_version: str) -> None:
 
 def on_start() -> None:
     """The runtime has set this worker's variables, such as CUDA_VISIBLE_DEVICES, after Python read the environment."""
-    variables = dict(entry.split(b"=", 1) for entry in _native.environment() if b"=" in entry[1:])
+    variables = dict(entry.partition(b"=")[::2] for entry in _native.environment() if entry.find(b"=") > 0)
     for name in os.environb.keys() - variables.keys():
         del os.environb[name]
     os.environb.update({name: value for name, value in variables.items() if os.environb.get(name) != value})

@@ -118,7 +118,9 @@ def _from_error(error: _native.Error, is_from_python: bool, is_from_function: bo
                 lines.append(f"caused by: {link.message}" if lines else link.message)
             lines += link.backtrace
             link = link.cause
-        kind = WorkerCrashedError if is_from_function and error.kind == _ACTOR_DIED else _CLASSES.get(error.kind, TroupeError)
+        kind = _CLASSES.get(error.kind, TroupeError)
+        if is_from_function and kind is ActorDiedError:
+            kind = WorkerCrashedError
         result = kind("\n".join(lines))
     result.__dict__.setdefault("kind", error.kind)
     return result
@@ -127,9 +129,10 @@ def _from_error(error: _native.Error, is_from_python: bool, is_from_function: bo
 def _builtin_parts(exception: BaseException) -> tuple[type[BaseException], tuple[Any, ...], dict[str, Any]]:
     """Returns what restores an exception without its class's own constructor, which may take other arguments."""
     base = next(one for one in type(exception).__mro__ if one.__module__ == "builtins")
-    _, arguments, *state = base.__reduce__(exception)  # type: ignore[call-arg]
+    reduce: Any = base.__reduce__
+    _, arguments, *state = reduce(exception)
     slots = {name: getattr(exception, name) for name in copyreg._slotnames(type(exception)) if hasattr(exception, name)}  # type: ignore[attr-defined]
-    return base, arguments, slots | (dict(state[0]) if state else {})  # type: ignore[return-value, arg-type]
+    return base, arguments, slots | (dict(state[0]) if state else {})
 
 
 def _restore(cls: type[BaseException], base: type[BaseException], arguments: tuple[Any, ...], state: dict[str, Any]) -> BaseException:
@@ -159,7 +162,7 @@ def _pickle(exception: BaseException) -> bytes:
     base, arguments, state = _builtin_parts(exception)
     arguments, state = tuple(map(_sendable, arguments)), {name: _sendable(one) for name, one in state.items()}
     has_own_reduce = type(exception).__reduce__ is not base.__reduce__
-    for candidate in [exception] * has_own_reduce + [_Reduced(_restore, type(exception), base, arguments, state)]:  # type: ignore[list-item]
+    for candidate in [exception] * has_own_reduce + [_Reduced(_restore, type(exception), base, arguments, state)]:
         with contextlib.suppress(Exception):
             data: bytes = cloudpickle.dumps(candidate)
             if len(data) <= 8 * _MAX_PICKLED_BYTES and isinstance(pickle.loads(data), type(exception)):
@@ -185,7 +188,7 @@ def _pack(exception: BaseException) -> tuple[str, str, list[str], bytes]:
         return name, message, text.splitlines(), data
     cls = type(exception)
     name = cls.__qualname__ if cls.__module__ in ("builtins", "__main__") else f"{cls.__module__}.{cls.__qualname__}"
-    message = "".join(traceback.format_exception_only(exception)).strip().partition(": ")[2]
+    message = "".join(traceback.format_exception_only(cls, exception)).strip().partition(": ")[2]
     data = b""
     with contextlib.suppress(Exception):
         data = _pickle(exception)
@@ -214,7 +217,7 @@ def _unpack(type_name: str, message: str, lines: list[str], data: bytes) -> Base
         return plain
     try:
         base, arguments, state = _builtin_parts(cause)
-        return _restore(_task_error_class(type(cause)), base, arguments, details | state | private)
+        return _restore(_task_error_class(type(cause)), base, arguments, details | state | private)  # type: ignore[arg-type]
     except Exception:  # The class cannot have subclasses.
         return plain
 

@@ -143,6 +143,8 @@ class CppLint:
         has_cuda = any(unit.target == "gpu_check" for unit in self.units)
         used = self.dependencies.with_dependencies([header])
         needs_cuda = any("/cuda/" in name or name.startswith("tests/gpu/") for name in used)
+        if header.startswith("actors/python/") and not any(unit.target == "troupe_python" for unit in self.units):
+            return False
         return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
 
     def check_headers(self, changed: set[str]) -> bool:
@@ -150,7 +152,7 @@ class CppLint:
         headers = sorted(name for name in self.files if name.endswith(".h") and (name in changed or name.startswith(PUBLIC_HEADERS)))
         checked = list(filter(self.can_compile_alone, headers))
         if len(checked) < len(headers):
-            report_not_run(f"the check of {len(headers) - len(checked)} headers that need libtorch or CUDA")
+            report_not_run(f"the check of {len(headers) - len(checked)} headers that need libtorch, CUDA or nanobind")
         unit = self.header_unit
         version = subprocess.run([unit.compiler, "--version"], capture_output=True, text=True, check=True).stdout
 
