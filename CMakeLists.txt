@@ -20,6 +20,7 @@ endif()
 
 list(APPEND CMAKE_MODULE_PATH ${troupe_SOURCE_DIR}/tools/cmake)
 include(troupe_options)
+include(troupe_optional_parts)
 include(troupe_dependencies)
 include(troupe_targets)
 include(troupe_precompile)

@@ -1,6 +1,5 @@
 # The Python package. A build has it in python/troupe, and pyproject.toml makes a wheel of it.
-set(TROUPE_PYTHON AUTO CACHE STRING "AUTO, ON or OFF")
-set_property(CACHE TROUPE_PYTHON PROPERTY STRINGS AUTO ON OFF)
+troupe_optional_part(TROUPE_PYTHON)
 set(TROUPE_HAS_PYTHON OFF CACHE INTERNAL "")
 if(NOT TROUPE_PYTHON OR NOT PROJECT_IS_TOP_LEVEL)
   return()
@@ -14,11 +13,8 @@ if(Python_FOUND)
   find_package(nanobind 3 CONFIG QUIET PATHS $ENV{XDG_CACHE_HOME}/troupe/nanobind/nanobind/cmake $ENV{HOME}/.cache/troupe/nanobind/nanobind/cmake)
 endif()
 if(NOT nanobind_FOUND)
-  if(NOT TROUPE_PYTHON STREQUAL "AUTO")
-    message(FATAL_ERROR "TROUPE_PYTHON is ON, but the headers of Python 3.10 or later, or nanobind 3, were not found: install "
-            "python3-dev, and build with `pip install .`")
-  endif()
-  message(STATUS "the Python package is left out: python3-dev or nanobind is not installed (tools/test installs them)")
+  troupe_part_is_missing(TROUPE_PYTHON "the headers of Python 3.10 or later, or nanobind 3, were not found: install python3-dev, "
+                         "and build with `pip install .` or tools/test")
   return()
 endif()
 set(TROUPE_HAS_PYTHON ON CACHE INTERNAL "")

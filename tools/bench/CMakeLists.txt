@@ -1,4 +1,4 @@
-add_executable(troupe-bench main.cpp raw.cpp calls.cpp durable.cpp durable_upgrade.cpp functions.cpp gangs.cpp groups.cpp objects.cpp object_hosts.cpp reform.cpp steps.cpp deaths.cpp spawns.cpp processes.cpp serving.cpp serving_cluster.cpp serving_models.cpp serving_support.cpp sweeps.cpp sweeps/suggestions.cpp scheduling.cpp scale.cpp training.cpp data.cpp baseline_stream.cpp)
+add_executable(troupe-bench main.cpp raw.cpp calls.cpp durable.cpp durable_upgrade.cpp echo.cpp functions.cpp gangs.cpp groups.cpp objects.cpp object_hosts.cpp reform.cpp steps.cpp deaths.cpp spawns.cpp processes.cpp serving.cpp serving_cluster.cpp serving_models.cpp serving_support.cpp sweeps.cpp sweeps/suggestions.cpp scheduling.cpp scale.cpp training.cpp data.cpp baseline_stream.cpp)
 target_link_libraries(troupe-bench PRIVATE troupe_data troupe_serve troupe_sweep troupe_train troupe_actors troupe_gcs gloo OpenSSL::SSL)
 if(NOT TROUPE_SANITIZE)
   set_source_files_properties(groups.cpp PROPERTIES COMPILE_OPTIONS "-O3")  # the reduction of both sides
@@ -15,7 +15,7 @@ troupe_batch(troupe-bench head FILES scale.cpp scheduling.cpp)
 troupe_batch(troupe-bench runtime FILES * EXCEPT calls.cpp functions.cpp raw.cpp main.cpp)
 add_executable(troupe-bench-nodes simulated_nodes.cpp)
 target_link_libraries(troupe-bench-nodes PRIVATE troupe_runtime)
-add_executable(troupe-bench-counter python_counter.cpp)
+add_executable(troupe-bench-counter python_counter.cpp echo.cpp)
 target_link_libraries(troupe-bench-counter PRIVATE troupe_actors)
 add_dependencies(troupe-bench troupe-bench-nodes troupe-bench-counter)
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy

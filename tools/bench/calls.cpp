@@ -11,13 +11,6 @@
 
 namespace troupe::bench {
 
-void Echo::spin(double seconds) {
-  for (double end = seconds_now() + seconds; seconds_now() < end;) {
-  }
-}
-
-int Echo::pid() const { return ::getpid(); }
-
 Task<double> Caller::run(Handle<Echo> echo, int calls, int outstanding) {
   std::deque<Future<int>> waiting;
   double begin = seconds_now();

@@ -5,21 +5,16 @@
 #include <chrono>
 #include <cstdio>
 
-struct Counter {
-  int add(int n) { return value += n; }
-  int value = 0;
-};
-
-template <>
-inline constexpr auto troupe::actor<Counter> = troupe::describe<Counter>("Counter").methods<&Counter::add>();
+#include "tools/bench/actors.h"
 
 int main(int argc, char** argv) {
+  using troupe::bench::Echo;
   constexpr int kCalls = 500'000;
-  troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
-  auto counter = troupe::spawn<Counter>(troupe::ActorOptions().name("counter"));
+  troupe::Runtime runtime(argc, argv, troupe::classes<Echo>);
+  auto counter = troupe::spawn<Echo>(troupe::ActorOptions().name("counter"));
   counter.ready().get();
   auto begin = std::chrono::steady_clock::now();
-  for (int i = 0; i < kCalls; ++i) counter.call<&Counter::add>(1).get();
+  for (int i = 0; i < kCalls; ++i) counter.call<&Echo::add>(1).get();
   std::printf("%f\n",
               kCalls / std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count());
   std::fflush(stdout);

@@ -45,34 +45,32 @@ endif()
 include(${CMAKE_CURRENT_LIST_DIR}/troupe_chart_library.cmake)
 
 # CUDA and NCCL, for groups on GPUs: AUTO takes them where they are.
-set(TROUPE_CUDA AUTO CACHE STRING "AUTO, ON or OFF")
-set_property(CACHE TROUPE_CUDA PROPERTY STRINGS AUTO ON OFF)
+troupe_optional_part(TROUPE_CUDA)
 set(TROUPE_HAS_CUDA OFF)
 if(TROUPE_CUDA)
   find_path(CUDA_INCLUDE cuda_runtime_api.h HINTS $ENV{CUDA_HOME}/include /usr/local/cuda/include)
   find_path(NCCL_INCLUDE nccl.h HINTS $ENV{NCCL_HOME}/include $ENV{CUDA_HOME}/include /usr/local/cuda/include)
   if(CUDA_INCLUDE AND NCCL_INCLUDE)
     set(TROUPE_HAS_CUDA ON)
-  elseif(NOT TROUPE_CUDA STREQUAL "AUTO")
-    message(FATAL_ERROR "TROUPE_CUDA is ON, but cuda_runtime_api.h (${CUDA_INCLUDE}) or nccl.h (${NCCL_INCLUDE}) was "
-            "not found: install the CUDA toolkit and NCCL, set CUDA_HOME and NCCL_HOME, or use AUTO")
+  else()
+    troupe_part_is_missing(TROUPE_CUDA "cuda_runtime_api.h (${CUDA_INCLUDE}) or nccl.h (${NCCL_INCLUDE}) was not found: "
+                           "install the CUDA toolkit and NCCL, set CUDA_HOME and NCCL_HOME")
   endif()
 endif()
 message(STATUS "CUDA: ${TROUPE_HAS_CUDA}")
 set(TROUPE_GPU_ARCH sm_90 CACHE STRING "what nvcc compiles the kernel of tests/gpu for")
 
 # libtorch, for <troupe/torch.h> and examples/conv. Everything else builds without it.
-set(TROUPE_TORCH AUTO CACHE STRING "AUTO, ON or OFF")
-set_property(CACHE TROUPE_TORCH PROPERTY STRINGS AUTO ON OFF)
+troupe_optional_part(TROUPE_TORCH)
 set(TROUPE_HAS_TORCH OFF)
 include(${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake)
 if(TROUPE_TORCH AND (PROJECT_IS_TOP_LEVEL OR TROUPE_EXAMPLES OR TROUPE_TESTS))
   troupe_find_libtorch()
   if(TROUPE_TORCH_LIBRARIES)
     set(TROUPE_HAS_TORCH ON)
-  elseif(NOT TROUPE_TORCH STREQUAL "AUTO")
-    message(FATAL_ERROR "TROUPE_TORCH is ON, but libtorch was not found (headers: ${TORCH_INCLUDE}): install libtorch-dev "
-            "and libopenblas0-pthread, set TROUPE_TORCH_DIR, or use AUTO")
+  else()
+    troupe_part_is_missing(TROUPE_TORCH "libtorch was not found (headers: ${TORCH_INCLUDE}): install libtorch-dev and "
+                           "libopenblas0-pthread, set TROUPE_TORCH_DIR")
   endif()
 endif()
 message(STATUS "libtorch: ${TROUPE_HAS_TORCH}")

@@ -145,7 +145,7 @@ class Generators(Behaviors):
             rows = [bytes(200_000)] * 100
 
             def scan(self):
-                yield from self.rows
+                yield from (row for row in self.rows)
 
             def clear(self):
                 self.rows.clear()
