@@ -324,18 +324,22 @@ void Peer::spent(std::uint32_t slot) {
 
 void Peer::say_rest() {
   std::size_t size = short_size();
-  while (!unsaid_.empty() || !uncancelled_.empty()) {
+  auto cancel = uncancelled_.begin();  // Their order decides which calls the callee may still run.
+  while (!unsaid_.empty() || cancel != uncancelled_.end()) {
     std::byte* to = begin(size, "a notification", nullptr);
-    if (to == nullptr) return lane_.peer_busy(*this);  // when the backlog has moved on
-    if (!uncancelled_.empty()) {
-      write_cancel(to, size, uncancelled_.back());
-      uncancelled_.pop_back();
+    if (to == nullptr) {
+      lane_.peer_busy(*this);  // when the backlog has moved on
+      break;
+    }
+    if (cancel != uncancelled_.end()) {
+      write_cancel(to, size, *cancel++);
     } else {
       write_spent(to, size, unsaid_.back());
       unsaid_.pop_back();
     }
     end();
   }
+  uncancelled_.erase(uncancelled_.begin(), cancel);
 }
 
 // What must be told cannot be: the end of the link tells.

@@ -10,6 +10,15 @@
 #include "runtime/lane/lane.h"
 
 namespace troupe {
+namespace {
+
+// The callee may still run calls while it reads the cancellations. The last call is cancelled first, so that
+// it never runs a call without those before it.
+void abandon_in_reverse(Peer& peer, const std::vector<Ref<CallState>>& calls) {
+  std::for_each(calls.rbegin(), calls.rend(), [&](const auto& state) { peer.abandon(*state); });
+}
+
+}  // namespace
 
 void RouteTable::requeue(Route& route, CallState& state) {
   std::unique_ptr<QueuedCall> call(state.in_flight.retained.release());
@@ -79,10 +88,9 @@ void RouteTable::ended_there(Peer& peer, ActorId actor, std::uint32_t incarnatio
 // The incarnation at the other end of that link is over. What it still runs may never answer, and nothing has
 // been sent to a later one.
 void RouteTable::leave(Route& route, Peer& peer) {
-  for (auto& state : peer.in_flight_of(route)) {
-    peer.abandon(*state);
-    cut_off(route, std::move(state));
-  }
+  auto calls = peer.in_flight_of(route);
+  abandon_in_reverse(peer, calls);
+  for (auto& state : calls) cut_off(route, std::move(state));
   if (route.state != Route::open || route.peer != &peer) return;
   leave_tells(route);
   route.peer = nullptr;
@@ -128,11 +136,11 @@ void RouteTable::gone(ActorId actor, std::uint32_t incarnation, Ref<CallState> s
 // running still, and be answered.
 void RouteTable::take_back_in_flight(Route& route, std::uint64_t after) {
   ++route.handles;  // the last of them must not take the route with it
-  for (auto& state : route.peer->in_flight_of(route)) {
-    if (state->in_flight.call < after || !may_repeat(*state)) continue;
-    route.peer->abandon(*state);
-    cut_off(route, std::move(state));
-  }
+  auto calls = route.peer->in_flight_of(route);
+  std::erase_if(calls,
+                [&](const auto& state) { return state->in_flight.call < after || !may_repeat(*state); });
+  abandon_in_reverse(*route.peer, calls);
+  for (auto& state : calls) cut_off(route, std::move(state));
   --route.handles;
 }
 

@@ -123,6 +123,25 @@ TEST_P(RouteTest, CallsThatComeBackKeepTheirOrder) {
   EXPECT_EQ(board.get(&Board::log), expected);
 }
 
+// The caller may hear of the end before the actor does. A durable actor keeps what it runs in the meantime.
+TEST_P(RouteTest, AnIncarnationWhoseCallsAreTakenBackSkipsNone) {
+  constexpr int kCalls = 5000;
+  World world(options(2));
+  OpenAtEnd open_at_end;
+  ActorId id = world.spawn<Zoo>(0), helper = world.spawn<Zoo>(1), neighbor = world.spawn<Zoo>(0);
+  Caller<Zoo> zoo(world.driver(), id), beside(world.driver(), neighbor);
+  auto running = zoo.call<&Zoo::wait_and_see>(helper.value);
+  board.await([] { return board.arrived > 0; });
+  std::vector<Future<void>> behind;
+  behind.reserve(kCalls);
+  for (int i = 0; i < kCalls; ++i) behind.push_back(zoo.call_with<&Zoo::note>(retries(1), i));
+  beside.call<&Zoo::sum>().get();  // It shares the link, so everything before it has been read.
+  World::on(world.driver(), [&] { world.driver().routes().incarnation_over(id, 1); });
+  beside.call<&Zoo::sum>().get();
+  std::vector<int> log = board.get(&Board::log);
+  EXPECT_TRUE(log.empty() || log.back() + 1 == std::ssize(log)) << log.size() << " up to " << log.back();
+}
+
 // Whose failure no call tells is its owner's matter (supervisor.h).
 TEST_P(RouteTest, ADeathIsObservedByCallersThatStillWait) {
   for (bool given_up : {true, false}) {
