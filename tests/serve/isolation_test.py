@@ -52,8 +52,8 @@ class Faults(ApiCase, AttachedCase):
         node = self.start_node("--name", "spot", "--cpus", 20)
 
         def replace_node(_):
+            self.start_node("--name", "other", "--cpus", 20)  # Without a node that fits, requests are refused.
             node.kill()
-            self.start_node("--name", "other", "--cpus", 20)
 
         self.lose_streams(replace_node, "cpus: 10")
         counted, sent = self.errors_until_rollback()
@@ -65,6 +65,22 @@ class Faults(ApiCase, AttachedCase):
         for program in ("sglang", "nvidia-smi"):
             (self.directory / program).chmod(0o755)
         serving.push(self.name, {"config.json": '{"architectures": ["LlamaForCausalLM"]}', "model.safetensors": "weights"})
+
+    def test_a_replacement_whose_node_is_lost_while_it_loads_is_placed_again(self):
+        serve("first", "def predict(model, inputs): return 1")  # The gateway is on the first node.
+        self.install_sglang(f"echo start >>{self.log}; while [ -e {self.gate} ]; do /bin/sleep 0.1; done")
+        first = self.start_node("--name", "first-spot", "--cpus", 20)
+        self.deploy(serving.write_config(f"model: {self.name}", f"env: {{PATH: {self.directory}}}", "cpus: 10", "gpus: 0"))
+        self.gate.touch()
+        second = self.start_node("--name", "second-spot", "--cpus", 20)
+        first.kill()
+        wait_until(lambda: self.log.read_text().count("start") == 2)
+        self.start_node("--name", "third-spot", "--cpus", 20)
+        second.kill()
+        second.wait()
+        self.gate.unlink()
+        self.assertIn("--model-path", self.chat()["argv"])
+        troupe("serve", "delete", self.name)
 
     def test_an_engine_that_prints_while_it_compiles_gets_more_time(self):
         self.install_sglang("for second in 1 2 3 4 5 6 7; do echo compiling; /bin/sleep 1; done; echo done")

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "actors/serve/model/lost_replicas.h"
 #include "actors/serve/model/probe.h"
 #include "troupe/errors.h"
 
@@ -41,8 +42,10 @@ void WorkerPool::make_one() {
     std::string failure;
     bool is_cluster_fault = false;
     try {
-      made = make_(unwanted);
-      warm_up_worker(*made, warmup_, limits_.hang);
+      load_despite_losses([&] {
+        made = make_(unwanted);
+        warm_up_worker(*made, warmup_, limits_.hang);
+      });
     } catch (const Failure& error) {
       failure = error.error().message;
       is_cluster_fault = dynamic_cast<const ClusterFault*>(&error) != nullptr;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <thread>
 
+#include "actors/serve/model/lost_replicas.h"
 #include "actors/serve/replica/place_replicas.h"
 #include "actors/serve/rollout/warmup.h"
 #include "troupe/errors.h"
@@ -75,16 +76,11 @@ std::shared_ptr<Host> Rollout::reusable_host(const VersionShare& share) const {
 
 std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
   if (auto host = reusable_host(share)) return host;
-  std::shared_ptr<Host> host;
-  for (int tries = 1; !host; ++tries) {
+  auto host = load_despite_losses([&] {
     if (deployment_.is_placed()) reserve(1, Urgency::required);
     callbacks_.report(fmt::format("loading version {}", share.number));
-    try {
-      host = loaded_.emplace_back(std::make_shared<Host>(share, deployment_, spare_, unwanted_));
-    } catch (const ClusterFault& fault) {
-      if (fault.kind() != ErrorKind::actor_died || tries == kMaxLostReplicas) throw;
-    }
-  }
+    return loaded_.emplace_back(std::make_shared<Host>(share, deployment_, spare_, unwanted_));
+  });
   callbacks_.report(fmt::format("testing version {}", share.number));
   add_warning(warm_up(*host));
   return host;

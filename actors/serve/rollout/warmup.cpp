@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "actors/serve/model/lost_replicas.h"
 #include "actors/serve/protocol/infer.h"
 #include "actors/serve/protocol/plain.h"
 #include "actors/support/checked.h"

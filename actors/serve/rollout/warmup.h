@@ -10,9 +10,6 @@
 
 namespace troupe::serve {
 
-// An update fails after it has lost this many replicas in one step.
-inline constexpr int kMaxLostReplicas = 3;
-
 std::string warm_up(Host& host);
 // `mode` is Deployment::replay. The version fails unless it answers all samples that it is meant to take.
 std::string replay(Host& host, const Served& previous, const std::string& mode);
