@@ -8,6 +8,7 @@ from unittest import mock
 
 from support import serving
 from support.processes import troupe
+from support.sanitizers import measures_memory
 from support.waiting import wait_until
 
 from monitoring_case import WITH_GPUS, MonitoringCase, listed, metric
@@ -48,7 +49,7 @@ class Events(MonitoringCase):
         self.add_node("asked").terminate()
         wait_until(lambda: "node asked has left" in troupe("events").stdout)
 
-    @unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer adds its own memory to every process")
+    @measures_memory
     def test_actors_are_sorted_by_memory(self) -> None:
         self.start_watched("modest")
         self.start_watched("hungry", "80")

@@ -5,13 +5,14 @@ memory_test.py [GIGABYTES]
 
 import contextlib
 import gzip
-import os
 import shutil
 import subprocess
 import sys
 import tempfile
 import unittest
 from pathlib import Path
+
+from support.sanitizers import measures_memory
 
 from data_probe import probe
 from workers_test import workers
@@ -29,7 +30,7 @@ def memory_of(process: int, kind: str = "RssAnon") -> int:
     return 0
 
 
-@unittest.skipIf(os.environ.get("TROUPE_SANITIZE"), "a sanitizer adds its own memory to every process")
+@measures_memory
 class Memory(unittest.TestCase):
     def expect_bounds(self, size: int, copies: int, *rows: str) -> None:
         directory = Path(tempfile.mkdtemp())

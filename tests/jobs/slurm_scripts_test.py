@@ -6,6 +6,7 @@ import unittest
 
 from support.job_cluster import UNTIL_GO, JobsCase, SharedClusterCase
 from support.processes import processes_with
+from support.sanitizers import ADDS_MEMORY, SANITIZER
 from support.waiting import wait_until
 
 import slurm_recording
@@ -30,6 +31,8 @@ class Recorded(SlurmCase):
         self.cluster.set_queues("{main: {}}")
         for name in slurm_recording.script_names():
             with self.subTest(name):
+                if SANITIZER and name in ("packing.sh", "ranks.sh"):  # They request 100 MB for each srun task.
+                    self.skipTest(ADDS_MEMORY)
                 self.cluster.use_new_workdir()
                 slurm_recording.prepare(self.cluster.work, name)
                 number = self.cluster.submit(name, *slurm_recording.ARGUMENTS)

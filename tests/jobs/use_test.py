@@ -6,6 +6,7 @@ import unittest
 from pathlib import Path
 
 from support.job_cluster import UNTIL_GO, JobsCase
+from support.sanitizers import measures_memory
 
 MIB = 1 << 20
 # It uses half a second of CPU time and 100 MiB.
@@ -21,6 +22,7 @@ class Use(JobsCase):
     def assert_between(self, value, low, high):
         self.assertTrue(low <= value <= high, f"{value} is not between {low} and {high}")
 
+    @measures_memory
     def test_a_running_job_shows_its_use_and_keeps_it(self):
         number = self.cluster.submit_script(f"{WORK % ''}; {WORK % HOLD} & {WORK % HOLD}; wait", "--cpus", "2", "--gpus", "2", "--memory", "1GiB")
         self.cluster.wait_for_job(number, lambda job: (use := job["use"]) and use["memory"] > 200 * MIB and use["cpu_seconds"] > 1.4 and use["gpu_utilization"])
@@ -36,6 +38,7 @@ class Use(JobsCase):
         self.cluster.start_head()
         self.assertEqual(self.cluster.job(number)["use"], use)
 
+    @measures_memory
     def test_each_attempt_and_each_node_of_a_short_job_counts(self):
         self.cluster.start_node("b", "--cpus", "4")
         held = self.cluster.submit("--hold", "--", "true")

@@ -1,7 +1,8 @@
 """Usage: check_registered.py BUILD. Every C++ source is compiled, and every test script is run by ctest.
 
-The exit status is 77 for a build without libtorch or CUDA, which leaves out many files."""
+The exit status is 77 for a build without libtorch or CUDA, or with a sanitizer, which leaves out files."""
 
+import os
 import sys
 from pathlib import Path
 
@@ -34,7 +35,7 @@ def scripts_of_ctest(build):
 def main():
     build = Path(sys.argv[1]).resolve()
     units = read_units(TOP, build)
-    if not {"test_torch", "gpu_check"} <= {unit.target for unit in units}:
+    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "gpu_check"} <= {unit.target for unit in units}:
         return 77
     repository = Repository(TOP)
     files = sorted(name for name in repository.files(repository.snapshot()) if not name.startswith(USED_ELSEWHERE))

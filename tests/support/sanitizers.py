@@ -1,0 +1,9 @@
+"""What differs when the programs under test are built with a sanitizer."""
+
+import os
+import unittest
+
+SANITIZER = os.environ.get("TROUPE_SANITIZE", "")
+ADDS_MEMORY = "a sanitizer adds its own memory to every process"
+
+measures_memory = unittest.skipIf(SANITIZER, ADDS_MEMORY)
