@@ -41,7 +41,7 @@ def predict(model, inputs):
             address = serve("endless", logging_model()[1], "timeout: 1s", "stream_timeout: 2s", placement)
             self.assertEqual(serving.fetch(address + "/generate", {"text_input": "forever"})[0], 504)
             last_event = serving.fetch(address + "/generate_stream", {"text_input": "forever"})[1].strip().splitlines()[-1]
-            self.assertRegex(last_event, "timed out|time limit")  # The timer or the next chunk notices it first.
+            self.assertIn("time limit (stream_timeout)", last_event)
             wait_until(lambda at=address: "done" in serving.fetch(at + "/generate", {"text_input": "a"})[1])
 
 

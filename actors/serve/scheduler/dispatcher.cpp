@@ -209,11 +209,11 @@ void Dispatcher::check(const JobPointer& job, Clock::time_point now) {
   if (job->reader->is_unwanted())
     finish(job, {{}, 499, "the client disconnected"});
   else if (job->request.is_stream && now > job->arrived + options_.stream_timeout)
-    finish(job, {{}, 504, "the stream has reached its time limit (stream_timeout)"});
+    finish(job, {{}, 504, kStreamTimeoutMessage});
   else if (job->is_paused)
     read_next(job);
   else if (now > job->deadline)
-    finish(job, {{}, 504, "the request timed out waiting for the model (timeout)"});
+    finish(job, {{}, 504, kRequestTimeoutMessage});
 }
 
 }  // namespace troupe::serve

@@ -231,7 +231,7 @@ void Host::generate(std::string request, const std::shared_ptr<GenerationClient>
   }
   auto task = [this, client, keep_sample = std::move(keep_sample), request = std::move(request)](Work& work) {
     model_->generate(request, [&](const std::string& chunk) { return pass_chunk(work, *client, chunk); });
-    if (work.has_expired) throw BadRequest("the stream has reached its time limit (stream_timeout)", 504);
+    if (work.has_expired) throw BadRequest(kStreamTimeoutMessage, 504);
     if (!work.is_answered) keep_sample();
     return 200;
   };
@@ -253,8 +253,8 @@ bool Host::pass_chunk(Work& work, GenerationClient& client, const std::string& c
   Clock::time_point deadline = std::exchange(work.deadline, Clock::time_point::max());
   lock.unlock();
   bool wants_more = client.add(chunk);
+  auto end = work.arrived + std::chrono::milliseconds(deployment_.stream_timeout_ms);
   if (client.is_stream()) {
-    auto end = work.arrived + std::chrono::milliseconds(deployment_.stream_timeout_ms);
     while (client.is_congested() && !client.is_unwanted() && Clock::now() < end)
       std::this_thread::sleep_for(kCongestionPollInterval);
     work.has_expired = wants_more && Clock::now() >= end;
@@ -263,6 +263,7 @@ bool Host::pass_chunk(Work& work, GenerationClient& client, const std::string& c
   }
   lock.lock();
   set_deadline(work, deadline);
+  work.is_deadline_stream_timeout = client.is_stream() && deadline == end;
   return wants_more;
 }
 
@@ -409,7 +410,9 @@ void Host::end_late_ones(std::unique_lock<std::mutex>& lock) {
   queue_changed();
   lock.unlock();
   for (std::size_t i = 0; i < late.size(); ++i) {
-    finish(*late[i], {{}, 504, "the request timed out waiting for the model"});
+    // Nothing changes the deadline of a late request.
+    finish(*late[i],
+           {{}, 504, late[i]->is_deadline_stream_timeout ? kStreamTimeoutMessage : kRequestTimeoutMessage});
     late[i]->is_slow = is_slow[i];
   }
   lock.lock();

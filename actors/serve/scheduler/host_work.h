@@ -18,6 +18,7 @@ struct Host::Work {
   // These are guarded by the host's lock.
   Clock::time_point deadline;
   Clock::time_point started = Clock::time_point::max();
+  bool is_deadline_stream_timeout = false;
   bool is_late = false;
   bool has_left = false;
   bool has_expired = false;  // Its stream has reached its time limit. Only its replica's thread uses it.

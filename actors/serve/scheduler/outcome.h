@@ -25,6 +25,9 @@ struct Outcome {
 };
 using OnOutcome = std::function<void(Outcome)>;
 
+inline constexpr char kStreamTimeoutMessage[] = "the stream has reached its time limit (stream_timeout)";
+inline constexpr char kRequestTimeoutMessage[] = "the request timed out waiting for the model (timeout)";
+
 Outcome rerouted_outcome();
 
 // Returns the outcome for an exception of a model.

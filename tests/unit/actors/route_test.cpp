@@ -123,7 +123,8 @@ TEST_P(RouteTest, CallsThatComeBackKeepTheirOrder) {
   EXPECT_EQ(board.get(&Board::log), expected);
 }
 
-// The caller may hear of the end before the actor does. A durable actor keeps what it runs in the meantime.
+// The caller may be notified of the end before the actor is. A durable actor keeps what it runs in the
+// meantime.
 TEST_P(RouteTest, AnIncarnationWhoseCallsAreTakenBackSkipsNone) {
   constexpr int kCalls = 5000;
   World world(options(2));
