@@ -111,6 +111,17 @@ int finish_output(const std::string& command) {
   return kFailed;
 }
 
+// Returns the only command that this command line needs, or null if it needs all. Describing all commands
+// takes longer than running most of them.
+const Command* only_command(int argc, char** argv) {
+  if (argc < 2) return nullptr;
+  for (const auto& [heading, commands] : kSections)
+    for (const auto& command : commands)
+      if (std::string_view(command.name) == argv[1])
+        return command.add == add_completion ? nullptr : &command;
+  return nullptr;
+}
+
 int run_command(int argc, char** argv) {
   App app("troupe", "Troupe runs distributed C++ actors, jobs, sweeps and model serving on a cluster.",
           troupe::version());
@@ -121,8 +132,10 @@ int run_command(int argc, char** argv) {
                               "troupe status"}});
   app.allow_one_subcommand();  // after it, "model" and "events" are words like others
   std::vector<std::tuple<App*, Run, bool>> runs;
+  const Command* only = only_command(argc, argv);
   for (const auto& [heading, commands] : kSections) {
     for (const auto& command : commands) {
+      if (only != nullptr && only != &command) continue;
       auto* sub = &app.add_subcommand(command.name, command.help);
       set_heading(*sub, heading);
       runs.emplace_back(sub, command.add(*sub), command.is_server);
