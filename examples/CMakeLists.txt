@@ -21,6 +21,10 @@ troupe_paths(sweep_digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.c
 troupe_example(pbt_digits sweep_digits/pbt.cpp sweep_digits/perceptron.cpp digits/dataset.cpp)
 target_link_libraries(pbt_digits PRIVATE troupe::serve troupe::sweep TBB::tbb ZLIB::ZLIB)
 troupe_paths(pbt_digits "kDigitsFile=${CMAKE_CURRENT_SOURCE_DIR}/data/digits.csv.gz")
+if(TROUPE_SANITIZE STREQUAL "thread")  # Instrumenting this single-threaded arithmetic would dominate the tests that train.
+  set_source_files_properties(digits/network.cpp sweep_digits/perceptron.cpp PROPERTIES
+                              COMPILE_OPTIONS -fno-sanitize=thread SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON)
+endif()
 
 if(TROUPE_HAS_TORCH)
   # It spends its time in libtorch, so it needs no optimization.

@@ -118,7 +118,7 @@ class Components(unittest.TestCase):
         self.assertGreater(compared, 0)
 
     def test_the_rules_name_existing_files_and_labels_and_reach_every_component(self):
-        labels = {label for suite in SUITES for label in suite.labels} | {"gpu", "torch"}  # These two are optional.
+        labels = {label for suite in SUITES for label in suite.labels} | {"gpu", "python", "torch"}  # These are optional.
         for prefix, selected in components.RULES.items():
             self.assertTrue(any(name.startswith(prefix) for name in FILES), prefix)
             self.assertLessEqual(set(selected.split()), labels, prefix)

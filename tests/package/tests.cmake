@@ -4,7 +4,8 @@ troupe_test(Package.Installed LABELS package NEEDS packaged TIMEOUT 3000 COMMAND
 if(TROUPE_SANITIZE)
   get_directory_property(sanitizer_flags LINK_OPTIONS)
   list(JOIN sanitizer_flags " " sanitizer_flags)
-  set_property(TEST Package.Installed APPEND PROPERTY ENVIRONMENT "LDFLAGS=${sanitizer_flags}")
+  # The program is instrumented too, because the linker prefers its copies of the templates that the library uses.
+  set_property(TEST Package.Installed APPEND PROPERTY ENVIRONMENT "CXXFLAGS=${sanitizer_flags}")
 else()
   # These ways build Troupe again, without this build's sanitizer.
   foreach(name Fetched Vendored)

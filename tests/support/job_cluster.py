@@ -12,9 +12,10 @@ from pathlib import Path
 
 from support.cluster import Cluster
 from support.processes import prints, processes_with, send, troupe, with_descendants
+from support.sanitizers import SLOWDOWN
 from support.waiting import wait_until
 
-TIMEOUT_SECONDS = 60
+TIMEOUT_SECONDS = 60 * SLOWDOWN
 FINAL_STATES = ("succeeded", "failed", "stopped")
 # Fragments of shell scripts. A test ends UNTIL_GO by creating the file `go`.
 UNTIL_GO = "until [ -e go ]; do sleep 0.05; done"

@@ -7,9 +7,10 @@ import re
 import subprocess
 from pathlib import Path
 
+from support.sanitizers import SLOWDOWN
 from support.waiting import TIMEOUT_SECONDS, wait_until
 
-COMMAND_TIMEOUT_SECONDS = 300
+COMMAND_TIMEOUT_SECONDS = 300 * SLOWDOWN
 SUBPROCESS_OPTIONS = {*inspect.signature(subprocess.Popen).parameters, "input", "timeout"}
 
 

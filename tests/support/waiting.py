@@ -2,7 +2,9 @@
 
 import time
 
-TIMEOUT_SECONDS = 120
+from support.sanitizers import SLOWDOWN
+
+TIMEOUT_SECONDS = 120 * SLOWDOWN
 
 
 def wait_until(condition, describe="", timeout=TIMEOUT_SECONDS):

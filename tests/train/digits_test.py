@@ -9,7 +9,12 @@ import unittest
 from pathlib import Path
 
 from support import processes
+from support.sanitizers import SLOWDOWN
 from support.waiting import wait_until
+
+# These runs must last long enough to be interrupted, which takes fewer steps with a sanitizer.
+ELASTIC_STEPS = str(1200 // SLOWDOWN)
+RESUMED_STEPS = str(3000 // SLOWDOWN)
 
 
 def digits(*arguments: str, status: int = 0) -> str:
@@ -28,24 +33,24 @@ class Digits(unittest.TestCase):
 
     def test_ranks_join_and_leave_and_the_model_is_the_same(self) -> None:
         alone, joined = str(self.directory / "alone"), str(self.directory / "joined")
-        digits("--steps", "1200", "--save", alone)
-        seen = digits("--ranks", "2", "--max-ranks", "6", "--steps", "1200", "--kill", "--save", joined)
+        digits("--steps", ELASTIC_STEPS, "--save", alone)
+        seen = digits("--ranks", "2", "--max-ranks", "6", "--steps", ELASTIC_STEPS, "--kill", "--save", joined)
         self.assertIn("killed a rank", seen)
         self.assertEqual(Path(joined).read_bytes(), Path(alone).read_bytes())
 
     def test_a_killed_program_resumes_and_produces_the_same_model(self) -> None:
         run, alone, again = (str(self.directory / name) for name in ("run", "alone", "again"))
-        digits("--steps", "3000", "--save", alone)
-        with subprocess.Popen(["digits", "--steps", "3000", "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
+        digits("--steps", RESUMED_STEPS, "--save", alone)
+        with subprocess.Popen(["digits", "--steps", RESUMED_STEPS, "--checkpoint", run], stdout=subprocess.PIPE, text=True) as program:
             assert program.stdout is not None
             self.assertTrue(any("step" in line for line in program.stdout))
             wait_until(lambda: len(list(Path(run, "names", "steps").glob("*"))) > 0)
             program.send_signal(signal.SIGKILL)
         # The killed program no longer holds the lock.
-        self.assertIn("digits: ok", digits("--steps", "3000", "--checkpoint", run, "--save", again))
+        self.assertIn("digits: ok", digits("--steps", RESUMED_STEPS, "--checkpoint", run, "--save", again))
         self.assertEqual(Path(again).read_bytes(), Path(alone).read_bytes())
-        steps = re.findall(r"step (\d+)/", digits("--steps", "3000", "--checkpoint", run))
-        self.assertEqual(steps, ["3000"])  # The training had already finished.
+        steps = re.findall(r"step (\d+)/", digits("--steps", RESUMED_STEPS, "--checkpoint", run))
+        self.assertEqual(steps, [RESUMED_STEPS])  # The training had already finished.
         # The error is reported before the program waits for resources, which this cluster lacks.
         self.assertIn("seed() is 2, but the checkpoints", digits("--seed", "2", "--ranks", "16", "--checkpoint", run, status=1))
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from support.packages import require_packages
 from support.processes import troupe
+from support.sanitizers import SLOWDOWN
 from support.waiting import wait_until
 
 require_packages("moto[s3]", "flask", "flask-cors")
@@ -74,7 +75,7 @@ class Bucket(unittest.TestCase):
                 most[method] = max(most[method], held[method])
             begin = step()
             with contextlib.suppress(AssertionError):
-                wait_until(lambda: trained[method] or (most[method] >= 4 and step() > begin + 100), timeout=25)
+                wait_until(lambda: trained[method] or (most[method] >= 4 and step() > begin + 100 / SLOWDOWN), timeout=25)
                 trained[method] = True
             with lock:
                 held[method] -= 1
@@ -86,7 +87,7 @@ class Bucket(unittest.TestCase):
         self.addCleanup(program.kill)
         wait_until(lambda: all(trained.values()) or program.poll() is not None, lambda: str((most, trained)))
         (self.directory / "stop").touch()
-        self.assertEqual((program.wait(200), self.store.refused), (0, []))
+        self.assertEqual((program.wait(200 * SLOWDOWN), self.store.refused), (0, []))
 
     def test_dot_segments_are_part_of_the_key(self) -> None:
         earlier = set(self.store.objects())
