@@ -4,15 +4,15 @@
 # label `slow` run only with `tools/test --all`.
 include(GoogleTest)
 
-# After this many seconds, a test counts as hung. Sanitizers make everything several times slower.
-set(short_limit 120)
-set(long_limit 300)
-set(chaos_limit 600)
+# The factor of all time limits. Sanitizers make everything several times slower.
+set(slowdown 1)
 if(TROUPE_SANITIZE)
-  set(short_limit 600)
-  set(long_limit 1500)
-  set(chaos_limit 3000)
+  set(slowdown 5)
 endif()
+# After this many seconds, a test counts as hung.
+math(EXPR short_limit "120 * ${slowdown}")
+math(EXPR long_limit "300 * ${slowdown}")
+math(EXPR chaos_limit "600 * ${slowdown}")
 
 # The properties of tests that mostly wait for a timer of the product. They start first and run one at a time, beside tests
 # that use the CPUs.
@@ -42,8 +42,8 @@ function(troupe_test name)
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
   # A fresh build knows no durations. With this cost, these tests start first, and the unit tests fill the gaps.
   set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}" SKIP_RETURN_CODE 77 COST 100
-                       ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};PYTHONDONTWRITEBYTECODE=1" ${with_python}
-                       ${ARG_PROPERTIES})
+                       ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};TROUPE_TEST_SLOWDOWN=${slowdown};PYTHONDONTWRITEBYTECODE=1"
+                       ${with_python} ${ARG_PROPERTIES})
   set_property(GLOBAL APPEND PROPERTY troupe_tests ${name})
   set_property(GLOBAL PROPERTY troupe_labels_${name} ${ARG_LABELS})
   troupe_test_needs(${name} ${ARG_NEEDS})

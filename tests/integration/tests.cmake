@@ -16,7 +16,8 @@ target_link_options(slow_sync PRIVATE -fno-sanitize=all)
 
 troupe_gtest_program(test_integration_cluster FILES integration/cluster/*.cpp)
 troupe_batch(test_integration_cluster all FILES * EXCEPT */devices_test.cpp)
-troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin" "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>")
+troupe_paths(test_integration_cluster "kProgramsFolder=${troupe_BINARY_DIR}/bin" "kSlowSyncLibrary=$<TARGET_FILE:slow_sync>"
+             "kSlowdown=${slowdown}")
 add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-bench probe edge_cases ledger_1 ledger_2 hello digits
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 add_subdirectory(integration/behavior)
@@ -33,7 +34,7 @@ troupe_gtest_program(test_integration_scenario FILES integration/scenario/*.cpp 
                      DEPENDS troupe_sim)
 target_include_directories(test_integration_scenario SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 troupe_paths(test_integration_scenario "kProgramsFolder=${troupe_BINARY_DIR}/bin"
-             "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
+             "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios" "kSlowdown=${slowdown}")
 add_dependencies(test_integration_scenario troupe probe)
 troupe_gtests(test_integration_scenario integration TIMEOUT ${long_limit} PROPERTIES COST 50)
 

@@ -11,12 +11,9 @@ import unittest.mock
 from pathlib import Path
 
 from support.processes import as_arguments, subprocess_options, wait_for_output
-from support.sanitizers import SANITIZER
 from support.waiting import TIMEOUT_SECONDS
 
 EXIT_TIMEOUT_SECONDS = 60
-# ThreadSanitizer can stop a node agent for longer than the default heartbeat timeout.
-SANITIZER_HEAD_DEFAULTS = {"--heartbeat-timeout": "15000"} if SANITIZER == "thread" else {}
 
 
 def with_defaults(options, defaults):
@@ -98,7 +95,7 @@ class Cluster:
 
     def start_head(self, *options, prefix=(), **settings):
         """Returns the process, which also becomes `head`, when it listens on its `address`. `prefix` precedes the command."""
-        self.head = self.start(*prefix, "troupe", "head", *with_defaults(options, SANITIZER_HEAD_DEFAULTS | self.head_defaults), **settings)
+        self.head = self.start(*prefix, "troupe", "head", *with_defaults(options, self.head_defaults), **settings)
         self.head.address = wait_for_output(self.head, r"head: listening on (\S+)\n", self.timeout)[1]
         return self.head
 

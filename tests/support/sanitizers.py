@@ -4,7 +4,7 @@ import os
 import unittest
 
 SANITIZER = os.environ.get("TROUPE_SANITIZE", "")
-SLOWDOWN = 5 if SANITIZER else 1  # The factor of the time limits, as in tests/register.cmake.
+SLOWDOWN = int(os.environ.get("TROUPE_TEST_SLOWDOWN", "1"))  # The factor of all time limits, from tests/register.cmake.
 ADDS_MEMORY = "a sanitizer adds its own memory to every process"
 
 measures_memory = unittest.skipIf(SANITIZER, ADDS_MEMORY)

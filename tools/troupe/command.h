@@ -20,8 +20,9 @@ using Run = std::function<int()>;
 struct Command {
   const char* name;
   const char* help;
-  Run (*add)(App& app);    // adds its options to `app`, the subcommand
-  bool is_server = false;  // Its output is only a log, so losing it is not a failure.
+  Run (*add)(App& app);             // adds its options to `app`, the subcommand
+  bool is_server = false;           // Its output is only a log, so losing it is not a failure.
+  bool needs_all_commands = false;  // It reads the descriptions of the other commands.
 };
 
 // One clear line, exit status 1.

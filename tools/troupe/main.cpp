@@ -79,7 +79,10 @@ const Command kAdministrationCommands[] = {
 };
 const Command kOtherCommands[] = {
     {"bench", "run Troupe's benchmarks on this machine", add_bench},
-    {"completion", "print a shell completion script", add_completion},
+    {.name = "completion",
+     .help = "print a shell completion script",
+     .add = add_completion,
+     .needs_all_commands = true},
     {"version", "print the version", add_version},
 };
 const Command kInternalCommands[] = {
@@ -117,8 +120,7 @@ const Command* only_command(int argc, char** argv) {
   if (argc < 2) return nullptr;
   for (const auto& [heading, commands] : kSections)
     for (const auto& command : commands)
-      if (std::string_view(command.name) == argv[1])
-        return command.add == add_completion ? nullptr : &command;
+      if (std::string_view(command.name) == argv[1]) return command.needs_all_commands ? nullptr : &command;
   return nullptr;
 }
 

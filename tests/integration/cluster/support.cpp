@@ -18,6 +18,7 @@
 #include <thread>
 
 extern "C" const char kProgramsFolder[];  // from the build
+extern "C" const char kSlowdown[];        // The factor of all time limits, from tests/register.cmake.
 
 extern char** environ;
 
@@ -27,12 +28,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 constexpr const char* kMark = "TROUPE_TEST_SCENE";
 
-// Under a sanitizer all takes several times as long.
 Clock::time_point end_of(int seconds) {
-#if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
-  seconds *= 5;
-#endif
-  return Clock::now() + std::chrono::seconds(seconds);
+  return Clock::now() + std::chrono::seconds(seconds) * std::stoi(kSlowdown);
 }
 
 }  // namespace

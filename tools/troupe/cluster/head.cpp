@@ -20,6 +20,7 @@
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
+#include "core/text/units.h"
 #include "gcs/head/head_server.h"
 #include "gcs/head/vacate.h"
 #include "gcs/observer/webhook.h"
@@ -34,6 +35,7 @@
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cluster/credentials.h"
 #include "tools/troupe/cluster/head_storage.h"
+#include "tools/troupe/cluster/heartbeat_timeout.h"
 #include "tools/troupe/cluster/lifeline.h"
 #include "tools/troupe/cluster/standby.h"
 #include "tools/troupe/command.h"
@@ -232,7 +234,8 @@ int head(Options options) {
   if (dashboard) server_options.dashboard_url = dashboard_url(options, dashboard->port());
   // On a store of its own nobody can take its place.
   if (external_store) server_options.ownership_check = kOwnershipCheck;
-  server_options.heartbeat_timeout = options.heartbeat_timeout.value_or(1s).count() * kj::MILLISECONDS;
+  server_options.heartbeat_timeout =
+      options.heartbeat_timeout.value_or(kDefaultHeartbeatTimeout).count() * kj::MILLISECONDS;
   server_options.core.grace = options.grace.value_or(30s).count();
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
   server_options.core.jobs.max_finished = options.keep_jobs;
@@ -306,7 +309,7 @@ Run add_head(App& app) {
                {"--heartbeat-timeout", "DURATION",
                 "time without a heartbeat after which a node is considered lost; a number without a unit is "
                 "in milliseconds",
-                "1s"},
+                text::format_limit(kDefaultHeartbeatTimeout).c_str()},
                {.min = 100ms, .max = 1h, .plain_number_unit = 1ms});
   add_value(
       app, options->webhook,

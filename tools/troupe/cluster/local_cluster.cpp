@@ -6,6 +6,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <filesystem>
@@ -15,21 +16,17 @@
 #include "core/blobs/blob_directory.h"
 #include "core/config/find_cluster.h"
 #include "core/os/process_tree.h"
+#include "tools/troupe/cluster/heartbeat_timeout.h"
 #include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
 
-// ThreadSanitizer stops a process for seconds while it symbolizes a report, even one that it then suppresses.
-#ifdef __SANITIZE_THREAD__
-constexpr bool kHasThreadSanitizer = true;
-#else
-constexpr bool kHasThreadSanitizer = false;
-#endif
-
 using Clock = std::chrono::steady_clock;
 constexpr auto kStartPatience = std::chrono::seconds(90);
 constexpr auto kEndPatience = std::chrono::seconds(10);
+// No other node could replace an only node, so it gets more time on an overloaded machine.
+constexpr auto kOnlyNodeTimeout = std::max(kDefaultHeartbeatTimeout, std::chrono::milliseconds(5000));
 constexpr int kLifeline = 3;
 constexpr const char* kPrefix = "troupe-run-";
 
@@ -85,9 +82,8 @@ LocalCluster::LocalCluster(int nodes, const std::vector<std::string>& node_argum
     lifeline_ = std::move(pipe->writer);
     members_.reserve(static_cast<std::size_t>(nodes) + 1);
     std::vector<std::string> head = {"head"};
-    // No other could take the place of an only node, so it is given time where the machine is overloaded.
-    if (nodes == 1 || kHasThreadSanitizer)
-      head.insert(head.end(), {"--heartbeat-timeout", kHasThreadSanitizer ? "15000" : "5000"});
+    if (nodes == 1)
+      head.insert(head.end(), {"--heartbeat-timeout", std::to_string(kOnlyNodeTimeout.count())});
     address_ = await_line(start("head", std::move(head)), "head: listening on ");
     for (int i = 1; i <= nodes; ++i) {
       std::vector<std::string> arguments = {"node", "--head", address_, "--name", "n" + std::to_string(i),
