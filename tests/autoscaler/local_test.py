@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from support.processes import troupe
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from autoscaling_cluster import AutoscalingCluster
 
@@ -91,7 +91,7 @@ class Local(unittest.TestCase):
             self.addCleanup(holder.kill)
             wait_until(lambda: "stores 1 objects that are still referenced" in cluster.troupe("status"), cluster.head_log)
             (cluster.directory / "go").touch()
-            self.assertEqual(holder.wait(60), 0)
+            self.assertEqual(holder.wait(TIMEOUT_SECONDS), 0)
             wait_until(lambda: not cluster.instances(), cluster.head_log)
 
     def test_objects_move_before_scale_down_and_labels_select_types(self) -> None:

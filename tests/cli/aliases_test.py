@@ -4,7 +4,7 @@ import json
 import unittest
 
 from support.cluster import ClusterCase
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 RESOURCE_UNITS = 10_000  # TROUPE_GANG_PLACES counts in ten-thousandths.
 
@@ -179,7 +179,7 @@ class Autoscaler(Commands):
             self.submit("--wait", "--nodes", "2", "--", "true")
             wait_until(lambda: sum(node["alive"] for node in self.listed("nodes")) == 1)  # The default is 5 minutes.
             self.troupe("down")
-            head.wait(60)
+            head.wait(TIMEOUT_SECONDS)
 
     def test_old_and_new_keys_are_validated_alike(self) -> None:
         for key in ("startup_timeout", "join"):

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from support import serving
 from support.processes import troupe
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from browser_case import SCREENSHOTS, BrowserCase
 from monitoring_case import IMAGE, WITH_GPUS
@@ -95,7 +95,7 @@ class Browser(BrowserCase):
         self.view("trials", "Page 1 of" if SCREENSHOTS else "Learning curves: accuracy")
         self.go("sweeps")
         self.confirm("Stop")
-        self.assertEqual(sweep.wait(60), 143)
+        self.assertEqual(sweep.wait(TIMEOUT_SECONDS), 143)
         self.shows("interrupted")
 
     def deployments_have_their_requests(self) -> None:
@@ -171,7 +171,7 @@ class Browser(BrowserCase):
         self.confirm("Drain gpu-1a")
         self.confirm("Return to service gpu-1a")
         Path("stop").touch()
-        self.assertEqual(training.wait(60), 0)
+        self.assertEqual(training.wait(TIMEOUT_SECONDS), 0)
         self.go("trainings")
         self.shows("run\tsucceeded")
         self.go("actors?phase=dead&q=train")

@@ -5,7 +5,8 @@ import os
 import signal
 import unittest
 
-from support.waiting import wait_until
+from support.sanitizers import SANITIZER
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from health_case import HealthCase
 
@@ -45,6 +46,7 @@ class Stalls(HealthCase):
         self.call("troupe", "job", "submit", "--wait", "--nodes", "3", "--launch", "node", "--", "true")
         self.assertNotIn("was lost", self.call("troupe", "events"))
 
+    @unittest.skipIf(SANITIZER == "thread", "under ThreadSanitizer, a stack trace takes longer than the report waits for it")
     def test_the_report_of_a_hang_includes_the_stack(self):
         self.start_head()
         self.add_node("a")
@@ -60,7 +62,7 @@ class Stalls(HealthCase):
         self.assertIn("main", self.call("troupe", "stack", f"job:{self.listed('jobs')[0]['job']}"))
         self.assertIn("absent", self.call("troupe", "stack", "absent", status=1))
         self.touch("release")
-        self.assertEqual(program.wait(60), 0, program.output())
+        self.assertEqual(program.wait(TIMEOUT_SECONDS), 0, program.output())
 
 
 if __name__ == "__main__":

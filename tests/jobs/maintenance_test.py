@@ -9,7 +9,7 @@ import unittest
 
 from support.job_cluster import UNTIL_GO, JobsCase
 from support.processes import prints
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 
 class Receiver(http.server.BaseHTTPRequestHandler):
@@ -31,7 +31,7 @@ def nodes(cluster):
 
 def stop_head(cluster):
     cluster.run("down", "--head-only")
-    cluster.head.wait(60)
+    cluster.head.wait(TIMEOUT_SECONDS)
 
 
 class Maintenance(JobsCase):
@@ -82,7 +82,7 @@ class Maintenance(JobsCase):
         newer = cluster.submit_script(f"echo >> started; {UNTIL_GO}; echo >> finished")
         cluster.wait_for_lines("started", 2)
         stop_head(cluster)
-        idle.wait(60)
+        idle.wait(TIMEOUT_SECONDS)
         self.assertIsNone(agent.poll())
 
         shutil.rmtree(state)

@@ -5,7 +5,7 @@ import time
 import unittest
 
 from support.job_cluster import UNTIL_GO, JobsCase
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 STUBBORN = f"trap '' TERM; echo >> started; {UNTIL_GO}"
 
@@ -38,7 +38,7 @@ class Policy(JobsCase):
         self.cluster.wait_for_lines("trials", len(self.cluster.lines("trials")) + 2)
 
         self.assertIn("stopped, with its actors", self.cluster.text("job", "stop", "--all"))
-        self.assertNotEqual(sweep.wait(60), 0)
+        self.assertNotEqual(sweep.wait(TIMEOUT_SECONDS), 0)
         self.assertEqual(self.cluster.jobs("--active"), [])
         usage = {row["queue"]: row for row in self.cluster.records("job", "usage")}
         self.assertGreater(usage["one"]["gpu_hours"] * 3600, 0.1 * (len(self.cluster.lines("trials")) - 2))
@@ -58,14 +58,14 @@ class Policy(JobsCase):
     def test_a_sweep_that_its_queue_cannot_run_is_refused(self):
         self.cluster.set_queues("{small: {limit: {gpus: 0}}}")
         for queue in ("typo", "small"):
-            sweep = self.start_sweep("true", TROUPE_QUEUE=queue)
-            self.assertNotEqual(sweep.wait(60), 0)
+            sweep = self.start_sweep("true", "range(0,10,1)", TROUPE_QUEUE=queue)
+            self.assertNotEqual(sweep.wait(TIMEOUT_SECONDS), 0)
             self.assertIn(f"queue {queue}", sweep.output())
 
     def test_the_time_limit_applies_to_each_trial(self):
         self.cluster.set_queues("{default: {max_time_limit: 2s, max_grace_period: 1s, limit: {gpus: 1}}}")
         sweep = self.start_sweep('case "$*" in *x=30*) sleep 600;; *) sleep 0.2;; esac', "range(0,32,1)")
-        sweep.wait(120)
+        sweep.wait(TIMEOUT_SECONDS)
         self.assertEqual(len(self.cluster.lines("trials")), 32, sweep.output())
         self.assertIn("the max_time_limit of queue default", sweep.output())
 

@@ -6,7 +6,7 @@ import unittest
 
 from support.cluster import ClusterCase
 from support.processes import wait_for_output
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 
 class Heads(ClusterCase):
@@ -27,7 +27,7 @@ class Heads(ClusterCase):
         wait_until(lambda: self.listed("actors")[0]["phase"] == "dead")
         self.assertIn("was replaced", self.call("troupe", "down", "--head", old.address, status=1))
         self.call("troupe", "down")
-        self.assertEqual(node.wait(60), 0)
+        self.assertEqual(node.wait(TIMEOUT_SECONDS), 0)
 
     def test_dead_addresses_are_not_waited_for(self) -> None:
         silent = self.enterContext(socket.create_server(("127.0.0.1", 0), backlog=200))

@@ -11,7 +11,7 @@ import urllib.request
 from support.namespaces import enter_namespace, in_namespace, is_in_namespace
 from support.ports import free_port
 from support.processes import wait_for_output
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from multi_user_case import SECRET, MultiUserCase
 
@@ -125,7 +125,7 @@ class Certificates(MultiUserCase):
         before = self.dashboard_certificate()
         self.certificate("head", "theirs")
         wait_until(lambda: self.dashboard_certificate() != before)
-        wait_until(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.directory / "theirs.pem")).wait(60) == 0)
+        wait_until(lambda: self.start("troupe", "status", TROUPE_TLS_CA=str(self.directory / "theirs.pem")).wait(TIMEOUT_SECONDS) == 0)
         wait_for_output(self.head, "head.pem is not a current certificate of the authority in .*ours.pem")
         self.assertIn("may refuse the head's TLS certificate", self.call("troupe", "status"))
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from support import TOP
 from support.processes import wait_for_output
+from support.waiting import TIMEOUT_SECONDS
 
 from multi_user_case import SECRET, MultiUserCase
 
@@ -285,7 +286,7 @@ class Permissions(MultiUserCase):
         for name, row in ENDINGS.items():
             for caller in row.allowed:
                 self.check(name, row, ["Head.admin"], callers=[caller])
-                self.head.wait(60)
+                self.head.wait(TIMEOUT_SECONDS)
                 self.start_cluster(nodes=())
 
     def test_requests_of_the_agent(self):

@@ -5,7 +5,7 @@ import re
 import unittest
 
 from support.processes import wait_for_output
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from multi_user_case import SECRET, MultiUserCase
 
@@ -87,14 +87,14 @@ class Users(MultiUserCase):
     def test_a_restart_reports_the_signal_and_the_missing_encryption(self):
         self.assertNotIn("not encrypted", self.head.output())
         self.head.terminate()
-        self.head.wait(60)
+        self.head.wait(TIMEOUT_SECONDS)
         self.start_cluster(nodes=())
         wait_for_output(self.head, "has users, and its connections are not encrypted")
         self.assertIn("SIGTERM", next(entry["detail"] for entry in self.audit_entries() if entry["action"] == "shut down"))
 
     def test_the_doctor_claims_no_isolation_without_nodes(self):
         self.call("troupe", "down")
-        self.head.wait(60)
+        self.head.wait(TIMEOUT_SECONDS)
         self.start_cluster(nodes=())
         output = self.output_of("cluster", "troupe", "doctor", "--cluster")
         self.assertIn("no node is alive", output)
@@ -122,7 +122,7 @@ class Users(MultiUserCase):
 
     def output_of(self, user, *arguments):
         process = self.start_as(user, *arguments)
-        process.wait(100)
+        process.wait(TIMEOUT_SECONDS)
         return process.output()
 
     def test_a_new_cluster_token_revokes_the_tokens_of_users(self):

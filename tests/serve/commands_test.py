@@ -16,7 +16,7 @@ from unittest import mock
 from support import serving
 from support.cluster import ClusterCase
 from support.processes import troupe
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from python_versions import TALKER, send_text, serve_with_dependency
 
@@ -106,7 +106,7 @@ class WithoutCluster(ClusterCase):
         serving.deploy(config, "--name", "second")
         self.assertEqual(serving.fetch(address.replace("talker", "second"))[0], 200)
         first.send_signal(signal.SIGINT)
-        first.communicate(timeout=60)
+        first.communicate(timeout=TIMEOUT_SECONDS)
         self.assertEqual(first.returncode, 0)
 
     def test_a_selected_port_is_below_those_that_the_kernel_assigns(self) -> None:

@@ -11,7 +11,7 @@ from support import serving, skip_script
 from support.cluster import ClusterCase
 from support.namespaces import bind_mount, can_create_namespace, in_namespace
 from support.processes import troupe
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 # This trial resumes from its checkpoint. It saves late, as programs with large models do.
 TRIAL = """
@@ -81,7 +81,7 @@ class Files(ClusterCase):
         troupe("drain", "far", "--in", "60s")
         troupe("kill", "node:far")
         self.add_node("next", 1, self.directory / "next")
-        self.assertEqual(sweep.wait(90), 0)
+        self.assertEqual(sweep.wait(TIMEOUT_SECONDS), 0)
 
     def test_an_uploaded_job_needs_nothing_on_its_node(self) -> None:
         self.add_node("far", 1, self.directory / "far")

@@ -14,7 +14,7 @@ from chaos.network import Namespaces
 from support import skip_script
 from support.cluster import ClusterCase
 from support.namespaces import bind_mount, can_create_namespace, in_namespace
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 BIN = Path(shutil.which("troupe")).parent
 NAMES = ("a", "b", "c")
@@ -119,7 +119,7 @@ class Programs(ClusterCase):
         first = self.add_node("a")
         self.assertEqual(self.reports("service"), ["a:42"])
         self.on_driver_host("troupe", "down", "--head-only")
-        self.head.wait(60)
+        self.head.wait(TIMEOUT_SECONDS)
         self.start_head()
         self.add_node("b")
         first.terminate()

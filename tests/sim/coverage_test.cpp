@@ -20,6 +20,9 @@ std::vector<FaultPoint*> simulated_points() {
 }
 
 TEST(Coverage, EachPathIsReachedAndEachFaultPointFires) {
+#ifdef __SANITIZE_THREAD__
+  GTEST_SKIP() << "the simulator has one thread";
+#endif
   std::map<std::string, std::uint64_t> reached;
   auto points = simulated_points();
   EXPECT_GE(points.size(), 21u);

@@ -5,7 +5,7 @@ import json
 import statistics
 import unittest
 
-from support.waiting import wait_until
+from support.waiting import TIMEOUT_SECONDS, wait_until
 
 from sweep_case import SweepCase
 
@@ -131,7 +131,7 @@ class Results(SweepCase):
             ran = self.directory / "ran"
             wait_until(lambda: ran.exists() and ran.read_text() == "12")
             self.sweep("stop", "out")
-            first.communicate(timeout=60)
+            first.communicate(timeout=TIMEOUT_SECONDS)
         (self.directory / "go").touch()
         self.assertIn("2 complete", self.run_sweep())
         self.assertIn("2 complete", self.run_sweep())

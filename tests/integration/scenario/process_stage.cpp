@@ -67,7 +67,9 @@ Result<void> ProcessStage::perform(const sim::Statement& what) {
 Result<void> ProcessStage::on_head(const std::string& verb) {
   if (verb == "start") {
     if (head_) return wrong("the head runs already");
-    head_ = std::make_unique<Scene::Process>(scene_.start({bin("troupe"), "head"}));
+    // The times in the scenarios assume this timeout, which is not the default under ThreadSanitizer.
+    head_ =
+        std::make_unique<Scene::Process>(scene_.start({bin("troupe"), "head", "--heartbeat-timeout", "1s"}));
     if (!head_->wait_for("listening on", 30)) return wrong("the head does not come up: " + head_->seen);
     return {};
   }
