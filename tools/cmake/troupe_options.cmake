@@ -16,10 +16,16 @@ endif()
 if(NOT PROJECT_IS_TOP_LEVEL AND NOT CMAKE_BUILD_TYPE AND NOT CMAKE_CONFIGURATION_TYPES)
   add_compile_options(-O2)  # a project without a build type wants a quick library all the same
 endif()
-# Flags for code that no benchmark depends on, which compiles a quarter faster with them.
+# Flags for code that no benchmark depends on, which compiles a third faster with them.
 set(TROUPE_LIGHT_OPTIONS "")
 if(CMAKE_BUILD_TYPE MATCHES "Rel")
   set(TROUPE_LIGHT_OPTIONS -O1)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND NOT TROUPE_SANITIZE)
+    # These passes take an eighth of the time at -O1. -Og would save as much, but it also inlines far less.
+    list(APPEND TROUPE_LIGHT_OPTIONS -fno-dse -fno-forward-propagate -fno-ipa-modref -fno-ipa-reference
+         -fno-move-loop-invariants -fno-thread-jumps -fno-tree-bit-ccp -fno-tree-dominator-opts -fno-tree-dse -fno-tree-fre
+         -fno-tree-loop-optimize -fno-tree-pta -fno-tree-sink -fno-tree-slsr)
+  endif()
   string(REPLACE "-O3" "-O2" CMAKE_CXX_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
   string(REPLACE "-g" "-g1" CMAKE_CXX_FLAGS_RELWITHDEBINFO "${CMAKE_CXX_FLAGS_RELWITHDEBINFO}")
   add_link_options(-Wl,--gc-sections)

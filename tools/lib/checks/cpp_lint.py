@@ -57,12 +57,12 @@ def digest(settings: Sequence[str], names: Iterable[str]) -> str:
 
 
 def clang_flags(unit: Unit) -> list[str]:
-    """Omits what only g++ understands, including its precompiled header."""
+    """Omits what only g++ understands, including its precompiled header and the switches of its optimizer."""
     kept: list[str] = []
     for flag in unit.flags:
         if flag.endswith("cmake_pch.hxx"):
             kept.pop()  # -include
-        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith("--param"):
+        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(("--param", "-fno-")):
             kept.append(flag)
     return kept
 
