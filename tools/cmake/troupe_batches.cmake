@@ -3,37 +3,42 @@
 # writes the path of the clone into its files, which keeps other clones from finding them in ccache.
 option(TROUPE_BATCHES "Compile the listed groups of source files as one unit each" ON)
 
-# troupe_batch(TARGET NAME [LIGHT] FILES PATTERN… [EXCEPT PATTERN…])
+# troupe_batch(TARGET NAME [LIGHT] [GENERATED] FILES PATTERN… [EXCEPT PATTERN…])
 #
 # Compiles the sources of TARGET that match a pattern as one unit. Patterns are relative to the current directory. In
 # them, `*` matches any text including `/`, and `[a-k]` one letter. A file belongs to the first batch that matches it. A
 # file that matches none, or that has compiler flags of its own, is compiled alone.
 #
-# LIGHT is for code that no benchmark depends on; see TROUPE_LIGHT_OPTIONS.
+# LIGHT is for code that no benchmark depends on; see TROUPE_LIGHT_OPTIONS. GENERATED is for a target whose sources
+# are in the build directory; without it, generated files match no pattern.
 #
 # The files of a batch see each other's private names. tools/lint reports a file that uses one of them by accident.
 # Resolve a clash by renaming, or use EXCEPT if tools/lib/lint_exempt lists both files.
 function(troupe_batch target name)
-  cmake_parse_arguments(ARG "LIGHT" "" "FILES;EXCEPT" ${ARGN})
+  cmake_parse_arguments(ARG "LIGHT;GENERATED" "" "FILES;EXCEPT" ${ARGN})
   foreach(kind FILES EXCEPT)
-    list(TRANSFORM ARG_${kind} REPLACE "\\." "\\\\.")
+    list(TRANSFORM ARG_${kind} REPLACE "([.+])" "[\\1]")
     list(TRANSFORM ARG_${kind} REPLACE "\\*" ".*")
     list(JOIN ARG_${kind} "|" ${kind}_regex)
   endforeach()
   get_target_property(sources ${target} SOURCES)
   get_property(assigned TARGET ${target} PROPERTY TROUPE_BATCHED_SOURCES)
+  set(tree SOURCE)
+  if(ARG_GENERATED)
+    set(tree BINARY)
+  endif()
   set(members "")
   set(text "")
   foreach(source ${sources})
     cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE path)
     cmake_path(IS_PREFIX troupe_BINARY_DIR ${path} is_generated)
-    file(RELATIVE_PATH relative ${CMAKE_CURRENT_SOURCE_DIR} ${path})
+    file(RELATIVE_PATH relative ${CMAKE_CURRENT_${tree}_DIR} ${path})
     get_source_file_property(options ${source} COMPILE_OPTIONS)
     get_source_file_property(definitions ${source} COMPILE_DEFINITIONS)
     if(relative MATCHES "^(${FILES_regex})$" AND NOT relative MATCHES "^(${EXCEPT_regex})$"
-       AND NOT (is_generated OR options OR definitions OR source IN_LIST assigned))
+       AND (ARG_GENERATED OR NOT is_generated) AND NOT (options OR definitions OR source IN_LIST assigned))
       list(APPEND members ${source})
-      file(RELATIVE_PATH relative ${troupe_SOURCE_DIR} ${path})
+      file(RELATIVE_PATH relative ${troupe_${tree}_DIR} ${path})
       string(APPEND text "#include \"${relative}\"\n")
     endif()
   endforeach()
@@ -47,7 +52,7 @@ function(troupe_batch target name)
     file(CONFIGURE OUTPUT ${units} CONTENT "${text}")
     list(REMOVE_ITEM sources ${members})
     set_property(TARGET ${target} PROPERTY SOURCES ${sources} ${units})
-    target_include_directories(${target} PRIVATE ${troupe_SOURCE_DIR})
+    target_include_directories(${target} PRIVATE ${troupe_${tree}_DIR})
     # g++ treats the included sources as headers.
     target_compile_options(${target} PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage>)
   endif()

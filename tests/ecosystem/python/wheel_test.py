@@ -26,9 +26,9 @@ class Wheel(EcosystemCase):
         self.call(sys.executable, "-m", "venv", "venv")
         programs = self.work / "venv/bin"
         wheel = os.environ.get("TROUPE_TEST_WHEEL")  # A wheel of tools/package.
-        # With CMake's default compiler and a build directory inside the clone, ccache has the objects of the release build.
+        # With CMake's default compiler, ccache has the objects of the release build.
         self.env.setdefault("CXX", "c++")
-        self.call(programs / "pip", "install", "--config-settings=build-dir=build/wheel", wheel or f"git+file://{TOP}")
+        self.call(programs / "pip", "install", wheel or f"git+file://{TOP}")
         self.env["PATH"] = "/usr/bin:/bin"
         self.assertRegex(self.call(programs / "python", "-c", PROGRAM), f"42 {self.work}/venv/")
         self.assertRegex(self.call(programs / "troupe", "run", "--local", programs / "python", "-c", PROGRAM), "^42 ")

@@ -34,7 +34,7 @@ def read_units(top: Path, build: Path) -> list[Unit]:
         compiler, *flags, _, output, _, _ = shlex.split(entry["command"])  # … -o OUTPUT -c FILE
         path = Path(entry["file"])
         if path.parent.parent.name == "batches":
-            sources = INCLUDE.findall(path.read_text())
+            sources = [name for name in INCLUDE.findall(path.read_text()) if not (build / name).exists()]
         else:
             sources = [] if path.is_relative_to(build) else [os.path.relpath(path, top)]
         target = output.split("CMakeFiles/")[1].split(".dir/")[0]
