@@ -70,8 +70,11 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
   AllocationTerms terms = stored
                               ? std::move(*stored)
                               : AllocationTerms{user_of(record.job), now_, price_of(resources, record.node)};
-  open_allocation(record.spec->actor.value,
-                  {record.job, queue_of(*record.spec), resources, std::move(terms)});
+  open_allocation(record.spec->actor.value, {.job = record.job,
+                                             .queue = queue_of(*record.spec),
+                                             .total = resources,
+                                             .terms = std::move(terms),
+                                             .class_name = record.spec->class_name});
 }
 
 void ControlStore::open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored) {
@@ -92,6 +95,9 @@ void ControlStore::open_allocation(const GangRecord& record, std::optional<Alloc
 // Renewals are not stored, so the time limit of a worker starts again with the head.
 void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) {
   allocation.limit_from = allocation.terms.is_renewed ? now_ : std::min(allocation.terms.since, now_);
+  if (const JobRecord* program = job(allocation.job);
+      program != nullptr && program->worker_kinds.contains(allocation.kind()))
+    scheduler_.reached_boundary({holder});
   set_deadline(holder, allocations_[holder] = std::move(allocation));
 }
 
@@ -155,7 +161,15 @@ void ControlStore::on(Renew& e, Actions& out) {
   auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
   if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
   auto& [holder, allocation] = *found;
-  scheduler_.reached_boundary({holder});
+  // One report covers all workers of this kind. If those that are still starting counted as endless, each
+  // would keep a reservation away from its node, and the next successor would get what becomes free there.
+  HolderKind kind = allocation.kind();
+  if (auto program = jobs_.find(allocation.job);
+      program != jobs_.end() && program->second.worker_kinds.insert(kind).second) {
+    for (const auto& [id, other] : allocations_)
+      if (other.job == allocation.job && other.kind() == kind) scheduler_.reached_boundary({id});
+  }
+  scheduler_.reached_boundary({holder});  // The scheduler may not have known it at the first report.
   if (!std::exchange(allocation.terms.is_renewed, true))
     persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
   if (allocation.deadline != 0 && allocation.deadline <= now_) return;

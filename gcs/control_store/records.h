@@ -162,6 +162,13 @@ struct AllocationTerms {
   bool is_renewed = false;  // Its holder is a worker, whose time limit applies to each piece of work.
 };
 
+// Within a program, a worker and its successors are of one kind.
+struct HolderKind {
+  std::string class_name;
+  std::vector<std::pair<std::string, std::int64_t>> amounts;
+  auto operator<=>(const HolderKind&) const = default;
+};
+
 // A reservation that is held now: that of a placed gang, or of an actor that has resources outside of any
 // bundle.
 struct Allocation {
@@ -170,7 +177,10 @@ struct Allocation {
   Resources total;
   AllocationTerms terms;
   Time limit_from = 0;
-  Time deadline = 0;  // With 0, it has no time limit.
+  Time deadline = 0;            // With 0, it has no time limit.
+  std::string class_name = {};  // It is empty for a gang.
+
+  HolderKind kind() const { return {class_name, total.all()}; }
 };
 
 // A program that reserves resources, in the form of a batch job.
@@ -250,6 +260,7 @@ struct JobRecord {
   std::uint32_t holders = 0;  // The actors that hold resources.
   std::string queue;          // That of its latest request for resources, if any. It is not stored.
   std::uint32_t heirs = 0;    // Claims of actors that may need its program: heirs, upgrades and stopped ones.
+  std::set<HolderKind> worker_kinds;  // Those that have reported a boundary. The next head learns this again.
 };
 
 // What the store gives back at the start.

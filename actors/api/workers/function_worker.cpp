@@ -119,6 +119,8 @@ class FunctionWorker::Retire final : public VoidInvocation {
   void start(void* worker) override {
     worker_ = static_cast<FunctionWorker*>(worker);
     worker_->retire_call_ = this;
+    // A worker that gives way soon after its start has not reported any boundary yet.
+    if (!worker_->parent_ && !worker_->resources_.empty()) report_boundary(worker_->id(), false, false);
     worker_->check_retirement(0);
   }
   void abandon() override { worker_->retire_call_ = nullptr; }
