@@ -1,0 +1,105 @@
+// Checks which node is reserved for a job that needs a whole node while a program's workers come and go.
+#include <random>
+#include <set>
+
+#include "tests/unit/gcs/jobs/job_cluster.h"
+
+namespace troupe::gcs::job_tests {
+namespace {
+
+// An endless job holds one of the two GPUs of node a, and a program holds the other three GPUs of the
+// cluster.
+class WideJob {
+ public:
+  WideJob() {
+    cluster.add_node("a", 4, 2);
+    cluster.apply(SetQueues{0, {{{.name = "one"}, {.name = "two", .quota = spec_of(1, 2).resources}}}});
+    submit("one", 1);
+    cluster.add_node("b", 4, 2);
+    program_ = std::get<JobOpened>(cluster.apply(JobOpen{1, {}}));
+  }
+
+  JobId submit(const std::string& queue, double gpus) {
+    JobSpec spec = spec_of(1, gpus);
+    spec.queue = queue;
+    cluster.advance(1);
+    return cluster.submit(spec);
+  }
+
+  ActorId spawn(const std::string& class_name, double cpus = 1) {
+    auto spec = std::make_shared<ActorSpec>();
+    spec->actor = {program_.process.value << kActorCounterBits | ++last_id_};
+    spec->class_name = class_name;
+    spec->resources = spec_of(cpus, 1).resources;
+    spec->queue = "one";
+    cluster.advance(1);
+    cluster.apply(Spawn{1, program_.process, {spec}});
+    return spec->actor;
+  }
+
+  const ActorRecord& actor(ActorId id) const { return *cluster.core().actor(id); }
+  bool is_on_b(ActorId id) const { return actor(id).node == cluster.agents.at("b").id; }
+
+  void reach_boundary(ActorId id) {
+    cluster.apply(ActorAlive{actor(id).node, id, actor(id).incarnation, {}});
+    cluster.apply(Renew{actor(id).process, id});
+  }
+
+  void leave(ActorId id) {
+    ActorDestroyed destroyed{actor(id).node, id, actor(id).incarnation};
+    cluster.apply(Kill{0, id});
+    cluster.apply(destroyed);
+  }
+
+  JobCluster cluster;
+
+ private:
+  JobOpened program_;
+  std::uint64_t last_id_ = 0;
+};
+
+// Workers start slowly, so the others may not have reached their first boundary when one of them leaves.
+TEST(WideJobReservation, TheJobStartsWhenEachWorkerOnItsNodeHasGivenWayOnce) {
+  for (unsigned seed = 1; seed <= 200 && !HasFailure(); ++seed) {
+    std::mt19937 random(seed);
+    WideJob test;
+    std::vector<ActorId> workers(4);
+    for (ActorId& id : workers) id = test.spawn("worker");
+    JobId wide = test.submit("two", 2);
+    std::set<ActorId> past_boundary;
+    int departures_from_b = 0;
+    while (departures_from_b < 2) {
+      ActorId& id = workers[random() % workers.size()];
+      if (!test.actor(id).node) continue;
+      if (past_boundary.insert(id).second) {
+        test.reach_boundary(id);
+        continue;
+      }
+      ASSERT_TRUE(test.cluster.core().should_give_way(id, false)) << "seed " << seed;
+      departures_from_b += test.is_on_b(id) ? 1 : 0;
+      test.leave(id);
+      id = test.spawn("worker");
+    }
+    EXPECT_NE(test.cluster.job(wide).state, JobState::waiting) << "seed " << seed;
+  }
+}
+
+TEST(WideJobReservation, OnlyAnActorOfTheSameKindCountsAsTheSuccessorOfAWorker) {
+  auto is_node_b_reserved = [](const std::string& class_name, double cpus) {
+    WideJob test;
+    ActorId on_a = test.spawn("worker");
+    test.reach_boundary(on_a);
+    ActorId on_b = test.spawn("worker");
+    EXPECT_TRUE(test.is_on_b(on_b) && test.is_on_b(test.spawn(class_name, cpus)));
+    test.submit("two", 2);
+    ActorId successor = test.spawn("worker");
+    test.leave(on_b);
+    return !test.actor(successor).node;
+  };
+  EXPECT_TRUE(is_node_b_reserved("worker", 1));
+  EXPECT_FALSE(is_node_b_reserved("replica", 1));
+  EXPECT_FALSE(is_node_b_reserved("worker", 2));
+}
+
+}  // namespace
+}  // namespace troupe::gcs::job_tests
