@@ -66,15 +66,19 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
   JobRecord& job = jobs_.at(record.job);
   ++job.holders;
   job.queue = queue_of(*record.spec);
-  if (record.bundle != kAnyBundle) return;
-  AllocationTerms terms = stored
-                              ? std::move(*stored)
-                              : AllocationTerms{user_of(record.job), now_, price_of(resources, record.node)};
-  open_allocation(record.spec->actor.value, {.job = record.job,
-                                             .queue = queue_of(*record.spec),
-                                             .total = resources,
-                                             .terms = std::move(terms),
-                                             .class_name = record.spec->class_name});
+  bool is_in_gang = record.bundle != kAnyBundle;
+  std::uint64_t holder = is_in_gang ? record.spec->seat.gang.value : record.spec->actor.value;
+  if (!is_in_gang) {
+    AllocationTerms terms =
+        stored ? std::move(*stored)
+               : AllocationTerms{user_of(record.job), now_, price_of(resources, record.node)};
+    open_allocation(holder, {record.job, queue_of(*record.spec), resources, std::move(terms)});
+  }
+  // A gang has no class of its own. The actor in its first bundle tells a sweep's worker from a training.
+  auto found = allocations_.find(holder);
+  if (found == allocations_.end() || (is_in_gang && record.bundle != 0)) return;
+  found->second.class_name = (is_in_gang ? "gang of " : "") + record.spec->class_name;
+  if (job.worker_kinds.contains(found->second.kind())) scheduler_.reached_boundary({holder});
 }
 
 void ControlStore::open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored) {
@@ -95,9 +99,6 @@ void ControlStore::open_allocation(const GangRecord& record, std::optional<Alloc
 // Renewals are not stored, so the time limit of a worker starts again with the head.
 void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) {
   allocation.limit_from = allocation.terms.is_renewed ? now_ : std::min(allocation.terms.since, now_);
-  if (const JobRecord* program = job(allocation.job);
-      program != nullptr && program->worker_kinds.contains(allocation.kind()))
-    scheduler_.reached_boundary({holder});
   set_deadline(holder, allocations_[holder] = std::move(allocation));
 }
 

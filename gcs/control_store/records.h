@@ -178,7 +178,7 @@ struct Allocation {
   AllocationTerms terms;
   Time limit_from = 0;
   Time deadline = 0;            // With 0, it has no time limit.
-  std::string class_name = {};  // It is empty for a gang.
+  std::string class_name = {};  // For a gang, it is derived from the actor in the first bundle.
 
   HolderKind kind() const { return {class_name, total.all()}; }
 };

@@ -119,8 +119,6 @@ class FunctionWorker::Retire final : public VoidInvocation {
   void start(void* worker) override {
     worker_ = static_cast<FunctionWorker*>(worker);
     worker_->retire_call_ = this;
-    // A worker that gives way soon after its start has not reported any boundary yet.
-    if (!worker_->parent_ && !worker_->resources_.empty()) report_boundary(worker_->id(), false, false);
     worker_->check_retirement(0);
   }
   void abandon() override { worker_->retire_call_ = nullptr; }
@@ -375,7 +373,11 @@ bool FunctionWorker::has_obligations() {
 
 void FunctionWorker::check_retirement(std::int64_t waited) {
   if (retire_call_ == nullptr || !Process::running()) return;
-  if (!has_obligations()) return std::exchange(retire_call_, nullptr)->finished();
+  if (!has_obligations()) {
+    // A worker that gives way soon after its start has not reported any boundary yet.
+    if (!parent_ && !resources_.empty()) report_boundary(id(), false, true);
+    return std::exchange(retire_call_, nullptr)->finished();
+  }
   if (!runs_function()) set_lending(true);
   std::int64_t delay = std::clamp(waited, kMillisecond, kSlowPollInterval);
   if (!holds_only_cpus() && waited < kWarnRetainedAfter && waited + delay >= kWarnRetainedAfter) {

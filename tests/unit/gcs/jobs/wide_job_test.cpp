@@ -26,15 +26,24 @@ class WideJob {
     return cluster.submit(spec);
   }
 
-  ActorId spawn(const std::string& class_name, double cpus = 1) {
+  ActorId spawn(const std::string& class_name, double cpus = 1, GangId gang = {}) {
     auto spec = std::make_shared<ActorSpec>();
-    spec->actor = {program_.process.value << kActorCounterBits | ++last_id_};
+    spec->actor = {next_id()};
     spec->class_name = class_name;
     spec->resources = spec_of(cpus, 1).resources;
-    spec->queue = "one";
+    spec->seat.gang = gang;
+    if (!gang) spec->queue = "one";
     cluster.advance(1);
     cluster.apply(Spawn{1, program_.process, {spec}});
     return spec->actor;
+  }
+
+  ActorId spawn_in_new_gang(const std::string& class_name) {
+    auto gang = std::make_shared<GangSpec>();
+    gang->demand = {.id = {next_id()}, .bundles = {spec_of(1, 1).resources}, .queue = "one"};
+    cluster.advance(1);
+    cluster.apply(GangCreate{1, program_.process, gang});
+    return spawn(class_name, 1, gang->demand.id);
   }
 
   const ActorRecord& actor(ActorId id) const { return *cluster.core().actor(id); }
@@ -42,7 +51,7 @@ class WideJob {
 
   void reach_boundary(ActorId id) {
     cluster.apply(ActorAlive{actor(id).node, id, actor(id).incarnation, {}});
-    cluster.apply(Renew{actor(id).process, id});
+    cluster.apply(Renew{actor(id).process, id, true});
   }
 
   void leave(ActorId id) {
@@ -54,6 +63,8 @@ class WideJob {
   JobCluster cluster;
 
  private:
+  std::uint64_t next_id() { return program_.process.value << kActorCounterBits | ++last_id_; }
+
   JobOpened program_;
   std::uint64_t last_id_ = 0;
 };
@@ -99,6 +110,24 @@ TEST(WideJobReservation, OnlyAnActorOfTheSameKindCountsAsTheSuccessorOfAWorker) 
   EXPECT_TRUE(is_node_b_reserved("worker", 1));
   EXPECT_FALSE(is_node_b_reserved("replica", 1));
   EXPECT_FALSE(is_node_b_reserved("worker", 2));
+}
+
+TEST(WideJobReservation, OnlyAGangOfTheSameClassCountsAsTheSuccessorOfAGang) {
+  auto is_node_b_reserved = [](const std::string& class_name) {
+    WideJob test;
+    test.reach_boundary(test.spawn_in_new_gang("leader"));
+    ActorId on_b = test.spawn("worker");
+    test.reach_boundary(on_b);
+    EXPECT_TRUE(test.is_on_b(on_b) && test.is_on_b(test.spawn_in_new_gang(class_name)));
+    test.submit("two", 2);
+    ActorId successor = test.spawn("worker");
+    test.leave(on_b);
+    return !test.actor(successor).node;
+  };
+  EXPECT_TRUE(is_node_b_reserved("leader"));
+  EXPECT_FALSE(is_node_b_reserved("rank"));
+  EXPECT_FALSE(
+      is_node_b_reserved("worker"));  // It has the class and the resources of a worker, but is a gang.
 }
 
 }  // namespace
