@@ -77,8 +77,8 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
   // A gang has no class of its own. The actor in its first bundle tells a sweep's worker from a training.
   auto found = allocations_.find(holder);
   if (found == allocations_.end() || (is_in_gang && record.bundle != 0)) return;
-  found->second.class_name = (is_in_gang ? "gang of " : "") + record.spec->class_name;
-  if (job.worker_kinds.contains(found->second.kind())) scheduler_.reached_boundary({holder});
+  found->second.kind.class_name = record.spec->class_name;
+  if (job.worker_kinds.contains(found->second.kind)) scheduler_.reached_boundary({holder});
 }
 
 void ControlStore::open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored) {
@@ -86,6 +86,7 @@ void ControlStore::open_allocation(const GangRecord& record, std::optional<Alloc
   const BatchJob* job = batch_job_of(demand.id);
   Time since = job != nullptr && job->is_running() ? job->history.back().started : now_;
   Allocation allocation{record.job, demand.queue, {}, {user_of(record.job), since}};
+  allocation.kind.is_gang = true;
   const std::vector<Part>& parts = *placement_.bundles().parts(demand.id);
   for (std::size_t i = 0; i < parts.size(); ++i) {
     allocation.total.add(demand.bundles[i]);
@@ -99,6 +100,7 @@ void ControlStore::open_allocation(const GangRecord& record, std::optional<Alloc
 // Renewals are not stored, so the time limit of a worker starts again with the head.
 void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) {
   allocation.limit_from = allocation.terms.is_renewed ? now_ : std::min(allocation.terms.since, now_);
+  allocation.kind.amounts = allocation.total.all();
   set_deadline(holder, allocations_[holder] = std::move(allocation));
 }
 
@@ -164,11 +166,11 @@ void ControlStore::on(Renew& e, Actions& out) {
   auto& [holder, allocation] = *found;
   // One report covers all workers of this kind. If those that are still starting counted as endless, each
   // would keep a reservation away from its node, and the next successor would get what becomes free there.
-  HolderKind kind = allocation.kind();
+  const HolderKind& kind = allocation.kind;
   if (auto program = jobs_.find(allocation.job);
       program != jobs_.end() && program->second.worker_kinds.insert(kind).second) {
     for (const auto& [id, other] : allocations_)
-      if (other.job == allocation.job && other.kind() == kind) scheduler_.reached_boundary({id});
+      if (other.job == allocation.job && other.kind == kind) scheduler_.reached_boundary({id});
   }
   scheduler_.reached_boundary({holder});  // The scheduler may not have known it at the first report.
   if (!std::exchange(allocation.terms.is_renewed, true))

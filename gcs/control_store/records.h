@@ -164,7 +164,8 @@ struct AllocationTerms {
 
 // Within a program, a worker and its successors are of one kind.
 struct HolderKind {
-  std::string class_name;
+  bool is_gang = false;
+  std::string class_name;  // For a gang, it is the class of the actor in the first bundle.
   std::vector<std::pair<std::string, std::int64_t>> amounts;
   auto operator<=>(const HolderKind&) const = default;
 };
@@ -177,10 +178,8 @@ struct Allocation {
   Resources total;
   AllocationTerms terms;
   Time limit_from = 0;
-  Time deadline = 0;            // With 0, it has no time limit.
-  std::string class_name = {};  // For a gang, it is derived from the actor in the first bundle.
-
-  HolderKind kind() const { return {class_name, total.all()}; }
+  Time deadline = 0;  // With 0, it has no time limit.
+  HolderKind kind = {};
 };
 
 // A program that reserves resources, in the form of a batch job.
