@@ -78,7 +78,7 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
   auto found = allocations_.find(holder);
   if (found == allocations_.end() || (is_in_gang && record.bundle != 0)) return;
   found->second.kind.class_name = record.spec->class_name;
-  if (job.worker_kinds.contains(found->second.kind)) scheduler_.reached_boundary({holder});
+  update_expected_end(holder);
 }
 
 void ControlStore::open_allocation(const GangRecord& record, std::optional<AllocationTerms> stored) {
@@ -164,15 +164,7 @@ void ControlStore::on(Renew& e, Actions& out) {
   auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
   if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
   auto& [holder, allocation] = *found;
-  // One report covers all workers of this kind. If those that are still starting counted as endless, each
-  // would keep a reservation away from its node, and the next successor would get what becomes free there.
-  const HolderKind& kind = allocation.kind;
-  if (auto program = jobs_.find(allocation.job);
-      program != jobs_.end() && program->second.worker_kinds.insert(kind).second) {
-    for (const auto& [id, other] : allocations_)
-      if (other.job == allocation.job && other.kind == kind) scheduler_.reached_boundary({id});
-  }
-  scheduler_.reached_boundary({holder});  // The scheduler may not have known it at the first report.
+  record_boundary(holder, allocation);
   if (!std::exchange(allocation.terms.is_renewed, true))
     persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
   if (allocation.deadline != 0 && allocation.deadline <= now_) return;

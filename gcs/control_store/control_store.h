@@ -204,6 +204,11 @@ class ControlStore {
   void set_deadline(std::uint64_t holder, Allocation& allocation);
   void enforce_time_limits(Actions& out);
 
+  // expected_ends.cpp
+  void update_expected_end(std::uint64_t holder);
+  void record_boundary(std::uint64_t holder, Allocation& allocation);
+  void record_retention(ActorId worker);
+
   // giving_way.cpp
   struct Contender;
   std::vector<Contender> contenders_of(JobId holder) const;

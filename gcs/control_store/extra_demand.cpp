@@ -58,6 +58,7 @@ void ControlStore::submit(ActorRecord& record) {
 void ControlStore::count_in_queue(ActorRecord& record) {
   submit(record);
   scheduler_.started({record.spec->actor.value}, {{record.node, record.gpus}}, now_);
+  update_expected_end(record.spec->actor.value);
 }
 
 // The first queues also apply to the actors that exist already.

@@ -381,7 +381,8 @@ kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
 }
 
 kj::Promise<void> SessionServant::lend(LendContext context) {
-  head().apply(Lend{process_, {context.getParams().getActor()}, context.getParams().getOn()});
+  auto params = context.getParams();
+  head().apply(Lend{process_, {params.getActor()}, params.getOn(), params.getIsRetained()});
   return kj::READY_NOW;
 }
 

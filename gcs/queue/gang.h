@@ -60,6 +60,15 @@ struct Rank {  // The smallest rank starts first.
   }
 };
 
+struct EndOrder {  // The smallest is expected to end first.
+  Time at = 0;
+  bool is_last = false;
+  Rank rank;
+  bool operator<(const EndOrder& other) const {
+    return std::tie(at, is_last, rank) < std::tie(other.at, other.is_last, other.rank);
+  }
+};
+
 // The reason why a gang waits, as of the last round.
 enum class Why : std::uint8_t {
   turn,     // Other gangs are ahead of it.
@@ -84,8 +93,8 @@ struct Gang {
   Time ran = 0;       // The duration of earlier runs.
   Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
-  bool has_boundaries = false;   // During this run, it returns its resources soon when they are wanted.
-  std::vector<NodeId> promised;  // The nodes that are being preempted for it.
+  ExpectedEnd expected_end = ExpectedEnd::estimate;  // It applies to this run.
+  std::vector<NodeId> promised;                      // The nodes that are being preempted for it.
   Why why = Why::turn;
   std::uint64_t why_round = 0;  // The round that set `why`.
   GangId other;
@@ -97,9 +106,11 @@ struct Gang {
   // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;
-    if (state == State::running && has_boundaries) return start;
+    if (state == State::running && expected_end != ExpectedEnd::estimate)
+      return expected_end == ExpectedEnd::soon ? start : kNever;
     return demand.estimate > 0 ? start + std::max<Time>(0, demand.estimate - ran) : kNever;
   }
+  EndOrder end_order() const { return {ends(since), expected_end == ExpectedEnd::last, rank}; }
 };
 
 struct Victim {  // The cheapest sorts first: the lowest priority, then the shortest run.

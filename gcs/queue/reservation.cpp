@@ -114,9 +114,9 @@ Endings::Endings(const Running& running, std::vector<Ending> started, Time now)
 
 std::optional<Ending> Endings::next() {
   while (at_ != end_ && at_->second->state == Gang::State::leaving) ++at_;
-  if (at_ != end_ && (started_.empty() || at_->first.first <= started_.back().at)) {
+  if (at_ != end_ && (started_.empty() || (!at_->first.is_last && at_->first.at <= started_.back().at))) {
     const Gang& gang = *at_->second;
-    Time at = std::max(now_, at_->first.first);
+    Time at = std::max(now_, at_->first.at);
     ++at_;
     return Ending{at, gang.shape.get(), &gang.places};
   }

@@ -17,7 +17,7 @@ struct Ending {
 // Iterates lazily over the running gangs by expected end, as a decision usually needs only the first few.
 class Endings {
  public:
-  using Running = std::map<std::pair<Time, Rank>, const Gang*>;
+  using Running = std::map<EndOrder, const Gang*>;
   // `started` has the gangs that this round has started. `running` must outlive this object.
   Endings(const Running& running, std::vector<Ending> started, Time now);
   std::optional<Ending> next();

@@ -22,8 +22,6 @@ std::size_t hash_of(const std::vector<Resources>& bundles, Strategy strategy) {
   return hash;
 }
 
-std::pair<Time, queue::Rank> end_of(const Gang& gang) { return {gang.ends(gang.since), gang.rank}; }
-
 }  // namespace
 
 Gang* Scheduler::State::find(GangId id) {
@@ -72,7 +70,7 @@ void Scheduler::State::enter(Gang& gang) {
     if (gang.topology_deadline != 0) topology_deadlines.emplace(gang.topology_deadline, gang.demand.id);
   } else {
     shares.add(gang);
-    running.emplace(end_of(gang), &gang);
+    running.emplace(gang.end_order(), &gang);
     if (gang.demand.preemptible && gang.state == Gang::State::running)
       victims.insert({gang.demand.priority, gang.since, &gang});
     if (gang.may_be_overdue()) estimates.emplace(gang.ends(gang.since), gang.demand.id);
@@ -85,7 +83,7 @@ void Scheduler::State::leave(Gang& gang) {
     topology_deadlines.erase({gang.topology_deadline, gang.demand.id});
   } else {
     shares.remove(gang);
-    running.erase(end_of(gang));
+    running.erase(gang.end_order());
     estimates.erase({gang.ends(gang.since), gang.demand.id});
     victims.erase({gang.demand.priority, gang.since, &gang});
   }
@@ -169,18 +167,19 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->places = std::move(places);
   gang->since = now;
   gang->backfilled = backfilled;
-  gang->has_boundaries = false;
+  gang->expected_end = ExpectedEnd::estimate;
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);
 }
 
-void Scheduler::reached_boundary(GangId id) {
+bool Scheduler::set_expected_end(GangId id, ExpectedEnd end) {
   Gang* gang = state_->find(id);
-  if (gang == nullptr || gang->state != Gang::State::running || gang->has_boundaries) return;
+  if (gang == nullptr || gang->state != Gang::State::running || gang->expected_end == end) return false;
   state_->leave(*gang);
-  gang->has_boundaries = true;
+  gang->expected_end = end;
   state_->enter(*gang);
+  return true;
 }
 
 void Scheduler::ended(GangId id, Time) {

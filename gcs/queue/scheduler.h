@@ -30,6 +30,14 @@ enum class Policy : std::uint8_t {
   attained   // The least received work, in levels, runs first, and preempts other gangs.
 };
 
+// When a running gang is expected to return its resources. A reservation prefers the nodes that are free
+// first.
+enum class ExpectedEnd : std::uint8_t {
+  estimate,  // According to its estimate, or after all gangs that have one.
+  soon,      // It works in short pieces, and leaves when its resources are wanted.
+  last,      // After all other gangs, because it has no work that could finish.
+};
+
 using BundlePlace = Part;
 
 struct Start {
@@ -104,8 +112,8 @@ class Scheduler {
   void exclude(GangId gang, std::vector<NodeId> nodes);
   // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
-  // Reports that a running gang works in short pieces, so a reservation prefers its nodes.
-  void reached_boundary(GangId gang);
+  // Returns whether the value has changed. It has no effect unless the gang is running.
+  bool set_expected_end(GangId gang, ExpectedEnd end);
   // Reports that a running gang has a new allocation.
   void moved(GangId gang, std::vector<BundlePlace> places);
   // Reports that the gang has finished or was withdrawn. It has no effect on an unknown gang.

@@ -147,7 +147,7 @@ std::string Scheduler::check() const {
       queue::add_to(used[gang.queue], gang.shape->need);
       if (gang.places.size() != gang.shape->bundles.size())
         return name + " runs without all its reservations";
-      auto at = state_->running.find({gang.ends(gang.since), gang.rank});
+      auto at = state_->running.find(gang.end_order());
       if (at == state_->running.end() || at->second != &gang) return name + " runs and is not listed";
     }
     if ((gang.state == Gang::State::leaving) != (state_->leaving.count(id) > 0))

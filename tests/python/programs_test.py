@@ -9,7 +9,6 @@ import unittest
 
 from python_case import PACKAGES, TIMEOUT
 from support.cluster import ClusterCase
-from support.job_cluster import UNTIL_GO, JobsCase
 from support.ports import free_port
 from support.processes import wait_for_output
 from support.waiting import wait_until
@@ -187,41 +186,6 @@ class SharedCluster(ProgramCase):
                     print(error)
         """))
         self.assertRegex(output, "a Python actor of another user.*\n.*accepts pickled calls only from its own user")
-
-
-class BesideBatchJobs(JobsCase):
-    def test_a_worker_that_has_retired_marks_later_workers_for_a_reservation(self):
-        """No worker reaches a boundary between two functions, so only the first one's retirement tells the head about them."""
-        cluster = self.new_cluster()
-        cluster.start_node("a", "--cpus", "4", "--gpus", "2")
-        cluster.set_queues("{one: {}, two: {quota: {gpus: 2, cpus: 1}}}")
-        one_gpu = ("--queue", "one", "--gpus", "1")
-        on_a = [cluster.submit_script(UNTIL_GO, *one_gpu) for _ in range(2)]
-        for number in on_a:
-            cluster.wait_for_state(number, "running")
-        cluster.start_node("b", "--cpus", "4", "--gpus", "2")
-
-        def program_gpus():
-            return sum(job["gpus"] for job in cluster.jobs("--active") if job["kind"] == "program")
-
-        text = textwrap.dedent("""
-            sleep = troupe.remote(gpus=1)(lambda seconds: time.sleep(seconds))
-            sleep.remote(0).get()
-            print("first result")
-            while not os.path.exists("continue"): time.sleep(0.01)
-            troupe.get([sleep.remote(1000) for _ in range(2)])
-        """)
-        (cluster.work / "program.py").write_text(PRELUDE + text)
-        program = cluster.start(sys.executable, "-u", "program.py", TROUPE_QUEUE="one")
-        wait_for_output(program, "first result")
-        wait_until(lambda: program_gpus() == 0, program.output)
-        (cluster.work / "continue").touch()
-        wait_until(lambda: program_gpus() == 2, program.output)
-
-        cluster.submit("--queue", "two", "--gpus", "2", "--", "true")
-        cluster.run("job", "stop", on_a[0])
-        # The wide job's reservation is on node b, so another job may take the free GPU of node a.
-        self.assert_fields(cluster.wait_for_state(cluster.submit_script(UNTIL_GO, *one_gpu), "running"), nodes=["a"])
 
 
 if __name__ == "__main__":

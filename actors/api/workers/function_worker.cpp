@@ -28,6 +28,8 @@ constexpr std::int64_t kSlowPollInterval = 250 * kMillisecond;
 // A restarted head does not know about loans, so they are repeated.
 constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
 constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
+// Reporting a brief delay of an exit would move a job's reservation away just before the node becomes free.
+constexpr std::int64_t kReportRetainedAfter = 5'000 * kMillisecond;
 constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
 constexpr std::int64_t kTrimHeapAfter = 10 * kMillisecond;  // Too short to fault in much more than 10 MB.
 constexpr std::int64_t kBoundaryInterval = 2'000 * kMillisecond;
@@ -65,9 +67,9 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
 }
 
 // Only the worker with the reservation can lend it, so a stand-in reports to its parent.
-void lend_cpus(ActorId worker, ActorId parent, bool lends) {
+void lend_cpus(ActorId worker, ActorId parent, bool lends, bool is_retained = false) {
   if (!Process::running()) return;
-  if (!parent) return Process::get().lend_cpus(worker, lends);
+  if (!parent) return Process::get().lend_cpus(worker, lends, is_retained);
   Writer args;
   encode(args, lends);
   CallRequest request;
@@ -233,7 +235,8 @@ bool FunctionWorker::gives_way() {
   std::int64_t previous_start = std::exchange(started_at_, now);
   bool is_first = previous_start == 0;
   if (is_first) reported_at_ = now;
-  if (now - reported_at_ >= kBoundaryInterval && !resources_.empty()) {
+  bool is_due = std::exchange(has_reported_retention_, false) || now - reported_at_ >= kBoundaryInterval;
+  if (is_due && !resources_.empty()) {
     // Short functions continue meanwhile, because one more of them delays no other work.
     report_boundary(id(), false, now - previous_start >= kSlowPollInterval);
     reported_at_ = now;
@@ -242,6 +245,7 @@ bool FunctionWorker::gives_way() {
 }
 
 void FunctionWorker::on_start(const Invocation& call) {
+  if (call.method < function_count()) idle_since_ = 0;
   bool was_idle = retire_call_ != nullptr || (is_lending_ && waiting_ == 0);
   if (was_idle && call.method < function_count()) set_lending(false);
   if (!is_submitted_function(call)) return;
@@ -345,7 +349,20 @@ void FunctionWorker::set_lending(bool lends) {
   bool has_changed = std::exchange(is_lending_, lends) != lends;
   if (!has_changed && (!lends || steady_ns() - lent_at_ < kLoanRepeatInterval)) return;
   lent_at_ = steady_ns();
-  lend_cpus(id(), parent_, lends);
+  bool is_retained = lends && check_retention();
+  if (is_retained) has_reported_retention_ = true;
+  lend_cpus(id(), parent_, lends, is_retained);
+}
+
+// A nested function that has no worker yet is not work, because it may be queued behind the job that waits
+// for this worker's resources.
+bool FunctionWorker::check_retention() {
+  if (runs_function() || pools_->has_running_functions()) {
+    idle_since_ = 0;
+    return false;
+  }
+  if (idle_since_ == 0) idle_since_ = steady_ns();
+  return steady_ns() - idle_since_ >= kReportRetainedAfter;
 }
 
 // ---- exiting ----

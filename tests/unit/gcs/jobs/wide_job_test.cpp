@@ -11,12 +11,17 @@ namespace {
 // cluster.
 class WideJob {
  public:
-  WideJob() {
+  explicit WideJob(bool has_queues = true) {
     cluster.add_node("a", 4, 2);
-    cluster.apply(SetQueues{0, {{{.name = "one"}, {.name = "two", .quota = spec_of(1, 2).resources}}}});
-    submit("one", 1);
+    if (has_queues) set_queues();
+    endless = submit(kDefaultQueue, 1);
     cluster.add_node("b", 4, 2);
     program_ = std::get<JobOpened>(cluster.apply(JobOpen{1, {}}));
+  }
+
+  void set_queues() {
+    cluster.apply(
+        SetQueues{0, {{{.name = kDefaultQueue}, {.name = "two", .quota = spec_of(1, 2).resources}}}});
   }
 
   JobId submit(const std::string& queue, double gpus) {
@@ -32,7 +37,6 @@ class WideJob {
     spec->class_name = class_name;
     spec->resources = spec_of(cpus, 1).resources;
     spec->seat.gang = gang;
-    if (!gang) spec->queue = "one";
     cluster.advance(1);
     cluster.apply(Spawn{1, program_.process, {spec}});
     return spec->actor;
@@ -40,7 +44,7 @@ class WideJob {
 
   ActorId spawn_in_new_gang(const std::string& class_name) {
     auto gang = std::make_shared<GangSpec>();
-    gang->demand = {.id = {next_id()}, .bundles = {spec_of(1, 1).resources}, .queue = "one"};
+    gang->demand = {.id = {next_id()}, .bundles = {spec_of(1, 1).resources}, .queue = kDefaultQueue};
     cluster.advance(1);
     cluster.apply(GangCreate{1, program_.process, gang});
     return spawn(class_name, 1, gang->demand.id);
@@ -50,8 +54,21 @@ class WideJob {
   bool is_on_b(ActorId id) const { return actor(id).node == cluster.agents.at("b").id; }
 
   void reach_boundary(ActorId id) {
-    cluster.apply(ActorAlive{actor(id).node, id, actor(id).incarnation, {}});
+    report_alive(id);
     cluster.apply(Renew{actor(id).process, id, true});
+  }
+
+  void lend(ActorId id, bool on, bool is_retained) {
+    report_alive(id);
+    cluster.apply(Lend{actor(id).process, id, on, is_retained});
+  }
+
+  // Submits the wide job, and returns whether the GPU that this worker leaves is kept for that job.
+  bool keeps_gpu_of(ActorId worker) {
+    submit("two", 2);
+    ActorId successor = spawn("worker");
+    leave(worker);
+    return !actor(successor).node;
   }
 
   void leave(ActorId id) {
@@ -61,8 +78,10 @@ class WideJob {
   }
 
   JobCluster cluster;
+  JobId endless;
 
  private:
+  void report_alive(ActorId id) { cluster.apply(ActorAlive{actor(id).node, id, actor(id).incarnation, {}}); }
   std::uint64_t next_id() { return program_.process.value << kActorCounterBits | ++last_id_; }
 
   JobOpened program_;
@@ -102,10 +121,7 @@ TEST(WideJobReservation, OnlyAnActorOfTheSameKindCountsAsTheSuccessorOfAWorker) 
     test.reach_boundary(on_a);
     ActorId on_b = test.spawn("worker");
     EXPECT_TRUE(test.is_on_b(on_b) && test.is_on_b(test.spawn(class_name, cpus)));
-    test.submit("two", 2);
-    ActorId successor = test.spawn("worker");
-    test.leave(on_b);
-    return !test.actor(successor).node;
+    return test.keeps_gpu_of(on_b);
   };
   EXPECT_TRUE(is_node_b_reserved("worker", 1));
   EXPECT_FALSE(is_node_b_reserved("replica", 1));
@@ -119,15 +135,76 @@ TEST(WideJobReservation, OnlyAGangOfTheSameClassCountsAsTheSuccessorOfAGang) {
     ActorId on_b = test.spawn("worker");
     test.reach_boundary(on_b);
     EXPECT_TRUE(test.is_on_b(on_b) && test.is_on_b(test.spawn_in_new_gang(class_name)));
-    test.submit("two", 2);
-    ActorId successor = test.spawn("worker");
-    test.leave(on_b);
-    return !test.actor(successor).node;
+    return test.keeps_gpu_of(on_b);
   };
   EXPECT_TRUE(is_node_b_reserved("leader"));
   EXPECT_FALSE(is_node_b_reserved("rank"));
   EXPECT_FALSE(
       is_node_b_reserved("worker"));  // It has the class and the resources of a worker, but is a gang.
+}
+
+TEST(WideJobReservation, AWorkerIsAvoidedFromItsRetentionUntilItsNextBoundary) {
+  for (unsigned seed = 1; seed <= 300 && !HasFailure(); ++seed) {
+    std::mt19937 random(seed);
+    WideJob test;
+    std::vector<ActorId> workers{test.spawn("worker"), test.spawn("worker"), test.spawn("worker")};
+    ASSERT_TRUE(test.is_on_b(workers[1]) && test.is_on_b(workers[2]));
+    std::set<ActorId> retained;
+    bool has_any_boundary = false;
+    for (unsigned step = 0; step <= seed / 20; ++step) {  // The shortest histories come first.
+      ActorId id = workers[random() % workers.size()];
+      if (auto choice = random() % 3; choice == 0) {
+        test.reach_boundary(id);
+        retained.erase(id);
+        has_any_boundary = true;
+      } else if (choice == 1) {
+        test.lend(id, true, true);
+        retained.insert(id);
+      } else {
+        test.lend(id, random() % 2 == 0, false);
+      }
+    }
+    // Between equals, the node with the older work is reserved, which is a.
+    bool prefers_b = !retained.contains(workers[2]) && (has_any_boundary || retained.contains(workers[0]));
+    EXPECT_EQ(test.keeps_gpu_of(workers[1]), prefers_b) << "seed " << seed;
+  }
+}
+
+TEST(WideJobReservation, ARetentionMovesTheReservationWithoutAnyOtherEvent) {
+  WideJob test;
+  test.reach_boundary(test.spawn("worker"));
+  ActorId on_b = test.spawn("worker");
+  test.lend(on_b, true, false);
+  test.submit("two", 2);
+  JobId narrow = test.submit(kDefaultQueue, 1);
+  ASSERT_EQ(test.cluster.job(narrow).state, JobState::waiting);
+  test.lend(on_b, true, true);
+  EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
+}
+
+TEST(WideJobReservation, TheJobWaitsForYoungerJobsInsteadOfARetainedWorker) {
+  WideJob test;
+  JobId other = test.submit(kDefaultQueue, 1);
+  ActorId retained = test.spawn("worker");
+  ASSERT_TRUE(test.is_on_b(retained) && test.is_on_b(test.spawn("replica")));
+  test.lend(retained, true, true);
+  std::vector<JobId> younger{test.submit(kDefaultQueue, 1), test.submit(kDefaultQueue, 1)};
+  for (JobId id : {test.endless, other}) test.cluster.exit("a", id, 0);
+  JobId wide = test.submit("two", 2);
+  test.submit(kDefaultQueue, 1);
+  ASSERT_EQ(test.cluster.job(wide).state, JobState::waiting);
+  for (JobId id : younger) test.cluster.exit("a", id, 0);
+  EXPECT_NE(test.cluster.job(wide).state, JobState::waiting);
+}
+
+TEST(WideJobReservation, ABoundaryCountsIfItPrecedesTheFirstQueues) {
+  WideJob test(false);
+  test.submit(kDefaultQueue, 1);
+  ActorId on_b = test.spawn("worker");
+  ASSERT_TRUE(test.is_on_b(on_b) && test.is_on_b(test.spawn("worker")));
+  test.reach_boundary(on_b);
+  test.set_queues();
+  EXPECT_TRUE(test.keeps_gpu_of(on_b));
 }
 
 }  // namespace

@@ -1,0 +1,108 @@
+"""Which node is reserved for a batch job that needs a whole node, while function workers hold GPUs."""
+
+import signal
+import sys
+import textwrap
+import unittest
+
+from python_case import PACKAGES
+from support.job_cluster import UNTIL_GO, JobsCase
+from support.processes import wait_for_output
+from support.waiting import wait_until
+
+ONE_GPU = ("--queue", "one", "--gpus", "1")
+
+# No worker reaches a boundary between two functions, so only the first one's retirement tells the head about them.
+PRELUDE = """
+import os, signal, time, troupe
+
+@troupe.remote(gpus=1)
+def on_gpu(function): function()
+
+on_gpu.remote(lambda: None).get()
+print("first result")
+while not os.path.exists("continue"): time.sleep(0.01)
+"""
+
+
+class WideJob(JobsCase):
+    """Two endless jobs hold the GPUs of node a, and a program uses those of node b."""
+
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.new_cluster()
+        self.cluster.start_node("a", "--cpus", "4", "--gpus", "2")
+        self.cluster.set_queues("{one: {}, two: {quota: {gpus: 2, cpus: 1}}}")
+        self.on_a = [self.cluster.submit_script(UNTIL_GO, *ONE_GPU) for _ in range(2)]
+        for number in self.on_a:
+            self.cluster.wait_for_state(number, "running")
+        self.cluster.start_node("b", "--cpus", "4", "--gpus", "2")
+
+    def program_gpus(self):
+        return sum(job["gpus"] for job in self.cluster.jobs("--active") if job["kind"] == "program")
+
+    def submit_behind_program(self, text, gpus):
+        """Submits the wide job when the program holds that many GPUs, and returns the program."""
+        (self.cluster.work / "program.py").write_text(PRELUDE + textwrap.dedent(text))
+        program = self.cluster.start(sys.executable, "-u", "program.py", TROUPE_QUEUE="one", PYTHONPATH=str(PACKAGES))
+        wait_for_output(program, "first result")
+        wait_until(lambda: self.program_gpus() == 0, program.output)
+        (self.cluster.work / "continue").touch()
+        wait_until(lambda: self.program_gpus() == gpus, program.output)
+        self.wide = self.cluster.submit("--queue", "two", "--gpus", "2", "--", "true")
+        return program
+
+    def assert_not_reserved(self, node):
+        """Checks that a later job gets the free GPU of that node while the wide job waits."""
+        later = self.cluster.submit_script(UNTIL_GO, *ONE_GPU)
+        self.assert_fields(self.cluster.wait_for_state(later, "running"), nodes=[node])
+        self.assert_fields(self.cluster.job(self.wide), state="waiting")
+
+    def test_a_worker_that_has_retired_marks_later_workers(self):
+        self.submit_behind_program("troupe.get([on_gpu.remote(lambda: time.sleep(1000)) for _ in range(2)])", gpus=2)
+        self.cluster.run("job", "stop", self.on_a[0])
+        self.assert_not_reserved("a")
+
+    def test_a_worker_that_stays_for_its_actor_does_not_attract_the_reservation(self):
+        self.submit_behind_program("""
+            @troupe.remote
+            class Service: pass
+
+            on_gpu.remote(lambda: Service.options(name="service").remote()).get()
+            time.sleep(1000)
+        """, gpus=1)
+        self.assert_not_reserved("b")
+
+    def test_a_worker_of_a_paused_program_does_not_attract_the_reservation(self):
+        program = self.submit_behind_program("""
+            driver = os.getpid()
+            on_gpu.remote(lambda: os.kill(driver, signal.SIGSTOP)).get()
+        """, gpus=1)
+        self.addCleanup(program.send_signal, signal.SIGCONT)
+        self.assert_not_reserved("b")
+
+    def test_a_worker_whose_nested_function_is_behind_the_job_does_not_attract_the_reservation(self):
+        self.submit_behind_program("""
+            on_gpu.remote(lambda: on_gpu.options(gpus=2).remote(lambda: None)).get()
+            time.sleep(1000)
+        """, gpus=1)
+        self.assert_not_reserved("b")
+
+    def test_a_worker_whose_nested_function_runs_keeps_the_reservation(self):
+        self.submit_behind_program("""
+            @troupe.remote(node="a")
+            def nested(path):
+                while not os.path.exists(path): time.sleep(0.01)
+                time.sleep(9)  # An idle worker would count as retained by then.
+
+            path = os.path.abspath("submitted")
+            on_gpu.remote(lambda: nested.remote(path)).get()
+            time.sleep(1000)
+        """, gpus=1)
+        self.cluster.submit_script(UNTIL_GO, *ONE_GPU)
+        (self.cluster.work / "submitted").touch()
+        self.assert_fields(self.cluster.wait_for_state(self.wide, "succeeded"), nodes=["b"])
+
+
+if __name__ == "__main__":
+    unittest.main()
