@@ -284,7 +284,7 @@ interface Session {
   lend @17 (actor :UInt64, on :Bool, isRetained :Bool) -> ();
   # An actor of the asking process waits: others may have its CPUs meanwhile. It gets them back at once, and the node is
   # short of them until others end. May be repeated.
-  # `isRetained` says that it is an idle worker that cannot exit, which holds until its next giveWay. Heads before 0.4 ignore it.
+  # `isRetained` says whether it is a worker that has been idle for a while and cannot exit. Heads before 0.4 ignore it.
   giveWay @18 (actor :UInt64, withGang :Bool) -> (wanted :Bool, actors :List(UInt64));
   # Asks whether reservations should be returned (docs/design/policy.md). `actor` is a worker of the asking process that is
   # between two pieces of work; `withGang` says that it can return its whole gang. Without `actor`, the answer lists the wanted

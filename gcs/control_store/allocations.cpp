@@ -107,6 +107,7 @@ void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) 
 void ControlStore::close_allocation(const ActorRecord& record, Actions& out) {
   if (record.spec->resources.empty()) return;
   --jobs_.at(record.job).holders;
+  if (!record.queued) scheduler_.ended({record.spec->actor.value}, now_);  // See update_expected_end().
   close_allocation(record.spec->actor.value, now_, out);
 }
 

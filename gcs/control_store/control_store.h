@@ -206,8 +206,8 @@ class ControlStore {
 
   // expected_ends.cpp
   void update_expected_end(std::uint64_t holder);
-  void record_boundary(std::uint64_t holder, Allocation& allocation);
-  void record_retention(ActorId worker);
+  void record_boundary(std::uint64_t holder, const Allocation& allocation);
+  void record_retention(ActorId worker, bool is_retained);
 
   // giving_way.cpp
   struct Contender;
@@ -314,6 +314,7 @@ class ControlStore {
   // Gangs.
   GangId named_gang(const std::string& name) const;
   void settle_gangs(Actions& out);
+  std::string queue_reason(GangId id) const;  // Returns why the scheduler keeps this gang or actor waiting.
   // Whether the cluster could hold them, if nothing ran there: as it is, or with all nodes that may come.
   enum class Chance : std::uint8_t { now, later, never };
   class Emptied;

@@ -1,5 +1,7 @@
 // Tells the scheduler when workers are expected to return their resources, which decides the nodes of a job's
 // reservation (docs/design/policy.md).
+#include <utility>
+
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -8,18 +10,18 @@ void ControlStore::update_expected_end(std::uint64_t holder) {
   const Allocation* held = allocation(holder);
   if (held == nullptr) return;
   const JobRecord* program = job(held->job);
-  ExpectedEnd end = ExpectedEnd::estimate;
-  if (held->is_retained)
-    end = ExpectedEnd::last;
-  else if (program != nullptr && program->worker_kinds.contains(held->kind))
-    end = ExpectedEnd::soon;
-  if (scheduler_.set_expected_end({holder}, end)) settled_changes_ = ~std::uint64_t{0};
+  ExpectedEnd end{.is_soon = program != nullptr && program->worker_kinds.contains(held->kind),
+                  .is_retained = held->is_retained};
+  if ((end.is_soon || end.is_retained) && !held->kind.is_gang) {
+    const ActorRecord& worker = actors_.at({holder});
+    scheduler_.add_unqueued({holder}, held->total, {worker.node, worker.gpus}, now_);
+  }
+  if (scheduler_.set_expected_end({holder}, end, now_)) settled_changes_ = ~std::uint64_t{0};
 }
 
 // One report covers all workers of this kind. If those that are still starting counted as endless, each would
 // keep a reservation away from its node, and the next successor would get what becomes free there.
-void ControlStore::record_boundary(std::uint64_t holder, Allocation& allocation) {
-  allocation.is_retained = false;
+void ControlStore::record_boundary(std::uint64_t holder, const Allocation& allocation) {
   auto program = jobs_.find(allocation.job);
   bool is_new_kind = program != jobs_.end() && program->second.worker_kinds.insert(allocation.kind).second;
   if (!is_new_kind) return update_expected_end(holder);
@@ -27,11 +29,10 @@ void ControlStore::record_boundary(std::uint64_t holder, Allocation& allocation)
     if (other.job == allocation.job) update_expected_end(id);
 }
 
-void ControlStore::record_retention(ActorId worker) {
+void ControlStore::record_retention(ActorId worker, bool is_retained) {
   auto found = allocations_.find(worker.value);
   if (found == allocations_.end()) return;  // It has no resources, or those of a gang.
-  found->second.is_retained = true;
-  update_expected_end(worker.value);
+  if (std::exchange(found->second.is_retained, is_retained) != is_retained) update_expected_end(worker.value);
 }
 
 }  // namespace troupe::gcs

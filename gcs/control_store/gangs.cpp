@@ -43,6 +43,11 @@ GangId ControlStore::named_gang(const std::string& name) const {
   return at == gang_names_.end() ? GangId{} : at->second;
 }
 
+std::string ControlStore::queue_reason(GangId id) const {
+  const GangRecord* first = gang(scheduler_.first());
+  return scheduler_.reason(id, first == nullptr ? "" : first->spec->name);
+}
+
 GangState ControlStore::state_of(const GangRecord& record) const {
   GangId id = record.spec->demand.id;
   GangState state{id, record.phase, record.epoch, {}, {}, nullptr};
@@ -53,10 +58,8 @@ GangState ControlStore::state_of(const GangRecord& record) const {
   if (record.phase == GangPhase::leaving) state.waiting = record.eviction.why;
   if (record.phase != GangPhase::waiting) return state;
   if (!record.infeasible || !knows_nodes()) {
-    const GangRecord* first = gang(scheduler_.first());
     state.reason = nodes_.empty() ? WaitReason::new_nodes : scheduler_.wait_reason(id);
-    state.waiting = nodes_.empty() ? "no node has joined yet"
-                                   : scheduler_.reason(id, first == nullptr ? "" : first->spec->name);
+    state.waiting = nodes_.empty() ? "no node has joined yet" : queue_reason(id);
     return state;
   }
   std::size_t count = record.spec->demand.bundles.size();

@@ -55,6 +55,7 @@ std::vector<ControlStore::Contender> ControlStore::contenders_of(JobId holder) c
     for (auto at = line.actors.begin(); at != line.actors.end() && ++scanned <= kMaxScannedActors; ++at) {
       const ActorRecord& record = actors_.at(at->second);
       if (!seen.insert(record.job).second || placement_.needs_another_node(at->second)) continue;
+      if (scheduler_.is_blocked({at->second.value})) continue;
       all.push_back({.queue = queue_of(*record.spec),
                      .priority = priority_of(*record.spec),
                      .holders = jobs_.at(record.job).holders,

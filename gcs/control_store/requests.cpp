@@ -288,7 +288,7 @@ std::string ControlStore::waiting_reason(const ActorRecord& record) const {
   if (waits_with_gang && placement_.waits(record.spec->actor)) return state_of(*gang).waiting;
   if (record.queued && waits_in_queue(*record.spec) && !record.infeasible &&
       placement_.waits(record.spec->actor))
-    return scheduler_.reason({record.spec->actor.value});
+    return queue_reason({record.spec->actor.value});
   if (placement_.waits(record.spec->actor)) return placement_.reason(record.spec->actor);
   if (record.is_stopped) return "stopped, and its state is kept: " + record.failure->message;
   if (record.upgrade && !record.upgrade->is_trial && record.endpoint)

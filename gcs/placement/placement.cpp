@@ -370,7 +370,14 @@ std::string Placement::reason(ActorId actor) const {
   if (shape.infeasible && shape.wanted.empty() && !shape.affinity.empty())
     return fmt::format("no node in the cluster is named {}; `troupe status` lists the nodes", shape.affinity);
   if (shape.infeasible) return fmt::format("no node in the cluster can ever fit {}", what);
-  return fmt::format("waiting for {} to become free", what);
+  bool is_held = std::ranges::any_of(held_, [&](const auto& held) {
+    auto there = nodes_.find(held.first);
+    return there != nodes_.end() && could_hold(there->second, shape) && !shape.excludes(held.first) &&
+           there->second.slots.fits(shape.wanted);
+  });
+  return fmt::format(
+      "waiting for {} to become free{}", what,
+      is_held ? "; some free resources are reserved for a waiting job or placement group" : "");
 }
 
 const NodeSlots* Placement::node(NodeId id) const {

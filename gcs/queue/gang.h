@@ -25,6 +25,8 @@ struct Shape {
   double width = 0;                        // Its GPUs, or its CPUs if it has no GPUs.
   std::uint64_t full = 0;                  // The last round in which it did not fit.
   std::uint64_t too_long = 0;              // The last round in which it fit only for a limited time.
+  std::uint64_t blocked = 0;               // The last round in which retained gangs prevented a reservation.
+  GangId blocker;                          // One of those gangs.
   std::uint64_t impossible = 0;            // The last State::cluster in which it was infeasible.
   std::uint64_t possible = 0;              // The last State::cluster in which it was found feasible.
   TopologyRequest topology = {};           // Its wait is 0 once the gang has waited long enough.
@@ -60,15 +62,6 @@ struct Rank {  // The smallest rank starts first.
   }
 };
 
-struct EndOrder {  // The smallest is expected to end first.
-  Time at = 0;
-  bool is_last = false;
-  Rank rank;
-  bool operator<(const EndOrder& other) const {
-    return std::tie(at, is_last, rank) < std::tie(other.at, other.is_last, other.rank);
-  }
-};
-
 // The reason why a gang waits, as of the last round.
 enum class Why : std::uint8_t {
   turn,     // Other gangs are ahead of it.
@@ -93,24 +86,26 @@ struct Gang {
   Time ran = 0;       // The duration of earlier runs.
   Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
-  ExpectedEnd expected_end = ExpectedEnd::estimate;  // It applies to this run.
-  std::vector<NodeId> promised;                      // The nodes that are being preempted for it.
+  bool is_in_queue = true;       // Otherwise, only reservations take it into account.
+  bool ends_soon = false;        // See ExpectedEnd. It applies to this run.
+  Time retained_since = kNever;  // See ExpectedEnd. It applies to this run.
+  std::vector<NodeId> promised;  // The nodes that are being preempted for it.
   Why why = Why::turn;
   std::uint64_t why_round = 0;  // The round that set `why`.
   GangId other;
   Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
+  Time patience = 0;           // How long its reservation waits for a retained gang.
+  Time gave_up_at = -1;        // It no longer waits for the gangs that were retained by then.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }
   // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;
-    if (state == State::running && expected_end != ExpectedEnd::estimate)
-      return expected_end == ExpectedEnd::soon ? start : kNever;
+    if (state == State::running && ends_soon) return start;
     return demand.estimate > 0 ? start + std::max<Time>(0, demand.estimate - ran) : kNever;
   }
-  EndOrder end_order() const { return {ends(since), expected_end == ExpectedEnd::last, rank}; }
 };
 
 struct Victim {  // The cheapest sorts first: the lowest priority, then the shortest run.

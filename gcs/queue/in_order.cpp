@@ -15,6 +15,7 @@ using queue::Shape;
 using queue::Why;
 
 constexpr int kMaxSearches = 16;  // The limit of victim searches per round.
+constexpr Time kMinPatience = 10'000;
 
 class InOrder {
  public:
@@ -203,17 +204,43 @@ class InOrder {
     return soon;
   }
 
-  void reserve(Gang& gang) {
-    if (gang.shape->impossible == state_.cluster) return;
+  void plan_reservation(const Gang& gang) {
     Time soon_at = now_;
     for (GangId id : state_.leaving) soon_at = std::max(soon_at, state_.find(id)->leave_by);
     std::optional<Capacity> soon;
     if (!state_.leaving.empty()) soon.emplace(capacity_after_preemptions());
-    queue::Endings endings(state_.running, endings_, now_);
+    queue::Endings endings(state_.running, endings_, now_, gang.gave_up_at);
     reservation_.emplace(capacity_, soon ? *soon : capacity_, soon_at, *gang.shape, std::move(endings));
+  }
+
+  // A retained gang may depend on work that the reservation keeps from starting, so the wait for it is
+  // limited. Giving up loses what was kept. The limit doubles each time, so recurring retentions cannot
+  // starve the gang.
+  void limit_wait_for_retained(Gang& gang) {
+    if (reservation_->retained_since() == kNever) return;
+    if (Time due = reservation_->retained_since() + gang.patience; due > now_) {
+      state_.wake_at = due;
+      return;
+    }
+    gang.gave_up_at = now_;
+    gang.patience = std::max(kMinPatience, 2 * gang.patience);
+    plan_reservation(gang);
+  }
+
+  void reserve(Gang& gang) {
+    Shape& shape = *gang.shape;
+    if (shape.impossible == state_.cluster) return;
+    plan_reservation(gang);
+    limit_wait_for_retained(gang);
     if (reservation_->impossible()) {
+      shape.blocker = reservation_->blocker();
       reservation_.reset();
-      gang.shape->impossible = state_.cluster;
+      if (shape.blocker) {
+        shape.blocked = state_.round;
+        state_.begin_topology_wait(gang);  // It may fit outside of its preferred domains.
+      } else {
+        shape.impossible = state_.cluster;
+      }
       return;
     }
     state_.first = gang.demand.id;

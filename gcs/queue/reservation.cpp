@@ -106,18 +106,27 @@ class Search {
 
 }  // namespace
 
-Endings::Endings(const Running& running, std::vector<Ending> started, Time now)
-    : at_(running.begin()), end_(running.end()), started_(std::move(started)), now_(now) {
+Endings::Endings(const Running& running, std::vector<Ending> started, Time now, Time gave_up_at)
+    : at_(running.begin()),
+      end_(running.end()),
+      started_(std::move(started)),
+      now_(now),
+      gave_up_at_(gave_up_at) {
   std::stable_sort(started_.begin(), started_.end(),
                    [](const Ending& a, const Ending& b) { return a.at > b.at; });
 }
 
 std::optional<Ending> Endings::next() {
-  while (at_ != end_ && at_->second->state == Gang::State::leaving) ++at_;
-  if (at_ != end_ && (started_.empty() || (!at_->first.is_last && at_->first.at <= started_.back().at))) {
+  for (; at_ != end_; ++at_) {
+    if (at_->second->state == Gang::State::leaving) continue;
+    if (at_->second->retained_since > gave_up_at_) break;
+    endless_.push_back(at_->second);
+  }
+  if (at_ != end_ && (started_.empty() || at_->first.first <= started_.back().at)) {
     const Gang& gang = *at_->second;
-    Time at = std::max(now_, at_->first.at);
+    Time at = std::max(now_, at_->first.first);
     ++at_;
+    if (gang.retained_since != kNever) retained_.push_back(&gang);
     return Ending{at, gang.shape.get(), &gang.places};
   }
   if (started_.empty()) return std::nullopt;
@@ -138,13 +147,8 @@ Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at
     then = &search.capacity();
     nodes = then->plan(shape);
   }
-  std::deque<NodeSlots> empty;
-  if (!nodes) {  // Work outside of gangs holds the resources.
-    std::vector<Host> hosts = now.hosts();
-    for (Host& host : hosts) host.slots = &empty.emplace_back(host.slots->total());
-    nodes = shape.plan_on(hosts);
-    if (!nodes) return;
-  }
+  if (!nodes) nodes = plan_beside(endings.endless(), shape);  // Work outside of gangs may hold the resources.
+  if (!nodes) return;
   for (const Held& wanted : sum_by_node(shape, *nodes)) {
     NodeSlots left = *then->slots(wanted.node);
     Resources comes = beyond_of(left.free(), now.slots(wanted.node)->free());
@@ -153,6 +157,35 @@ Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at
     then_.emplace(wanted.node, std::move(left));
     refresh(wanted.node);
   }
+  for (const Gang* gang : endings.retained()) {
+    if (std::ranges::any_of(gang->places, [this](const BundlePlace& place) { return wants(place.node); }))
+      retained_since_ = std::min(retained_since_, gang->retained_since);
+  }
+}
+
+// Plans on nodes that have only the endless gangs. These are idle, so they have lent their CPUs.
+std::optional<std::vector<NodeId>> Reservation::plan_beside(const std::vector<const Gang*>& endless,
+                                                            const Shape& shape) {
+  std::deque<NodeSlots> empty;
+  std::vector<Host> hosts = now_.hosts();
+  for (Host& host : hosts) host.slots = &empty.emplace_back(host.slots->total());
+  auto nodes = shape.plan_on(hosts);
+  if (!nodes || endless.empty()) return nodes;
+  std::map<NodeId, Resources> planned;
+  for (Held& wanted : sum_by_node(shape, *nodes)) planned[wanted.node] = std::move(wanted.wanted);
+  for (const Gang* gang : endless) {
+    for (std::size_t i = 0; i < gang->places.size(); ++i) {
+      NodeId node = gang->places[i].node;
+      std::size_t host = now_.find(node);
+      if (host == hosts.size()) continue;
+      Resources kept = gang->shape->bundles[i];
+      kept.set_units("cpu", 0);
+      // The slots have other numbers here if a GPU is out of service.
+      if (!empty[host].claim(kept, gang->places[i].gpus)) hold_free(empty[host], kept);
+      if (!blocker_ && !empty[host].fits(planned[node])) blocker_ = gang->demand.id;
+    }
+  }
+  return blocker_ ? shape.plan_on(hosts) : nodes;
 }
 
 void Reservation::refresh(NodeId node) {

@@ -17,15 +17,21 @@ struct Ending {
 // Iterates lazily over the running gangs by expected end, as a decision usually needs only the first few.
 class Endings {
  public:
-  using Running = std::map<EndOrder, const Gang*>;
-  // `started` has the gangs that this round has started. `running` must outlive this object.
-  Endings(const Running& running, std::vector<Ending> started, Time now);
+  using Running = std::map<std::pair<Time, Rank>, const Gang*>;
+  // `started` has the gangs that this round has started. `running` must outlive this object. The gangs that
+  // were retained by `gave_up_at` count as endless.
+  Endings(const Running& running, std::vector<Ending> started, Time now, Time gave_up_at);
   std::optional<Ending> next();
+  // Returns the gangs that next() has skipped because they are endless.
+  const std::vector<const Gang*>& endless() const { return endless_; }
+  // Returns the retained gangs that next() has returned.
+  const std::vector<const Gang*>& retained() const { return retained_; }
 
  private:
   Running::const_iterator at_, end_;
   std::vector<Ending> started_;  // In reverse order.
-  Time now_;
+  std::vector<const Gang*> endless_, retained_;
+  Time now_, gave_up_at_;
 };
 
 class Reservation {
@@ -35,8 +41,13 @@ class Reservation {
   Reservation(const Capacity& now, const Capacity& soon, Time soon_at, const Shape& shape, Endings endings);
 
   Time at() const { return at_; }                          // It is kNever if unknown.
-  bool impossible() const { return then_.empty(); }        // The gang does not fit even in an empty cluster.
+  bool impossible() const { return then_.empty(); }        // The gang does not fit, however long it waits.
   const std::vector<Held>& held() const { return held_; }  // These resources must stay free now.
+  // If impossible(), returns an endless gang that is in the way, or no ID if even an empty cluster is too
+  // small.
+  GangId blocker() const { return blocker_; }
+  // Returns the start of the oldest retention on its nodes that it waits for, or kNever.
+  Time retained_since() const { return retained_since_; }
 
   // Returns the capacity for gangs that run beyond at().
   Capacity& beyond() { return beyond_; }
@@ -46,8 +57,11 @@ class Reservation {
   bool wants(NodeId node) const { return then_.count(node) > 0; }
 
  private:
+  std::optional<std::vector<NodeId>> plan_beside(const std::vector<const Gang*>& endless, const Shape& shape);
+
   const Capacity& now_;
-  Time at_ = kNever;
+  GangId blocker_;
+  Time at_ = kNever, retained_since_ = kNever;
   std::map<NodeId, NodeSlots> then_;   // The resources that the gang will leave free on its nodes.
   std::map<NodeId, NodeSlots> views_;  // The resources of those nodes that are free both now and then.
   std::vector<Held> held_;

@@ -22,6 +22,8 @@ std::size_t hash_of(const std::vector<Resources>& bundles, Strategy strategy) {
   return hash;
 }
 
+std::pair<Time, queue::Rank> end_of(const Gang& gang) { return {gang.ends(gang.since), gang.rank}; }
+
 }  // namespace
 
 Gang* Scheduler::State::find(GangId id) {
@@ -69,8 +71,8 @@ void Scheduler::State::enter(Gang& gang) {
     lines.add(gang);
     if (gang.topology_deadline != 0) topology_deadlines.emplace(gang.topology_deadline, gang.demand.id);
   } else {
-    shares.add(gang);
-    running.emplace(gang.end_order(), &gang);
+    if (gang.is_in_queue) shares.add(gang);
+    running.emplace(end_of(gang), &gang);
     if (gang.demand.preemptible && gang.state == Gang::State::running)
       victims.insert({gang.demand.priority, gang.since, &gang});
     if (gang.may_be_overdue()) estimates.emplace(gang.ends(gang.since), gang.demand.id);
@@ -82,8 +84,8 @@ void Scheduler::State::leave(Gang& gang) {
     lines.remove(gang);
     topology_deadlines.erase({gang.topology_deadline, gang.demand.id});
   } else {
-    shares.remove(gang);
-    running.erase(gang.end_order());
+    if (gang.is_in_queue) shares.remove(gang);
+    running.erase(end_of(gang));
     estimates.erase({gang.ends(gang.since), gang.demand.id});
     victims.erase({gang.demand.priority, gang.since, &gang});
   }
@@ -167,17 +169,28 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->places = std::move(places);
   gang->since = now;
   gang->backfilled = backfilled;
-  gang->expected_end = ExpectedEnd::estimate;
+  gang->ends_soon = false;
+  gang->retained_since = kNever;
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);
 }
 
-bool Scheduler::set_expected_end(GangId id, ExpectedEnd end) {
+void Scheduler::add_unqueued(GangId id, const Resources& held, BundlePlace place, Time now) {
+  if (state_->find(id) != nullptr) return;
+  submit({.id = id, .bundles = {held}}, now);
+  state_->find(id)->is_in_queue = false;
+  started(id, {std::move(place)}, now);
+}
+
+bool Scheduler::set_expected_end(GangId id, ExpectedEnd end, Time now) {
   Gang* gang = state_->find(id);
-  if (gang == nullptr || gang->state != Gang::State::running || gang->expected_end == end) return false;
+  if (gang == nullptr || gang->state != Gang::State::running) return false;
+  Time retained_since = end.is_retained ? std::min(gang->retained_since, now) : kNever;
+  if (gang->ends_soon == end.is_soon && gang->retained_since == retained_since) return false;
   state_->leave(*gang);
-  gang->expected_end = end;
+  gang->ends_soon = end.is_soon;
+  gang->retained_since = retained_since;
   state_->enter(*gang);
   return true;
 }

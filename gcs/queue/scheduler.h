@@ -32,10 +32,9 @@ enum class Policy : std::uint8_t {
 
 // When a running gang is expected to return its resources. A reservation prefers the nodes that are free
 // first.
-enum class ExpectedEnd : std::uint8_t {
-  estimate,  // According to its estimate, or after all gangs that have one.
-  soon,      // It works in short pieces, and leaves when its resources are wanted.
-  last,      // After all other gangs, because it has no work that could finish.
+struct ExpectedEnd {
+  bool is_soon = false;      // It works in short pieces, and leaves when its resources are wanted.
+  bool is_retained = false;  // It is idle and cannot exit, so a reservation waits for it only for a while.
 };
 
 using BundlePlace = Part;
@@ -112,8 +111,11 @@ class Scheduler {
   void exclude(GangId gang, std::vector<NodeId> nodes);
   // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
+  // Reports work that was placed without the scheduler, so that it can have an expected end. It counts in no
+  // queue, and is known until ended() or submit(). This has no effect on a known gang.
+  void add_unqueued(GangId gang, const Resources& held, BundlePlace place, Time now);
   // Returns whether the value has changed. It has no effect unless the gang is running.
-  bool set_expected_end(GangId gang, ExpectedEnd end);
+  bool set_expected_end(GangId gang, ExpectedEnd end, Time now);
   // Reports that a running gang has a new allocation.
   void moved(GangId gang, std::vector<BundlePlace> places);
   // Reports that the gang has finished or was withdrawn. It has no effect on an unknown gang.
@@ -135,6 +137,7 @@ class Scheduler {
   // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
   std::string reason(GangId gang, const std::string& first_name = {}) const;
   WaitReason wait_reason(GangId gang) const;
+  bool is_blocked(GangId gang) const;      // It has no reservation, because retained gangs are in its way.
   bool has_own_reason(GangId gang) const;  // Otherwise, it waits for the same reason as all gangs like it.
   std::vector<QueueView> queues() const;   // Parents precede their children.
   std::string check() const;               // Returns the broken invariant, or an empty string.
@@ -145,7 +148,7 @@ class Scheduler {
     const std::vector<NodeId>* excluded;  // It is valid until the next change.
   };
   // Returns, of each set of waiting gangs that are alike, the first that `counts` accepts. It omits those
-  // that the open nodes could never hold.
+  // that the open nodes could never hold, and those that are blocked.
   std::vector<LineHead> line_heads(const std::function<bool(GangId)>& counts) const;
   Precedence precedence(const QueueShare& waiting, const QueueShare& running) const;
   bool is_at_limit(const QueueShare& waiting) const;

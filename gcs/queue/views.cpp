@@ -81,6 +81,11 @@ WaitReason Scheduler::wait_reason(GangId id) const {
   return is_at_limit ? WaitReason::queue_limit : WaitReason::resources;
 }
 
+bool Scheduler::is_blocked(GangId id) const {
+  const Gang* gang = state_->find(id);
+  return gang != nullptr && gang->shape->blocker && gang->shape->blocked == state_->round;
+}
+
 std::string Scheduler::reason(GangId id, const std::string& first_name) const {
   const Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return {};
@@ -107,6 +112,11 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
     case Why::turn:
       break;
   }
+  if (is_blocked(id))
+    return fmt::format(
+        "waiting for {} to become free; function worker {} keeps its resources while it waits for its "
+        "program, an actor or a call",
+        what, to_string(ActorId{gang->shape->blocker.value}));
   if (gang->shape->full == state_->round) return fmt::format("waiting for {} to become free", what);
   return fmt::format("waiting behind other work in queue {}", queue);
 }
@@ -119,6 +129,7 @@ std::vector<QueueView> Scheduler::queues() const {
     views[i] = {queue.name, queue.parent, queue.weight, 0, 0, shares.used(i), shares.share(i)};
   }
   for (const auto& [id, gang] : state_->gangs) {
+    if (!gang.is_in_queue) continue;
     for (std::size_t i = gang.queue; i != 0; i = shares.parent(i))
       ++(gang.state == Gang::State::waiting ? views[i].waiting : views[i].running);
   }
@@ -144,10 +155,10 @@ std::string Scheduler::check() const {
       if (!gang.places.empty()) return name + " is waiting but has reservations";
     } else {
       ++running;
-      queue::add_to(used[gang.queue], gang.shape->need);
+      if (gang.is_in_queue) queue::add_to(used[gang.queue], gang.shape->need);
       if (gang.places.size() != gang.shape->bundles.size())
         return name + " runs without all its reservations";
-      auto at = state_->running.find(gang.end_order());
+      auto at = state_->running.find({gang.ends(gang.since), gang.rank});
       if (at == state_->running.end() || at->second != &gang) return name + " runs and is not listed";
     }
     if ((gang.state == Gang::State::leaving) != (state_->leaving.count(id) > 0))

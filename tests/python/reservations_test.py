@@ -19,6 +19,10 @@ import os, signal, time, troupe
 @troupe.remote(gpus=1)
 def on_gpu(function): function()
 
+@troupe.remote
+class Service:
+    def ping(self): pass
+
 on_gpu.remote(lambda: None).get()
 print("first result")
 while not os.path.exists("continue"): time.sleep(0.01)
@@ -41,14 +45,14 @@ class WideJob(JobsCase):
     def program_gpus(self):
         return sum(job["gpus"] for job in self.cluster.jobs("--active") if job["kind"] == "program")
 
-    def submit_behind_program(self, text, gpus):
-        """Submits the wide job when the program holds that many GPUs, and returns the program."""
+    def submit_behind_program(self, text, gpus, marker="continue"):
+        """Submits the wide job when the program holds that many GPUs and the marker file exists, and returns the program."""
         (self.cluster.work / "program.py").write_text(PRELUDE + textwrap.dedent(text))
         program = self.cluster.start(sys.executable, "-u", "program.py", TROUPE_QUEUE="one", PYTHONPATH=str(PACKAGES))
         wait_for_output(program, "first result")
         wait_until(lambda: self.program_gpus() == 0, program.output)
         (self.cluster.work / "continue").touch()
-        wait_until(lambda: self.program_gpus() == gpus, program.output)
+        wait_until(lambda: self.program_gpus() == gpus and (self.cluster.work / marker).exists(), program.output)
         self.wide = self.cluster.submit("--queue", "two", "--gpus", "2", "--", "true")
         return program
 
@@ -65,13 +69,33 @@ class WideJob(JobsCase):
 
     def test_a_worker_that_stays_for_its_actor_does_not_attract_the_reservation(self):
         self.submit_behind_program("""
-            @troupe.remote
-            class Service: pass
-
             on_gpu.remote(lambda: Service.options(name="service").remote()).get()
             time.sleep(1000)
         """, gpus=1)
         self.assert_not_reserved("b")
+
+    def test_a_program_continues_while_its_worker_blocks_the_job(self):
+        self.cluster.run("drain", "a")
+        self.submit_behind_program("""
+            on_gpu.remote(lambda: Service.options(name="service").remote()).get()
+            while not os.path.exists("submitted"): time.sleep(0.01)
+            on_gpu.remote(lambda: None).get()
+        """, gpus=1)
+        self.cluster.wait_for_job(self.wide, lambda job: "function worker" in job["note"])
+        (self.cluster.work / "submitted").touch()
+        self.cluster.wait_for_state(self.wide, "succeeded")
+
+    def test_a_function_gets_an_actor_that_is_behind_the_job(self):
+        self.cluster.run("drain", "a")
+        self.submit_behind_program("""
+            def use_actor(path=os.path.abspath("submitted")):
+                while not os.path.exists(path): time.sleep(0.01)
+                Service.options(gpus=1).remote().ping.remote().get()
+
+            on_gpu.remote(use_actor).get()
+        """, gpus=1)
+        (self.cluster.work / "submitted").touch()
+        self.cluster.wait_for_state(self.wide, "succeeded")
 
     def test_a_worker_of_a_paused_program_does_not_attract_the_reservation(self):
         program = self.submit_behind_program("""
@@ -91,14 +115,15 @@ class WideJob(JobsCase):
     def test_a_worker_whose_nested_function_runs_keeps_the_reservation(self):
         self.submit_behind_program("""
             @troupe.remote(node="a")
-            def nested(path):
-                while not os.path.exists(path): time.sleep(0.01)
+            def nested(directory):
+                open(f"{directory}/started", "w").close()
+                while not os.path.exists(f"{directory}/submitted"): time.sleep(0.01)
                 time.sleep(9)  # An idle worker would count as retained by then.
 
-            path = os.path.abspath("submitted")
-            on_gpu.remote(lambda: nested.remote(path)).get()
+            directory = os.getcwd()
+            on_gpu.remote(lambda: nested.remote(directory)).get()
             time.sleep(1000)
-        """, gpus=1)
+        """, gpus=1, marker="started")
         self.cluster.submit_script(UNTIL_GO, *ONE_GPU)
         (self.cluster.work / "submitted").touch()
         self.assert_fields(self.cluster.wait_for_state(self.wide, "succeeded"), nodes=["b"])

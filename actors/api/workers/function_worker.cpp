@@ -40,6 +40,7 @@ using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
 // The worker of this process and its parent, for the threads that functions start.
 std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
+std::atomic<bool> is_process_worker_retained;
 std::atomic<int> in_process_workers;
 
 ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
@@ -67,9 +68,9 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
 }
 
 // Only the worker with the reservation can lend it, so a stand-in reports to its parent.
-void lend_cpus(ActorId worker, ActorId parent, bool lends, bool is_retained = false) {
+void lend_cpus(ActorId worker, ActorId parent, bool lends) {
   if (!Process::running()) return;
-  if (!parent) return Process::get().lend_cpus(worker, lends, is_retained);
+  if (!parent) return Process::get().lend_cpus(worker, lends, is_process_worker_retained);
   Writer args;
   encode(args, lends);
   CallRequest request;
@@ -235,8 +236,7 @@ bool FunctionWorker::gives_way() {
   std::int64_t previous_start = std::exchange(started_at_, now);
   bool is_first = previous_start == 0;
   if (is_first) reported_at_ = now;
-  bool is_due = std::exchange(has_reported_retention_, false) || now - reported_at_ >= kBoundaryInterval;
-  if (is_due && !resources_.empty()) {
+  if (now - reported_at_ >= kBoundaryInterval && !resources_.empty()) {
     // Short functions continue meanwhile, because one more of them delays no other work.
     report_boundary(id(), false, now - previous_start >= kSlowPollInterval);
     reported_at_ = now;
@@ -349,15 +349,14 @@ void FunctionWorker::set_lending(bool lends) {
   bool has_changed = std::exchange(is_lending_, lends) != lends;
   if (!has_changed && (!lends || steady_ns() - lent_at_ < kLoanRepeatInterval)) return;
   lent_at_ = steady_ns();
-  bool is_retained = lends && check_retention();
-  if (is_retained) has_reported_retention_ = true;
-  lend_cpus(id(), parent_, lends, is_retained);
+  if (!is_in_process_) is_process_worker_retained = check_retention();
+  lend_cpus(id(), parent_, lends);
 }
 
 // A nested function that has no worker yet is not work, because it may be queued behind the job that waits
 // for this worker's resources.
 bool FunctionWorker::check_retention() {
-  if (runs_function() || pools_->has_running_functions()) {
+  if (!is_lending_ || pools_->has_running_functions()) {
     idle_since_ = 0;
     return false;
   }

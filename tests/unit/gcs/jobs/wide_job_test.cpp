@@ -1,4 +1,5 @@
 // Checks which node is reserved for a job that needs a whole node while a program's workers come and go.
+#include <map>
 #include <random>
 #include <set>
 
@@ -20,13 +21,15 @@ class WideJob {
   }
 
   void set_queues() {
+    has_queues_ = true;
     cluster.apply(
         SetQueues{0, {{{.name = kDefaultQueue}, {.name = "two", .quota = spec_of(1, 2).resources}}}});
   }
 
   JobId submit(const std::string& queue, double gpus) {
     JobSpec spec = spec_of(1, gpus);
-    spec.queue = queue;
+    spec.user = queue;
+    spec.queue = has_queues_ ? queue : kDefaultQueue;
     cluster.advance(1);
     return cluster.submit(spec);
   }
@@ -37,6 +40,9 @@ class WideJob {
     spec->class_name = class_name;
     spec->resources = spec_of(cpus, 1).resources;
     spec->seat.gang = gang;
+    // Without queues, actors are spread over the nodes instead of packed.
+    if (!has_queues_ && cluster.core().placement().node(cluster.agents.at("a").id)->fits(spec->resources))
+      spec->node = "a";
     cluster.advance(1);
     cluster.apply(Spawn{1, program_.process, {spec}});
     return spec->actor;
@@ -84,6 +90,7 @@ class WideJob {
   void report_alive(ActorId id) { cluster.apply(ActorAlive{actor(id).node, id, actor(id).incarnation, {}}); }
   std::uint64_t next_id() { return program_.process.value << kActorCounterBits | ++last_id_; }
 
+  bool has_queues_ = false;
   JobOpened program_;
   std::uint64_t last_id_ = 0;
 };
@@ -92,7 +99,7 @@ class WideJob {
 TEST(WideJobReservation, TheJobStartsWhenEachWorkerOnItsNodeHasGivenWayOnce) {
   for (unsigned seed = 1; seed <= 200 && !HasFailure(); ++seed) {
     std::mt19937 random(seed);
-    WideJob test;
+    WideJob test(seed % 2 == 0);
     std::vector<ActorId> workers(4);
     for (ActorId& id : workers) id = test.spawn("worker");
     JobId wide = test.submit("two", 2);
@@ -143,10 +150,10 @@ TEST(WideJobReservation, OnlyAGangOfTheSameClassCountsAsTheSuccessorOfAGang) {
       is_node_b_reserved("worker"));  // It has the class and the resources of a worker, but is a gang.
 }
 
-TEST(WideJobReservation, AWorkerIsAvoidedFromItsRetentionUntilItsNextBoundary) {
+TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLastLoanReportsARetention) {
   for (unsigned seed = 1; seed <= 300 && !HasFailure(); ++seed) {
     std::mt19937 random(seed);
-    WideJob test;
+    WideJob test(seed % 2 == 0);
     std::vector<ActorId> workers{test.spawn("worker"), test.spawn("worker"), test.spawn("worker")};
     ASSERT_TRUE(test.is_on_b(workers[1]) && test.is_on_b(workers[2]));
     std::set<ActorId> retained;
@@ -155,17 +162,18 @@ TEST(WideJobReservation, AWorkerIsAvoidedFromItsRetentionUntilItsNextBoundary) {
       ActorId id = workers[random() % workers.size()];
       if (auto choice = random() % 3; choice == 0) {
         test.reach_boundary(id);
-        retained.erase(id);
         has_any_boundary = true;
       } else if (choice == 1) {
         test.lend(id, true, true);
         retained.insert(id);
       } else {
         test.lend(id, random() % 2 == 0, false);
+        retained.erase(id);
       }
     }
-    // Between equals, the node with the older work is reserved, which is a.
-    bool prefers_b = !retained.contains(workers[2]) && (has_any_boundary || retained.contains(workers[0]));
+    bool is_tie = !has_any_boundary && !retained.contains(workers[0]) && !retained.contains(workers[2]);
+    if (is_tie) continue;
+    bool prefers_b = !retained.contains(workers[2]);
     EXPECT_EQ(test.keeps_gpu_of(workers[1]), prefers_b) << "seed " << seed;
   }
 }
@@ -205,6 +213,77 @@ TEST(WideJobReservation, ABoundaryCountsIfItPrecedesTheFirstQueues) {
   test.reach_boundary(on_b);
   test.set_queues();
   EXPECT_TRUE(test.keeps_gpu_of(on_b));
+}
+
+TEST(WideJobReservation, NothingIsKeptForAJobThatRetainedWorkersBlockOnEveryNode) {
+  for (bool has_queues : {true, false}) {
+    WideJob test(has_queues);
+    ActorId on_a = test.spawn("worker"), on_b = test.spawn("worker");
+    for (ActorId id : {on_a, on_b}) test.lend(id, true, true);
+    JobId wide = test.submit("two", 2);
+    for (JobId id : {wide, test.submit(kDefaultQueue, 2)}) {
+      std::string reason = test.cluster.reason(id);
+      EXPECT_NE(reason.find("function worker " + to_string(on_b)), std::string::npos) << reason;
+    }
+    EXPECT_EQ(test.cluster.wait_reason(wide), WaitReason::resources);
+    ActorId busy = test.spawn("worker");
+    ASSERT_TRUE(test.is_on_b(busy));
+    test.reach_boundary(busy);
+    EXPECT_FALSE(test.cluster.core().should_give_way(busy, false));
+
+    test.leave(on_b);
+    EXPECT_TRUE(test.cluster.core().should_give_way(busy, false));
+    std::string reason = test.cluster.core().waiting_reason(test.actor(test.spawn("worker")));
+    EXPECT_NE(reason.find(has_queues ? "would delay job " + std::to_string(wide.value)
+                                     : "reserved for a waiting job"),
+              std::string::npos)
+        << reason;
+    test.leave(busy);
+    EXPECT_NE(test.cluster.job(wide).state, JobState::waiting);
+  }
+}
+
+// Each worker that gives way stays for a while, as it does for an actor that its last function started.
+TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
+  for (unsigned seed = 1; seed <= 60 && !HasFailure(); ++seed) {
+    std::mt19937 random(seed);
+    WideJob test(seed % 2 == 0);
+    test.submit(kDefaultQueue, 1);
+    if (seed % 3 == 0) test.cluster.apply(NodeDrain{0, "a"});
+    const int longest = 10 + 5 * static_cast<int>(seed);
+    ActorId next = test.spawn("worker");
+    JobId wide = test.submit("two", 2);
+    std::map<ActorId, int> exits_at;
+    for (int second = 0; test.cluster.job(wide).state == JobState::waiting; ++second) {
+      ASSERT_LT(second, 6 * longest) << "seed " << seed;
+      if (test.actor(next).node) {
+        test.reach_boundary(next);
+        test.lend(next, true, true);
+        exits_at[next] = second + longest - static_cast<int>(random() % 5);
+        next = test.spawn("worker");
+      }
+      std::erase_if(exits_at, [&](const auto& entry) {
+        if (entry.second == second) test.leave(entry.first);
+        return entry.second == second;
+      });
+      test.cluster.advance(1'000);
+    }
+  }
+}
+
+TEST(WideJobReservation, TheWaitForALaterRetentionEndsWithoutAnyOtherEvent) {
+  WideJob test;
+  test.submit(kDefaultQueue, 1);
+  ActorId on_b = test.spawn("worker");
+  test.reach_boundary(on_b);
+  test.submit("two", 2);
+  for (bool is_retained : {true, false}) test.lend(on_b, true, is_retained);
+  JobId narrow = test.submit(kDefaultQueue, 1);
+  test.lend(on_b, true, true);
+  test.cluster.advance(9'000);
+  EXPECT_EQ(test.cluster.job(narrow).state, JobState::waiting);
+  test.cluster.advance(1'000);
+  EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
 }
 
 }  // namespace
