@@ -281,10 +281,9 @@ interface Session {
   takeOver @16 (actor :UInt64, consent :Consent, timeoutMs :Int64) -> (over :UInt32);  # cancellable
   # Moves an actor to the build of the asking process. Answered when that build serves, or fails if the old one is kept.
   # May be repeated. over: as in kill.
-  lend @17 (actor :UInt64, on :Bool, isRetained :Bool) -> ();
+  lend @17 (actor :UInt64, on :Bool) -> ();
   # An actor of the asking process waits: others may have its CPUs meanwhile. It gets them back at once, and the node is
   # short of them until others end. May be repeated.
-  # `isRetained` says whether it is a worker that has been idle for a while and cannot exit. Heads before 0.4 ignore it.
   giveWay @18 (actor :UInt64, withGang :Bool) -> (wanted :Bool, actors :List(UInt64));
   # Asks whether reservations should be returned (docs/design/policy.md). `actor` is a worker of the asking process that is
   # between two pieces of work; `withGang` says that it can return its whole gang. Without `actor`, the answer lists the wanted

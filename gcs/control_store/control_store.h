@@ -207,7 +207,7 @@ class ControlStore {
   // expected_ends.cpp
   void update_expected_end(std::uint64_t holder);
   void record_boundary(std::uint64_t holder, const Allocation& allocation);
-  void record_retention(ActorId worker, bool is_retained);
+  void record_loan(ActorId worker, bool lends);
 
   // giving_way.cpp
   struct Contender;

@@ -122,7 +122,6 @@ struct Lend {
   ProcessId session;
   ActorId actor;
   bool on = true;
-  bool is_retained = false;  // It is an idle worker that cannot exit.
 };
 
 // A worker of that process is between two pieces of work, so its time limit starts again unless it must give

@@ -5,6 +5,12 @@
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
+namespace {
+
+// Counting a brief wait would move a job's reservation away just before the node becomes free.
+constexpr Time kRetainedAfter = 5'000;
+
+}  // namespace
 
 void ControlStore::update_expected_end(std::uint64_t holder) {
   const Allocation* held = allocation(holder);
@@ -29,10 +35,14 @@ void ControlStore::record_boundary(std::uint64_t holder, const Allocation& alloc
     if (other.job == allocation.job) update_expected_end(id);
 }
 
-void ControlStore::record_retention(ActorId worker, bool is_retained) {
+// A worker repeats its loan while it is idle, so this needs no timer.
+void ControlStore::record_loan(ActorId worker, bool lends) {
   auto found = allocations_.find(worker.value);
   if (found == allocations_.end()) return;  // It has no resources, or those of a gang.
-  if (std::exchange(found->second.is_retained, is_retained) != is_retained) update_expected_end(worker.value);
+  Allocation& held = found->second;
+  held.idle_since = lends ? std::optional(held.idle_since.value_or(now_)) : std::nullopt;
+  bool is_retained = lends && now_ - *held.idle_since >= kRetainedAfter;
+  if (std::exchange(held.is_retained, is_retained) != is_retained) update_expected_end(worker.value);
 }
 
 }  // namespace troupe::gcs

@@ -180,7 +180,8 @@ struct Allocation {
   Time limit_from = 0;
   Time deadline = 0;  // With 0, it has no time limit.
   HolderKind kind = {};
-  bool is_retained = false;  // Its worker is idle and cannot exit. The next head learns this again.
+  std::optional<Time> idle_since = {};  // Its worker has lent its CPUs since then.
+  bool is_retained = false;             // That loan has lasted for a while. The next head learns this again.
 };
 
 // A program that reserves resources, in the form of a batch job.

@@ -10,7 +10,7 @@ void ControlStore::on(Lend& e, Actions&) {
   auto at = actors_.find(e.actor);
   if (at == actors_.end() || at->second.process != e.session || at->second.phase != ActorPhase::alive) return;
   lend(at->second, e.on);
-  record_retention(e.actor, e.is_retained);
+  record_loan(e.actor, e.on);
 }
 
 void ControlStore::lend(ActorRecord& record, bool on) {

@@ -381,8 +381,7 @@ kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
 }
 
 kj::Promise<void> SessionServant::lend(LendContext context) {
-  auto params = context.getParams();
-  head().apply(Lend{process_, {params.getActor()}, params.getOn(), params.getIsRetained()});
+  head().apply(Lend{process_, {context.getParams().getActor()}, context.getParams().getOn()});
   return kj::READY_NOW;
 }
 

@@ -86,17 +86,18 @@ struct Gang {
   Time ran = 0;       // The duration of earlier runs.
   Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
-  bool is_in_queue = true;       // Otherwise, only reservations take it into account.
-  bool ends_soon = false;        // See ExpectedEnd. It applies to this run.
-  Time retained_since = kNever;  // See ExpectedEnd. It applies to this run.
-  std::vector<NodeId> promised;  // The nodes that are being preempted for it.
+  bool is_in_queue = true;          // Otherwise, only reservations take it into account.
+  bool ends_soon = false;           // See ExpectedEnd. It applies to this run.
+  Time retained_since = kNever;     // See ExpectedEnd. It applies to this run.
+  Time first_retained_at = kNever;  // In this run.
+  std::vector<NodeId> promised;     // The nodes that are being preempted for it.
   Why why = Why::turn;
   std::uint64_t why_round = 0;  // The round that set `why`.
   GangId other;
   Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
   Time patience = 0;           // How long its reservation waits for a retained gang.
-  Time gave_up_at = -1;        // It no longer waits for the gangs that were retained by then.
+  Time gave_up_at = -1;        // It no longer waits for retentions of the gangs that had one by then.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }

@@ -119,7 +119,7 @@ Endings::Endings(const Running& running, std::vector<Ending> started, Time now, 
 std::optional<Ending> Endings::next() {
   for (; at_ != end_; ++at_) {
     if (at_->second->state == Gang::State::leaving) continue;
-    if (at_->second->retained_since > gave_up_at_) break;
+    if (at_->second->retained_since == kNever || at_->second->first_retained_at > gave_up_at_) break;
     endless_.push_back(at_->second);
   }
   if (at_ != end_ && (started_.empty() || at_->first.first <= started_.back().at)) {

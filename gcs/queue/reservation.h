@@ -18,8 +18,8 @@ struct Ending {
 class Endings {
  public:
   using Running = std::map<std::pair<Time, Rank>, const Gang*>;
-  // `started` has the gangs that this round has started. `running` must outlive this object. The gangs that
-  // were retained by `gave_up_at` count as endless.
+  // `started` has the gangs that this round has started. `running` must outlive this object. A retained gang
+  // counts as endless if its first retention began by `gave_up_at`.
   Endings(const Running& running, std::vector<Ending> started, Time now, Time gave_up_at);
   std::optional<Ending> next();
   // Returns the gangs that next() has skipped because they are endless.

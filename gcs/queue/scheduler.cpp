@@ -170,7 +170,7 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->since = now;
   gang->backfilled = backfilled;
   gang->ends_soon = false;
-  gang->retained_since = kNever;
+  gang->retained_since = gang->first_retained_at = kNever;
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);
@@ -191,6 +191,7 @@ bool Scheduler::set_expected_end(GangId id, ExpectedEnd end, Time now) {
   state_->leave(*gang);
   gang->ends_soon = end.is_soon;
   gang->retained_since = retained_since;
+  gang->first_retained_at = std::min(gang->first_retained_at, retained_since);
   state_->enter(*gang);
   return true;
 }

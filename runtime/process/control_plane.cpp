@@ -313,12 +313,11 @@ void ControlPlane::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
       answer, no_restart);  // a second one would end the next incarnation
 }
 
-void ControlPlane::lend_cpus(ActorId actor, bool on, bool is_retained) {
-  auto lend = [actor, on, is_retained](wire::Session::Client& session) {
+void ControlPlane::lend_cpus(ActorId actor, bool on) {
+  auto lend = [actor, on](wire::Session::Client& session) {
     auto call = session.lendRequest();
     call.setActor(actor.value);
     call.setOn(on);
-    call.setIsRetained(is_retained);
     return call.send().ignoreResult();
   };
   session_.request(lend, [](const Error&) {});

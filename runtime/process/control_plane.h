@@ -64,7 +64,7 @@ class ControlPlane {
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
   void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
-  void lend_cpus(ActorId actor, bool on, bool is_retained);
+  void lend_cpus(ActorId actor, bool on);
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   // `done` runs when all that the job's workers have written until now was shown here, or cannot be.

@@ -220,8 +220,8 @@ void Participant::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
   });
 }
 
-void Participant::lend_cpus(ActorId actor, bool on, bool is_retained) {
-  post([this, actor, on, is_retained] { plane_->lend_cpus(actor, on, is_retained); });
+void Participant::lend_cpus(ActorId actor, bool on) {
+  post([this, actor, on] { plane_->lend_cpus(actor, on); });
 }
 
 void Participant::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {

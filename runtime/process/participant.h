@@ -47,7 +47,7 @@ class Participant final : public Directory {
   void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
   void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
-  void lend_cpus(ActorId actor, bool on, bool is_retained);
+  void lend_cpus(ActorId actor, bool on);
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
   GangId create_gang(GangRequest request, Answer<GangUpdate> answer);

@@ -520,9 +520,7 @@ void Process::find(const std::string& name, const std::string& class_name, Answe
 void Process::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
   impl_->participant.kill(actor, no_restart, std::move(answer));
 }
-void Process::lend_cpus(ActorId actor, bool on, bool is_retained) {
-  impl_->participant.lend_cpus(actor, on, is_retained);
-}
+void Process::lend_cpus(ActorId actor, bool on) { impl_->participant.lend_cpus(actor, on); }
 void Process::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {
   impl_->participant.should_give_way(worker, with_gang, std::move(answer));
 }

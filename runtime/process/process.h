@@ -112,7 +112,7 @@ class Process {
   // Its next incarnations come from this process's job. A timeout of 0 is the head's default.
   void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
   // An actor of this process waits, and its CPUs may be others' meanwhile; or no longer.
-  void lend_cpus(ActorId actor, bool on, bool is_retained = false);
+  void lend_cpus(ActorId actor, bool on);
   // As Session.giveWay (core/protocol/cluster.capnp).
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);

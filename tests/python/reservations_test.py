@@ -45,14 +45,14 @@ class WideJob(JobsCase):
     def program_gpus(self):
         return sum(job["gpus"] for job in self.cluster.jobs("--active") if job["kind"] == "program")
 
-    def submit_behind_program(self, text, gpus, marker="continue"):
-        """Submits the wide job when the program holds that many GPUs and the marker file exists, and returns the program."""
+    def submit_behind_program(self, text, gpus):
+        """Submits the wide job when the program holds that many GPUs, and returns the program."""
         (self.cluster.work / "program.py").write_text(PRELUDE + textwrap.dedent(text))
         program = self.cluster.start(sys.executable, "-u", "program.py", TROUPE_QUEUE="one", PYTHONPATH=str(PACKAGES))
         wait_for_output(program, "first result")
         wait_until(lambda: self.program_gpus() == 0, program.output)
         (self.cluster.work / "continue").touch()
-        wait_until(lambda: self.program_gpus() == gpus and (self.cluster.work / marker).exists(), program.output)
+        wait_until(lambda: self.program_gpus() == gpus, program.output)
         self.wide = self.cluster.submit("--queue", "two", "--gpus", "2", "--", "true")
         return program
 
@@ -85,17 +85,25 @@ class WideJob(JobsCase):
         (self.cluster.work / "submitted").touch()
         self.cluster.wait_for_state(self.wide, "succeeded")
 
-    def test_a_function_gets_an_actor_that_is_behind_the_job(self):
+    def assert_function_gets_actor_behind_job(self, function):
         self.cluster.run("drain", "a")
-        self.submit_behind_program("""
+        self.submit_behind_program(f"""
+            from concurrent.futures import ThreadPoolExecutor
+
             def use_actor(path=os.path.abspath("submitted")):
                 while not os.path.exists(path): time.sleep(0.01)
                 Service.options(gpus=1).remote().ping.remote().get()
 
-            on_gpu.remote(use_actor).get()
+            on_gpu.remote({function}).get()
         """, gpus=1)
         (self.cluster.work / "submitted").touch()
         self.cluster.wait_for_state(self.wide, "succeeded")
+
+    def test_a_nested_function_gets_an_actor_that_is_behind_the_job(self):
+        self.assert_function_gets_actor_behind_job("lambda: on_gpu.remote(use_actor).get()")
+
+    def test_a_thread_gets_an_actor_that_is_behind_the_job(self):
+        self.assert_function_gets_actor_behind_job("lambda: ThreadPoolExecutor().submit(use_actor).result()")
 
     def test_a_worker_of_a_paused_program_does_not_attract_the_reservation(self):
         program = self.submit_behind_program("""
@@ -111,22 +119,6 @@ class WideJob(JobsCase):
             time.sleep(1000)
         """, gpus=1)
         self.assert_not_reserved("b")
-
-    def test_a_worker_whose_nested_function_runs_keeps_the_reservation(self):
-        self.submit_behind_program("""
-            @troupe.remote(node="a")
-            def nested(directory):
-                open(f"{directory}/started", "w").close()
-                while not os.path.exists(f"{directory}/submitted"): time.sleep(0.01)
-                time.sleep(9)  # An idle worker would count as retained by then.
-
-            directory = os.getcwd()
-            on_gpu.remote(lambda: nested.remote(directory)).get()
-            time.sleep(1000)
-        """, gpus=1, marker="started")
-        self.cluster.submit_script(UNTIL_GO, *ONE_GPU)
-        (self.cluster.work / "submitted").touch()
-        self.assert_fields(self.cluster.wait_for_state(self.wide, "succeeded"), nodes=["b"])
 
 
 if __name__ == "__main__":

@@ -98,10 +98,6 @@ bool FunctionPools::has_functions() const {
                      [](const Entry& entry) { return entry.pool->has_pieces(); });
 }
 
-bool FunctionPools::has_running_functions() const {
-  return std::ranges::any_of(entries_, [](const Entry& entry) { return entry.pool->has_pieces_under_way(); });
-}
-
 bool FunctionPools::has_busy_stand_in() const {
   return std::any_of(entries_.begin(), entries_.end(),
                      [](const Entry& entry) { return entry.pool->has_busy_stand_in(); });

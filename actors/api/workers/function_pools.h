@@ -29,7 +29,6 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   // Sets how many nested functions may run on the owning worker's resources.
   void set_local_slots(int slots);
   bool has_functions() const;
-  bool has_running_functions() const;  // It ignores those that wait for a worker.
   bool has_busy_stand_in() const;
   // Returns true while a function is unfinished or a worker has not exited.
   bool is_busy() const;

@@ -28,8 +28,6 @@ constexpr std::int64_t kSlowPollInterval = 250 * kMillisecond;
 // A restarted head does not know about loans, so they are repeated.
 constexpr std::int64_t kLoanRepeatInterval = 1'000 * kMillisecond;
 constexpr std::int64_t kOrphanInterval = 5'000 * kMillisecond;
-// Reporting a brief delay of an exit would move a job's reservation away just before the node becomes free.
-constexpr std::int64_t kReportRetainedAfter = 5'000 * kMillisecond;
 constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
 constexpr std::int64_t kTrimHeapAfter = 10 * kMillisecond;  // Too short to fault in much more than 10 MB.
 constexpr std::int64_t kBoundaryInterval = 2'000 * kMillisecond;
@@ -40,7 +38,6 @@ using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
 // The worker of this process and its parent, for the threads that functions start.
 std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
-std::atomic<bool> is_process_worker_retained;
 std::atomic<int> in_process_workers;
 
 ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
@@ -70,7 +67,7 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
 // Only the worker with the reservation can lend it, so a stand-in reports to its parent.
 void lend_cpus(ActorId worker, ActorId parent, bool lends) {
   if (!Process::running()) return;
-  if (!parent) return Process::get().lend_cpus(worker, lends, is_process_worker_retained);
+  if (!parent) return Process::get().lend_cpus(worker, lends);
   Writer args;
   encode(args, lends);
   CallRequest request;
@@ -245,7 +242,6 @@ bool FunctionWorker::gives_way() {
 }
 
 void FunctionWorker::on_start(const Invocation& call) {
-  if (call.method < function_count()) idle_since_ = 0;
   bool was_idle = retire_call_ != nullptr || (is_lending_ && waiting_ == 0);
   if (was_idle && call.method < function_count()) set_lending(false);
   if (!is_submitted_function(call)) return;
@@ -349,19 +345,7 @@ void FunctionWorker::set_lending(bool lends) {
   bool has_changed = std::exchange(is_lending_, lends) != lends;
   if (!has_changed && (!lends || steady_ns() - lent_at_ < kLoanRepeatInterval)) return;
   lent_at_ = steady_ns();
-  if (!is_in_process_) is_process_worker_retained = check_retention();
   lend_cpus(id(), parent_, lends);
-}
-
-// A nested function that has no worker yet is not work, because it may be queued behind the job that waits
-// for this worker's resources.
-bool FunctionWorker::check_retention() {
-  if (!is_lending_ || pools_->has_running_functions()) {
-    idle_since_ = 0;
-    return false;
-  }
-  if (idle_since_ == 0) idle_since_ = steady_ns();
-  return steady_ns() - idle_since_ >= kReportRetainedAfter;
 }
 
 // ---- exiting ----

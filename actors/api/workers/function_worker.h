@@ -78,7 +78,6 @@ class FunctionWorker final : private CallGate {
   void check_wait();
   void on_stand_in_report(bool is_idle);
   void set_lending(bool lends);
-  bool check_retention();  // Returns whether every check for a while has found the worker idle.
   void check_retirement(std::int64_t waited);
   bool has_obligations();
   void check_orphaned(std::uint32_t turns);
@@ -105,7 +104,6 @@ class FunctionWorker final : private CallGate {
   bool is_lending_ = false;
   std::int64_t lent_at_ = 0;
   std::int64_t stand_in_idle_until_ = 0;
-  std::int64_t idle_since_ = 0;  // It is 0 until check_retention() finds the worker idle.
 
   Invocation* retire_call_ = nullptr;
   std::size_t live_actors_ = 0;

@@ -88,7 +88,6 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
   static Error refusal();
   bool has_pieces() const { return plan_.waiting() > 0 || under_way_ > 0; }
-  bool has_pieces_under_way() const { return under_way_ > 0; }
   bool is_busy() const { return has_pieces() || retiring_ > 0 || !members_.empty(); }
   void lend(int change);  // Changes the number of local slots.
 

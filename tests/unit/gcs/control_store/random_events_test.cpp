@@ -311,7 +311,7 @@ class History {
       case 19:
         return TakeOver{request(), some_session(), some_actor()};
       case 20:
-        return Lend{place.process, actor, pick(2) == 0, pick(2) == 0};
+        return Lend{place.process, actor, pick(2) == 0};
       case 21:
       case 22: {
         ProcessId session = some_session();

@@ -64,9 +64,15 @@ class WideJob {
     cluster.apply(Renew{actor(id).process, id, true});
   }
 
-  void lend(ActorId id, bool on, bool is_retained) {
+  void lend(ActorId id, bool on) {
     report_alive(id);
-    cluster.apply(Lend{actor(id).process, id, on, is_retained});
+    cluster.apply(Lend{actor(id).process, id, on});
+  }
+
+  void retain(ActorId id) {
+    lend(id, true);
+    cluster.advance(5'000);
+    lend(id, true);
   }
 
   // Submits the wide job, and returns whether the GPU that this worker leaves is kept for that job.
@@ -150,7 +156,7 @@ TEST(WideJobReservation, OnlyAGangOfTheSameClassCountsAsTheSuccessorOfAGang) {
       is_node_b_reserved("worker"));  // It has the class and the resources of a worker, but is a gang.
 }
 
-TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLastLoanReportsARetention) {
+TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLoanHasLastedFiveSeconds) {
   for (unsigned seed = 1; seed <= 300 && !HasFailure(); ++seed) {
     std::mt19937 random(seed);
     WideJob test(seed % 2 == 0);
@@ -164,10 +170,11 @@ TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLastLoanReportsARetention) {
         test.reach_boundary(id);
         has_any_boundary = true;
       } else if (choice == 1) {
-        test.lend(id, true, true);
+        test.retain(id);
         retained.insert(id);
       } else {
-        test.lend(id, random() % 2 == 0, false);
+        test.lend(id, false);
+        if (random() % 2 == 0) test.lend(id, true);
         retained.erase(id);
       }
     }
@@ -182,11 +189,10 @@ TEST(WideJobReservation, ARetentionMovesTheReservationWithoutAnyOtherEvent) {
   WideJob test;
   test.reach_boundary(test.spawn("worker"));
   ActorId on_b = test.spawn("worker");
-  test.lend(on_b, true, false);
   test.submit("two", 2);
   JobId narrow = test.submit(kDefaultQueue, 1);
   ASSERT_EQ(test.cluster.job(narrow).state, JobState::waiting);
-  test.lend(on_b, true, true);
+  test.retain(on_b);
   EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
 }
 
@@ -195,7 +201,7 @@ TEST(WideJobReservation, TheJobWaitsForYoungerJobsInsteadOfARetainedWorker) {
   JobId other = test.submit(kDefaultQueue, 1);
   ActorId retained = test.spawn("worker");
   ASSERT_TRUE(test.is_on_b(retained) && test.is_on_b(test.spawn("replica")));
-  test.lend(retained, true, true);
+  test.retain(retained);
   std::vector<JobId> younger{test.submit(kDefaultQueue, 1), test.submit(kDefaultQueue, 1)};
   for (JobId id : {test.endless, other}) test.cluster.exit("a", id, 0);
   JobId wide = test.submit("two", 2);
@@ -219,7 +225,7 @@ TEST(WideJobReservation, NothingIsKeptForAJobThatRetainedWorkersBlockOnEveryNode
   for (bool has_queues : {true, false}) {
     WideJob test(has_queues);
     ActorId on_a = test.spawn("worker"), on_b = test.spawn("worker");
-    for (ActorId id : {on_a, on_b}) test.lend(id, true, true);
+    for (ActorId id : {on_a, on_b}) test.retain(id);
     JobId wide = test.submit("two", 2);
     for (JobId id : {wide, test.submit(kDefaultQueue, 2)}) {
       std::string reason = test.cluster.reason(id);
@@ -250,7 +256,7 @@ TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
     WideJob test(seed % 2 == 0);
     test.submit(kDefaultQueue, 1);
     if (seed % 3 == 0) test.cluster.apply(NodeDrain{0, "a"});
-    const int longest = 10 + 5 * static_cast<int>(seed);
+    const int longest = 15 + 5 * static_cast<int>(seed);
     ActorId next = test.spawn("worker");
     JobId wide = test.submit("two", 2);
     std::map<ActorId, int> exits_at;
@@ -258,7 +264,6 @@ TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
       ASSERT_LT(second, 6 * longest) << "seed " << seed;
       if (test.actor(next).node) {
         test.reach_boundary(next);
-        test.lend(next, true, true);
         exits_at[next] = second + longest - static_cast<int>(random() % 5);
         next = test.spawn("worker");
       }
@@ -266,24 +271,30 @@ TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
         if (entry.second == second) test.leave(entry.first);
         return entry.second == second;
       });
+      for (const auto& entry : exits_at) test.lend(entry.first, true);
       test.cluster.advance(1'000);
     }
   }
 }
 
-TEST(WideJobReservation, TheWaitForALaterRetentionEndsWithoutAnyOtherEvent) {
-  WideJob test;
-  test.submit(kDefaultQueue, 1);
-  ActorId on_b = test.spawn("worker");
-  test.reach_boundary(on_b);
-  test.submit("two", 2);
-  for (bool is_retained : {true, false}) test.lend(on_b, true, is_retained);
-  JobId narrow = test.submit(kDefaultQueue, 1);
-  test.lend(on_b, true, true);
-  test.cluster.advance(9'000);
-  EXPECT_EQ(test.cluster.job(narrow).state, JobState::waiting);
-  test.cluster.advance(1'000);
-  EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
+TEST(WideJobReservation, TheJobWaitsOnlyForTheRetentionOfANewWorker) {
+  for (bool is_new : {true, false}) {
+    WideJob test;
+    test.submit(kDefaultQueue, 1);
+    ActorId first = test.spawn("worker"), second = test.spawn("worker");
+    test.reach_boundary(first);
+    test.submit("two", 2);
+    test.retain(first);
+    test.lend(first, false);
+    test.leave(is_new ? first : second);
+    JobId narrow = test.submit(kDefaultQueue, 1);
+    ASSERT_EQ(test.cluster.job(narrow).state, JobState::waiting);
+    test.retain(is_new ? second : first);
+    test.cluster.advance(9'000);
+    EXPECT_EQ(test.cluster.job(narrow).state == JobState::waiting, is_new);
+    test.cluster.advance(1'000);
+    EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
+  }
 }
 
 }  // namespace
