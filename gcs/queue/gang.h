@@ -96,7 +96,7 @@ struct Gang {
   GangId other;
   Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
-  Time patience = 0;           // How long its reservation waits for a retained gang.
+  Time retention_timeout = 0;  // How long its reservation waits for a retained gang.
   Time gave_up_at = -1;        // It no longer waits for retentions of the gangs that had one by then.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }

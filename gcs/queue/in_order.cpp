@@ -15,7 +15,7 @@ using queue::Shape;
 using queue::Why;
 
 constexpr int kMaxSearches = 16;  // The limit of victim searches per round.
-constexpr Time kMinPatience = 10'000;
+constexpr Time kMinRetentionTimeout = 10'000;
 
 class InOrder {
  public:
@@ -218,12 +218,12 @@ class InOrder {
   // starve the gang.
   void limit_wait_for_retained(Gang& gang) {
     if (reservation_->retained_since() == kNever) return;
-    if (Time due = reservation_->retained_since() + gang.patience; due > now_) {
+    if (Time due = reservation_->retained_since() + gang.retention_timeout; due > now_) {
       state_.wake_at = due;
       return;
     }
     gang.gave_up_at = now_;
-    gang.patience = std::max(kMinPatience, 2 * gang.patience);
+    gang.retention_timeout = std::max(kMinRetentionTimeout, 2 * gang.retention_timeout);
     plan_reservation(gang);
   }
 
