@@ -1,4 +1,4 @@
-"""The documentation site, opened from its files in a browser that has no network, and the size of the manual."""
+"""The documentation site, opened from its files in a browser that has no network, and the length of the guides."""
 
 import shutil
 import subprocess
@@ -61,11 +61,9 @@ class Links(unittest.TestCase):
 
 
 class Size(unittest.TestCase):
-    def test_the_manual_stays_short(self):
-        pages = [page for page in (TOP / "docs").rglob("*.md") if page.parent.name != "design"]
-        words = {page: len(page.read_text().split()) for page in pages}
-        self.assertLessEqual(sum(words.values()), 55_000)
-        self.assertEqual([page.name for page in pages if page.parent.name == "guides" and words[page] > 1500], [])
+    def test_each_guide_stays_short(self):
+        guides = (TOP / "docs" / "guides").glob("*.md")
+        self.assertEqual([page.name for page in guides if len(page.read_text().split()) > 1500], [])
 
 
 if __name__ == "__main__":

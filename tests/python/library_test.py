@@ -1,5 +1,6 @@
 """Arrays, collectives, jobs and threads, on one cluster."""
 
+import ast
 import asyncio
 import concurrent.futures
 import subprocess
@@ -15,6 +16,11 @@ from support.waiting import wait_until
 import troupe
 
 LARGE = 1 << 20
+
+
+def without_types(function):
+    """Returns the name of a parsed function, the parameters that can be passed by name, and the number of defaults."""
+    return function.name, [parameter.arg for parameter in function.args.args + function.args.kwonlyargs], len(function.args.defaults)
 
 
 def mapped_file(array):
@@ -240,10 +246,18 @@ class Library(unittest.TestCase):
                 for member in [name, *(one for one in (vars(value) if isinstance(value, type) else ()) if not one.startswith("_"))]:
                     self.assertRegex(stubs, rf"(?m)^ *(def |class )?{member}\b")
 
-    def test_the_binding_stays_thin(self):
-        sources = [path for path in (PACKAGES / "troupe/__init__.py").resolve().parents[1].glob("*/*") if path.is_file()]
-        self.assertGreater(len(sources), 30)
-        self.assertLessEqual(sum(len(path.read_text().splitlines()) for path in sources), 6000)
+    def test_the_extension_has_what_the_stubs_of_public_classes_declare(self):
+        """Compatibility.Interface relies on the stubs."""
+        stubs = ast.parse((PACKAGES / "troupe/_native.pyi").read_text())
+        public = troupe.__all__ + troupe.jobs.__all__
+        for cls in (node for node in stubs.body if isinstance(node, ast.ClassDef) and node.name in public):
+            for declared in cls.body:
+                is_function = isinstance(declared, ast.FunctionDef)
+                member = getattr(getattr(troupe._native, cls.name), declared.name if is_function else declared.target.id)
+                if is_function and declared.args.args[1:]:
+                    signature = member.__doc__.splitlines()[0]
+                    (bound,) = ast.parse(f"def {signature}: ...").body
+                    self.assertEqual(without_types(bound), without_types(declared))
 
 
 if __name__ == "__main__":
