@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(troupe VERSION 0.4.0 LANGUAGES CXX)
+project(troupe VERSION 0.5.0 LANGUAGES CXX)
 
 # In another project only the library and the command are built, and nothing there is changed.
 option(TROUPE_TESTS "build the tests" ${PROJECT_IS_TOP_LEVEL})

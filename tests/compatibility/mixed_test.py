@@ -160,16 +160,18 @@ class Release02(Compatible):
 
 
 class Release03(Compatible):
+    release = "0.3"
+
     def test_every_combination_works(self) -> None:
-        self.check_every_combination("0.3", self.check_jobs)
+        self.check_every_combination(self.release, self.check_jobs)
 
     def check_jobs(self, _head: str, _node: str) -> None:
-        for command, program in itertools.product(("0.3", CURRENT), repeat=2):
+        for command, program in itertools.product((self.release, CURRENT), repeat=2):
             said = self.call(programs_of(command) / "troupe", "job", "submit", "--wait", "--", accounts(program), "use")
             self.assertIn("result: 1050", said)
 
     def test_running_and_queued_jobs_survive_an_upgrade(self) -> None:
-        self.install("0.3")
+        self.install(self.release)
         old_head = self.start_head()
         self.start_node()
         submit = ("troupe", "job", "submit", "--cpus", "2")
@@ -250,6 +252,14 @@ class Release02Serving(Mixed):
 
 class Release03Serving(Release02Serving):
     release = "0.3"
+
+
+class Release04(Release03):
+    release = "0.4"
+
+
+class Release04Serving(Release02Serving):
+    release = "0.4"
 
 
 if __name__ == "__main__":

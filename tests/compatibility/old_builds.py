@@ -7,7 +7,7 @@ from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
 TOP = HERE.parents[1]
-COMMITS = {"0.1": "f7f83ad", "0.2": "ff7d47d", "0.3": "f6706ad8"}
+COMMITS = {"0.1": "f7f83ad", "0.2": "ff7d47d", "0.3": "f6706ad8", "0.4": "0b89f54c"}
 OPTIONS = {
     # Without optimization, this release compiles in less than half the time.
     "0.1": ["-DCMAKE_BUILD_TYPE=None", "-DTROUPE_TESTS=OFF", "-DTROUPE_CUDA=OFF", "-DTROUPE_TORCH=OFF"],
@@ -15,6 +15,7 @@ OPTIONS = {
     "0.2": ["-DCMAKE_BUILD_TYPE=RelWithDebInfo"],
     # Its tests define programs with the same names as programs.cmake.
     "0.3": ["-DCMAKE_BUILD_TYPE=RelWithDebInfo", "-DTROUPE_TESTS=OFF"],
+    "0.4": ["-DCMAKE_BUILD_TYPE=Release", "-DTROUPE_TESTS=OFF"],
 }
 # Release 0.1 compiles each file separately. It borrows the unity build of 0.2 for these targets.
 BATCHED = {"core": "troupe_core", "gcs": "troupe_gcs", "runtime": "troupe_runtime", "actors": "troupe_actors", "tools": "troupe"}

@@ -44,19 +44,26 @@ SINCE_02 = [
     "python3 examples/autoscale/grow.py",
     *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("autoscaling", "jobs", "serving")),
 ]
+SINCE_03 = [
+    *SINCE_02,
+    f"! command -v snippet_torch_parallel || {LOCAL} snippet_torch_parallel 2,2,1,0",
+    f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/pbt.yaml",
+    "troupe plan train examples/plan/30b.yaml --cluster examples/plan/64-gpus.yaml",
+    *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("sweeps", "workflows")),
+]
 RELEASES = {
     "0.1": COMMON,
     "0.2": [*SINCE_02, f"! command -v language_model || {LOCAL} python3 examples/language_model/run.py 60"],
-    "0.3": [
-        *SINCE_02,
-        f"! command -v snippet_torch_parallel || {LOCAL} snippet_torch_parallel 2,2,1,0",
-        f"rm -rf sweeps; {LOCAL} troupe sweep run examples/sweep_digits/pbt.yaml",
-        "troupe plan train examples/plan/30b.yaml --cluster examples/plan/64-gpus.yaml",
-        *(f"docs/guides/run docs/guides/{name}.md $PWD/build/release/bin" for name in ("sweeps", "workflows")),
+    "0.3": SINCE_03,
+    "0.4": [
+        *SINCE_03,
+        *(f"{LOCAL} snippet_{name}" for name in ("coordination", "jobs", "own_class")),
+        f"{TWO_NODES} sort_records 16 4",
+        "docs/guides/run docs/guides/slurm-scripts.md $PWD/build/release/bin",
     ],
 }
 # The files outside of examples and docs that the guides use.
-GUIDE_FILES = {"0.3": ("tests/sweep/hold_trials.py",)}
+GUIDE_FILES = dict.fromkeys(("0.3", "0.4"), ("tests/sweep/hold_trials.py",))
 # Stands in for the release's top-level CMakeLists.txt, whose own build of the library is replaced by the installation.
 PROJECT = f"""cmake_minimum_required(VERSION 3.25)
 project(release CXX)
@@ -64,10 +71,15 @@ find_package(Troupe REQUIRED)
 include({TOP}/tools/cmake/troupe_targets.cmake)
 function(troupe_precompile)
 endfunction()
+function(troupe_test_program name)
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${{ARGN}})
+  add_executable(${{name}} ${{ARG_SOURCES}})
+  target_link_libraries(${{name}} PRIVATE ${{ARG_DEPENDS}})
+endfunction()
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${{CMAKE_BINARY_DIR}}/bin)
 find_path(NLOHMANN_INCLUDE nlohmann/json.hpp REQUIRED)
 add_library(troupe_actors ALIAS troupe::troupe)
-foreach(name data finetune serve sweep train torch workflow)
+foreach(name data finetune jobs serve sweep train torch workflow)
   if(TARGET troupe::${{name}} AND NOT TARGET troupe_${{name}})
     add_library(troupe_${{name}} ALIAS troupe::${{name}})
   endif()
