@@ -8,7 +8,7 @@ import unittest
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from interface import command, declarations, entries, file_keys, flags, routes
+from interface import command, declarations, entries, file_keys, flags, python_names, routes
 from interface.entries import Entries
 from old_builds import TOP
 
@@ -49,6 +49,9 @@ class Promise(unittest.TestCase):
                 if kind == "torch" and not torch_options:
                     self.skipTest("these headers need libtorch")
                 self.check(kind, lambda listed: declarations.find_breaks(listed, headers))
+
+    def test_python_package(self) -> None:
+        self.check("python", lambda listed: python_names.find_breaks(listed, python_names.record(TOP)))
 
     def test_commands_and_flags(self) -> None:
         with command.isolated(TROUPE) as troupe:
@@ -103,6 +106,94 @@ class Comparison(unittest.TestCase):
                 ("serve::Signature", "takes_rows() const -> bool"),
             ],
         )
+
+    def python_breaks_after(self, *edits: tuple[str, str, str]) -> list[tuple[str, str]]:
+        """Each edit is a file in a copy of the Python package's sources, a text in it, and the replacement."""
+        copy = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        shutil.copytree(TOP / python_names.SOURCES, copy / python_names.SOURCES)
+        for file, old, new in edits:
+            path = copy / python_names.SOURCES / file
+            self.assertEqual(path.read_text().count(old), 1, old)
+            path.write_text(path.read_text().replace(old, new))
+        return list(python_names.find_breaks(recorded("python"), python_names.record(copy)))
+
+    def test_removed_python_names(self) -> None:
+        breaks = self.python_breaks_after(
+            ("troupe/__init__.py", "get_actor = find", ""),
+            ("troupe/__init__.py", '"put", ', ""),
+            ("troupe/_actors.py", "def options(self, **options: Any) -> ActorMethod", "def gone(self) -> ActorMethod"),
+            ("troupe/_native.pyi", "def barrier(", "def gone("),
+            ("troupe/_options.py", '"num_gpus": "gpus"', ""),
+            ("troupe/_placement.py", "@property\n    def bundle_count", "def bundle_count"),
+            ("troupe/_placement.py", "placement_group_bundle_index: int = -1", "placement_group_bundle_index: int"),
+            ("troupe/exceptions.py", "NotFoundError(TroupeError, ValueError)", "NotFoundError(TroupeError)"),
+            ("troupe/exceptions.py", "class GetTimeoutError", "GetTimeoutError = None\nclass Gone"),
+            ("troupe/jobs.py", "def stop(", "async def stop("),
+            ("native/bind_jobs.cpp", 'setter("priority"', 'setter("gone"'),
+        )
+        self.assertEqual(
+            breaks,
+            [
+                ("troupe", "def get_actor(name)"),
+                ("troupe", "def put(value)"),
+                ("troupe", "option num_gpus of a function"),
+                ("troupe", "option num_gpus of an actor"),
+                ("troupe.ActorMethod", "def options(**options)"),
+                ("troupe.Group", "def barrier()"),
+                ("troupe.PlacementGroup", "attribute bundle_count"),
+                ("troupe.PlacementGroupSchedulingStrategy", "def __init__(placement_group, placement_group_bundle_index=...)"),
+                ("troupe.exceptions.GetTimeoutError", "class"),
+                ("troupe.exceptions.NotFoundError", "base ValueError"),
+                ("troupe.jobs", "option priority of a job"),
+                ("troupe.jobs.Client", "def stop(job)"),
+            ],
+        )
+
+    def test_python_changes_that_keep_programs_working(self) -> None:
+        breaks = self.python_breaks_after(
+            ("troupe/__init__.py", "__all__ = [", 'def added(): ...\n__all__ = ["added",'),
+            ("troupe/_objects.py", "def put(value: T)", "def put(value: T, added: int = 0)"),
+            ("troupe/_placement.py", "@property\n    def bundle_count", "bundle_count = 0\n    def added"),
+            ("troupe/exceptions.py", "class TroupeError(Exception)", "class Renamed(Exception)"),
+            ("troupe/exceptions.py", "class TaskError(", "TroupeError = Renamed\nclass TaskError("),
+            ("troupe/jobs.py", "class Client:", "class _Base:\n    def stop(self, job): ...\nclass Client(_Base):"),
+            ("troupe/jobs.py", "def stop(self, job: int)", "def added(self, job: int)"),
+        )
+        self.assertEqual(breaks, [])
+
+    def test_python_parameters(self) -> None:
+        def breaks(old: str, new: str) -> bool:
+            return any(python_names.find_breaks({"troupe": {f"def f({old})"}}, {"troupe": {f"def f({new})"}}))
+
+        compatible = [
+            ("a", "a=..."),
+            ("a", "a, b=..., *args, c=..., **kwargs"),
+            ("a, /", "b"),
+            ("a, *, b", "a, b"),
+            ("*, a, b", "*, b, a"),
+            ("*args, **kwargs", "*values, **options"),
+        ]
+        incompatible = [
+            ("a, b=...", "a"),
+            ("a, b=...", "a, *args, **kwargs"),
+            ("a", "b"),
+            ("a, b", "b, a"),
+            ("a, c=...", "a, b=..., c=..."),
+            ("a=...", "a"),
+            ("a", "a, b"),
+            ("a", "a, *, b"),
+            ("a", "a, /"),
+            ("a", "*, a"),
+            ("*, a=...", "**kwargs"),
+            ("*, a=...", "*, a"),
+            ("*, a", "a, /"),
+            ("a, /, *, b", "b"),
+            ("*args", ""),
+            ("*args", "a=..., *args"),
+            ("**kwargs", ""),
+        ]
+        self.assertEqual([pair for pair in compatible if breaks(*pair)], [])
+        self.assertEqual([pair for pair in incompatible if not breaks(*pair)], [])
 
     def test_commands_and_flags(self) -> None:
         listed = {"job gone": {"--help"}, "job submit": {"--folder=", "--gone", "--wait", "--wait="}, "simulate": {"--gone="}}

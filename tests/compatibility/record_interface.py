@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Usage: record_interface.py RELEASE ITS_BUILD CURRENT_BUILD
 
-Writes the list of a release, from its headers and its `troupe` command. releases.py runs it."""
+Writes the list of a release, from its headers, its Python package and its `troupe` command. releases.py runs it."""
 
 import sys
 from pathlib import Path
 
 import old_builds
-from interface import command, declarations, entries, file_keys, flags, public_api, routes
+from interface import command, declarations, entries, file_keys, flags, public_api, python_names, routes
 
 
 def record(number: str, build: Path, current: Path) -> None:
@@ -19,6 +19,8 @@ def record(number: str, build: Path, current: Path) -> None:
     headers = declarations.read_headers(source, declarations.public_headers(source), options)
     plain, torch = public_api.public_entries(headers, source)
     found = {"c++": plain, "torch": torch}
+    if (source / python_names.SOURCES).exists():
+        found["python"] = python_names.record(source)
     with command.isolated(build / "bin" / "troupe") as troupe:
         found["command"] = flags.record(troupe)
         found["file"] = file_keys.record(troupe, source)

@@ -16,6 +16,7 @@ FILE = "file.yaml"
 SWEEP = {"program": "p", "method": "random", "metric": {"name": "loss", "goal": "minimize"}, "parameters": {"x": {"values": [1]}}}
 TRAINING = {"model": "m", "output": "o", "steps": 1, "data": {"files": ["input.jsonl"]}}
 NODE_TYPE = {"cpus": 1, "most": 1}
+PIPELINE_STEPS = ("deduplicate", "filter", "map", "map_batches", "sample", "shuffle", "sort.0")
 
 
 @dataclass(frozen=True)
@@ -45,14 +46,14 @@ KINDS = {
     "pipeline": FileKind(
         f"data prepare {FILE}",
         {"input": "input.jsonl", "output": {"directory": "out"}},
-        ("read", "output", "validation", "steps.0", *(f"steps.0.{step}" for step in ("deduplicate", "filter", "map", "map_batches"))),
+        ("read", "output", "validation", "decontaminate", "decontaminate.against.0", "steps.0", *(f"steps.0.{step}" for step in PIPELINE_STEPS)),
     ),
     "pipeline-of-tokens": FileKind(f"data prepare {FILE}", {"input": "input.jsonl"}, ("tokenize",)),
     "pipeline-of-inputs": FileKind(f"data prepare {FILE}", {"output": {"directory": "out"}}, ("mix", "mix.inputs.0")),
     "training": FileKind(f"train {FILE}", TRAINING, ("data", "lora", "optimizer", "parallel", "local_sgd")),
     "cluster": FileKind(f"plan train training.yaml --cluster {FILE}", {}),
     "cost-model": FileKind(f"plan flexsp --lengths lengths --cost-model {FILE} --gpus 1 --max-length 9", {}, ("compute_ms",)),
-    "workflow": FileKind(f"workflow run {FILE}", {}, ("steps.a", 'steps.b:{"gate":{}}', "steps.c.gate")),
+    "workflow": FileKind(f"workflow run {FILE}", {}, ("steps.a", 'steps.b:{"gate":{}}', "steps.c.gate", "steps.d.foreach")),
 }
 INPUTS = {"input.jsonl": '{"text": "a"}\n', "lengths": "1\n", "training.yaml": json.dumps(TRAINING)}
 

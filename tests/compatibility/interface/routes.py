@@ -22,6 +22,8 @@ PREFIXES = {
 VERSION = f"/v2/models/{MODEL}/versions/1/"
 # These paths end with a name that the client chooses, or have no last part.
 FIXED = {"dashboard": ("/",), "gateway": (f"/{MODEL}", f"/v1/models/{MODEL}", f"/v2/models/{MODEL}", VERSION.rstrip("/"))}
+# The gateway answers this path differently from an unknown one, but only to refuse it.
+REFUSED = {"/v1/lora"}
 # It names nothing that exists, so that the dashboard's actions have no effect.
 BODY = json.dumps({"target": "nothing"})
 
@@ -79,7 +81,7 @@ def candidate_paths(source: Path, server: str) -> set[str]:
     words = {word for path in files for word in re.findall(r'"(/?[a-z][a-z0-9_/]*[a-z0-9])"', path.read_text())}
     prefixes = (*PREFIXES[server], VERSION) if server == "gateway" else PREFIXES[server]
     paths = {prefix + word.lstrip("/") for prefix in prefixes for word in words if "/" not in word[1:]}
-    return paths | {word for word in words if word.startswith("/")} | set(FIXED[server])
+    return (paths | {word for word in words if word.startswith("/")} | set(FIXED[server])) - REFUSED
 
 
 def record(troupe: Command, source: Path) -> Entries:

@@ -6,7 +6,7 @@ import re
 
 from interface.libclang import Cursor, Type, call, kind, spelling
 
-PUBLIC_NAMESPACES = ("data", "finetune", "jobs", "serve", "sweep", "text", "train", "workflow")
+PUBLIC_NAMESPACES = ("data", "finetune", "jobs", "order", "serve", "sweep", "text", "train", "workflow")
 DEFAULT_ARGUMENTS = ("std::allocator", "std::char_traits", "std::default_delete", "std::equal_to", "std::hash", "std::less")
 SHORT_NAMES = {
     "std::basic_string<char>": "std::string",
