@@ -25,6 +25,8 @@ PROGRAMS = {"troupe": "troupe"} | {name: f"compatibility_{name}" for name in ("a
 ROOT = Path("/tmp/troupe-sample")
 # The deployment stores its port, so it is fixed. It is below the range from which the kernel assigns ports.
 GATEWAY_PORT = "28471"
+# The durable actors that the sample of every release has.
+DETACHED_ACTORS = {"account", "in_store", "with_state", "without_state"}
 # The cluster with users and TLS. The users' tokens and the certificate authority derive from its token, so that is fixed.
 SHARED_CLUSTER = {"TROUPE_HOME": f"{ROOT}/shared", "TROUPE_TOKEN": "0123456789abcdef" * 4}
 SHARED_NODE = ("--name", "n3", "--state", ROOT / "shared" / "n3", "--users-dir", ROOT / "users")
@@ -101,10 +103,7 @@ class Upgrading(ClusterCase):
         """Stops processes without a shutdown, in which release 0.1 would delete its durable actors. Waits for their children.
 
         The survivors are children that would outlive them, and are killed last."""
-        family = [process.pid for process in processes]
-        for pid in family:
-            for children in Path(f"/proc/{pid}/task").glob("*/children"):
-                family += map(int, children.read_text().split())
+        family = with_descendants([process.pid for process in processes])
         for process in processes:
             process.kill()
             process.wait()
@@ -112,6 +111,15 @@ class Upgrading(ClusterCase):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
         wait_until(lambda: not any(map(is_running, family)), lambda: f"still running: {list(filter(is_running, family))}")
+
+
+def with_descendants(pids: Sequence[int]) -> list[int]:
+    """Each process precedes its children."""
+    family = list(pids)
+    for pid in family:
+        for children in Path(f"/proc/{pid}/task").glob("*/children"):
+            family += map(int, children.read_text().split())
+    return family
 
 
 def is_running(pid: int) -> bool:

@@ -6,6 +6,7 @@ programs run in namespaces that hide this machine's host name and boot ID, which
 
 import json
 import os
+import shutil
 import sys
 import tarfile
 import unittest
@@ -14,10 +15,13 @@ from pathlib import Path
 from support import python_command
 from support.waiting import wait_until
 
-from upgrading import GATEWAY_PORT, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading
+import bucket
+from interface.entries import order
+from upgrading import DETACHED_ACTORS, GATEWAY_PORT, ROOT, SHARED_CLUSTER, SHARED_NODE, Upgrading, with_descendants
 
 STORED = ("expected.json", "home", "n2", "sweep", "trial", "trials.log", "attempts.log", "checkpoints")
 STORED += ("shared", "flow", "records.jsonl", "records.yaml", "shards.yaml", "shards", "base", "finetune.yaml", "run", "divided")
+STORED += ("notes.state", "tuning", "running", "cluster.backup", "restored")
 # Only the head's copy of the detached actors' executable is larger. Without it, they restart from the installed program.
 MAX_FILE_SIZE = 4 << 20
 # Secrets of the cluster, and files that only describe running processes.
@@ -45,6 +49,27 @@ WORKFLOW = """steps:
   enough: {gate: {file: score.json, condition: n == 3}}
   publish: {command: "echo publish >>steps.log; test ! -e ../hold", after: [enough]}
 """
+TUNING_WORKFLOW = """parameters: {rate: 1}
+untracked: [arguments.log, fits.log, sweep]
+steps:
+  fit: {command: "echo $rate >>fits.log; echo $rate >model", outputs: [model]}
+  search: {command: troupe sweep run sweep.json --out sweep, inputs: [model], cpus: 0.5}
+"""
+TUNING_SWEEP = {
+    "command": ["/bin/sh", "-c", 'echo "$1" >>arguments.log; echo loss=1', "trial", "${args}"],
+    "method": "random",
+    "metric": {"name": "loss"},
+    "run_cap": 1,
+    "parameters": {"flags": {"value": [True, None]}, "x": {"min": 0.0, "max": 1.0}},
+}
+RUNNING_WORKFLOW = """untracked: [../hold]
+steps:
+  append:
+    command: echo attempt >>lines; if [ -e ../hold ]; then exec sleep 600; fi
+    outputs: [lines]
+    node: n2
+    cpus: 0.5
+"""
 PIPELINE = "{name: notes, input: records.jsonl, tokenize: {tokenizer: base, length: 16, packing: best_fit, keep: [number]}}"
 ARCHITECTURE = {"model_type": "llama", "vocab_size": 257, "hidden_size": 4, "intermediate_size": 4}
 ARCHITECTURE |= {"num_hidden_layers": 1, "num_attention_heads": 1}
@@ -55,7 +80,7 @@ FINE_TUNING = """{model: base, initialize: random, data: {prepared: notes}, outp
 def without_machine_details(member: tarfile.TarInfo) -> tarfile.TarInfo | None:
     """Also omits the release's programs, which include the Python modules that it gives to trials."""
     is_stored_program = member.size > MAX_FILE_SIZE or member.name.startswith("home/blobs/names/programs")
-    if Path(member.name).name in OMITTED or is_stored_program or member.name.startswith("sweep/python-"):
+    if Path(member.name).name in OMITTED or is_stored_program or "sweep/python-" in member.name:
         return None
     member.uid = member.gid = 0
     member.uname = member.gname = ""
@@ -70,12 +95,20 @@ class Writer(Upgrading):
         self.expected = {}  # What the release itself reports about its state.
         self.job_processes: list[int] = []
 
+    def is_since(self, release: str) -> bool:
+        return order(self.release) >= order(release)
+
     def write(self) -> None:
         self.install(self.release)
         head = self.start_head()
         nodes = [self.start_node("--name", "n1"), self.start_node("--name", "n2", "--state", ROOT / "n2")]
         self.write_journals()
-        if self.release not in ("0.1", "0.2"):
+        if self.is_since("0.4"):
+            self.write_layout_and_outbox()
+            self.call("troupe", "durable", "export", "with_state", "notes.state")
+            self.write_tuning_workflow()
+            self.write_data_cache()
+        if self.is_since("0.3"):
             self.write_queues()
             self.write_held_job()
             self.write_workflow()
@@ -83,14 +116,18 @@ class Writer(Upgrading):
             self.write_sharded_checkpoints()
             self.write_fine_tuning_run()
             self.write_users_and_certificates()
-        if self.release != "0.1":
+        if self.is_since("0.2"):
             self.write_jobs()
             self.write_sweep()
             self.write_checkpoint()
             self.write_prepared_data()
             self.write_deployment()
             self.start_long_job()
-        self.expected["actors"] = [actor for actor in self.listed("actors") if actor["class"] in ("account", "notes")]
+        if self.is_since("0.4"):
+            self.write_usage()
+            self.start_long_workflow()
+            self.job_processes = with_descendants([node.pid for node in nodes])
+        self.expected["actors"] = [actor for actor in self.listed("actors") if actor["name"] in DETACHED_ACTORS]
         self.crash(head, *nodes, survivors=self.job_processes)
         (ROOT / "expected.json").write_text(json.dumps(self.expected, indent=1))
         self.archive.parent.mkdir(exist_ok=True)
@@ -106,6 +143,13 @@ class Writer(Upgrading):
         self.assertEqual(self.result("accounts", "open", "account", "n2"), "1050")
         wait_until(lambda: len(list(ROOT.rglob("snapshot"))) == 2)
 
+    def write_layout_and_outbox(self) -> None:
+        """The payee is stopped, so the payer's snapshot and its journal each keep an undelivered call."""
+        self.assertEqual(self.result("accounts", "open-payer", "payer", "n2"), "1000")
+        wait_until(lambda: "stopped" in self.call("troupe", "durable", "list"))
+        self.call("accounts", "pay", "payer")
+        wait_until(lambda: len(list(ROOT.rglob("snapshot"))) == 3)
+
     def write_jobs(self) -> None:
         self.call("troupe", "job", "submit", "--name", "greets", "--node", "n1", "--wait", "--", "echo", "hello")
         self.call("troupe", "job", "submit", "--name", "fails", "--retries", "1", "--wait", "--", "sh", "-c", "exit 3", status=3)
@@ -119,6 +163,12 @@ class Writer(Upgrading):
         wait_until(lambda: (ROOT / "attempts.log").exists() and (ROOT / "attempts.log").read_text())
         wait_until(lambda: any(job["state"] == "running" for job in self.records("job", "list")))
         self.job_processes = [int(pid) for pid in (ROOT / "job.pids").read_text().split()]  # Its supervisor and its command.
+
+    def write_usage(self) -> None:
+        self.call("troupe", "job", "submit", "--name", "measured", "--queue", "research", "--wait", "--", "true")
+        (job,) = [job["job"] for job in self.records("job", "list") if job["name"] == "measured"]
+        (self.expected["job_status"],) = self.records("job", "status", job)
+        (self.expected["usage"],) = [row for row in self.records("job", "usage") if row["queue"] == "research"]
 
     def write_sweep(self) -> None:
         """Interrupts a sweep of four trials during the third."""
@@ -142,6 +192,11 @@ class Writer(Upgrading):
         self.expected["prepared"] = self.result("artifacts", "prepare", "texts")
         self.expected["rows"] = self.result("artifacts", "rows", self.expected["prepared"])
 
+    def write_data_cache(self) -> None:
+        with bucket.serving() as variables:
+            self.expected["cached"] = self.result("artifacts", "prepare", bucket.URL, **variables)
+        self.expected["cached_rows"] = self.result("artifacts", "rows", self.expected["cached"])
+
     def write_deployment(self) -> None:
         for version, factor, label in ((1, "2", "stable"), (2, "5", "canary")):
             self.call("artifacts", "model", "line.model", factor)
@@ -155,7 +210,7 @@ class Writer(Upgrading):
 
     def write_held_job(self) -> None:
         """Only the head has the job's working directory, because `upload` is not packed."""
-        (ROOT / "upload").mkdir()
+        (ROOT / "upload").mkdir(exist_ok=True)
         (ROOT / "upload" / "note").write_text("uploaded\n")
         options = ("--name", "held", "--hold", "--workdir", "upload", "--upload-workdir")
         self.call("troupe", "job", "submit", *options, "--", "sh", "-c", f"cp note {ROOT}/copied")
@@ -163,10 +218,26 @@ class Writer(Upgrading):
     def write_workflow(self) -> None:
         """The last step fails. It succeeds later, because `hold` is not packed."""
         (ROOT / "flow").mkdir()
-        (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW)
+        untracked = "untracked: [../hold]\n" if self.is_since("0.4") else ""  # It would be an input of the step that names it.
+        (ROOT / "flow" / "workflow.yaml").write_text(WORKFLOW + untracked)
         (ROOT / "hold").touch()
         self.call("troupe", "workflow", "run", "flow/workflow.yaml", status=1)
         self.expected["workflow"] = self.records("workflow", "status", "flow/workflow.yaml")
+
+    def write_tuning_workflow(self) -> None:
+        """The second run saves the model of the first, and runs a sweep as a step."""
+        (ROOT / "tuning").mkdir()
+        (ROOT / "tuning" / "workflow.yaml").write_text(TUNING_WORKFLOW)
+        (ROOT / "tuning" / "sweep.json").write_text(json.dumps(TUNING_SWEEP))
+        self.call("troupe", "workflow", "run", "tuning/workflow.yaml", "fit", "--set", "rate=2")
+        self.call("troupe", "workflow", "run", "tuning/workflow.yaml", "--set", "rate=3")
+
+    def start_long_workflow(self) -> None:
+        """Its controller and its step still run when the cluster is killed."""
+        (ROOT / "running").mkdir()
+        (ROOT / "running" / "workflow.yaml").write_text(RUNNING_WORKFLOW)
+        self.call("troupe", "workflow", "run", "running/workflow.yaml", "--detach")
+        wait_until((ROOT / "running" / "lines").read_text)
 
     def write_record_dataset(self) -> None:
         (ROOT / "base").mkdir()
@@ -207,8 +278,24 @@ class Writer(Upgrading):
         self.call("troupe", "drain", "n3", status=1, TROUPE_TOKEN=self.expected["tokens"]["bob"])
         self.expected["users"] = self.records("user", "list")
         self.expected["audit"] = self.records("audit")
+        if self.is_since("0.4"):
+            self.write_backup()
         self.crash(*cluster)
         self.env = ordinary
+
+    def write_backup(self) -> None:
+        """Backs up the cluster with users. It also restores the backup to `restored`, where no head starts."""
+        self.assertEqual(self.result("accounts", "write-to-store", "in_store", "n3"), "abcde..")
+        self.write_held_job()
+        self.call("troupe", "drain", "n3", "--reason", "repair")
+        # The backup would otherwise contain the actor's executable.
+        blobs = ROOT / "shared" / "blobs"
+        shutil.rmtree(blobs / "names" / "programs")
+        for file in (blobs / "files").glob("*/*"):
+            if file.stat().st_size > MAX_FILE_SIZE:
+                file.unlink()
+        self.call("troupe", "backup", "cluster.backup")
+        self.call("troupe", "restore", "cluster.backup", TROUPE_HOME=f"{ROOT}/restored")
 
 
 def main() -> int:
