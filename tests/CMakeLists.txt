@@ -25,6 +25,8 @@ troupe_test(Snippets.AreInTheDocs LABELS lint COMMAND ${troupe_SOURCE_DIR}/docs/
 troupe_test(Lint.Plugin LABELS scripts COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/plugin_test.py)
 troupe_test(Lint.Tiers LABELS scripts NEEDS test_chaos_unit  # It compares with what a compiler and GoogleTest report.
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/tiers_test.py ${troupe_BINARY_DIR})
+troupe_test(Lint.Runs LABELS scripts NEEDS cpu_meter
+            COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/runs_test.py $<TARGET_FILE:cpu_meter>)
 
 # Crashes, exits and tools of workers, and coordination between them.
 foreach(name coordination lifecycle)
@@ -32,7 +34,6 @@ foreach(name coordination lifecycle)
 endforeach()
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_coordination TESTS Coordination)
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_lifecycle TESTS Lifecycle TimeLimits)
-set_tests_properties(Workers.TimeLimits PROPERTIES ${mostly_waiting})
 troupe_script_tests(Workers workers LABELS actors TESTS DebugContainers)
 if(NOT TROUPE_SANITIZE)
   set(tsan_flags -fsanitize=thread)
@@ -50,7 +51,6 @@ endif()
 troupe_test_program(random_graphs SOURCES graphs/random_graphs.cpp DEPENDS troupe_actors)
 troupe_test_program(graph_cases SOURCES graphs/cases.cpp DEPENDS troupe_actors)
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS random_graphs TESTS RandomGraphs)
-set_tests_properties(Graphs.RandomGraphs PROPERTIES ${mostly_waiting})
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS graph_cases TESTS Objects)
 troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement sort_records TESTS Examples)
 
@@ -164,7 +164,6 @@ troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTI
 # Autoscaling.
 troupe_script_tests(Autoscaler autoscaler LABELS autoscaler TESTS Local Slurm)
 troupe_test_needs(Autoscaler.Local probe)
-set_tests_properties(Autoscaler.Local Autoscaler.Slurm PROPERTIES ${mostly_waiting})
 troupe_test(Examples.Autoscale LABELS autoscaler NEEDS troupe
             COMMAND ${python_with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 

@@ -1,8 +1,15 @@
 # Registers tests with ctest. For tools/test, it also records the labels of each test and the targets that it runs.
 #
-# The first label of a test is its component; tools/lib/checks/components.py maps files to components. Tests with the
-# label `slow` run only with `tools/test --all`.
+# The first label of a test is its component; tools/lib/checks/components.py maps files to components. The quick tier has
+# the GoogleTest programs and the tests that quick_tier.cmake lists. Every other test gets the label `extended` and runs in
+# CI, unless it has the label `slow`, which only `tools/test --all` runs.
 include(GoogleTest)
+include(quick_tier.cmake)
+
+# tools/test runs each test under this program.
+add_executable(cpu_meter support/cpu_meter.cpp)
+target_compile_options(cpu_meter PRIVATE -fno-sanitize=all)
+target_link_options(cpu_meter PRIVATE -fno-sanitize=all LINKER:--as-needed)
 
 # The factor of all time limits. Sanitizers make everything several times slower.
 set(slowdown 1)
@@ -13,10 +20,6 @@ endif()
 math(EXPR short_limit "120 * ${slowdown}")
 math(EXPR long_limit "300 * ${slowdown}")
 math(EXPR chaos_limit "600 * ${slowdown}")
-
-# The properties of tests that mostly wait for a timer of the product. They start first and run one at a time, beside tests
-# that use the CPUs.
-set(mostly_waiting COST 200 RESOURCE_LOCK mostly_waiting)
 
 # Every test finds Debian's Python first, which has the packages that tools/test installs. The wrapper of a version
 # manager such as pyenv would also cost more than most of the scripts that the tests start.
@@ -39,12 +42,15 @@ function(troupe_test name)
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT ${long_limit})
   endif()
+  if(NOT name IN_LIST quick_tests AND NOT "slow" IN_LIST ARG_LABELS)
+    list(APPEND ARG_LABELS extended)
+  endif()
   add_test(NAME ${name} COMMAND ${ARG_COMMAND})
-  # A fresh build knows no durations. With this cost, these tests start first, and the unit tests fill the gaps.
-  set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}" SKIP_RETURN_CODE 77 COST 100
+  set_tests_properties(${name} PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS "${ARG_LABELS}" SKIP_RETURN_CODE 77
                        ENVIRONMENT "TROUPE_SANITIZE=${TROUPE_SANITIZE};TROUPE_TEST_SLOWDOWN=${slowdown};PYTHONDONTWRITEBYTECODE=1"
                        ${with_python} ${ARG_PROPERTIES})
   set_property(GLOBAL APPEND PROPERTY troupe_tests ${name})
+  set_property(GLOBAL PROPERTY troupe_name_${name} ${name})
   set_property(GLOBAL PROPERTY troupe_labels_${name} ${ARG_LABELS})
   troupe_test_needs(${name} ${ARG_NEEDS})
 endfunction()
@@ -83,17 +89,29 @@ function(troupe_gtest_program target)
   troupe_test_program(${target} SOURCES ${sources} DEPENDS ${ARG_DEPENDS} GTest::gtest GTest::gmock GTest::gtest_main)
 endfunction()
 
-# troupe_gtests(TARGET LABEL [PREFIX TEXT] [FILTER GTEST_FILTER] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…])
+# troupe_gtests(TARGET LABEL [EXTENDED] [PREFIX TEXT] [FILTER GTEST_FILTER] [NEEDS TARGET…] [TIMEOUT SECONDS]
+#               [PROPERTIES NAME VALUE…])
 #
-# Registers each test of a GoogleTest program.
+# Registers each test of a GoogleTest program. With EXTENDED, the quick tier leaves them out.
 function(troupe_gtests target label)
-  cmake_parse_arguments(ARG "" "PREFIX;FILTER;TIMEOUT" "PROPERTIES" ${ARGN})
+  cmake_parse_arguments(ARG "EXTENDED" "PREFIX;FILTER;TIMEOUT" "NEEDS;PROPERTIES" ${ARGN})
   if(NOT ARG_TIMEOUT)
     set(ARG_TIMEOUT ${short_limit})
   endif()
+  if(NOT ARG_FILTER)
+    set(ARG_FILTER *)
+  endif()
   gtest_discover_tests(${target} DISCOVERY_TIMEOUT 60 TEST_PREFIX ${ARG_PREFIX} TEST_FILTER ${ARG_FILTER}
                        PROPERTIES TIMEOUT ${ARG_TIMEOUT} LABELS ${label} ${with_python} ${ARG_PROPERTIES})
-  set_property(GLOBAL APPEND PROPERTY troupe_gtests "${target}/${label}/${ARG_PREFIX}")
+  if(ARG_EXTENDED)
+    list(APPEND label extended)
+  endif()
+  string(MD5 key "${target} ${ARG_PREFIX} ${ARG_FILTER}")
+  set_property(GLOBAL APPEND PROPERTY troupe_tests ${key})
+  set_property(GLOBAL PROPERTY troupe_name_${key} "${ARG_PREFIX}")
+  set_property(GLOBAL PROPERTY troupe_labels_${key} ${label})
+  set_property(GLOBAL PROPERTY troupe_filter_${key} ${ARG_FILTER})
+  troupe_test_needs(${key} ${target} ${ARG_NEEDS})
 endfunction()
 
 # Appends to the list in VARIABLE the targets that its targets name in add_dependencies().
@@ -112,24 +130,17 @@ function(troupe_add_run_dependencies variable test)
   set(${variable} "${targets}" PARENT_SCOPE)
 endfunction()
 
-# Writes tests.tsv, whose lines are `test NAME LABELS TARGETS` and `gtest PREFIX LABEL TARGETS`. The first target of the
-# latter is the GoogleTest program.
+# Writes tests.tsv, whose columns are the name, the labels, the targets and the GoogleTest filter. In a line with a filter,
+# the name is the prefix of the tests, and the first target is their program.
 function(troupe_write_test_list)
   set(text "")
-  get_property(programs GLOBAL PROPERTY troupe_gtests)
-  foreach(entry ${programs})
-    string(REGEX MATCH "^([^/]*)/([^/]*)/(.*)$" entry ${entry})
-    set(needs ${CMAKE_MATCH_1})
-    string(APPEND text "gtest\t${CMAKE_MATCH_3}\t${CMAKE_MATCH_2}\t")
-    troupe_add_run_dependencies(needs ${entry})
-    string(APPEND text "${needs}\n")
-  endforeach()
-  get_property(tests GLOBAL PROPERTY troupe_tests)
-  foreach(name ${tests})
-    get_property(labels GLOBAL PROPERTY troupe_labels_${name})
-    get_property(needs GLOBAL PROPERTY troupe_needs_${name})
-    troupe_add_run_dependencies(needs ${name})
-    string(APPEND text "test\t${name}\t${labels}\t${needs}\n")
+  get_property(keys GLOBAL PROPERTY troupe_tests)
+  foreach(key ${keys})
+    foreach(column name labels needs filter)
+      get_property(${column} GLOBAL PROPERTY troupe_${column}_${key})
+    endforeach()
+    troupe_add_run_dependencies(needs ${key})
+    string(APPEND text "${name}\t${labels}\t${needs}\t${filter}\n")
   endforeach()
   file(WRITE ${troupe_BINARY_DIR}/tests.tsv "${text}")
 endfunction()

@@ -8,9 +8,11 @@
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::backup_target {
 
 using Kind = gcs::ArchiveRecordKind;
+
+std::vector<Input> seeds();
 
 void run(std::span<const std::uint8_t> input) {
   MemoryFile memory(text_of(input));
@@ -40,4 +42,6 @@ std::vector<Input> seeds() {
   return {archive_with("names/models/a"), archive_with("names/../../a"), archive_with("/a")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"backup", run, seeds});
+
+}  // namespace troupe::fuzz::backup_target

@@ -4,7 +4,7 @@
 #include "actors/workflow/items.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::commands_target {
 
 void run(std::span<const std::uint8_t> input) {
   std::string text(text_of(input));
@@ -36,4 +36,6 @@ std::vector<Input> seeds() {
           input_of(R"(["a", 1.5, 2])")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"commands", run, seeds});
+
+}  // namespace troupe::fuzz::commands_target

@@ -8,7 +8,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::dataset_card_target {
 
 void run(std::span<const std::uint8_t> input) {
   std::string text(text_of(input));
@@ -51,4 +51,6 @@ std::vector<Input> seeds() {
                "- {config_name: b, data_dir: b}\n---\n")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"dataset_card", run, seeds});
+
+}  // namespace troupe::fuzz::dataset_card_target

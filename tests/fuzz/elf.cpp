@@ -9,7 +9,7 @@
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::elf_target {
 namespace {
 
 template <class T>
@@ -94,4 +94,6 @@ std::vector<Input> seeds() {
           elf_of({code}), elf_of({})};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"elf", run, seeds});
+
+}  // namespace troupe::fuzz::elf_target

@@ -5,7 +5,7 @@
 #include "runtime/call/frame.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::frame_target {
 namespace {
 
 Input input_of(const void* bytes, std::size_t size) {
@@ -79,4 +79,6 @@ std::vector<Input> seeds() {
   };
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"frame", run, seeds});
+
+}  // namespace troupe::fuzz::frame_target

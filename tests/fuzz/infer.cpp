@@ -6,7 +6,7 @@
 #include "core/http/parser.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::infer_target {
 namespace {
 
 const serve::Signature kSignature{{{"a", "FP32", {-1, 2}}, {"b", "BYTES", {-1}}}, {{"c", "FP32", {-1}}}};
@@ -85,4 +85,6 @@ std::vector<Input> seeds() {
           input_of("\x05POST / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\n{}\r\n0\r\n\r\n")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"infer", run, seeds});
+
+}  // namespace troupe::fuzz::infer_target

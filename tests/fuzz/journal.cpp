@@ -6,7 +6,7 @@
 #include "runtime/durable/state_file.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::journal_target {
 namespace {
 
 Input input_of_bytes(std::span<const std::byte> bytes) {
@@ -53,4 +53,6 @@ std::vector<Input> seeds() {
           input_of_bytes(encode_state_file({"Account", 3, image}))};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"journal", run, seeds});
+
+}  // namespace troupe::fuzz::journal_target

@@ -6,7 +6,7 @@
 #include "core/codec/archive.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::layout_target {
 namespace layout {
 
 enum class Kind : std::uint8_t { leaf, branch };
@@ -93,4 +93,6 @@ std::vector<Input> seeds() {
   return all;
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"layout", run, seeds});
+
+}  // namespace troupe::fuzz::layout_target

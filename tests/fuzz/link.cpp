@@ -5,7 +5,7 @@
 #include "tests/fuzz/target.h"
 #include "tests/unit/core/link/raw_peer.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::link_target {
 namespace {
 
 using test::RawRing;
@@ -114,4 +114,6 @@ std::vector<Input> seeds() {
   return out;
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"link", run, seeds});
+
+}  // namespace troupe::fuzz::link_target

@@ -1,8 +1,9 @@
-// Runs a fuzz target on mutated inputs, or on the files that it is given. `--runs N` limits the number of
-// inputs and `--seconds N` limits the CPU time. A failing input is saved as fuzz_NAME-SEED.input, or where
-// --keep says, so that it can be replayed.
+// Runs the fuzz target that the first argument names on mutated inputs, or on the files that it is given.
+// `--runs N` limits the number of inputs and `--seconds N` limits the CPU time. A failing input is saved as
+// fuzz_NAME-SEED.input, or where --keep says, so that it can be replayed.
 //
-// With clang's libFuzzer (-DTROUPE_LIBFUZZER=ON) the target is built without this file, and LLVM drives it.
+// With clang's libFuzzer (-DTROUPE_LIBFUZZER=ON) the program is built without this file. LLVM then drives the
+// target that TROUPE_FUZZ_TARGET names.
 #include <fcntl.h>
 #include <signal.h>
 #include <sys/time.h>
@@ -38,6 +39,7 @@ namespace {
 constexpr int kSecondsPerInput = 20;
 constexpr std::size_t kMostDerived = 512;
 
+const Target* target = nullptr;
 Input current;
 std::string keep;
 std::atomic<int> seconds_used = 0;
@@ -76,7 +78,7 @@ void handle_signals() {
 
 void run_current() {
   input_started_at = seconds_used.load();
-  run(current);
+  target->run(current);
 }
 
 double cpu_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
@@ -84,7 +86,7 @@ double cpu_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC
 // Runs the seeds and then mutations. Half of the mutations start from a seed, because inputs that are mutated
 // again and again soon fail the first check of a parser.
 int run_all(std::uint64_t most_runs, std::optional<std::uint64_t> seconds, std::uint64_t seed) {
-  const std::vector<Input> originals = seeds();
+  const std::vector<Input> originals = target->seeds();
   std::vector<Input> derived = originals;
   std::mt19937_64 random(seed);
   auto pick = [&]() -> const Input& {
@@ -132,9 +134,8 @@ int main(int argc, char** argv) {
   std::optional<std::uint64_t> seconds;
   std::uint64_t seed = 1;
   std::vector<std::string> files;
-  std::string name = argv[0];
-  name = name.substr(name.rfind('/') + 1);
-  for (int i = 1; i < argc; ++i) {
+  target = &find_target(argc > 1 ? argv[1] : "");
+  for (int i = 2; i < argc; ++i) {
     std::string option = argv[i];
     bool more = i + 1 < argc;
     if (option == "--runs" && more)
@@ -146,13 +147,12 @@ int main(int argc, char** argv) {
     else if (option == "--keep" && more)
       keep = argv[++i];
     else if (option.rfind("--", 0) == 0) {
-      std::fprintf(stderr, "usage: %s [--runs N] [--seconds N] [--seed S] [--keep FILE] [FILE...]\n",
-                   name.c_str());
+      std::fputs("usage: fuzz TARGET [--runs N] [--seconds N] [--seed S] [--keep FILE] [FILE...]\n", stderr);
       return 2;
     } else
       files.push_back(option);
   }
-  if (keep.empty()) keep = name + "-" + std::to_string(seed) + ".input";
+  if (keep.empty()) keep = "fuzz_" + std::string(target->name) + "-" + std::to_string(seed) + ".input";
   keep = std::filesystem::absolute(keep);  // A target may change the current directory.
   handle_signals();
   for (const auto& file : files) {

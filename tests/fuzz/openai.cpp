@@ -14,7 +14,7 @@
 #include "core/http/message.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::openai_target {
 namespace {
 
 using Json = nlohmann::json;
@@ -168,4 +168,6 @@ error: {"message":"late"}
 )")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"openai", run, seeds});
+
+}  // namespace troupe::fuzz::openai_target

@@ -6,7 +6,7 @@
 #include "core/auth/claim.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::proof_target {
 namespace {
 
 Token token_of(char digit) { return *Token::parse(std::string(2 * Token::kBytes, digit)); }
@@ -56,4 +56,6 @@ std::vector<Input> seeds() {
   return inputs;
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"proof", run, seeds});
+
+}  // namespace troupe::fuzz::proof_target

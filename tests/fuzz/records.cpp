@@ -18,7 +18,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::records_target {
 namespace {
 
 using namespace std::string_literals;
@@ -252,4 +252,6 @@ std::vector<Input> seeds() {
   return all;
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"records", run, seeds});
+
+}  // namespace troupe::fuzz::records_target

@@ -8,7 +8,7 @@
 #include "core/s3/values.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::s3_target {
 namespace {
 
 void read_response(const std::string& body) {
@@ -62,4 +62,6 @@ std::vector<Input> seeds() {
       input_of("s3://my.bucket/runs/7/"), input_of("2030-01-02T03:04:05.678+01:00")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"s3", run, seeds});
+
+}  // namespace troupe::fuzz::s3_target

@@ -8,7 +8,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::safetensors_target {
 namespace {
 
 // An input that starts with JSON gets the size of its first line as a prefix, so that mutations may change
@@ -64,4 +64,6 @@ std::vector<Input> seeds() {
           input_of(R"({"empty":{"dtype":"F16","shape":[4,2,0],"data_offsets":[0,0]}})" + data)};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"safetensors", run, seeds});
+
+}  // namespace troupe::fuzz::safetensors_target

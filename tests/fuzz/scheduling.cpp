@@ -22,7 +22,7 @@
 #include "tools/troupe/slurm/step_frames.h"
 #include "tools/troupe/slurm/step_plan.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::scheduling_target {
 namespace {
 
 void read_job(const std::string& file, const std::string&) {
@@ -188,4 +188,6 @@ kubernetes: {server: "https://a:6443", token_file: data.jsonl, ca_file: data.jso
                  "\xEF\xBB\xBFJobs\r\njob_id;num_gpu;num_cpu;submit_time;duration\r\n2;1;4;1,5;1.000,5\r\n")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"scheduling", run, seeds});
+
+}  // namespace troupe::fuzz::scheduling_target

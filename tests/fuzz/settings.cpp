@@ -10,7 +10,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::settings_target {
 namespace {
 
 using settings::YamlNode;
@@ -132,4 +132,6 @@ steps:
 )")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"settings", run, seeds});
+
+}  // namespace troupe::fuzz::settings_target

@@ -6,7 +6,7 @@
 #include "core/codec/archive.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::signature_target {
 namespace signature {
 
 enum class Color : std::uint8_t { red, green };
@@ -54,4 +54,6 @@ std::vector<Input> seeds() {
       input_of(head.append(text).append(reinterpret_cast<const char*>(bytes.bytes().data()), bytes.size()))};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"signature", run, seeds});
+
+}  // namespace troupe::fuzz::signature_target

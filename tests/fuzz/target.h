@@ -12,9 +12,16 @@ namespace troupe::fuzz {
 
 using Input = std::vector<std::uint8_t>;
 
-// Defined by each target.
-void run(std::span<const std::uint8_t> input);
-std::vector<Input> seeds();  // inputs that reach far, to begin from
+struct Target {
+  std::string_view name;
+  void (*run)(std::span<const std::uint8_t> input);
+  std::vector<Input> (*seeds)();  // inputs that reach far, to begin from
+};
+
+// All targets share one program. Each registers itself before main() begins. Returns true.
+bool register_target(Target target) noexcept;
+// Exits with status 2 and the names of all targets if none has this name.
+const Target& find_target(std::string_view name);
 
 // Reads an input as a series of small decisions; zeros when it is used up.
 class Script {

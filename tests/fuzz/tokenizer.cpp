@@ -8,7 +8,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::tokenizer_target {
 namespace {
 
 using data::Token;
@@ -116,4 +116,6 @@ std::vector<Input> seeds() {
       seed(split(R"({"String":"b."})"), merges, text)};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"tokenizer", run, seeds});
+
+}  // namespace troupe::fuzz::tokenizer_target

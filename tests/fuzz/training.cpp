@@ -14,7 +14,7 @@
 #include "tools/troupe/plan/sequence_files.h"
 #include "troupe/finetune.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::training_target {
 namespace {
 
 void read_sweep(const std::string& file, const std::string& content) {
@@ -195,4 +195,6 @@ all_to_all_gbps: {2: 100, 8: 120, 16: 10}
 )")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"training", run, seeds});
+
+}  // namespace troupe::fuzz::training_target

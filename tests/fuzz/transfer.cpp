@@ -13,7 +13,7 @@
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::transfer_target {
 namespace {
 
 constexpr std::size_t kObjectBytes = 96;
@@ -101,4 +101,6 @@ std::vector<Input> seeds() {
                    message_of(Header{OpenMesh::kNote, 16}, 16) + message_of(Header{1, 8}, 8))};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"transfer", run, seeds});
+
+}  // namespace troupe::fuzz::transfer_target

@@ -6,7 +6,7 @@
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
 
-namespace troupe::fuzz {
+namespace troupe::fuzz::triton_config_target {
 
 void run(std::span<const std::uint8_t> input) {
   try {
@@ -30,4 +30,6 @@ parameters: {key: "k" value: {string_value: "v"}} version_policy {specific {vers
 ensemble_scheduling {step [{model_name: "m" model_version: -1 input_map {key: "a" value: "b"}}]})")};
 }
 
-}  // namespace troupe::fuzz
+const bool kIsRegistered = register_target({"triton_config", run, seeds});
+
+}  // namespace troupe::fuzz::triton_config_target

@@ -1,6 +1,6 @@
 # Tests with real processes. They find the built programs through kProgramsFolder.
 troupe_gtest_program(test_integration_gcs FILES integration/gcs/*.cpp DEPENDS troupe_gcs)
-troupe_gtests(test_integration_gcs integration PROPERTIES COST 50)
+troupe_gtests(test_integration_gcs integration)
 
 file(GLOB probe_sources CONFIGURE_DEPENDS integration/probe/*.cpp)
 troupe_test_program(probe SOURCES ${probe_sources} DEPENDS troupe_actors)
@@ -22,10 +22,9 @@ add_dependencies(test_integration_cluster slow_sync troupe sweep_digits troupe-b
                  halo_exchange monte_carlo order publish_subscribe tree_reduction warehouse word_count)
 add_subdirectory(integration/behavior)
 set(outages BadInput.*:Death.*:DurableOutage.*:Failover.*:FaultPoints.*:FullDisk.*:DefaultCluster.*:RedisAway.*:SlowDisk.*)
-troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.*:${outages} TIMEOUT ${long_limit}
-              PROPERTIES COST 50)
-troupe_gtests(test_integration_cluster integration FILTER ${outages} TIMEOUT ${long_limit} PROPERTIES ${mostly_waiting})
-troupe_gtests(test_integration_cluster sweep FILTER SweepTest.* TIMEOUT ${long_limit} PROPERTIES COST 50)
+troupe_gtests(test_integration_cluster integration FILTER -ManyClusters.*:SweepTest.*:${outages} TIMEOUT ${long_limit})
+troupe_gtests(test_integration_cluster integration FILTER ${outages} TIMEOUT ${long_limit})
+troupe_gtests(test_integration_cluster sweep FILTER SweepTest.* TIMEOUT ${long_limit})
 # Starting many clusters at once takes all CPUs, so the heartbeats of any test beside it would time out.
 troupe_gtests(test_integration_cluster integration FILTER ManyClusters.* TIMEOUT ${long_limit} PROPERTIES RUN_SERIAL ON)
 
@@ -36,7 +35,7 @@ target_include_directories(test_integration_scenario SYSTEM PRIVATE ${NLOHMANN_I
 troupe_paths(test_integration_scenario "kProgramsFolder=${troupe_BINARY_DIR}/bin"
              "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios" "kSlowdown=${slowdown}")
 add_dependencies(test_integration_scenario troupe probe)
-troupe_gtests(test_integration_scenario integration TIMEOUT ${long_limit} PROPERTIES COST 50)
+troupe_gtests(test_integration_scenario integration TIMEOUT ${long_limit})
 
 # A table of values that must arrive equal.
 troupe_test_program(values SOURCES integration/values/main.cpp DEPENDS troupe_actors)

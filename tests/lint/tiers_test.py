@@ -14,8 +14,8 @@ from pathlib import Path
 from checks import components, results, tiers
 from checks.build_graph import Dependencies, read_units
 from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
-from checks.selection import Filters, affected_components, neighbors, select_suites
-from checks.suites import gtest_names, read_suites
+from checks.selection import Filters, affected_components, components_for_ci, neighbors, select_suites
+from checks.suites import EXTENDED, SLOW, Test, gtest_names, read_ctest_tests, read_suites, read_tests
 from support import TOP
 
 BUILD = Path(sys.argv.pop(1)).resolve()
@@ -26,6 +26,18 @@ COMPONENTS = {suite.labels[0] for suite in SUITES}
 
 def components_after(*paths):
     return affected_components(DEPENDENCIES.with_dependents(paths), UNITS, SUITES)
+
+
+def components_in_ci(*paths):
+    return components_for_ci(set(paths), FILES, DEPENDENCIES, UNITS, SUITES)
+
+
+def suites_of(tier, components=None):
+    filters = Filters()
+    filters.restrict_to_tier(tier)
+    if components:
+        filters.require_one_of(components)
+    return {suite for suite in SUITES if filters.accepts_labels(suite.labels)}
 
 
 class Changes(unittest.TestCase):
@@ -155,13 +167,48 @@ class Components(unittest.TestCase):
             self.assertEqual(components_after(name), COMPONENTS, name)
 
 
+class Tiers(unittest.TestCase):
+    def test_the_quick_tier_has_every_component_and_all_unit_tests(self):
+        quick = suites_of("quick")
+        self.assertEqual({suite.labels[0] for suite in quick}, COMPONENTS)
+        self.assertLessEqual({suite for suite in SUITES if suite.is_gtest and suite.needs[0].startswith(("test_unit_", "test_sim"))}, quick)
+
+    def test_the_two_steps_of_ci_run_every_test_but_the_slow_ones_once(self):
+        quick, remaining = suites_of("quick"), suites_of("remaining", COMPONENTS)
+        self.assertEqual(quick & remaining, set())
+        self.assertEqual(quick | remaining, {suite for suite in SUITES if SLOW not in suite.labels})
+        self.assertEqual(quick | remaining, suites_of("full"))
+        self.assertEqual(suites_of("all"), set(SUITES))
+
+    def test_every_test_of_ctest_belongs_to_a_suite(self):
+        owned = {test.name for tests in read_tests(BUILD, SUITES).values() for test in tests}
+        self.assertEqual(owned, {test["name"] for test in read_ctest_tests(BUILD)})
+
+    def test_a_change_of_the_foundations_affects_every_suite_in_ci(self):
+        for name in FILES:
+            if name.startswith(("core/", "gcs/", "runtime/", "actors/api/")) and not name.endswith(".md"):
+                self.assertEqual(components_in_ci(name), COMPONENTS, name)
+
+    def test_ci_runs_an_extended_script_after_it_changes(self):
+        for suite, tests in read_tests(BUILD, SUITES).items():
+            words = [] if suite.is_gtest or EXTENDED not in suite.labels else tests[0].command
+            for script in {os.path.relpath(word, TOP) for word in words if word.startswith(str(TOP))} & FILES:
+                self.assertIn(suite, suites_of("remaining", components_in_ci(script)), script)
+
+    def test_ci_selects_the_users_of_a_changed_library(self):
+        self.assertLessEqual({"jobs", "workflow", "compatibility"}, components_in_ci("actors/jobs/queries.cpp"))
+        self.assertIn("compatibility", components_in_ci("actors/python/troupe/__init__.py"))
+        self.assertNotIn("gpu", components_in_ci("actors/sweep/storage/results.cpp"))
+        self.assertEqual(components_in_ci("README.md"), {"lint"})
+
+
 class Selection(unittest.TestCase):
     def needs(self, *arguments):
         suites = select_suites(SUITES, tiers.parse_filters(list(arguments))[0], tiers.TestNames(BUILD, UNITS))
         return {target for suite in suites for target in suite.needs}
 
     def test_the_sources_name_every_test_that_the_built_programs_list(self):
-        listed = tiers.listed_tests(BUILD)
+        listed = {test.name: Path(test.command[0]).name for tests in read_tests(BUILD, SUITES).values() for test in tests if test.command}
         compared = 0
         for program in {suite.needs[0] for suite in SUITES if suite.is_gtest}:
             sources = [TOP / name for unit in UNITS if unit.target == program for name in unit.sources]
@@ -171,7 +218,7 @@ class Selection(unittest.TestCase):
             prefixes = {suite.name for suite in SUITES if suite.is_gtest and suite.needs[0] == program}
             defined = gtest_names("".join(source.read_text() for source in sources))
             names = {prefix + name for prefix in prefixes for name in defined}
-            for name in (name for name, (owner, _) in listed.items() if owner == program):
+            for name in (name for name, owner in listed.items() if owner == program):
                 self.assertTrue(name.split("<")[0] in names or name.startswith(tuple(one for one in names if one[-1] == "/")), name)
                 compared += 1
         self.assertGreater(compared, 0)
@@ -197,14 +244,17 @@ class Selection(unittest.TestCase):
             choose = random.Random(seed)
             filters = Filters(choose.choice([None, "s$", r"\.[a-m]"]), choose.choice([None, "^J"]), [], choose.sample(labels, 2))
             filters.require_one_of(choose.sample(labels, 12))
-            listing = subprocess.run(["ctest", "--test-dir", BUILD, "-N", *filters.ctest_options()], capture_output=True, text=True).stdout
+            options = ["-R", filters.name or ".", "-E", filters.excluded_name or "^$", "-L", *filters.labels, "-LE", "|".join(filters.excluded_labels)]
+            listing = subprocess.run(["ctest", "--test-dir", BUILD, "-N", *options], capture_output=True, text=True).stdout
             expected = {suite.name for suite in scripts if f": {suite.name}\n" in listing}
             self.assertEqual({suite.name for suite in select_suites(scripts, filters, lambda suite: [suite.name])}, expected, filters)
 
     def test_the_verdict_names_every_test_that_did_not_run(self):
-        tests = [("A.one", ("a",)), ("A.two", ("a",)), ("B.one", ("b",)), ("C.one", ("c", "slow")), ("D.one", ("d",))]
-        ran = [results.Result("A.one", 1, False), results.Result("D.one", 0, True)]
-        self.assertEqual(results.describe_unselected(tests, ran), ["the tests of b", "some tests of a", "the slow tests C.one"])
+        labels = {"A.one": "a", "A.two": "a", "B.one": "b", "C.one": "c slow", "D.one": "d", "D.two": "d extended"}
+        tests = [Test(name, tuple(text.split())) for name, text in labels.items()]
+        ran = [results.Result("A.one"), results.Result("D.one", is_skipped=True)]
+        expected = ["the tests of b", "some tests of a", "extended tests of d", "the slow tests C.one"]
+        self.assertEqual(results.describe_unselected(tests, ran), expected)
         self.assertEqual(results.describe_skipped(ran), ["skipped tests: 1 in D"])
 
 

@@ -10,8 +10,8 @@ import unittest
 import unittest.mock
 from pathlib import Path
 
-from support.processes import as_arguments, subprocess_options, wait_for_output
-from support.waiting import TIMEOUT_SECONDS
+from support.processes import as_arguments, subprocess_options, wait_for_exit, wait_for_output
+from support.waiting import TIMEOUT_SECONDS, head_homes
 
 EXIT_TIMEOUT_SECONDS = 60
 
@@ -51,6 +51,8 @@ class Cluster:
         self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.env = {name: value for name, value in os.environ.items() if not name.startswith(("TROUPE_", "CUDA_"))}
         self.env["TROUPE_HOME"] = str(self.directory / "home")
+        head_homes.add(self.directory / "home")
+        self.addCleanup(head_homes.discard, self.directory / "home")
 
     def start(self, *command, **settings):
         """Starts a command in the background. The process's `output()` returns what it has written to both streams."""
@@ -68,7 +70,7 @@ class Cluster:
             if process.stdin:
                 process.stdin.close()
             try:
-                process.wait(EXIT_TIMEOUT_SECONDS)
+                wait_for_exit(process, EXIT_TIMEOUT_SECONDS)
             except subprocess.TimeoutExpired:
                 process.kill()
                 raise
@@ -76,7 +78,7 @@ class Cluster:
     def finish(self, process, status=0):
         """Waits for a process to exit, checks its status, and returns its output."""
         try:
-            process.wait(self.timeout)
+            wait_for_exit(process, self.timeout)
         except subprocess.TimeoutExpired as timeout:
             raise AssertionError(f"{timeout}; its output is:\n{process.output()[-8000:]}") from None
         assert process.returncode == status, f"{process.args} exited with {process.returncode}:\n{process.output()[-8000:]}"

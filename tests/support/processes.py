@@ -4,6 +4,7 @@ import contextlib
 import inspect
 import os
 import re
+import select
 import subprocess
 from pathlib import Path
 
@@ -40,6 +41,17 @@ def run(*command, status=0, **settings):
 def troupe(*arguments, **settings):
     """Runs the `troupe` command that is in the PATH, like `run`."""
     return run("troupe", *arguments, **settings)
+
+
+def wait_for_exit(process, timeout):
+    """Like `process.wait(timeout)`, which polls and so notices an exit up to 50 ms late."""
+    if process.poll() is None:
+        with contextlib.suppress(OSError), open(os.pidfd_open(process.pid), "rb", buffering=0) as handle:
+            exits = select.poll()
+            exits.register(handle, select.POLLIN)
+            if not exits.poll(1000 * timeout):
+                raise subprocess.TimeoutExpired(process.args, timeout)
+    return process.wait(timeout)
 
 
 def prints(process, pattern, timeout=TIMEOUT_SECONDS):

@@ -10,6 +10,8 @@ from pathlib import Path
 VERIFIED_COMMIT = "tools/lib/verified_commit"
 # In a build directory: the snapshot of the files with which the tests last passed.
 LAST_PASSED = "last_passed"
+# The same for the quick tier alone.
+QUICK_PASSED = "quick_passed"
 
 
 class Repository:

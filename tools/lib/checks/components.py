@@ -6,6 +6,11 @@ that include or import the changed file, and the tests that run a program which 
 # The components that every change selects.
 ALWAYS = frozenset({"lint"})
 
+# In CI, a change of the product also selects the components that use all of it, and a change of its foundations selects all.
+PRODUCT = ("core/", "gcs/", "runtime/", "actors/", *(f"tools/{name}/" for name in ("backends", "client", "config", "dashboard", "troupe")))
+OF_THE_WHOLE_PRODUCT = frozenset({"compatibility", "guides", "package", "shipping"})
+FOUNDATIONS = ("core/", "gcs/", "runtime/", "actors/api/")
+
 # The longest matching prefix of a path decides. A rule without components means that no test depends on the file's behavior,
 # or that the programs compiled from it, or the tests that import it, decide.
 RULES = {
@@ -37,7 +42,7 @@ RULES = {
     "actors/data/": "data finetune",
     "actors/finetune/": "finetune cli",
     "actors/jobs/": "cli dashboard jobs",
-    "actors/python/": "python",
+    "actors/python/": "compatibility python",
     "actors/serve/": "serve",
     "actors/support/": "data finetune serve sweep train workflow jobs",
     "actors/sweep/": "sweep",
@@ -104,6 +109,8 @@ RULES = {
     "docs/operations/": "dashboard package",
     "docs/pictures/": "manual",
     "docs/snippets/": "",
+    "tests/budget.tsv": "",
+    "tests/durations.tsv": "",
     "tests/autoscaler/": "autoscaler",
     "tests/chaos/": "chaos",
     "tests/cli/": "cli",
@@ -130,6 +137,7 @@ RULES = {
     "tests/shipping/": "shipping",
     "tests/sim/": "sim integration",
     "tests/support/": "",
+    "tests/support/cpu_meter.cpp": "scripts",
     "tests/sweep/": "sweep",
     "tests/torch/": "torch",
     "tests/train/": "train",

@@ -24,6 +24,8 @@ PLUGIN = "tools/lib/lint_plugin.cpp"
 # The default depth of the static analyzer triples the time.
 ANALYZER_LIMITS = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=20000"]
 PUBLIC_HEADERS = "actors/troupe/"
+# What decides the batches in a build file: their definitions, and the names and patterns of sources.
+GROUPING = re.compile(r"troupe_batch\([^)]*\)|\S*\.cpp\b")
 Item = TypeVar("Item")
 
 
@@ -90,6 +92,15 @@ def relocatable_text(source: Path) -> str:
         return f'#include "{beside}"' if beside.is_file() else include[0]
 
     return re.sub(r'^#include "(.+?)"', resolve, source.read_text(), flags=re.MULTILINE)
+
+
+def regrouped_directory(name: str, old: str, new: str) -> str | None:
+    """Returns the prefix of the sources whose batches may differ between two texts of a build file, or None."""
+    if name.startswith("tools/cmake/"):
+        return "" if "troupe_batch(" in old + new else None
+    if GROUPING.findall(old) == GROUPING.findall(new):
+        return None
+    return name[: name.rfind("/") + 1]
 
 
 def uses_libtorch(unit: Unit) -> bool:
@@ -162,11 +173,10 @@ class CppLint:
 
         return self.run_all("headers that must compile alone", check, checked)
 
-    def check_batches(self, changed: set[str]) -> bool:
-        """Checks the batches whose files have changed. A changed build file may have regrouped any of them."""
-        may_be_regrouped = any(name.endswith(("CMakeLists.txt", ".cmake")) for name in changed)
+    def check_batches(self, changed: set[str], regrouped: tuple[str, ...]) -> bool:
+        """Checks the batches whose files have changed, and those whose first file starts with a prefix in `regrouped`."""
         batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
-        batches = [unit for unit in batches if may_be_regrouped or changed.intersection(unit.sources)]
+        batches = [unit for unit in batches if unit.sources[0].startswith(regrouped) or changed.intersection(unit.sources)]
 
         def check(unit: Unit) -> str:
             used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
@@ -226,10 +236,10 @@ class CppLint:
             report_not_run(f"clang-tidy on {len(skipped)} files that use libtorch or are not in this build")
         return is_clean
 
-    def check(self, linted: set[str], changed: set[str]) -> bool:
+    def check(self, linted: set[str], changed: set[str], regrouped: tuple[str, ...]) -> bool:
         is_clean = self.check_headers(changed)
         if not self.version:
             report_not_run(f"the C++ linter, which needs clang-tidy {CLANG_TIDY_VERSION}")
             return is_clean
-        is_clean &= self.check_batches(changed)
+        is_clean &= self.check_batches(changed, regrouped)
         return self.check_tidy(linted if ".clang-tidy" in changed else linted & changed) and is_clean

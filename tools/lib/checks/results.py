@@ -1,4 +1,4 @@
-"""Reads the results of ctest, and describes the slowest tests and those that did not run."""
+"""Reads the results of ctest, and describes the tests that did not run."""
 
 import collections
 from collections.abc import Iterable
@@ -6,24 +6,19 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
 
-from checks.suites import SLOW
+from checks.suites import EXTENDED, SLOW, Test
 
 
 @dataclass(frozen=True)
 class Result:
     name: str
-    seconds: float
-    is_skipped: bool
+    is_skipped: bool = False
+    has_failed: bool = False
 
 
 def read_results(junit: Path) -> list[Result]:
-    cases = ElementTree.parse(junit).iter("testcase")
-    return [Result(case.attrib["name"], float(case.attrib["time"]), case.attrib["status"] in ("notrun", "disabled")) for case in cases]
-
-
-def describe_slowest(results: list[Result], count: int = 10) -> list[str]:
-    slowest = sorted(results, key=lambda result: result.seconds, reverse=True)[:count]
-    return [f"{result.seconds:7.1f} s  {result.name}" for result in slowest]
+    cases = [case.attrib for case in ElementTree.parse(junit).iter("testcase")]
+    return [Result(case["name"], case["status"] in ("notrun", "disabled"), case["status"] == "fail") for case in cases]
 
 
 def describe_skipped(results: list[Result]) -> list[str]:
@@ -31,16 +26,24 @@ def describe_skipped(results: list[Result]) -> list[str]:
     return ["skipped tests: " + ", ".join(f"{count} in {suite}" for suite, count in sorted(counts.items()))] if counts else []
 
 
-def describe_unselected(tests: Iterable[tuple[str, tuple[str, ...]]], results: list[Result]) -> list[str]:
-    """`tests` has the name and the labels of every test."""
+def describe_unselected(tests: Iterable[Test], results: list[Result]) -> list[str]:
+    """`tests` has every test of the build."""
     selected = {result.name for result in results}
-    slow, started, omitted = [], set(), set()
-    for name, labels in tests:
-        if name in selected:
-            started.add(labels[0])
-        elif SLOW in labels:
-            slow.append(name)
+    slow, started = set(), set()
+    omitted: dict[str, list[Test]] = collections.defaultdict(list)
+    for test in tests:
+        if test.name in selected:
+            started.add(test.component)
+        elif SLOW in test.labels:
+            slow.add(test.name)
         else:
-            omitted.add(labels[0])
-    parts = {"the tests of": omitted - started, "some tests of": omitted & started, "the slow tests": set(slow)}
+            omitted[test.component].append(test)
+    partial = omitted.keys() & started
+    extended = {component for component in partial if all(EXTENDED in test.labels for test in omitted[component])}
+    parts = {
+        "the tests of": omitted.keys() - started,
+        "some tests of": partial - extended,
+        "extended tests of": extended,
+        "the slow tests": slow,
+    }
     return [f"{title} {', '.join(sorted(names))}" for title, names in parts.items() if names]

@@ -1,0 +1,1 @@
+set(quick_tests "")
