@@ -15,10 +15,11 @@ endif()
 set(on_local_cluster troupe run --local --cpus 4)
 
 # The repository itself.
-foreach(check Layers Wording Vocabulary Docs)
+foreach(check Layers Wording Vocabulary)
   string(TOLOWER ${check} name)
   troupe_test(Lint.${check} LABELS lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_${name}.py)
 endforeach()
+troupe_test(Lint.Docs LABELS manual lint COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_docs.py)
 troupe_test(Lint.Registered LABELS lint
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/check_registered.py ${troupe_BINARY_DIR})
 troupe_test(Snippets.AreInTheDocs LABELS lint COMMAND ${troupe_SOURCE_DIR}/docs/snippets/check)
@@ -72,6 +73,7 @@ troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TES
 troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee health_probe TIMEOUT ${chaos_limit} TESTS S3)
 if(TROUPE_HAS_TORCH)
   troupe_gtest_program(test_torch FILES torch/*.cpp DEPENDS troupe_torch troupe_train)
+  troupe_batch(test_torch all FILES *)
   troupe_gtests(test_torch torch)
   troupe_test_program(torch_trainee SOURCES train/torch/trainee.cpp DEPENDS troupe_torch troupe_train)
   troupe_script_tests(TorchEngine train/torch LABELS torch train NEEDS torch_trainee TIMEOUT ${chaos_limit}
@@ -246,6 +248,7 @@ troupe_snippet_test(Sweep sweep snippet_sweep ARGUMENTS ${CMAKE_CURRENT_BINARY_D
 # The workload of tools/chaos.
 file(GLOB chaos_sources CONFIGURE_DEPENDS chaos/*.cpp)
 troupe_test_program(chaos_load SOURCES ${chaos_sources} DEPENDS troupe_actors)
+troupe_batch(chaos_load all FILES *)
 troupe_gtest_program(test_chaos_unit FILES chaos/unit/*.cpp chaos/ledger.cpp DEPENDS troupe_actors)
 troupe_gtests(test_chaos_unit chaos)
 troupe_test(Chaos.Short LABELS chaos slow NEEDS troupe chaos_load TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON

@@ -1,8 +1,8 @@
 # Registers tests with ctest. For tools/test, it also records the labels of each test and the targets that it runs.
 #
 # The first label of a test is its component; tools/lib/checks/components.py maps files to components. The quick tier has
-# the GoogleTest programs and the tests that quick_tier.cmake lists. Every other test gets the label `extended` and runs in
-# CI, unless it has the label `slow`, which only `tools/test --all` runs.
+# the GoogleTest suites without EXTENDED, and the tests that quick_tier.cmake lists. Every other test gets the label
+# `extended` and runs in CI, unless it has the label `slow`, which only `tools/test --all` runs.
 include(GoogleTest)
 include(quick_tier.cmake)
 
@@ -32,7 +32,7 @@ set(with_python ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_CURRENT_
 troupe_precompiled_header(precompiled_gtest PROGRAMS DEPENDS troupe_core GTest::gtest GTest::gmock
   HEADERS <asio/io_context.hpp> <capnp/rpc-twoparty.h> <cereal/cereal.hpp> <tools/cmake/precompiled_fmt.h> <gmock/gmock.h>
           <gtest/gtest.h> <kj/async-io.h>
-  OPTIONS ${TROUPE_TEST_OPTIONS} ${TROUPE_BUSY_TEST_OPTIONS})
+  OPTIONS ${TROUPE_TEST_OPTIONS} ${TROUPE_GTEST_OPTIONS})
 
 # troupe_test(NAME LABELS LABEL… [NEEDS TARGET…] [TIMEOUT SECONDS] [PROPERTIES NAME VALUE…] COMMAND WORD…)
 #
@@ -114,7 +114,7 @@ function(troupe_gtests target label)
   troupe_test_needs(${key} ${target} ${ARG_NEEDS})
 endfunction()
 
-# Appends to the list in VARIABLE the targets that its targets name in add_dependencies().
+# Appends to the list in VARIABLE the targets that its targets name in add_dependencies(), and their object libraries.
 function(troupe_add_run_dependencies variable test)
   set(targets "")
   foreach(target ${${variable}})
@@ -124,6 +124,15 @@ function(troupe_add_run_dependencies variable test)
     get_property(added TARGET ${target} PROPERTY MANUALLY_ADDED_DEPENDENCIES)
     list(FILTER added EXCLUDE REGEX "precompiled")
     troupe_add_run_dependencies(added ${test})
+    get_property(libraries TARGET ${target} PROPERTY LINK_LIBRARIES)
+    foreach(library ${libraries})
+      if(TARGET ${library})
+        get_property(type TARGET ${library} PROPERTY TYPE)
+        if(type STREQUAL OBJECT_LIBRARY)
+          list(APPEND added ${library})
+        endif()
+      endif()
+    endforeach()
     list(APPEND targets ${target} ${added})
   endforeach()
   list(REMOVE_DUPLICATES targets)

@@ -30,11 +30,12 @@ kj::Promise<void> DriverSession::try_to_enter(std::shared_ptr<Attempt> attempt) 
       .then([this](kj::Own<RpcConnection> head) { return open(kj::mv(head)); })
       .catch_([this, attempt](kj::Exception&& failure) -> kj::Promise<void> {
         Error why = error_of(failure);
-        if (why.kind != ErrorKind::unavailable || loop_.timer().now() - attempt->since > kEntry) {
+        if (why.kind != ErrorKind::unavailable || loop_.timer().now() - attempt->since > entry_timeout_) {
           return kj::mv(failure);
         }
         if (!std::exchange(attempt->told, true)) {
-          log(Level::warning, fmt::format("{}; retrying for {} s", why.message, kEntry / kj::SECONDS));
+          log(Level::warning,
+              fmt::format("{}; retrying for {} s", why.message, entry_timeout_ / kj::SECONDS));
         }
         return loop_.timer().afterDelay(kRetry).then([this, attempt] { return try_to_enter(attempt); });
       });

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 
+#include "core/base/test_timer.h"
 #include "core/config/head_watch.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
@@ -17,8 +18,6 @@ namespace troupe {
 
 class DriverSession {
  public:
-  // How long a program waits, at its start, for a head that is being replaced or cannot reach its store.
-  static constexpr auto kEntry = 10 * kj::SECONDS;
   static constexpr auto kRetry = 100 * kj::MILLISECONDS;
   static constexpr auto kBeat = 500 * kj::MILLISECONDS;
 
@@ -49,6 +48,9 @@ class DriverSession {
   Executor& loop_;
   ControlPlane& plane_;
   Hooks hooks_;
+  // How long a program waits, at its start, for a head that is being replaced or cannot reach its store.
+  const kj::Duration entry_timeout_ =
+      test_timer("TROUPE_TEST_CONNECT_SECONDS", std::chrono::seconds(10)).count() * kj::SECONDS;
   HeadWatch watch_;
   kj::Own<RpcConnection> head_;
   // Of that connection, kept because one that has ended must not be asked for it again.

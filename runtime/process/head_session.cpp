@@ -74,7 +74,7 @@ void HeadSession::failed(std::uint64_t number, std::uint64_t order, std::shared_
   if (!connection_lost(failure)) {
     Error why = error_of(failure);
     bool may_pass = why.kind == ErrorKind::unavailable && request->repeatable &&
-                    loop_.timer().now() - request->since < kPatience;
+                    loop_.timer().now() - request->since < repeat_timeout_;
     if (!may_pass) return request->fail(why);
     loop_.spawn("repeating a request", loop_.timer().afterDelay(kRetry).then(
                                            [this, alive = std::weak_ptr<int>(alive_), order, request] {

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "core/base/error.h"
+#include "core/base/test_timer.h"
 #include "core/control/executor.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -55,6 +56,10 @@ class HeadSession {
 
   Executor& loop_;
   Fail given_up_;
+  // A request is repeated for this long while the head cannot reach its store.
+  const kj::Duration repeat_timeout_ =
+      test_timer("TROUPE_TEST_REPEAT_SECONDS", std::chrono::seconds(kPatience / kj::SECONDS)).count() *
+      kj::SECONDS;
   kj::Maybe<wire::Session::Client> session_;
   std::uint64_t number_ = 0, outage_ = 0, order_ = 0;
   bool patient_ = true, ended_ = false;

@@ -10,11 +10,14 @@
 #include <vector>
 
 #include "core/base/log.h"
+#include "core/base/test_timer.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 
 namespace troupe {
 namespace {
+
+const std::chrono::seconds kFlushTimeout = test_timer("TROUPE_TEST_FLUSH_SECONDS", std::chrono::seconds(10));
 
 bool hides_a_loss = false;  // An exit status of 0 would hide lost messages.
 
@@ -38,7 +41,7 @@ bool LastMessages::is_detached(ActorId actor) {
 }
 
 void LastMessages::flush(Lane& lane) {
-  auto limit = std::chrono::steady_clock::now() + kTimeout;
+  auto limit = std::chrono::steady_clock::now() + kFlushTimeout;
   auto ends_with_us = [&](ActorId actor) {
     return spawner_of(actor) == lane.directory().self() && !is_detached(actor);
   };
@@ -63,13 +66,13 @@ void LastMessages::flush(Lane& lane) {
     log(Level::warning,
         fmt::format("durable actor {} has received this program's one-way messages, but has not run "
                     "all of them after {} s; the rest is lost if it crashes first",
-                    to_string(actor), kTimeout.count()));
+                    to_string(actor), kFlushTimeout.count()));
   }
   bool is_well = true;
   for (ActorId actor : left) {
     log(Level::error, fmt::format("one-way messages to actor {} were lost: it had not received them {} s "
                                   "after the program finished; wait for ready() on its handle before exiting",
-                                  to_string(actor), kTimeout.count()));
+                                  to_string(actor), kFlushTimeout.count()));
     is_well = is_well && !is_detached(actor);
   }
   if (!is_well) ::on_exit([](int status, void*) { hides_a_loss = status == 0; }, nullptr);

@@ -16,8 +16,6 @@ class Lane;
 
 class LastMessages {
  public:
-  static constexpr std::chrono::seconds kTimeout{10};
-
   void spawned_detached(ActorId actor);
   // Call it from another thread while the lane runs. Messages that are not sent in time are logged. If their
   // actor is known to outlive the driver, an exit status of 0 becomes 1.

@@ -19,6 +19,7 @@ troupe_batch(fuzz targets FILES * EXCEPT */infer.cpp */main.cpp */mutate.cpp */t
 function(troupe_fuzz name component)
   cmake_parse_arguments(ARG "" "RUNS" "" ${ARGN})
   if(NOT TROUPE_LIBFUZZER)
+    list(APPEND quick_tests Fuzz.${name})
     troupe_test(Fuzz.${name} LABELS ${component} fuzz NEEDS fuzz COMMAND fuzz ${name} --runs ${ARG_RUNS} --seed 1)
   endif()
 endfunction()

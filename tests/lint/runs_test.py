@@ -20,7 +20,7 @@ from support.waiting import wait_until
 METER = Path(sys.argv.pop(1))
 NAMES = ["First.One", "Second.With/Parameter (1, 2)", "Third.Extended", "Fourth.Extended"]
 # A test logs its name. The files `fail` and `block` name the tests that fail and that never end.
-SCRIPT = 'echo "$0" >>started; ! grep -qxF "$0" block || exec sleep 1000; ! grep -qxF "$0" fail'
+SCRIPT = 'echo "$0" >>started; echo "a part of $0" >>"$TROUPE_NOT_RUN"; ! grep -qxF "$0" block || exec sleep 1000; ! grep -qxF "$0" fail'
 BURN = "import time\nwhile time.process_time() < 0.3: pass"
 
 
@@ -77,11 +77,12 @@ class Runs(ClusterCase):
         Repository(self.top).git("add", "--all")
         self.env |= {"PYTHONPATH": str(self.top / "tools/lib"), "TROUPE_JOBS": "1", "TROUPE_NOT_RUN": str(self.work / "not_run")}
 
-    def begin(self, tier, *options, fail=(), block=()):
+    def begin(self, tier, *options, fail=(), block=(), during_the_build=lambda: None):
         for name, lines in {"started": (), "fail": fail, "block": block}.items():
             (self.build / name).write_text("".join(f"{line}\n" for line in lines))
         step = (sys.executable, "-B", "-m", "checks.tiers")
         self.call(*step, "plan", self.build, self.work, tier, "")
+        during_the_build()
         return self.start(*step, "run", self.build, self.work, tier, "", *options, start_new_session=True)
 
     def started(self):
@@ -125,11 +126,24 @@ class Runs(ClusterCase):
         self.finish(self.begin("full"))
         self.assertEqual(self.started(), sorted(NAMES))
 
+    def test_no_result_is_reused_or_recorded_if_a_file_is_written_during_the_build(self):
+        self.finish(self.begin("all", fail=NAMES[:1]), 1)
+        earlier = self.recorded()
+        self.finish(self.begin("all", during_the_build=(self.top / ".gitignore").touch))
+        self.assertEqual((self.started(), self.recorded()), (sorted(NAMES), earlier))
+
+    def test_a_continued_run_names_what_its_earlier_tests_left_out(self):
+        self.finish(self.begin("all", fail=NAMES[1:2]), 1)
+        self.finish(self.begin("quick"))
+        (self.work / "not_run").unlink()
+        self.finish(self.begin("all"))
+        self.assertEqual(sorted((self.work / "not_run").read_text().splitlines()), sorted(f"a part of {name}" for name in NAMES))
+
     def test_the_quick_tier_reports_its_costs_and_what_it_left_out_and_only_warns_of_the_budget(self):
         output = self.finish(self.begin("quick"))
         self.assertEqual(self.started(), NAMES[:2])
         self.assertRegex(output, r"(?s)progress: .*CPU time by component.*%  First\n.*most expensive.* s  First.One\n.*warning: First used")
-        self.assertEqual((self.work / "not_run").read_text(), "the tests of Fourth, Third\n")
+        self.assertEqual((self.work / "not_run").read_text().splitlines()[0], "the tests of Fourth, Third")
         self.finish(self.begin("quick", "--record-budget"))
         self.assertAlmostEqual(sum(costs.read_budget(self.top / costs.BUDGET).values()), 1, places=2)
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from checks import components, results, tiers
 from checks.build_graph import Dependencies, read_units
 from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
+from checks.cpp_lint import regrouped_targets
 from checks.selection import Filters, affected_components, components_for_ci, neighbors, select_suites
 from checks.suites import EXTENDED, SLOW, Test, gtest_names, read_ctest_tests, read_suites, read_tests
 from support import TOP
@@ -141,6 +142,11 @@ class Components(unittest.TestCase):
             if name.startswith(("core/", "gcs/", "runtime/", "actors/", "tools/troupe/")) and not name.endswith(".md"):
                 self.assertNotEqual(components.components_of(name), frozenset(), name)
 
+    def test_every_source_of_an_example_selects_the_tests_that_run_it(self):
+        for unit in UNITS:
+            if unit.sources[0].startswith(("examples/", "docs/")):
+                self.assertNotEqual(affected_components(set(unit.sources[:1]), UNITS, SUITES), components.ALWAYS, unit.sources[0])
+
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
         self.assertEqual(components_after("actors/sweep/storage/results.cpp"), {"lint", "sweep"})
         self.assertEqual(components_after("tests/unit/sweep/report_test.cpp"), {"lint", "sweep"})
@@ -162,6 +168,12 @@ class Components(unittest.TestCase):
             rest = [dataclasses.replace(one, sources=tuple(set(one.sources) - {deleted})) for one in UNITS]
             self.assertLessEqual(components_after(deleted), affected_components({deleted} | neighbors(deleted, rest), rest, SUITES), deleted)
 
+    def test_a_build_file_regroups_only_the_targets_whose_batches_differ(self):
+        first, second = "troupe_batch(one a FILES a/*)\n", "troupe_batch(one b\n  FILES *)\n"
+        self.assertEqual(regrouped_targets(first + second, f"set(x y)\n{first}{second}"), set())
+        self.assertEqual(regrouped_targets(first + second, second + first), {"one"})
+        self.assertEqual(regrouped_targets(first, first + "  troupe_batch(unit_${name} all FILES *)"), {"unit_*"})
+
     def test_build_files_and_unknown_files_select_everything(self):
         for name in ("CMakeLists.txt", "tools/cmake/troupe_options.cmake", "tests/unit/tests.cmake", "tests/run", "new/file.cpp"):
             self.assertEqual(components_after(name), COMPONENTS, name)
@@ -171,7 +183,9 @@ class Tiers(unittest.TestCase):
     def test_the_quick_tier_has_every_component_and_all_unit_tests(self):
         quick = suites_of("quick")
         self.assertEqual({suite.labels[0] for suite in quick}, COMPONENTS)
-        self.assertLessEqual({suite for suite in SUITES if suite.is_gtest and suite.needs[0].startswith(("test_unit_", "test_sim"))}, quick)
+        # A suite with a prefix repeats unit tests in another environment.
+        self.assertLessEqual({suite for suite in SUITES if suite.is_gtest and suite.needs[0].startswith("test_unit_") and not suite.name}, quick)
+        self.assertTrue(any(suite.needs[:1] == ("test_sim",) and suite.has_gtest("Sim/Seeds.Hold/0") for suite in quick))
 
     def test_the_two_steps_of_ci_run_every_test_but_the_slow_ones_once(self):
         quick, remaining = suites_of("quick"), suites_of("remaining", COMPONENTS)
@@ -186,7 +200,7 @@ class Tiers(unittest.TestCase):
 
     def test_a_change_of_the_foundations_affects_every_suite_in_ci(self):
         for name in FILES:
-            if name.startswith(("core/", "gcs/", "runtime/", "actors/api/")) and not name.endswith(".md"):
+            if name.startswith(("core/", "gcs/", "runtime/", "actors/api/", "tools/troupe/cluster/")) and not name.endswith(".md"):
                 self.assertEqual(components_in_ci(name), COMPONENTS, name)
 
     def test_ci_runs_an_extended_script_after_it_changes(self):

@@ -57,8 +57,8 @@ int open_counter() {
   counter.type = PERF_TYPE_SOFTWARE;
   counter.config = PERF_COUNT_SW_TASK_CLOCK;
   counter.inherit = 1;
-  counter.exclude_kernel =
-      1;  // Users without privileges must set this. The clock counts kernel time regardless.
+  // Users without privileges must set this. The clock counts kernel time regardless.
+  counter.exclude_kernel = 1;
   return static_cast<int>(::syscall(SYS_perf_event_open, &counter, 0, -1, -1, PERF_FLAG_FD_CLOEXEC));
 }
 

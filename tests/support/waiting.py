@@ -1,6 +1,5 @@
 """Waiting for a condition."""
 
-import math
 import os
 import tempfile
 import time
@@ -9,7 +8,7 @@ from pathlib import Path
 from support.sanitizers import SLOWDOWN
 
 TIMEOUT_SECONDS = 120 * SLOWDOWN
-# A condition that always takes longer than this starts a command or asks a server.
+# A condition that takes longer than this starts a command or asks a server.
 CHEAP_SECONDS = 0.001
 SHORTEST_PAUSE_SECONDS = 0.01
 LONGEST_CHEAP_PAUSE_SECONDS = 0.05
@@ -47,7 +46,7 @@ def wait_until(condition, describe="", timeout=TIMEOUT_SECONDS):
     An OSError counts as false, because a file or a server may not exist yet. `describe` is the text for the failure message,
     or a function that returns it."""
     deadline = time.monotonic() + timeout
-    sizes, last_event, cost = None, 0, math.inf
+    sizes, last_event = None, 0
     while True:
         cause, started = None, time.monotonic()
         if sizes != (sizes := event_log_sizes()):
@@ -60,6 +59,5 @@ def wait_until(condition, describe="", timeout=TIMEOUT_SECONDS):
         now = time.monotonic()
         if now > deadline:
             raise AssertionError(f"timed out after {timeout} s: {describe() if callable(describe) else describe}") from cause
-        cost = min(cost, now - started)
-        longest = LONGEST_CHEAP_PAUSE_SECONDS if cost < CHEAP_SECONDS else LONGEST_PAUSE_SECONDS
+        longest = LONGEST_CHEAP_PAUSE_SECONDS if now - started < CHEAP_SECONDS else LONGEST_PAUSE_SECONDS
         wait_for_event(sizes, min(max((now - last_event) / 3, SHORTEST_PAUSE_SECONDS), longest))

@@ -32,7 +32,7 @@ if(TROUPE_HAS_CUDA)
   set(group_suites Ranks/Abort Ranks/Collectives Ranks/Leave Ranks/Messages Ranks/Mismatch Ranks/Processes Ranks/Split
                    Abort Deadline Leave MessagesDeadline MessagesLost MessagesOf64MiB Processes Queue SendRecv)
   list(JOIN group_suites ".*:" group_filter)
-  troupe_gtests(test_unit_runtime runtime PREFIX EmulatedGpu.
+  troupe_gtests(test_unit_runtime runtime EXTENDED PREFIX EmulatedGpu.
                 FILTER "${group_filter}.*-*OverGloo*:*ShortFloatsAreRoundedOnce*" PROPERTIES ENVIRONMENT TROUPE_TEST_ON_GPU=1)
 endif()
 
@@ -48,4 +48,7 @@ target_link_libraries(troupe-sim PRIVATE troupe_sim)
 troupe_gtest_program(test_sim FILES sim/*_test.cpp DEPENDS troupe_sim)
 troupe_batch(test_sim all FILES * EXCEPT sim/coverage_test.cpp)
 troupe_paths(test_sim "kScenariosFolder=${CMAKE_CURRENT_SOURCE_DIR}/sim/scenarios")
-troupe_gtests(test_sim sim TIMEOUT ${long_limit})
+# The quick tier runs the scenarios and the first group of seeds.
+troupe_gtests(test_sim sim FILTER -Coverage.*:Sim/Seeds.* TIMEOUT ${long_limit})
+troupe_gtests(test_sim sim FILTER Sim/Seeds.*/0 TIMEOUT ${long_limit})
+troupe_gtests(test_sim sim EXTENDED FILTER Coverage.*:Sim/Seeds.*-Sim/Seeds.*/0 TIMEOUT ${long_limit})

@@ -2,6 +2,7 @@
 # optimized, and share precompiled headers.
 set(TROUPE_TEST_OPTIONS "")
 set(TROUPE_BUSY_TEST_OPTIONS "")  # Added for the test code that computes enough to repay optimization.
+set(TROUPE_GTEST_OPTIONS "")      # Added for the GoogleTest programs.
 if(TROUPE_SANITIZE)
   set(TROUPE_TEST_OPTIONS -Og)
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -11,6 +12,7 @@ if(TROUPE_SANITIZE)
 elseif(CMAKE_BUILD_TYPE MATCHES "Rel")
   set(TROUPE_TEST_OPTIONS -O0)
   set(TROUPE_BUSY_TEST_OPTIONS -O1)
+  set(TROUPE_GTEST_OPTIONS ${TROUPE_LIGHT_OPTIONS})
 endif()
 
 troupe_precompiled_header(precompiled_actors PROGRAMS HEADERS <troupe/troupe.h> DEPENDS troupe_actors
@@ -20,11 +22,9 @@ if(TROUPE_HAS_TORCH)
                             OPTIONS ${TROUPE_TEST_OPTIONS})
 endif()
 
-# troupe_test_program(NAME [BUSY] SOURCES FILE… DEPENDS LIBRARY…)
-#
-# GoogleTest programs always count as BUSY.
+# troupe_test_program(NAME SOURCES FILE… DEPENDS LIBRARY…)
 function(troupe_test_program name)
-  cmake_parse_arguments(ARG "BUSY" "" "SOURCES;DEPENDS" ${ARGN})
+  cmake_parse_arguments(ARG "" "" "SOURCES;DEPENDS" ${ARGN})
   add_executable(${name} ${ARG_SOURCES})
   target_link_libraries(${name} PRIVATE ${ARG_DEPENDS})
   target_compile_options(${name} PRIVATE ${TROUPE_TEST_OPTIONS})
@@ -32,9 +32,7 @@ function(troupe_test_program name)
     troupe_use_precompiled(precompiled_torch ${name})
   elseif(GTest::gtest IN_LIST ARG_DEPENDS)
     troupe_use_precompiled(precompiled_gtest ${name})
-    target_compile_options(${name} PRIVATE ${TROUPE_BUSY_TEST_OPTIONS})
-  elseif(ARG_BUSY)
-    target_compile_options(${name} PRIVATE ${TROUPE_BUSY_TEST_OPTIONS})
+    target_compile_options(${name} PRIVATE ${TROUPE_GTEST_OPTIONS})
   elseif(NOT troupe_core IN_LIST ARG_DEPENDS)
     troupe_use_precompiled(precompiled_actors ${name})
   endif()

@@ -18,17 +18,23 @@ as_root() {
   fi
 }
 
-# install_packages [LIST…]: each LIST is a file in tools/lib with the names of packages.
-install_packages() {
-  [ $# -gt 0 ] || set -- packages
-  local missing=() line name found names
+# missing_packages LIST…: prints the lines that are not installed. Each LIST is a file in tools/lib with the names of packages.
+missing_packages() {
+  local line name found names
   while read -r line; do
     case $line in ''|'#'*) continue ;; esac
     IFS='|' read -ra names <<<"$line"
     found=""
     for name in "${names[@]}"; do if is_installed "$name"; then found=$name; break; fi; done
-    [ -n "$found" ] || missing+=("$line")
+    [ -n "$found" ] || echo "$line"
   done < <(cat "${@/#/tools/lib/}")
+}
+
+# install_packages [LIST…]
+install_packages() {
+  [ $# -gt 0 ] || set -- packages
+  local missing line name names
+  mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || { install_boost; return 0; }
   command -v apt-get >/dev/null || fail "apt-get is not available; install these packages manually: ${missing[*]}"
   say "installing ${#missing[@]} packages"

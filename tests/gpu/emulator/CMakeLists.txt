@@ -16,10 +16,12 @@ endfunction()
 add_compile_options(${TROUPE_BUSY_TEST_OPTIONS})  # Its collectives loop over large tensors.
 add_custom_target(gpu_emulator)
 emulator_library(emulated_cuda cuda 1 context.cpp driver_api.cpp machine.cpp memory.cpp streams.cpp)
+troupe_batch(emulated_cuda all FILES *)
 foreach(major 12 13)
   emulator_library(emulated_cudart_${major} cudart ${major} runtime_api.cpp)
   target_compile_definitions(emulated_cudart_${major} PRIVATE RUNTIME_VERSION=${major}000)
 endforeach()
 emulator_library(emulated_nccl nccl 2 nccl_api.cpp nccl_bootstrap.cpp nccl_communicator.cpp nccl_launch_order.cpp
                  nccl_operations.cpp nccl_proxy.cpp)
+troupe_batch(emulated_nccl all FILES *)
 emulator_library(emulated_nvml nvidia-ml 1 nvml_api.cpp)

@@ -93,6 +93,7 @@ TEST(Death, OfTroupeRunTakesEverything) {
 TEST(Death, OfTheOnlyNodeOfALocalClusterEndsTheProgram) {
   for (const char* member : {"node", "head"}) {
     Scene scene;
+    scene.set("TROUPE_TEST_ORPHAN_SECONDS", "1");
     auto run = scene.start({bin("troupe"), "run", "--local", "/bin/sleep", "1000"});
     std::string text;
     std::smatch at;

@@ -80,6 +80,7 @@ TEST_F(EdgeCases, AProgramsLastMessageReachesADetachedActor) {
 }
 
 TEST_F(EdgeCases, LosingTheLastMessageFailsTheProgram) {
+  scene.set("TROUPE_TEST_FLUSH_SECONDS", "1");
   add_node("--cpus 2");
   auto outcome = scene.run({bin("edge_cases"), "lost_word"});
   EXPECT_EQ(outcome.status, 1);

@@ -64,6 +64,7 @@ class FullDisk : public StoreOutage {
   void SetUp() override {
     if (::geteuid() != 0) GTEST_SKIP() << "a small file system can only be mounted by root";
     if (!disk_.mounted()) GTEST_SKIP() << "mounting is not allowed here";
+    give_up_spawns_sooner();
     start_head("", disk_.state());
     start_load("mutate", "mutating");
     ask("spawns", "spawns go on");

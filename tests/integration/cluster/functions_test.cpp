@@ -107,6 +107,7 @@ TEST(DefaultCluster, AProgramNeedsNoHomeDirectory) {
 
 TEST(DefaultCluster, OnlyTheFirstProgramWaitsForAKilledHead) {
   Scene scene;
+  scene.set("TROUPE_TEST_CONNECT_SECONDS", "2");
   auto head = scene.start({bin("troupe"), "head"});
   ASSERT_TRUE(head.wait_for("listening on")) << head.seen;
   ::kill(head.pid, SIGKILL);
@@ -121,6 +122,7 @@ TEST(DefaultCluster, OnlyTheFirstProgramWaitsForAKilledHead) {
 
 TEST(DefaultCluster, AnExplicitClusterMustRespond) {
   Scene scene;
+  scene.set("TROUPE_TEST_CONNECT_SECONDS", "2");
   scene.set("TROUPE_HEAD", "127.0.0.1:1");
   scene.set("TROUPE_TOKEN", std::string(64, 'a'));
   auto outcome = scene.run({bin("hello")});

@@ -27,6 +27,9 @@ class StoreOutage : public ::testing::Test {
     head_ = scene_.start(words);
     ASSERT_TRUE(head_.wait_for("listening on", 120)) << "head: " << head_.seen;
   }
+  // For the tests that wait until a spawn is given up. The store is then still away for longer than
+  // kLongAway.
+  void give_up_spawns_sooner() { scene_.set("TROUPE_TEST_REPEAT_SECONDS", "12"); }
   void kill_head() {
     ::kill(head_.pid, SIGKILL);
     head_.finish();

@@ -130,6 +130,7 @@ class RedisAway : public StoreOutage {
  protected:
   void SetUp() override {
     redis_ = std::make_unique<RedisServer>(scene_, "redis");
+    give_up_spawns_sooner();
     start_head(redis_->url());
     start_load("mutate", "mutating");
     ask("spawns", "spawns go on");

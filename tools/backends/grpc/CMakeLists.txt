@@ -20,6 +20,7 @@ add_custom_command(
   DEPENDS inference.proto)
 set_source_files_properties(${generated} PROPERTIES COMPILE_OPTIONS "-w;-O1;-g0")
 add_library(troupe-grpc MODULE server.cpp translation.cpp ${generated})
+troupe_batch(troupe-grpc service FILES *)
 target_include_directories(troupe-grpc PRIVATE ${troupe_SOURCE_DIR})
 target_include_directories(troupe-grpc SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR} ${NLOHMANN_INCLUDE})
 target_link_libraries(troupe-grpc PRIVATE PkgConfig::GRPC)

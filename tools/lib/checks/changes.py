@@ -1,5 +1,6 @@
 """Finds the files that have changed since a commit or since an earlier run of tools/test."""
 
+import hashlib
 import os
 import shutil
 import subprocess
@@ -34,6 +35,12 @@ class Repository:
             shutil.copy2(self.top / self.git("rev-parse", "--git-path", "index").strip(), index)
             self.git("add", "--all", GIT_INDEX_FILE=str(index))
             return self.git("write-tree", GIT_INDEX_FILE=str(index)).strip()
+
+    def stamp(self) -> str:
+        """Changes whenever a file that git does not ignore is written, even if its content is restored afterward."""
+        names = sorted(self.git("ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")[:-1])
+        times = {name: os.lstat(self.top / name).st_mtime_ns for name in names if os.path.lexists(self.top / name)}
+        return hashlib.sha256(repr(times).encode()).hexdigest()
 
     def files(self, tree: str) -> set[str]:
         return set(self.git("ls-tree", "-r", "-z", "--name-only", tree).split("\0")) - {""}

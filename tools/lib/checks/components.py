@@ -9,7 +9,9 @@ ALWAYS = frozenset({"lint"})
 # In CI, a change of the product also selects the components that use all of it, and a change of its foundations selects all.
 PRODUCT = ("core/", "gcs/", "runtime/", "actors/", *(f"tools/{name}/" for name in ("backends", "client", "config", "dashboard", "troupe")))
 OF_THE_WHOLE_PRODUCT = frozenset({"compatibility", "guides", "package", "shipping"})
-FOUNDATIONS = ("core/", "gcs/", "runtime/", "actors/api/")
+# The tests of every component start, use and observe their clusters with these commands.
+COMMON_COMMANDS = ("tools/client/", "tools/config/", *(f"tools/troupe/{name}/" for name in ("cli", "cluster", "job", "observe", "queue")))
+FOUNDATIONS = ("core/", "gcs/", "runtime/", "actors/api/", *COMMON_COMMANDS)
 
 # The longest matching prefix of a path decides. A rule without components means that no test depends on the file's behavior,
 # or that the programs compiled from it, or the tests that import it, decide.
@@ -148,15 +150,20 @@ RULES = {
     "pyproject.toml": "python",
     ".clang-": "scripts",
 }
+# The same for Markdown files.
+PAGE_RULES = {
+    "": "",
+    "docs/": "manual",
+    "docs/guides/": "cli guides manual",
+    "docs/operations/": "manual package",
+    "docs/start/": "cli guides manual",
+}
 
 
 def components_of(path: str) -> frozenset[str] | None:
     """Returns None if the file may affect every component."""
-    if path.endswith(".md"):
-        if path.startswith(("docs/guides/", "docs/start/")):
-            return frozenset({"cli", "guides", "manual"})
-        return frozenset({"manual"} if path.startswith("docs/") else ())
     if path.endswith(".cmake"):
         return None
-    prefix = max((prefix for prefix in RULES if path.startswith(prefix)), key=len, default=None)
-    return None if prefix is None else frozenset(RULES[prefix].split())
+    rules = PAGE_RULES if path.endswith(".md") else RULES
+    prefix = max((prefix for prefix in rules if path.startswith(prefix)), key=len, default=None)
+    return None if prefix is None else frozenset(rules[prefix].split())

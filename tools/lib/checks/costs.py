@@ -9,7 +9,7 @@ from checks.suites import Test
 
 # Each component's share of the CPU time of the quick tier.
 BUDGET = "tests/budget.tsv"
-# The times of the long tests, for a build that has not measured its own.
+# The times of the long tests on an idle machine.
 DURATIONS = "tests/durations.tsv"
 # In a build directory: the latest times of each test.
 MEASURED = "costs.tsv"
@@ -44,7 +44,7 @@ def write_costs(path: Path, costs: dict[str, Cost], heading: str = "") -> None:
 def write_durations(path: Path, costs: dict[str, Cost]) -> None:
     long_tests = {name: cost for name, cost in costs.items() if cost.wall_seconds >= LONG_TEST_SECONDS}
     rounded = {name: Cost(round(cost.cpu_seconds), round(cost.wall_seconds)) for name, cost in long_tests.items()}
-    write_costs(path, rounded, "# CPU and wall seconds, by which a new build orders its tests. `tools/test --record-budget` writes this file.\n")
+    write_costs(path, rounded, "# CPU and wall seconds, by which a run schedules its tests. `tools/test --record-budget` writes this file.\n")
 
 
 def totals_by_component(tests: list[Test], costs: dict[str, Cost]) -> dict[str, float]:

@@ -3,6 +3,7 @@
 Clean results are cached outside the clone, under a digest of the files that they depend on."""
 
 import concurrent.futures
+import fnmatch
 import hashlib
 import json
 import os
@@ -24,8 +25,7 @@ PLUGIN = "tools/lib/lint_plugin.cpp"
 # The default depth of the static analyzer triples the time.
 ANALYZER_LIMITS = ["-Xclang", "-analyzer-config", "-Xclang", "mode=shallow,max-nodes=20000"]
 PUBLIC_HEADERS = "actors/troupe/"
-# What decides the batches in a build file: their definitions, and the names and patterns of sources.
-GROUPING = re.compile(r"troupe_batch\([^)]*\)|\S*\.cpp\b")
+BATCH = re.compile(r"^ *troupe_batch\((\S+) ([^)]*)\)", re.MULTILINE)
 Item = TypeVar("Item")
 
 
@@ -94,13 +94,14 @@ def relocatable_text(source: Path) -> str:
     return re.sub(r'^#include "(.+?)"', resolve, source.read_text(), flags=re.MULTILINE)
 
 
-def regrouped_directory(name: str, old: str, new: str) -> str | None:
-    """Returns the prefix of the sources whose batches may differ between two texts of a build file, or None."""
-    if name.startswith("tools/cmake/"):
-        return "" if "troupe_batch(" in old + new else None
-    if GROUPING.findall(old) == GROUPING.findall(new):
-        return None
-    return name[: name.rfind("/") + 1]
+def regrouped_targets(old: str, new: str) -> set[str]:
+    """Returns patterns of the targets whose batches differ between two texts of a build file."""
+
+    def batches_of(target: str, text: str) -> list[list[str]]:
+        return [words.split() for name, words in BATCH.findall(text) if name == target]
+
+    targets = {target for target, _ in BATCH.findall(old + new) if batches_of(target, old) != batches_of(target, new)}
+    return {re.sub(r"\$\{\w+\}", "*", target) for target in targets}
 
 
 def uses_libtorch(unit: Unit) -> bool:
@@ -159,8 +160,9 @@ class CppLint:
         return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
 
     def check_headers(self, changed: set[str]) -> bool:
-        """Compiles the changed and the public headers alone."""
-        headers = sorted(name for name in self.files if name.endswith(".h") and (name in changed or name.startswith(PUBLIC_HEADERS)))
+        """Compiles the changed headers alone, and the public headers that include a changed one."""
+        public = {name for name in self.dependencies.with_dependents(changed) if name.startswith(PUBLIC_HEADERS)}
+        headers = sorted(name for name in self.files & (changed | public) if name.endswith(".h"))
         checked = list(filter(self.can_compile_alone, headers))
         if len(checked) < len(headers):
             report_not_run(f"the check of {len(headers) - len(checked)} headers that need libtorch, CUDA or nanobind")
@@ -173,10 +175,11 @@ class CppLint:
 
         return self.run_all("headers that must compile alone", check, checked)
 
-    def check_batches(self, changed: set[str], regrouped: tuple[str, ...]) -> bool:
-        """Checks the batches whose files have changed, and those whose first file starts with a prefix in `regrouped`."""
+    def check_batches(self, changed: set[str], regrouped: set[str]) -> bool:
+        """Checks the batches whose files have changed, and those of the targets that match a pattern in `regrouped`."""
         batches = [unit for unit in self.units if unit.is_batch and len(unit.sources) > 1 and not uses_libtorch(unit)]
-        batches = [unit for unit in batches if unit.sources[0].startswith(regrouped) or changed.intersection(unit.sources)]
+        targets = {target for pattern in regrouped for target in fnmatch.filter((unit.target for unit in batches), pattern)}
+        batches = [unit for unit in batches if unit.target in targets or changed.intersection(unit.sources)]
 
         def check(unit: Unit) -> str:
             used = self.dependencies.with_dependencies(unit.sources) if self.thorough else unit.sources
@@ -236,7 +239,7 @@ class CppLint:
             report_not_run(f"clang-tidy on {len(skipped)} files that use libtorch or are not in this build")
         return is_clean
 
-    def check(self, linted: set[str], changed: set[str], regrouped: tuple[str, ...]) -> bool:
+    def check(self, linted: set[str], changed: set[str], regrouped: set[str]) -> bool:
         is_clean = self.check_headers(changed)
         if not self.version:
             report_not_run(f"the C++ linter, which needs clang-tidy {CLANG_TIDY_VERSION}")

@@ -13,7 +13,7 @@ TIMEOUT_SECONDS = 3 * 3600
 
 
 def proof_tests(build: Path) -> list[Test]:
-    """The tests of one suite run one at a time, and after the others, whose timeouts they would disturb."""
+    """The tests of one suite run one at a time, and start last."""
 
     def test(name: str, component: str, *command: str | Path) -> Test:
         properties = {

@@ -16,12 +16,17 @@ def expected_cost(test: Test, known: dict[str, Cost]) -> Cost:
     return known.get(test.name, Cost(200, 200) if SLOW in test.labels else Cost(0.1, 0.1))
 
 
-def scheduled(test: Test, cost: Cost) -> Test:
-    """ctest starts the tests with the highest COST first. A test's own COST and PROCESSORS, in whole CPUs, take precedence."""
+def scheduled(test: Test, recorded: dict[str, Cost], latest: dict[str, Cost], is_optimized: bool) -> Test:
+    """ctest starts the tests with the highest COST first. A test's own COST and PROCESSORS, in whole CPUs, take precedence.
+
+    The slots come from the costs that were `recorded` on an idle machine, because under load every test seems to wait."""
     if "PROCESSORS" in test.properties:
         slots = test.properties["PROCESSORS"] * SLOTS_OF_A_BUSY_TEST
     else:
-        # On a loaded machine, a busy test has a CPU for little more than half of its time.
-        share = min(1.0, 1.5 * cost.cpu_seconds / max(cost.wall_seconds, 0.001))
+        cost = expected_cost(test, recorded)
+        # Beside other tests, a busy one has a CPU for little more than half of its time.
+        share = 1.5 * cost.cpu_seconds / cost.wall_seconds
         slots = max(1, round(share * SLOTS_OF_A_BUSY_TEST))
-    return dataclasses.replace(test, properties={"COST": cost.wall_seconds, **test.properties, "PROCESSORS": slots})
+        slots = min(slots if is_optimized else 2 * slots, SLOTS_OF_A_BUSY_TEST)
+    properties = {"COST": expected_cost(test, latest).wall_seconds, **test.properties, "PROCESSORS": slots}
+    return dataclasses.replace(test, properties=properties)

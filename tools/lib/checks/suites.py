@@ -4,6 +4,7 @@ import fnmatch
 import json
 import re
 import subprocess
+import sys
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -65,17 +66,22 @@ def read_tests(build: Path, suites: list[Suite]) -> dict[Suite, list[Test]]:
     scripts = {suite.name: suite for suite in suites if not suite.is_gtest}
     programs = [suite for suite in suites if suite.is_gtest]
     tests: dict[Suite, list[Test]] = {suite: [] for suite in suites}
+    commands: dict[str, tuple[str, ...]] = {}
     for entry in read_ctest_tests(build):
         name, command = entry["name"], tuple(entry.get("command", ()))
+        if commands.setdefault(name, command) != command:
+            sys.exit(f"test: the name of a test must be unique, but two have the name {name}")
         if name in scripts:
             owners = [scripts[name]]
+        elif command and not any(word.startswith("--gtest_filter=") for word in command):
+            sys.exit(f"test: {name} must be registered with a function of tests/register.cmake")
         elif len(command) < 2:
             owners = [suite for suite in programs if name == NOT_BUILT.format(suite.needs[0])]
         else:
             program, own_name = Path(command[0]).name, command[1].removeprefix("--gtest_filter=")
             candidates = [suite for suite in programs if suite.needs[0] == program and name.startswith(suite.name)]
             # A program may be registered twice, with and without a prefix.
-            owners = [max((suite for suite in candidates if suite.has_gtest(own_name)), key=lambda suite: len(suite.name))]
+            owners = sorted((suite for suite in candidates if suite.has_gtest(own_name)), key=lambda suite: len(suite.name))[-1:]
         properties = {one["name"]: one["value"] for one in entry.get("properties", [])}
         for suite in owners:
             if (test := Test(name, suite.labels, command, properties)) not in tests[suite]:

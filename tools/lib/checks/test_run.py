@@ -11,7 +11,7 @@ from checks import TOP, costs, report_not_run
 from checks.changes import Repository
 from checks.ctest_run import run_ctest, write_test_file
 from checks.progress import PassedTests, describe_progress, remaining_seconds
-from checks.proofs import proof_tests
+from checks.proofs import ECOSYSTEM, proof_tests
 from checks.results import Result, describe_skipped, describe_unselected, read_results
 from checks.schedule import SLOTS_PER_CPU, expected_cost, scheduled
 from checks.selection import Filters
@@ -22,6 +22,8 @@ METER = "cpu_meter"
 LAST_FAILED = "last_failed"
 PASSED_TESTS = "passed_tests"
 LEFT_OUT = "left_out"
+# In the scratch directory, this file tells tools/test that the run cannot verify the commit.
+INCOMPLETE = "incomplete"
 
 TREE_CHECK_SECONDS = 5
 PROGRESS_SECONDS = 30
@@ -33,6 +35,7 @@ NEUTRAL_VARIABLES = ("TROUPE_JOBS", "TROUPE_NOT_RUN")
 class Plan:
     tier: str
     tree: str  # The snapshot of the files before the build.
+    stamp: str  # Their stamp at that time.
     is_whole: bool
     filters: Filters
     ctest_options: list[str]
@@ -41,12 +44,15 @@ class Plan:
     def is_long_check(self) -> bool:
         return self.is_whole and self.tier in ("full", "all")
 
+    def have_files_changed(self) -> bool:
+        return Repository(TOP).stamp() != self.stamp
+
 
 class Watcher:
     """Shows the progress of a run, and keeps the record of a long check for as long as no file changes."""
 
-    def __init__(self, tree: str, record: PassedTests | None, durations: dict[str, float], earlier: int, parallel: int) -> None:
-        self.tree, self.record, self.earlier, self.parallel = tree, record, earlier, parallel
+    def __init__(self, plan: Plan, record: PassedTests | None, durations: dict[str, float], earlier: int, parallel: int) -> None:
+        self.plan, self.record, self.earlier, self.parallel = plan, record, earlier, parallel
         self.waiting, self.count, self.whole = dict(durations), len(durations), sum(durations.values())
         self.passed = 0
         self.started = time.monotonic()
@@ -70,43 +76,51 @@ class Watcher:
             print(describe_progress(self.earlier + self.passed, self.earlier + self.count, left), flush=True)
 
     def check_tree(self) -> None:
-        if self.record and self.record.is_recording and Repository(TOP).snapshot() != self.tree:
+        if self.record and self.record.is_recording and self.plan.have_files_changed():
             print("== files have changed since this run began, so the next run starts from the beginning", flush=True)
             self.record.discard()
 
 
-def open_record(plan: Plan, build: Path) -> PassedTests:
+def open_record(plan: Plan, build: Path) -> PassedTests | None:
+    if plan.have_files_changed():
+        print("== this run neither reuses nor records results, because files were changed during the build")
+        return None
     settings = {name: value for name, value in os.environ.items() if name.startswith("TROUPE_") or name.endswith("SAN_OPTIONS")}
     record = PassedTests(build / PASSED_TESTS, plan.tree, {name: settings[name] for name in settings.keys() - NEUTRAL_VARIABLES})
     if record.earlier:
         print(f"== continuing: {len(record.earlier)} tests have passed with these files; delete {record.path} to run them again")
     elif record.is_outdated:
         print("== starting from the beginning, because files or settings have changed since the last run")
+    if not record.earlier:
+        (build / LEFT_OUT).write_text("")
     return record
+
+
+def left_out_file(build: Path, scratch: Path, record: PassedTests | None) -> Path:
+    """Returns the file in which tests name what they leave out. That of a long check lasts as long as its record."""
+    path = (build if record else scratch) / LEFT_OUT
+    path.touch()
+    return path
 
 
 def execute(plan: Plan, tests: list[Test], build: Path, scratch: Path, record: PassedTests | None) -> tuple[bool, list[Result]]:
     """Returns whether ctest succeeded, and its results."""
     cpus = int(os.environ["TROUPE_JOBS"])
-    known = costs.read_costs(TOP / costs.DURATIONS) | costs.read_costs(build / costs.MEASURED)
+    recorded = costs.read_costs(TOP / costs.DURATIONS)
+    known = recorded | costs.read_costs(build / costs.MEASURED)
     costs.write_costs(build / costs.MEASURED, costs.read_costs(build / costs.MEASURED))  # This drops the outdated lines.
     if not {"-j", "--parallel"}.intersection(plan.ctest_options):
-        tests = [scheduled(test, expected_cost(test, known)) for test in tests]
-    # The tests keep their own list of what they leave out, which must outlast an interruption.
-    if not (record and record.earlier):
-        (build / LEFT_OUT).write_text("")
+        tests = [scheduled(test, recorded, known, is_optimized=build.name == "release") for test in tests]
     write_test_file(scratch, tests, [str(build / "bin" / METER), str(build / costs.MEASURED)])
     durations = {test.name: expected_cost(test, known).wall_seconds for test in tests}
-    watcher = Watcher(plan.tree, record, durations, len(record.earlier) if record else 0, 2 * cpus)
+    watcher = Watcher(plan, record, durations, len(record.earlier) if record else 0, 2 * cpus)
     junit = scratch / "results.xml"
     options = ["-j", str(cpus * SLOTS_PER_CPU), "--output-junit", str(junit), *plan.ctest_options]
-    succeeded = run_ctest(scratch, tests, options, {"TROUPE_NOT_RUN": str(build / LEFT_OUT)}, watcher)
+    succeeded = run_ctest(scratch, tests, options, {"TROUPE_NOT_RUN": str(left_out_file(build, scratch, record))}, watcher)
     watcher.check_tree()
     if not junit.exists():
         sys.exit("test: ctest ended without results")
     shutil.copy(junit, build)
-    for part in dict.fromkeys((build / LEFT_OUT).read_text().splitlines()):
-        report_not_run(part)
     return succeeded, read_results(junit)
 
 
@@ -140,11 +154,16 @@ def run_tests(plan: Plan, build: Path, scratch: Path, record_budget: bool) -> bo
     results += [Result(name) for name in earlier]
     finished = {result.name for result in results}
     report_costs(plan, [test for test in selected if test.name in finished], build, record_budget and succeeded)
-    for part in describe_unselected(every_test, results) + describe_skipped(results):
+    left_out = dict.fromkeys(left_out_file(build, scratch, record).read_text().splitlines())
+    for part in [*describe_unselected(every_test, results), *describe_skipped(results), *left_out]:
         report_not_run(part)
-    is_nothing_affected = plan.tier == "remaining" and plan.is_whole
-    if all(result.is_skipped for result in results) and not is_nothing_affected:
+    may_be_empty = plan.tier == "remaining" and plan.is_whole
+    if all(result.is_skipped for result in results) and not may_be_empty:
         sys.exit("test: no test ran, because the selected tests were skipped or no longer exist")
-    if succeeded and record:
+    skipped = {result.name for result in results if result.is_skipped}
+    if any(test.component == ECOSYSTEM and test.name in skipped for test in selected):
+        print("== the ecosystem tests were skipped, because PyPI is unreachable; the same command continues with them")
+        (scratch / INCOMPLETE).touch()
+    elif succeeded and record:
         record.discard()
     return succeeded

@@ -15,9 +15,10 @@ import signal
 import sys
 from pathlib import Path
 
-from checks import TOP
+from checks import TOP, report_not_run
 from checks.build_graph import Dependencies, Unit, read_units
 from checks.changes import LAST_PASSED, QUICK_PASSED, VERIFIED_COMMIT, Repository
+from checks.proofs import proof_tests
 from checks.selection import Filters, affected_components, affected_files, affected_targets, components_for_ci, select_suites
 from checks.suites import NOT_BUILT, Suite, gtest_names, read_suites, read_tests
 from checks.test_run import LAST_FAILED, METER, Plan, run_tests
@@ -83,6 +84,8 @@ def failed_tests(build: Path) -> Filters:
     names = (build / LAST_FAILED).read_text().splitlines() if (build / LAST_FAILED).exists() else []
     if not names:
         sys.exit("test: --rerun-failed found no failed test in this build directory")
+    if proofs := sorted({test.name for test in proof_tests(build)}.intersection(names)):
+        sys.exit(f"test: --rerun-failed cannot run {', '.join(proofs)}; repeat --all, which skips the tests that have passed")
     return Filters(f"^({'|'.join(map(re.escape, names))})$")
 
 
@@ -122,7 +125,7 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
         filters = failed_tests(options.build)
     is_filtered = filters != Filters()
     is_whole = not is_filtered and not {"--repeat", "--repeat-until-fail"}.intersection(others)
-    tree = Repository(TOP).snapshot()
+    stamp, tree = Repository(TOP).stamp(), Repository(TOP).snapshot()
     suites, units = read_suites(options.build), read_units(TOP, options.build)
     targets = {"all"} if options.tier in ("full", "all") and not is_filtered else set()
     filters.restrict_to_tier(options.tier)
@@ -139,7 +142,7 @@ def plan(options: argparse.Namespace, words: list[str]) -> None:
     targets.update([METER], *(suite.needs for suite in selected))
     write_lines(options.scratch / "targets", ["all"] if "all" in targets else sorted(targets))
     write_lines(options.scratch / "is_whole", ["yes" if is_whole else "no"])
-    (options.scratch / "plan").write_text(json.dumps(dataclasses.asdict(Plan(options.tier, tree, is_whole, filters, others))))
+    (options.scratch / "plan").write_text(json.dumps(dataclasses.asdict(Plan(options.tier, tree, stamp, is_whole, filters, others))))
 
 
 def read_plan(scratch: Path) -> Plan:
@@ -148,11 +151,11 @@ def read_plan(scratch: Path) -> Plan:
 
 
 def passed(options: argparse.Namespace) -> None:
-    tree = read_plan(options.scratch).tree
-    repository = Repository(TOP)
-    if repository.snapshot() != tree:
-        print("== this run is not recorded as passed, because files were changed while it ran")
+    planned, repository = read_plan(options.scratch), Repository(TOP)
+    if planned.have_files_changed():
+        report_not_run("any test of the changes that were made during the run")
         return
+    tree = planned.tree
     if options.tier == "quick":
         write_lines(options.build / QUICK_PASSED, [tree])
     elif options.tier != "remaining" or repository.read_revision(options.build / QUICK_PASSED) == tree:

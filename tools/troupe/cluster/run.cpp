@@ -14,6 +14,7 @@
 #include <optional>
 #include <utility>
 
+#include "core/base/test_timer.h"
 #include "core/config/find_cluster.h"
 #include "core/os/child_process.h"
 #include "core/os/process.h"
@@ -93,7 +94,7 @@ pid_t start_program(const Options& options, const std::string& path, const Clust
 }
 
 // How long a program may go on in a local cluster that can do nothing more for it.
-constexpr auto kLastPatience = std::chrono::seconds(10);
+const auto kLastPatience = test_timer("TROUPE_TEST_ORPHAN_SECONDS", std::chrono::seconds(10));
 
 // Until `main_child` has ended; its wait status. Of the others `on_other` hears, which says whether the child
 // may go on: else it is ended when it has not done so by itself. When `lifeline` ends the child is killed.

@@ -200,10 +200,12 @@ namespace {
 
 std::byte* address_of(const Tensor& tensor, std::int64_t flat) {
   std::int64_t offset = 0;
-  for (int i = tensor.rank() - 1; i >= 0; --i) {
-    offset += flat % tensor.shape()[i] * tensor.strides()[i];
+  const auto strides = tensor.strides();
+  for (int i = tensor.rank() - 1; i > 0; --i) {
+    offset += flat % tensor.shape()[i] * strides[i];
     flat /= tensor.shape()[i];
   }
+  if (!strides.empty()) offset += flat * strides[0];
   return static_cast<std::byte*>(tensor.data()) + offset * static_cast<std::int64_t>(size_of(tensor.dtype()));
 }
 
