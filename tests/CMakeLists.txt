@@ -98,26 +98,20 @@ if(TROUPE_HAS_TORCH)
 endif()
 
 # Data pipelines.
-troupe_test_program(data_probe SOURCES data/probe.cpp DEPENDS troupe_data)
-troupe_test_program(records_probe SOURCES data/records_probe.cpp DEPENDS troupe_data)
-foreach(target data_probe records_probe)
-  target_include_directories(${target} SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
-endforeach()
+troupe_test_program(data_probe SOURCES data/probe.cpp data/records_probe.cpp DEPENDS troupe_data)
+troupe_batch(data_probe all FILES *)
+target_include_directories(data_probe SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 troupe_script_tests(Data data ON_CLUSTER LABELS data NEEDS data_probe
                     TESTS BadRecords Cache Command Containers Failures Files Formats Memory NearDuplicates Order Records Resume
                     RoundTrip S3 Splits Tokens Workers)
-troupe_test_needs(Data.Command records_probe)
-troupe_test_needs(Data.Records records_probe)
 
 # Sweeps.
-foreach(program limited_functions pareto_functions)
-  troupe_test_program(${program} SOURCES sweep/${program}.cpp DEPENDS troupe_sweep)
-endforeach()
+troupe_test_program(sweep_functions SOURCES sweep/functions.cpp DEPENDS troupe_sweep)
 troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Launch Population Readings ReportPage Results Search Termination)
-troupe_test_needs(Sweep.Termination limited_functions)
+troupe_test_needs(Sweep.Termination sweep_functions)
 troupe_test_needs(Sweep.Population pbt_digits sweep_digits)
 troupe_test_needs(Sweep.ReportPage sweep_digits)
-troupe_test_needs(Sweep.Search pareto_functions)
+troupe_test_needs(Sweep.Search sweep_functions)
 foreach(name Python Scikit)
   string(TOLOWER ${name} file)
   troupe_test(Examples.Sweep.${name} LABELS sweep NEEDS troupe

@@ -62,7 +62,7 @@ class Rows(PipelineCase):
         self.assertTrue(all(row["loss_mask"].all() for row in rows[:-1]))
 
     def test_python_and_cpp_read_the_same_batches(self):
-        expected = json.loads(self.call("records_probe", "rows", "in.jsonl", self.tokenizer).stdout)
+        expected = json.loads(self.call("data_probe", "api", "rows", "in.jsonl", self.tokenizer).stdout)
         dataset = pickle.loads(pickle.dumps(self.dataset("probe")))
         batches = [troupe_data.RankBatches(len(dataset), 5, seed=7, epochs=2, start_step=3, rank=rank, world_size=4) for rank in range(4)]
         rows = [dataset.row(index) for sampler in batches for index in next(iter(sampler))]

@@ -9,6 +9,7 @@
 //   data_probe batches TOKENIZER LENGTH ROWS SEED PATH…   the tokens of each batch on a line
 //   data_probe pass TOKENIZER pack|pad LENGTH PATH…   builds batches and prints the bytes read so far
 //   data_probe prepare TOKENIZER PATH [--rebuild]   the text of each prepared row on a line
+//   data_probe api MODE PATH…                         see records_probe.h
 #include <troupe/data.h>
 #include <troupe/runtime.h>
 #include <unistd.h>
@@ -21,6 +22,8 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <sstream>
+
+#include "records_probe.h"
 
 namespace {
 
@@ -203,6 +206,10 @@ int main(int argc, char** argv) {
   try {
     if (what == "tokens") return tokens({words.begin() + 1, words.end()});
     if (what == "stream") return stream({words.begin() + 1, words.end()});
+    if (what == "api") {
+      probe_records_api(argc, argv);
+      return 0;
+    }
     troupe::Runtime runtime(argc, argv);
     if (what == "records") return records({words.begin() + 1, words.end()});
     if (what == "prepare") return prepare({words.begin() + 1, words.end()});

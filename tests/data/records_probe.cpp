@@ -1,9 +1,5 @@
-// records_probe MODE PATH: the C++ API of <troupe/records.h>, for the tests. It prints JSON Lines.
-//
-//   steps PATH              map, filter and flat_map; the last line is the report
-//   batches PATH MARKER     map_batches; the first actor that sees the id 500 creates MARKER and kills itself
-//   rows PATH TOKENIZER     prepares and pins "probe", and prints a shuffled training batch
-//   pool PATH               feeds a pool that holds all CPUs from a pipeline of texts
+#include "records_probe.h"
+
 #include <fcntl.h>
 #include <troupe/pool.h>
 #include <troupe/records.h>
@@ -95,20 +91,13 @@ void run_pool(const std::string& place) {
 
 }  // namespace
 
-int main(int argc, char** argv) {
-  std::vector<std::string> words(argv + 1, argv + argc);
-  try {
-    troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
-    data::Records records = data::read_records(words.at(1));
-    if (words[0] == "steps") run_steps(records);
-    if (words[0] == "batches")
-      records.map_batches<&Scaler::scale>({.batch_size = 32, .concurrency = 2}, 3, words.at(2))
-          .for_each(print);
-    if (words[0] == "rows") run_rows(records, words.at(2));
-    if (words[0] == "pool") run_pool(words[1]);
-  } catch (const std::exception& failure) {
-    std::fprintf(stderr, "%s\n", failure.what());
-    return 1;
-  }
-  return 0;
+void probe_records_api(int argc, char** argv) {
+  troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
+  std::vector<std::string> words(argv + 2, argv + argc);
+  data::Records records = data::read_records(words.at(1));
+  if (words[0] == "steps") run_steps(records);
+  if (words[0] == "batches")
+    records.map_batches<&Scaler::scale>({.batch_size = 32, .concurrency = 2}, 3, words.at(2)).for_each(print);
+  if (words[0] == "rows") run_rows(records, words.at(2));
+  if (words[0] == "pool") run_pool(words[1]);
 }

@@ -179,7 +179,7 @@ class Steps(PipelineCase):
 
 class Cpp(PipelineCase):
     def probe(self, *arguments):
-        return [json.loads(line) for line in self.call("records_probe", *arguments).stdout.splitlines()]
+        return [json.loads(line) for line in self.call("data_probe", "api", *arguments).stdout.splitlines()]
 
     def test_functions(self):
         records = [{"id": 1, "meta": {"score": 1}, "text": "low"}, {"id": 2, "text": "no meta"}, {"id": 3, "meta": {"score": 2}, "text": "a skip b"}]
@@ -194,10 +194,10 @@ class Cpp(PipelineCase):
         self.assertEqual([record["size"] for record in results], [32] * 992 + [8] * 8)
         self.assertTrue(marker.exists())
         self.assertGreater(max(record["batches"] for record in results), 1)
-        self.assertIn("rejects the id -1", self.call("records_probe", "batches", self.write("bad.jsonl", '{"id": -1}'), marker, status=1).stderr)
+        self.assertIn("rejects the id -1", self.call("data_probe", "api", "batches", self.write("bad.jsonl", '{"id": -1}'), marker, status=1).stderr)
 
     def test_a_pipeline_proceeds_while_a_pool_holds_all_cpus(self):
-        done = self.call("records_probe", "pool", self.write("in.txt", "abc\nde\n"))
+        done = self.call("data_probe", "api", "pool", self.write("in.txt", "abc\nde\n"))
         self.assertEqual(done.stdout, "5\n")
         self.assertIn("hold all CPUs", done.stderr)
 

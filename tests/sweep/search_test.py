@@ -73,7 +73,7 @@ class Search(SweepCase):
         self.assertEqual([bool(self.saved(trial)) for trial in (1, 2, 3, 4)], [True, True, False, True])
 
     def test_a_function_has_conditional_parameters_and_a_pareto_front(self):
-        front = [line for line in self.command("pareto_functions", "out").splitlines() if line.startswith("front: ")]
+        front = [line for line in self.command("sweep_functions", "pareto", "out").splitlines() if line.startswith("front: ")]
         self.assertEqual(front, ["front: loss 0, speed 1", "front: loss 1, speed 5"])
 
     def test_a_warm_start_names_the_results_that_it_cannot_pass_on(self):

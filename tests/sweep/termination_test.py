@@ -124,12 +124,12 @@ class Limits(SweepCase):
             self.assertEqual(states, [state])
 
     def test_trial_time_of_functions(self):
-        self.assertIn("2 timed out, 2 failed", self.command("limited_functions", "out", "troupe.trial_time", "3s"))
+        self.assertIn("2 timed out, 2 failed", self.command("sweep_functions", "limits", "out", "troupe.trial_time", "3s"))
         self.assertEqual(self.column("state"), ["complete", "timed_out", "timed_out"])
         self.assertEqual(self.column("best"), [1, 2, None])
 
     def test_time_of_functions(self):
-        self.command("limited_functions", "out", "troupe.time", "5s")
+        self.command("sweep_functions", "limits", "out", "troupe.time", "5s")
         self.assertEqual(self.column("state"), ["complete", "stopped", "stopped"])
 
     def test_the_table_of_an_interrupted_sweep_is_current(self):
