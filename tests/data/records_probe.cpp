@@ -33,7 +33,7 @@ std::vector<Record> words_of(const Record& record) {
   return words;
 }
 
-std::optional<Record> with_suffix(Record record, const std::string& suffix) {
+std::optional<Record> with_appended_text(Record record, const std::string& suffix) {
   if (record["word"] == "skip") return std::nullopt;
   record["word"] = record["word"].get<std::string>() + suffix;
   return record;
@@ -61,7 +61,7 @@ class Scaler {
 
 void run_steps(const data::Records& records) {
   data::Report report =
-      records.filter<&has_score>(2).flat_map<&words_of>().map<&with_suffix>("!").for_each(print);
+      records.filter<&has_score>(2).flat_map<&words_of>().map<&with_appended_text>("!").for_each(print);
   Record steps;
   for (const data::StepReport& step : report.steps) steps.push_back({step.name, step.input, step.output});
   print({{"steps", steps}, {"line", report.examples.at(0).line}});
