@@ -147,7 +147,8 @@ def run_tests(plan: Plan, build: Path, scratch: Path, record_budget: bool) -> bo
     selected = list({test.name: test for test in every_test if plan.filters.accepts(test)}.values())
     record = open_record(plan, build) if plan.is_long_check else None
     earlier = record.earlier if record else set()
-    succeeded, results = True, []
+    succeeded = True
+    results: list[Result] = []
     if waiting := [test for test in selected if test.name not in earlier]:
         succeeded, results = execute(plan, waiting, build, scratch, record)
     (build / LAST_FAILED).write_text("".join(f"{result.name}\n" for result in results if result.has_failed))
