@@ -144,7 +144,7 @@ class Components(unittest.TestCase):
 
     def test_every_source_of_an_example_selects_the_tests_that_run_it(self):
         for unit in UNITS:
-            if unit.sources[0].startswith(("examples/", "docs/")):
+            if unit.sources and unit.sources[0].startswith(("examples/", "docs/")):
                 self.assertNotEqual(affected_components(set(unit.sources[:1]), UNITS, SUITES), components.ALWAYS, unit.sources[0])
 
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
