@@ -114,6 +114,7 @@ struct ActorOptions {
   bundle @12 :UInt32;       # of it, from 1; 0: any
   elsewhere @13 :Bool;      # on any node, when the gang has no room for it
   threads @14 :UInt16;      # OMP_NUM_THREADS of a worker that reserves no CPUs; 0: none
+  environment @15 :List(Text);  # Variables of its process, as NAME=value, in addition to those of its program.
 }
 
 enum Strategy { pack @0; spread @1; strictPack @2; strictSpread @3; }
@@ -296,6 +297,10 @@ interface Session {
   # Returns when the head has stored the program that the job's detached actors need. A driver waits for it before it exits.
   stateToRestore @23 (actor :UInt64, incarnation :UInt32) -> (source :StateSource);
   # For the process of an incarnation with Recovery.restores.
+  reportWait @24 (waiter :UInt64, wait :UInt64, needs :List(List(UInt64))) -> (deadlock :Text);
+  # An actor of the asking process, or with 0 the main thread of a driver, is blocked without a timeout. It needs a reply
+  # from one actor of each list. `wait` identifies the wait within the process. The report expires unless it is repeated.
+  # The answer describes the deadlock that the waiter is part of, if any.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }

@@ -26,6 +26,7 @@ struct ActorRecord {
   bundle @13 :UInt32;               # of its gang, which holds its place for it, from 1; 0: it holds its own
   stopped @14 :Bool; resumedAs @15 :UInt64; upgrade @16 :Upgrade;  # As in gcs::ActorRecord.
   terms @17 :AllocationTerms;
+  lender @18 :UInt64;               # The actor whose reservation it uses, or 0.
 }
 struct Upgrade { from @0 :UInt64; to @1 :UInt64; consent @2 :Cluster.Consent; isTrial @3 :Bool; }
 struct GangRecord {

@@ -36,11 +36,11 @@ PermissionRules list_permission_rules() {
 
   served = capnp::Schema::from<wire::ObservedSession>();
   allow(Audience::members,
-        {"spawn",         "resolve",         "find",      "kill",        "nodes",         "journalLoad",
-         "journalAppend", "journalSnapshot", "groupJoin", "groupResume", "groupLeave",    "groupPost",
-         "limits",        "flushOutput",     "leave",     "why",         "takeOver",      "lend",
-         "giveWay",       "gangCreate",      "gangAwait", "gangRemove",  "retainProgram", "observe",
-         "stateToRestore"});
+        {"spawn",         "resolve",         "find",       "kill",        "nodes",      "journalLoad",
+         "journalAppend", "journalSnapshot", "groupJoin",  "groupResume", "groupLeave", "groupPost",
+         "limits",        "flushOutput",     "leave",      "why",         "takeOver",   "lend",
+         "reportWait",    "giveWay",         "gangCreate", "gangAwait",   "gangRemove", "retainProgram",
+         "observe",       "stateToRestore"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
   allow(Audience::anyone,
