@@ -9,6 +9,7 @@
 
 #include "core/auth/claim.h"
 #include "core/config/find_cluster.h"
+#include "core/config/host_id.h"
 #include "core/text/strings.h"
 #include "runtime/supervisor/submitter.h"
 
@@ -26,6 +27,14 @@ void set_variable(Variables& variables, std::string_view entry) {
   std::size_t equals = entry.find('=');
   if (equals == 0 || equals == std::string_view::npos) return;
   variables[std::string(entry.substr(0, equals))] = entry.substr(equals + 1);
+}
+
+// Tells the head which running work submits the job, and may wait for it.
+std::string describe_submitter(const Variables& variables) {
+  if (auto job = variables.find("TROUPE_JOB"); job != variables.end()) return "job " + job->second;
+  if (auto worker = variables.find("TROUPE_PROCESS"); worker != variables.end())
+    return "process " + worker->second;
+  return "pid " + std::to_string(::getpid()) + " " + host_id();
 }
 
 }  // namespace
@@ -47,6 +56,7 @@ std::string current_user() {
 void inherit_environment(JobSpec& spec, const std::vector<std::string>& overrides) {
   Variables variables;
   for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
+  variables["TROUPE_SUBMITTER"] = describe_submitter(variables);
   for (const std::string& name : text::split(variables["TROUPE_JOB_VARIABLES"], ',')) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
   variables.erase(node_tasks::kScriptVariable);

@@ -166,7 +166,11 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
   if (gang)
     placement_.give_back(gang, record.bundle, record.spec->resources, record.gpus);
   else
-    placement_.give_back(node, record.spec->resources, record.gpus);
+    placement_.give_back(node, record.own_resources(), record.lender ? GpuSlots() : record.gpus);
+  nested_.give_back(record);
+  record.lender = {};
+  for (ActorId borrower : nested_.end(record.spec->actor))
+    move_out(actors_.at(borrower), {"the actor whose resources it used has exited"}, out);
   record.bundle = kAnyBundle;
   ProcessRecord& process = processes_.at(process_id);
   process.hosted.remove(record);
@@ -214,20 +218,24 @@ void ControlStore::enqueue(ActorRecord& record) {
   Seat seat = record.spec->seat;
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
-  seat.queued |= waits_in_queue(*record.spec);
+  seat.queued |= record.queued || waits_in_queue(*record.spec);
   if (!record.spec->resources.empty()) jobs_.at(record.job).queue = queue_of(*record.spec);
   placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat,
                   excluded_nodes(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
+  offer_parent_reservation(record);
 }
 
 void ControlStore::settle(Actions& out) {
   if (ending_) return;
+  place_borrowers(out);
+  if (escalation_due_) escalate_blocked_actors();
   settle_gangs(out);
   Settled settled;
   placement_.settle(settled);
   for (Grant& grant : settled.granted) begin_incarnation(actors_.at(grant.actor), std::move(grant), out);
   submit_beyond(out);
+  if (!escalation_due_) plan_escalation();
   for (ActorId id : settled.judged) {
     auto at = actors_.find(id);
     if (at == actors_.end() || !placement_.waits(id)) continue;

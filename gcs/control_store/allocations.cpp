@@ -23,16 +23,6 @@ double part_of_node(const Resources& wanted, const Resources& total) {
   return part;
 }
 
-UsageInterval usage_until(const Allocation& allocation, Time end) {
-  const AllocationTerms& terms = allocation.terms;
-  end = std::max(end, terms.since);
-  double seconds = static_cast<double>(end - terms.since) / 1000;
-  return {terms.since,
-          end,
-          {terms.user, allocation.queue, 1, seconds * allocation.total.amount("cpu"),
-           seconds * allocation.total.amount("gpu"), seconds / 3600 * terms.price}};
-}
-
 }  // namespace
 
 std::string ControlStore::user_of(JobId id) const {
@@ -49,11 +39,6 @@ QueueBounds ControlStore::bounds_of(const std::string& queue) const {
   return queues_ ? gcs::bounds_of(*queues_, queue) : QueueBounds();
 }
 
-const Allocation* ControlStore::allocation(std::uint64_t holder) const {
-  auto found = allocations_.find(holder);
-  return found == allocations_.end() ? nullptr : &found->second;
-}
-
 double ControlStore::price_of(const Resources& bundle, NodeId id) const {
   const NodeRecord* there = node(id);
   if (there == nullptr || there->info.price <= 0) return 0;
@@ -61,8 +46,14 @@ double ControlStore::price_of(const Resources& bundle, NodeId id) const {
 }
 
 void ControlStore::open_allocation(const ActorRecord& record, std::optional<AllocationTerms> stored) {
+  if (record.lender) return;
   const Resources& resources = record.spec->resources;
-  if (resources.empty()) return;
+  if (resources.empty()) {
+    std::string queue = queues_ && !record.spec->seat.gang ? queue_of(*record.spec) : "";
+    if (queue.empty() || bounds_of(queue).max_time_limit == 0) return;
+    AllocationTerms terms = stored ? std::move(*stored) : AllocationTerms{user_of(record.job), now_};
+    return open_allocation(record.spec->actor.value, {record.job, std::move(queue), {}, std::move(terms)});
+  }
   JobRecord& job = jobs_.at(record.job);
   ++job.holders;
   job.queue = queue_of(*record.spec);
@@ -73,11 +64,13 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
         stored ? std::move(*stored)
                : AllocationTerms{user_of(record.job), now_, price_of(resources, record.node)};
     open_allocation(holder, {record.job, queue_of(*record.spec), resources, std::move(terms)});
+    scheduler_.add_unqueued({holder}, resources, {record.node, record.gpus}, now_);
+    if (!record.queued) update_lineage(record);
   }
   // A gang has no class of its own. The actor in its first bundle tells a sweep's worker from a training.
-  auto found = allocations_.find(holder);
-  if (found == allocations_.end() || (is_in_gang && record.bundle != 0)) return;
-  found->second.kind.class_name = record.spec->class_name;
+  Allocation* found = allocations_.find(holder);
+  if (found == nullptr || (is_in_gang && record.bundle != 0)) return;
+  found->kind.class_name = record.spec->class_name;
   update_expected_end(holder);
 }
 
@@ -93,49 +86,60 @@ void ControlStore::open_allocation(const GangRecord& record, std::optional<Alloc
     allocation.terms.price += price_of(demand.bundles[i], parts[i].node);
   }
   if (stored) allocation.terms = std::move(*stored);
-  if (job_of_gang(demand.id)) ++running_batch_jobs_[{allocation.terms.user, demand.queue}];
   open_allocation(demand.id.value, std::move(allocation));
 }
 
 // Renewals are not stored, so the time limit of a worker starts again with the head.
 void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) {
   allocation.limit_from = allocation.terms.is_renewed ? now_ : std::min(allocation.terms.since, now_);
-  allocation.kind.amounts = allocation.total.all();
-  set_deadline(holder, allocations_[holder] = std::move(allocation));
+  allocations_.open(holder, std::move(allocation));
+  set_deadline(holder);
 }
 
 void ControlStore::close_allocation(const ActorRecord& record, Actions& out) {
-  if (record.spec->resources.empty()) return;
-  --jobs_.at(record.job).holders;
-  if (!record.queued) scheduler_.ended({record.spec->actor.value}, now_);  // See update_expected_end().
+  if (!record.own_resources().empty()) {
+    --jobs_.at(record.job).holders;
+    if (!record.queued) scheduler_.ended({record.spec->actor.value}, now_);
+  }
   close_allocation(record.spec->actor.value, now_, out);
 }
 
 void ControlStore::close_allocation(std::uint64_t holder, Time ended, Actions& out) {
-  auto entry = allocations_.extract(holder);
-  if (!entry) return;
-  const Allocation& allocation = entry.mapped();
-  time_limits_.erase({allocation.deadline, holder});
-  if (job_of_gang({holder})) --running_batch_jobs_[{allocation.terms.user, allocation.queue}];
-  for (std::uint64_t page : ledger_.add(usage_until(allocation, ended))) persist(Table::usage, page, out);
+  for (std::uint64_t page : allocations_.close(holder, ended)) persist(Table::usage, page, out);
 }
 
 // The supervisor of a batch job enforces its limit, also while the head is away. A worker gets no warning,
 // because it would take that for a preemption and repeat its work.
-void ControlStore::set_deadline(std::uint64_t holder, Allocation& allocation) {
-  time_limits_.erase({std::exchange(allocation.deadline, 0), holder});
-  if (!queues_ || job_of_gang({holder})) return;
-  QueueBounds bounds = bounds_of(allocation.queue);
-  if (bounds.max_time_limit == 0) return;
-  allocation.deadline = allocation.limit_from + bounds.max_time_limit + kRenewalInterval;
-  if (allocation.terms.is_renewed) allocation.deadline += bounds.bounded_grace(kActorGracePeriod);
-  time_limits_.emplace(allocation.deadline, holder);
+void ControlStore::set_deadline(std::uint64_t holder) {
+  const Allocation& allocation = *allocations_.find(holder);
+  QueueBounds bounds = job_of_gang({holder}) ? QueueBounds() : bounds_of(allocation.queue);
+  Time deadline = allocation.limit_from + bounds.max_time_limit + kRenewalInterval;
+  if (allocation.terms.is_renewed) deadline += bounds.bounded_grace(kActorGracePeriod);
+  allocations_.set_deadline(holder, bounds.max_time_limit == 0 ? 0 : deadline);
+}
+
+void ControlStore::apply_new_time_limits() {
+  for (const auto& [holder, allocation] : allocations_.all()) set_deadline(holder);
+  for (const auto& [id, record] : actors_)
+    if (record.node && record.spec->resources.empty() && allocation(id.value) == nullptr)
+      open_allocation(record);
+}
+
+// Such work has time limits of its own, and the actors without resources may serve it, as a sweep's
+// controller does.
+bool ControlStore::has_limited_work(JobId program) const {
+  return scheduler_.has_work(jobs_.at(program).unit);
 }
 
 void ControlStore::enforce_time_limits(Actions& out) {
-  while (!time_limits_.empty() && time_limits_.begin()->first <= now_) {
-    std::uint64_t holder = time_limits_.extract(time_limits_.begin()).value().second;
-    const Allocation& allocation = allocations_.at(holder);
+  while (std::optional<std::uint64_t> expired = allocations_.take_expired(now_)) {
+    std::uint64_t holder = *expired;
+    Allocation& allocation = *allocations_.find(holder);
+    if (!allocation.kind.is_gang && allocation.total.empty() && has_limited_work(allocation.job)) {
+      allocation.limit_from = now_;
+      set_deadline(holder);
+      continue;
+    }
     QueueBounds bounds = bounds_of(allocation.queue);
     Eviction eviction(
         fmt::format("it reached {}, the max_time_limit of queue {}",
@@ -162,26 +166,25 @@ void ControlStore::on(Renew& e, Actions& out) {
   const ActorRecord* record = actor(e.actor);
   if (record == nullptr || record->process != e.session) return;
   bool is_in_gang = record->bundle != kAnyBundle;
-  auto found = allocations_.find(is_in_gang ? record->spec->seat.gang.value : e.actor.value);
-  if (found == allocations_.end() || (is_in_gang && !e.with_gang) || job_of_gang({found->first})) return;
-  auto& [holder, allocation] = *found;
+  std::uint64_t holder = is_in_gang ? record->spec->seat.gang.value : e.actor.value;
+  Allocation* found = record->spec->resources.empty() && !is_in_gang ? nullptr : allocations_.find(holder);
+  if (found == nullptr || (is_in_gang && !e.with_gang) || job_of_gang({holder})) return;
+  Allocation& allocation = *found;
   record_boundary(holder, allocation);
   if (!std::exchange(allocation.terms.is_renewed, true))
     persist(is_in_gang ? Table::gangs : Table::actors, holder, out);
   if (allocation.deadline != 0 && allocation.deadline <= now_) return;
   if (allocation.deadline != 0 && should_give_way(e.actor, e.with_gang)) return;
   allocation.limit_from = now_;
-  set_deadline(holder, allocation);
+  set_deadline(holder);
 }
 
 UsageReport ControlStore::usage(UsagePeriod period, Time now) const {
-  std::vector<UsageInterval> open;
-  open.reserve(allocations_.size());
-  for (const auto& entry : allocations_) open.push_back(usage_until(entry.second, now));
+  std::vector<UsageInterval> open = allocations_.open_usage(now);
   bool has_all_time = period.since == 0 && period.until > now;
   for (const auto& entry : batch_.undated_usage())
     if (has_all_time) open.push_back({0, 1, entry.second});
-  UsageReport report = ledger_.report(period, open);
+  UsageReport report = ledger().report(period, open);
   report.omits_undated = !has_all_time && !batch_.undated_usage().empty();
   return report;
 }

@@ -73,6 +73,7 @@ void ControlStore::refresh_job_gang(const BatchJob& job, Actions& out) {
   Demand demand = record.spec->demand;
   demand.submitted = record.submitted;
   scheduler_.submit(std::move(demand), now_);
+  update_lineage(record);
   scheduler_.started(job.gang, *placement_.bundles().parts(job.gang), job.history.back().started,
                      job.backfilled);
   settled_changes_ = ~std::uint64_t{0};
@@ -113,6 +114,7 @@ void ControlStore::carry_out(ReserveGang& effect, Actions& out) {
   GangRecord& record = gangs_[effect.gang];
   record.spec = gang_spec_of(effect.gang, batch_.spec(*job), job->overran);
   record.job = job->id;
+  record.unit = unit_of(*job);
   auto requeued = std::ranges::find(job->history.rbegin(), job->history.rend(), AttemptCause::requeued,
                                     &JobAttempt::cause);
   record.submitted = requeued != job->history.rend() ? requeued->ended : job->submitted;

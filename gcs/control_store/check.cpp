@@ -91,10 +91,9 @@ std::string ControlStore::check() const {
       ++members[record.spec->seat.gang];
       continue;
     }
-    if (record.spec->resources.empty() != (allocation(id.value) == nullptr))
-      return who() + "is not accounted";
+    if (!record.own_resources().empty() && allocation(id.value) == nullptr) return who() + "is not accounted";
     ++live[record.node];
-    Resources held = record.spec->resources;
+    Resources held = record.own_resources();
     if (record.lends) held.set_units("cpu", 0);
     used[record.node].add(held);
   }

@@ -41,7 +41,8 @@ std::optional<Time> ControlStore::wake_at() const {
   auto sooner = [&](Time other) { at = at ? std::min(*at, other) : other; };
   if (!deadlines_.empty()) sooner(*deadlines_.begin());
   if (!leaving_.empty()) sooner(leaving_.begin()->first);
-  if (!time_limits_.empty()) sooner(time_limits_.begin()->first);
+  if (std::optional<Time> due = allocations_.next_deadline()) sooner(*due);
+  if (escalation_due_ && !ending_) sooner(*escalation_due_);
   if (!drained_.empty()) sooner(drained_.begin()->first);
   if (std::optional<Time> due = batch_.wake_at()) sooner(*due);
   if (std::optional<Time> due = scheduler_.wake_at(); due && (!gangs_.empty() || alone_ != 0))
@@ -131,8 +132,7 @@ void ControlStore::on(Shutdown& e, Actions& out) {
     lose_node(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
   }
   if (e.forget) {
-    while (!allocations_.empty()) close_allocation(allocations_.begin()->first, now_, out);
-    for (std::uint64_t page : ledger_.clear()) persist(Table::usage, page, out);
+    for (std::uint64_t page : allocations_.forget_all()) persist(Table::usage, page, out);
     for (auto& [id, node] : nodes_)
       if (std::exchange(node.drain, std::nullopt)) persist(Table::nodes, id.value, out);
   }

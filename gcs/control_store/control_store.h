@@ -13,8 +13,10 @@
 
 #include "gcs/control_store/actions.h"
 #include "gcs/control_store/actor_machine.h"
+#include "gcs/control_store/allocation_table.h"
 #include "gcs/control_store/dangling.h"
 #include "gcs/control_store/events.h"
+#include "gcs/control_store/nested_reservations.h"
 #include "gcs/control_store/records.h"
 #include "gcs/jobs/failure_ledger.h"
 #include "gcs/placement/placement.h"
@@ -95,9 +97,10 @@ class ControlStore {
   std::vector<ActorId> wanted_workers(ProcessId spawner) const;  // Its actors that other work waits for.
   std::string user_of(JobId id) const;  // Returns a name such as "ada@login1", or "" for an unknown job.
   QueueBounds bounds_of(const std::string& queue) const;
-  const Allocation* allocation(std::uint64_t holder) const;  // By the ID of an actor or a gang.
-  const std::map<std::uint64_t, Allocation>& allocations() const { return allocations_; }
-  const UsageLedger& ledger() const { return ledger_; }
+  // By the ID of an actor or a gang.
+  const Allocation* allocation(std::uint64_t holder) const { return allocations_.find(holder); }
+  const std::map<std::uint64_t, Allocation>& allocations() const { return allocations_.all(); }
+  const UsageLedger& ledger() const { return allocations_.ledger(); }
   UsageReport usage(UsagePeriod period, Time now) const;
   std::map<JobId, ProgramView> listed_programs(Time now) const;
   // Both fail with not_found for an unknown ID. The first removes the IDs of programs from the filter.
@@ -201,8 +204,24 @@ class ControlStore {
   void open_allocation(std::uint64_t holder, Allocation allocation);
   void close_allocation(const ActorRecord& record, Actions& out);
   void close_allocation(std::uint64_t holder, Time ended, Actions& out);  // It may be closed already.
-  void set_deadline(std::uint64_t holder, Allocation& allocation);
+  void set_deadline(std::uint64_t holder);
+  void apply_new_time_limits();
+  bool has_limited_work(JobId program) const;
   void enforce_time_limits(Actions& out);
+
+  // lineage.cpp
+  const ProcessRecord* enclosing_worker(const JobInfo& info, ProcessId& id) const;
+  const GangRecord* gang_of_running_job(JobId id, const std::string& owner) const;
+  void link_to_parent(JobRecord& program);
+  JobId unit_of(const BatchJob& submitted) const;
+  Lineage lineage_of(JobId program_id, ProcessId spawner, bool is_detached) const;
+  void update_lineage(const ActorRecord& record);  // Call it after the scheduler has learned of the record.
+  void update_lineage(const GangRecord& record);
+  void restore_lineage();
+  void offer_parent_reservation(const ActorRecord& record);
+  void place_borrowers(Actions& out);
+  void plan_escalation();
+  void escalate_blocked_actors();
 
   // expected_ends.cpp
   void update_expected_end(std::uint64_t holder);
@@ -440,10 +459,10 @@ class ControlStore {
   std::vector<NodeId> older_nodes_;                     // Their agents are of release 0.3.
   std::vector<std::pair<NodeId, Time>> limited_nodes_;  // These expire at that time.
   Time exclusions_due_ = 0;  // Until then, the jobs' excluded nodes are up to date.
-  std::map<std::uint64_t, Allocation> allocations_;
-  std::set<std::pair<Time, std::uint64_t>> time_limits_;
-  std::map<std::pair<std::string, std::string>, std::uint32_t> running_batch_jobs_;  // By user and queue.
-  UsageLedger ledger_;
+  AllocationTable allocations_;
+  NestedReservations nested_;
+  std::optional<Time> escalation_due_;
+  std::uint64_t escalated_at_event_ = 0;
   Time oldest_record_ = 0;  // When the oldest node or batch job that this head has loaded came, or 0.
   bool is_older_than_nodes_ = false;
   Time scheduling_resumes_ = 0;  // Until then, no gang starts while nodes are awaited.

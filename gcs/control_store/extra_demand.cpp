@@ -42,6 +42,7 @@ void ControlStore::submit(ActorRecord& record) {
   demand.submitted = now_;
   const Resources wanted = demand.bundles.front();
   scheduler_.submit(std::move(demand), now_);
+  update_lineage(record);
   std::vector<NodeId> excluded = excluded_nodes(record);
   auto is_alternative = [&](const Host& host) {
     return host.slots->fits(wanted) &&
@@ -69,7 +70,7 @@ void ControlStore::move_actors_into_queues() {
   std::ranges::sort(ids);
   for (ActorId id : ids) {
     ActorRecord& record = actors_.at(id);
-    if (record.node && record.bundle == kAnyBundle) count_in_queue(record);
+    if (record.node && record.bundle == kAnyBundle && !record.lender) count_in_queue(record);
     if (placement_.waits(id)) enqueue(record);
   }
 }

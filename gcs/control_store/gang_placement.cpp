@@ -100,6 +100,7 @@ void ControlStore::apply_judgement(GangRecord& record, Actions& out) {
     Demand asked = record.spec->demand;
     asked.submitted = record.submitted;
     scheduler_.submit(std::move(asked), now_);
+    update_lineage(record);
     settled_changes_ = ~std::uint64_t{0};
   } else {
     scheduler_.ended(record.spec->demand.id, now_);

@@ -182,7 +182,7 @@ void ControlStore::on(SetQueues& e, Actions& out) {
   queues_ = std::move(e.tree);
   scheduler_.configure(*queues_, now_);
   move_actors_into_queues();
-  for (auto& [holder, allocation] : allocations_) set_deadline(holder, allocation);
+  apply_new_time_limits();
   bound_waiting_jobs(out);
   settled_changes_ = ~std::uint64_t{0};
   persist(Table::gangs, 0, out);

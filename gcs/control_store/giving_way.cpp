@@ -49,13 +49,15 @@ bool supplies(const NodeSlots& slots, const Resources& held, const Resources& bu
 
 std::vector<ControlStore::Contender> ControlStore::contenders_of(JobId holder) const {
   std::vector<Contender> all;
+  // A worker gains nothing by giving way to work that its successor would overtake.
+  JobId unit = jobs_.at(holder).unit;
   for (const Placement::Line& line : placement_.lines()) {
     std::set<JobId> seen{holder};
     std::size_t scanned = 0;
     for (auto at = line.actors.begin(); at != line.actors.end() && ++scanned <= kMaxScannedActors; ++at) {
       const ActorRecord& record = actors_.at(at->second);
       if (!seen.insert(record.job).second || placement_.needs_another_node(at->second)) continue;
-      if (scheduler_.is_blocked({at->second.value})) continue;
+      if (scheduler_.is_overtaken_by({at->second.value}, unit)) continue;
       all.push_back({.queue = queue_of(*record.spec),
                      .priority = priority_of(*record.spec),
                      .holders = jobs_.at(record.job).holders,
@@ -69,14 +71,14 @@ std::vector<ControlStore::Contender> ControlStore::contenders_of(JobId holder) c
   }
   auto is_other_gang = [&](GangId id) { return gangs_.contains(id) && gangs_.at(id).job != holder; };
   for (const Scheduler::LineHead& head : scheduler_.line_heads(is_other_gang)) {
+    if (scheduler_.is_overtaken_by(head.gang, unit)) continue;
     const GangRecord* record = gang(head.gang);
     const Demand& demand = record->spec->demand;
     Contender& one = all.emplace_back(Contender{demand.queue, demand.priority});
     if (const JobRecord* program = job(record->job))
       one.holders = program->holders;
-    else if (auto running = running_batch_jobs_.find({user_of(record->job), demand.queue});
-             running != running_batch_jobs_.end())
-      one.holders = running->second;
+    else
+      one.holders = allocations_.running_batch_jobs(user_of(record->job), demand.queue);
     for (const Resources& bundle : demand.bundles) {
       one.total.add(bundle);
       if (one.bundles.empty() || one.bundles.back() != bundle) one.bundles.push_back(bundle);
@@ -127,7 +129,7 @@ bool ControlStore::is_wanted(const std::vector<Contender>& contenders, const Act
 
 bool ControlStore::is_wanted(const std::vector<Contender>& contenders, const ActorRecord& holder,
                              bool with_gang) const {
-  const Resources& held = holder.spec->resources;
+  const Resources& held = holder.own_resources();
   if (!holder.node || holder.ending || held.empty()) return false;
   if (holder.bundle == kAnyBundle) return is_wanted(contenders, holder, held, holder.node);
   GangId id = holder.spec->seat.gang;
@@ -143,7 +145,7 @@ bool ControlStore::is_wanted(const std::vector<Contender>& contenders, const Act
 
 bool ControlStore::should_give_way(ActorId id, bool with_gang) const {
   const ActorRecord* record = actor(id);
-  return record != nullptr && is_wanted(contenders_of(record->job), *record, with_gang);
+  return record != nullptr && record->node && is_wanted(contenders_of(record->job), *record, with_gang);
 }
 
 std::vector<ActorId> ControlStore::wanted_workers(ProcessId spawner) const {

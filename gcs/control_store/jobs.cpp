@@ -30,6 +30,7 @@ void ControlStore::on(JobOpen& e, Actions& out) {
   job.info.job = {next_id(Counter::job, out)};
   job.driver = {next_id(Counter::process, out)};
   job.started_at = now_;
+  link_to_parent(job);
   ProcessRecord driver;
   driver.job = job.info.job;
   processes_.emplace(job.driver, std::move(driver));

@@ -1,4 +1,5 @@
-// Presents the programs that reserve resources, such as sweeps and deployments, as if they were batch jobs.
+// Presents the programs that have actors or gangs, such as sweeps and deployments, as if they were batch
+// jobs.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -29,6 +30,8 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     view.spec.command.insert(view.spec.command.begin(), record->info.name);
     view.spec.workdir = record->info.directory;
     view.spec.queue = record->queue;
+    if (const ActorRecord* any = record->actors.first(); any != nullptr && record->queue.empty())
+      view.spec.queue = queue_of(*any->spec);
     view.job.submitted = record->started_at;
     return &view;
   };
@@ -48,7 +51,7 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     view.spec.queue = allocation.queue;
   };
   for (const auto& [id, record] : jobs_) {
-    if (record.queue.empty()) continue;
+    if (record.queue.empty() && record.live == 0) continue;
     std::string reason;
     bool waits = record.actors.any([&](const ActorRecord& one) {
       if (!one.spec->resources.empty() && placement_.waits(one.spec->actor)) reason = waiting_reason(one);
@@ -68,7 +71,7 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     else
       view->reason = {state.reason, state.waiting};
   }
-  for (const auto& [holder, held] : allocations_) {
+  for (const auto& [holder, held] : allocations_.all()) {
     const ActorRecord* record = actor({holder});
     if (ProgramView* view = record != nullptr && !record->ending ? view_of(held.job) : nullptr)
       hold(*view, held, {nodes_.at(record->node).info.name});

@@ -86,6 +86,11 @@ struct ActorRecord {
   // The process that owns it, unless an actor does, and that is notified of its changes.
   ProcessId spawner() const { return spawner_of(resumed_as ? resumed_as : spec->actor); }
   JobId next_job() const { return heir ? heir : job; }
+  // What its lease takes from its node or its gang.
+  const Resources& own_resources() const {
+    static const Resources kNone;
+    return lender ? kNone : spec->resources;
+  }
   bool is_deleted() const { return phase == ActorPhase::dead && !is_stopped; }
 
   SpecPtr spec;
@@ -117,6 +122,7 @@ struct ActorRecord {
   std::string home;                          // durable in files of a node: its name
   JobId heir;                                // whose the next incarnation is, if not `job`'s
   std::uint32_t bundle = kAnyBundle;         // of its gang, which the lease is of; kAnyBundle: of the node
+  ActorId lender;                            // Its lease is a part of this actor's (nested_reservations.h).
   std::unique_ptr<Upgrade> upgrade;          // It is null unless one is in progress.
   ActorId resumed_as;                        // The ID that the spawn had chosen which resumed it last.
   bool is_stopped = false;                   // It is dead, and its durable state is kept.
@@ -138,6 +144,7 @@ struct GangRecord {
   };
   GangPtr spec;
   JobId job;
+  JobId unit;  // Of a batch job; see Lineage. It is not stored.
   GangPhase phase = GangPhase::waiting;
   std::uint32_t epoch = 0;
   Time submitted = 0;
@@ -171,7 +178,7 @@ struct HolderKind {
 };
 
 // A reservation that is held now: that of a placed gang, or of an actor that has resources outside of any
-// bundle.
+// bundle. In a queue with a time limit, an actor without resources has one too.
 struct Allocation {
   JobId job;
   std::string queue;
@@ -181,7 +188,7 @@ struct Allocation {
   Time deadline = 0;  // With 0, it has no time limit.
   HolderKind kind = {};
   std::optional<Time> idle_since = {};  // Its worker has lent its CPUs since then.
-  bool is_retained = false;             // That loan has lasted for a while. The next head learns this again.
+  bool is_waiting = false;              // That loan has lasted for a while. The next head learns this again.
 };
 
 // A program that reserves resources, in the form of a batch job.
@@ -246,6 +253,9 @@ struct JobRecord {
   };
   JobInfo info;
   ProcessId driver;
+  // The worker that has started this program, if any, and its unit (see Lineage). They are not stored.
+  ProcessId parent;
+  JobId unit;
   bool ended = false;
   bool awaited = false;
   Time started_at = 0;
@@ -302,6 +312,7 @@ struct StoredActor {
   ActorId resumed_as = {};
   std::optional<Upgrade> upgrade = {};
   std::optional<AllocationTerms> terms = {};
+  ActorId lender = {};
 };
 struct StoredGang {
   GangPtr spec;

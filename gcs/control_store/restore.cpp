@@ -26,7 +26,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     oldest_record_ = oldest_record_ == 0 ? time : std::min(oldest_record_, time);
   };
   has_new_dead_nodes_ = true;
-  ledger_ = std::move(snapshot.ledger);
+  allocations_.restore_ledger(std::move(snapshot.ledger));
   auto by_id = [](const auto& a, const auto& b) { return a.id < b.id; };
   std::sort(snapshot.nodes.begin(), snapshot.nodes.end(), by_id);
   for (StoredNode& stored : snapshot.nodes) {
@@ -96,6 +96,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
       apply_faults(id);  // Work may still hold these GPUs, and has claimed them by now.
   for (int i = 0; i < kCounters; ++i) next_[i] = limits_[i] += snapshot.margin;
   for (const StoredActor& stored : snapshot.actors) link_to_owner(stored, found);
+  restore_lineage();
   for (auto& [id, job] : jobs_) close_job_if_gone(id);
   doom_the_doomed(out);
   end_the_lost(found, out);
@@ -158,7 +159,8 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   const GangRecord* of = gang(record.spec->seat.gang);
   bool is_beyond_gang = of != nullptr && record.spec->seat.elsewhere && record.spec->node.empty() &&
                         !record.spec->resources.empty();
-  if (leased && record.bundle == kAnyBundle && (is_beyond_gang || waits_in_queue(*record.spec)))
+  if (leased && record.bundle == kAnyBundle && !record.lender &&
+      (is_beyond_gang || waits_in_queue(*record.spec)))
     count_in_queue(record);
   if (jobs_.count(stored.heir) != 0) name_heir(record, stored.heir);
   if (dead) return;
@@ -246,6 +248,12 @@ std::string ControlStore::claim_lease(const StoredActor& stored) {
     if (!shared)
       return fmt::format("its process {} belongs to another actor or job", to_string(stored.process));
   }
+  if (stored.lender) {  // A lender has a lower ID than its borrowers, so it is restored by now.
+    const ActorRecord* lender = actor(stored.lender);
+    bool claimed = lender != nullptr && lender->node == stored.node &&
+                   nested_.claim(*stored.spec, stored.gpus, *lender) && placement_.claim(stored.node, {}, {});
+    return claimed ? "" : "the actor whose resources it used no longer holds them";
+  }
   // The node may have been short of CPUs that others had been lent.
   Resources rest = stored.spec->resources;
   std::int64_t cpus = rest.units("cpu");
@@ -281,6 +289,7 @@ void ControlStore::hold_lease(ActorRecord& record, const StoredActor& stored) {
   record.process = stored.process;
   record.gpus = stored.gpus;
   record.bundle = stored.bundle;
+  record.lender = stored.lender;
   JobRecord::OnNode& there = jobs_.at(stored.job).nodes[stored.node];
   ++there.leases;
   open_allocation(record, stored.terms);

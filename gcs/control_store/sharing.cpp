@@ -16,6 +16,7 @@ void ControlStore::on(Lend& e, Actions&) {
 void ControlStore::lend(ActorRecord& record, bool on) {
   if (record.lends == on || !record.node) return;
   record.lends = on;
+  if (record.lender) return nested_.lend_cpu(record, on);
   std::int64_t cpus = record.spec->resources.units("cpu");
   GangId gang = record.spec->seat.gang;
   if (record.bundle != kAnyBundle && on)

@@ -110,6 +110,7 @@ std::string encode_actor(const ControlStore& core, const ActorRecord& from) {
     if (!from.home.empty()) to.setHome(text(from.home));
     to.setBundle(from.bundle + 1);
     to.setHeir(from.heir.value);
+    to.setLender(from.lender.value);
     write_terms(to, core.allocation(from.spec->actor.value));
     to.setStopped(from.is_stopped);
     to.setResumedAs(from.resumed_as.value);
@@ -203,6 +204,7 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   actor.served = from.getServed();
   actor.home = text(from.getHome());
   actor.heir = {from.getHeir()};
+  actor.lender = {from.getLender()};
   actor.terms = read_terms(from);
   actor.is_stopped = from.getStopped();
   actor.resumed_as = {from.getResumedAs()};

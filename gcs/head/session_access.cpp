@@ -24,6 +24,8 @@ Cause SessionServant::admit_actor(ActorSpec& spec) const {
   if (gang == nullptr && spec.seat.elsewhere) spec.seat = {};
   try {
     if (gang != nullptr) require_own_id(spec.seat.gang.value, "the actor's gang");
+    // It needs no access to the queue, whose only effect on it is the time limit.
+    if (spec.resources.empty()) spec.queue = queue_of_program();
     if (!core.queues() || spec.resources.empty() || (spec.seat.gang && !spec.seat.elsewhere)) return nullptr;
     spec.queue = gang != nullptr ? gang->spec->demand.queue : admit_to_queue(queue_of_program(), 0);
   } catch (const kj::Exception& refusal) {

@@ -106,6 +106,8 @@ class Placement {
   };
   std::vector<Line> lines() const;          // until the next change
   std::string reason(ActorId actor) const;  // why it waits, in words
+  // The waiting actor for which a node is reserved, if any.
+  ActorId reserving() const { return reserving_ != nullptr ? reserving_->queue.begin()->second : ActorId{}; }
   std::size_t waiting() const { return waiting_.size(); }
   const NodeSlots* node(NodeId id) const;
   std::uint32_t live(NodeId id) const;

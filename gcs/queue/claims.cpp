@@ -22,7 +22,7 @@ double due_share(const queue::Shares& shares, std::size_t queue) {
 std::vector<Scheduler::LineHead> Scheduler::line_heads(const std::function<bool(GangId)>& counts) const {
   std::vector<LineHead> heads;
   for (const queue::Gang* gang : state_->lines.heads(counts))
-    if (gang->shape->impossible != state_->cluster && !is_blocked(gang->demand.id))
+    if (gang->shape->impossible != state_->cluster)
       heads.push_back({gang->demand.id, &gang->shape->excluded});
   return heads;
 }

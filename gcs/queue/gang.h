@@ -25,8 +25,6 @@ struct Shape {
   double width = 0;                        // Its GPUs, or its CPUs if it has no GPUs.
   std::uint64_t full = 0;                  // The last round in which it did not fit.
   std::uint64_t too_long = 0;              // The last round in which it fit only for a limited time.
-  std::uint64_t blocked = 0;               // The last round in which retained gangs prevented a reservation.
-  GangId blocker;                          // One of those gangs.
   std::uint64_t impossible = 0;            // The last State::cluster in which it was infeasible.
   std::uint64_t possible = 0;              // The last State::cluster in which it was found feasible.
   TopologyRequest topology = {};           // Its wait is 0 once the gang has waited long enough.
@@ -71,6 +69,16 @@ enum class Why : std::uint8_t {
   leaving,  // Gangs that it has preempted are saving their work.
 };
 
+// How long a blocked gang waits for holders that may depend on work that it keeps from starting
+// (awaited_work.h).
+struct Patience {
+  Time blocked_since = kNever;
+  Time ran_out_at = 0;    // It no longer expects the holders from before then to leave on their own.
+  Time longest_stay = 0;  // Of the holders that it has watched.
+  GangId watched;
+  Time watched_since = 0;
+};
+
 struct Gang {
   enum class State : std::uint8_t { waiting, running, leaving };
 
@@ -86,25 +94,24 @@ struct Gang {
   Time ran = 0;       // The duration of earlier runs.
   Time leave_by = 0;  // The end of its grace period.
   bool backfilled = false;
-  bool is_in_queue = true;          // Otherwise, only reservations take it into account.
-  bool ends_soon = false;           // See ExpectedEnd. It applies to this run.
-  Time retained_since = kNever;     // See ExpectedEnd. It applies to this run.
-  Time first_retained_at = kNever;  // In this run.
-  std::vector<NodeId> promised;     // The nodes that are being preempted for it.
+  bool is_in_queue = true;  // Otherwise, only reservations take it into account.
+  ExpectedEnd end;          // It applies to this run.
+  Lineage lineage;
+  std::vector<NodeId> promised;  // The nodes that are being preempted for it.
   Why why = Why::turn;
-  std::uint64_t why_round = 0;  // The round that set `why`.
+  std::uint64_t why_round = 0;    // The round that set `why`.
+  std::uint64_t start_round = 0;  // The last round that has decided to start it.
   GangId other;
   Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
-  Time retention_timeout = 0;  // How long its reservation waits for a retained gang.
-  Time gave_up_at = -1;        // It no longer waits for retentions of the gangs that had one by then.
+  Patience patience;           // It applies to this wait.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }
   // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {
     if (state == State::leaving) return leave_by;
-    if (state == State::running && ends_soon) return start;
+    if (state == State::running && end.is_soon) return start;
     return demand.estimate > 0 ? start + std::max<Time>(0, demand.estimate - ran) : kNever;
   }
 };

@@ -1,5 +1,6 @@
 // The policies `fifo`, `backfill` and `fair`. They consider gangs in queue order, and make a reservation for
-// the first gang that does not fit.
+// the first gang that does not fit. Work on which that gang depends then gets what is left.
+#include "gcs/queue/awaited_work.h"
 #include "gcs/queue/scheduler_state.h"
 #include "gcs/queue/victims.h"
 
@@ -7,6 +8,7 @@ namespace troupe::gcs {
 namespace {
 
 using queue::Amounts;
+using queue::AwaitedWork;
 using queue::Capacity;
 using queue::Gang;
 using queue::kNever;
@@ -15,12 +17,19 @@ using queue::Shape;
 using queue::Why;
 
 constexpr int kMaxSearches = 16;  // The limit of victim searches per round.
-constexpr Time kMinRetentionTimeout = 10'000;
+// Awaited work gets a reservation of its own only after this time, so that it cannot crowd out other queues.
+constexpr Time kOwnReservationAfter = 30'000;
 
 class InOrder {
  public:
   InOrder(Scheduler::State& state, const std::vector<Host>& hosts, Time now, Decisions& out)
-      : state_(state), now_(now), out_(out), capacity_(hosts), free_(state.shares.free()) {}
+      : state_(state),
+        hosts_(hosts),
+        now_(now),
+        out_(out),
+        capacity_(hosts),
+        free_(state.shares.free()),
+        awaited_(state, now) {}
 
   void run() {
     for (GangId id : std::vector(state_.promised)) keep_promise(*state_.find(id));
@@ -33,6 +42,7 @@ class InOrder {
       consider(*state_.lines.first(queue));
       candidates[queue] = next_of(queue);
     }
+    start_awaited_work();
     for (const Gang* gang : started_) state_.shares.remove(*gang);
     if (reservation_) {
       const auto& more = reservation_->held();
@@ -41,13 +51,19 @@ class InOrder {
   }
 
  private:
+  // The part of a queue's limit that is kept for gangs that wait at it, and the work on which they depend.
+  struct KeptLimit {
+    Amounts amounts;
+    AwaitedWork awaited;
+  };
+
   // Returns the queue's first gang that may still fit in this round.
   Gang* next_of(std::size_t queue) {
     while (Gang* gang = state_.lines.choose(queue, state_.shares)) {
       bool too_long = gang->shape->too_long == state_.round;
       if (gang->shape->full == state_.round || (too_long && all_outlast(*gang)))
         state_.lines.drop_line(queue);
-      else if (!gang->promised.empty() || (too_long && outlasts(*gang)))
+      else if (!gang->promised.empty() || has_started(*gang) || (too_long && outlasts(*gang)))
         state_.lines.pass(queue);
       else
         return gang;
@@ -69,10 +85,11 @@ class InOrder {
 
   void consider(Gang& gang) {
     Shape& shape = *gang.shape;
-    if (state_.shares.beyond_limit(gang.queue, shape.need)) {
+    if (is_behind_limit(gang)) return skip_at_limit(gang);
+    if (is_at_limit(gang)) {
       set_reason(gang, Why::limit);
-      if (state_.shares.beyond_limit(gang.queue, shape.need, true)) return state_.lines.drop_line(gang.queue);
-      return state_.lines.drop(gang.queue);
+      if (!state_.shares.beyond_limit(gang.queue, shape.need, true)) keep_limit_for(gang);
+      return skip_at_limit(gang);
     }
     bool beyond = outlasts(gang);
     Capacity& capacity = beyond ? reservation_->beyond() : capacity_;
@@ -91,6 +108,50 @@ class InOrder {
     state_.lines.drop_line(gang.queue);
   }
 
+  bool has_started(const Gang& gang) const { return gang.start_round == state_.round; }
+
+  bool is_at_limit(const Gang& gang) const {
+    const Amounts& need = gang.shape->need;
+    if (!state_.shares.beyond_limit(gang.queue, need)) return false;
+    return gang.lineage.parents.empty() || state_.shares.beyond_limit(gang.queue, need, true) ||
+           !queue::excesses_of(state_, gang).empty();
+  }
+
+  // Returns whether the gang needs a part of the limit that is kept for an earlier gang.
+  bool is_behind_limit(const Gang& gang) const {
+    auto kept = kept_limits_.find(gang.queue);
+    if (kept == kept_limits_.end() || kept->second.awaited.contains(gang)) return false;
+    Amounts need = gang.shape->need;
+    for (std::size_t i = 0; i < std::min(need.size(), kept->second.amounts.size()); ++i)
+      if (need[i] > 0) need[i] += kept->second.amounts[i];
+    return state_.shares.beyond_limit(gang.queue, need);
+  }
+
+  void keep_limit_for(Gang& gang) {
+    KeptLimit& kept = kept_limits_.try_emplace(gang.queue, KeptLimit{{}, {state_, now_}}).first->second;
+    queue::add_to(kept.amounts, gang.shape->need);
+    if (state_.started_units.empty()) return;
+    std::size_t next = kept.awaited.requests().size();
+    await_at_limit(gang, kept.awaited);
+    for (; next < kept.awaited.requests().size(); ++next)
+      if (Gang& request = *kept.awaited.requests()[next]; is_at_limit(request))
+        await_at_limit(request, kept.awaited);
+  }
+
+  static void await_at_limit(Gang& gang, AwaitedWork& awaited) {
+    queue::Holders holders = awaited.holders_at_limit(gang);
+    if (awaited.update_patience(gang, holders)) holders = awaited.holders_at_limit(gang);
+    awaited.add(gang, holders);
+  }
+
+  // Later gangs of the line are alike, unless some of them are awaited or may use the CPUs of a parent.
+  void skip_at_limit(const Gang& gang) {
+    if (state_.started_units.empty())
+      state_.lines.drop_line(gang.queue);
+    else
+      state_.lines.pass(gang.queue);
+  }
+
   void set_reason(Gang& gang, Why why) {
     gang.why = why;
     gang.why_round = state_.round;
@@ -104,13 +165,18 @@ class InOrder {
   }
 
   void start(Gang& gang, const std::vector<NodeId>& nodes, bool beyond) {
-    places_.push_back(capacity_.take(*gang.shape, nodes));
+    record_start(gang, nodes, capacity_, reservation_.has_value() && !beyond);
+    if (reservation_) reservation_->took(*gang.shape, nodes, beyond);
+  }
+
+  void record_start(Gang& gang, const std::vector<NodeId>& nodes, Capacity& capacity, bool is_backfilled) {
+    places_.push_back(capacity.take(*gang.shape, nodes));
     endings_.push_back({gang.ends(now_), gang.shape.get(), &places_.back()});
     started_.push_back(&gang);
+    gang.start_round = state_.round;
     state_.shares.add(gang);
     queue::add_to(free_, gang.shape->need, -1);
-    if (reservation_) reservation_->took(*gang.shape, nodes, beyond);
-    out_.start.push_back({gang.demand.id, nodes, reservation_.has_value() && !beyond});
+    out_.start.push_back({gang.demand.id, nodes, is_backfilled});
   }
 
   // A gang for which others were preempted has precedence over all other gangs.
@@ -204,43 +270,90 @@ class InOrder {
     return soon;
   }
 
-  void plan_reservation(const Gang& gang) {
+  // Plans the reservation, and notes the work on which it depends.
+  void plan_reservation(Gang& gang, std::optional<Reservation>& reservation) {
     Time soon_at = now_;
     for (GangId id : state_.leaving) soon_at = std::max(soon_at, state_.find(id)->leave_by);
     std::optional<Capacity> soon;
     if (!state_.leaving.empty()) soon.emplace(capacity_after_preemptions());
-    queue::Endings endings(state_.running, endings_, now_, gang.gave_up_at);
-    reservation_.emplace(capacity_, soon ? *soon : capacity_, soon_at, *gang.shape, std::move(endings));
+    auto plan = [&]() -> const queue::Holders& {
+      return reservation
+          .emplace(capacity_, soon ? *soon : capacity_, soon_at, *gang.shape,
+                   awaited_.endings_for(gang, endings_))
+          .holders();
+    };
+    queue::Holders holders = plan();
+    if (awaited_.update_patience(gang, holders)) holders = plan();
+    awaited_.add(gang, holders);
   }
 
-  // A retained gang may depend on work that the reservation keeps from starting, so the wait for it is
-  // limited. Giving up loses what was kept. The limit doubles each time, so recurring retentions cannot
-  // starve the gang.
-  void limit_wait_for_retained(Gang& gang) {
-    if (reservation_->retained_since() == kNever) return;
-    if (Time due = reservation_->retained_since() + gang.retention_timeout; due > now_) {
-      state_.wake_at = due;
-      return;
+  // Awaited work that cannot start waits for further holders. Later gangs must not take what it needs
+  // forever.
+  void follow_awaited_work() {
+    std::set<std::tuple<const Shape*, JobId, std::vector<GangId>>> followed;
+    std::vector<Held> held;
+    for (std::size_t next = 0; next < awaited_.requests().size(); ++next) {
+      Gang& gang = *awaited_.requests()[next];
+      if (!may_start_as_awaited(gang) || gang.demand.id == state_.first) continue;
+      bool is_first_of_its_kind =
+          followed.emplace(gang.shape.get(), gang.lineage.unit, gang.lineage.parents).second;
+      if (!is_first_of_its_kind || awaited_.is_extra_worker(gang)) continue;
+      if (is_at_limit(gang)) {
+        await_at_limit(gang, awaited_);
+        continue;
+      }
+      gang.patience.blocked_since = std::min(gang.patience.blocked_since, now_);
+      bool has_own_reservation = now_ - gang.patience.blocked_since >= kOwnReservationAfter;
+      if (auto nodes = capacity_.plan(*gang.shape)) {
+        if (has_own_reservation)
+          std::ranges::move(sum_by_node(*gang.shape, *nodes), std::back_inserter(held));
+        continue;
+      }
+      std::optional<Reservation> own;
+      plan_reservation(gang, own);
+      if (own && has_own_reservation) std::ranges::copy(own->held(), std::back_inserter(held));
     }
-    gang.gave_up_at = now_;
-    gang.retention_timeout = std::max(kMinRetentionTimeout, 2 * gang.retention_timeout);
-    plan_reservation(gang);
+    for (const Held& wanted : held) {
+      capacity_.hold(wanted.node, wanted.wanted);
+      if (reservation_) reservation_->refresh(wanted.node);
+      state_.held.push_back(wanted);
+    }
+  }
+
+  bool may_start_as_awaited(const Gang& gang) const {
+    return !has_started(gang) && gang.promised.empty() && gang.shape->impossible != state_.cluster;
+  }
+
+  // It ignores all reservations, but not what preemptions have freed for other gangs.
+  void start_awaited_work() {
+    if (awaited_.requests().empty()) return;
+    Capacity left(hosts_);
+    std::size_t first_start = out_.start.size() - started_.size();
+    for (std::size_t i = 0; i < started_.size(); ++i)
+      if (!left.take_if_free(*started_[i]->shape, out_.start[first_start + i].nodes)) return;
+    for (GangId id : state_.promised) {
+      const Gang& gang = *state_.find(id);
+      if (has_started(gang)) continue;
+      for (const Held& wanted : sum_by_node(*gang.shape, gang.promised))
+        left.hold(wanted.node, wanted.wanted);
+    }
+    std::set<const Shape*> full;
+    for (Gang* gang : awaited_.requests()) {
+      if (!may_start_as_awaited(*gang) || full.contains(gang->shape.get()) || is_at_limit(*gang)) continue;
+      if (auto nodes = left.plan(*gang->shape))
+        record_start(*gang, *nodes, left, false);
+      else
+        full.insert(gang->shape.get());
+    }
   }
 
   void reserve(Gang& gang) {
     Shape& shape = *gang.shape;
     if (shape.impossible == state_.cluster) return;
-    plan_reservation(gang);
-    limit_wait_for_retained(gang);
+    plan_reservation(gang, reservation_);
     if (reservation_->impossible()) {
-      shape.blocker = reservation_->blocker();
       reservation_.reset();
-      if (shape.blocker) {
-        shape.blocked = state_.round;
-        state_.begin_topology_wait(gang);  // It may fit outside of its preferred domains.
-      } else {
-        shape.impossible = state_.cluster;
-      }
+      shape.impossible = state_.cluster;
       return;
     }
     state_.first = gang.demand.id;
@@ -249,13 +362,17 @@ class InOrder {
     gang.expected = reservation_->at();
     if (gang.expected != kNever) state_.next_start = Expected{state_.first, gang.expected};
     over_ = state_.policy == Policy::fifo;
+    follow_awaited_work();
   }
 
   Scheduler::State& state_;
+  const std::vector<Host>& hosts_;
   Time now_;
   Decisions& out_;
   Capacity capacity_;
   Amounts free_;
+  AwaitedWork awaited_;                           // By the gang that has the reservation.
+  std::map<std::size_t, KeptLimit> kept_limits_;  // By queue.
   std::vector<const Gang*> started_;
   std::deque<std::vector<BundlePlace>> places_;
   std::vector<queue::Ending> endings_;

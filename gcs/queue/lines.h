@@ -29,7 +29,6 @@ class Lines {
   Gang* first(std::size_t queue) const;  // The gang that was chosen last.
   void pass(std::size_t queue);          // Advances to the next gang of the chosen line.
   void drop_line(std::size_t queue);     // Skips the rest of the chosen line.
-  void drop(std::size_t queue) { queues_[queue].users.clear(); }
 
  private:
   using Line = std::map<Rank, Gang*>;

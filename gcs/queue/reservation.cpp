@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/base/labels.h"
+
 namespace troupe::gcs::queue {
 namespace {
 
@@ -35,6 +37,7 @@ class Search {
       if (next.plan(shape_)) {
         if (step == 1) {
           at_ = waiting_[count - 1].at;
+          release(count);
           layers_.push_back(std::move(next));
           return true;
         }
@@ -42,7 +45,7 @@ class Search {
         step /= 2;
         continue;
       }
-      waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
+      release(count);
       layers_.push_back(std::move(next));
       enough -= std::min(enough, count);
       step = enough > 0 ? std::max<std::size_t>(1, std::min(step, enough / 2)) : step * 2;
@@ -50,8 +53,15 @@ class Search {
   }
   Time at() const { return at_; }
   const Capacity& capacity() const { return layers_.back(); }
+  const std::vector<const Gang*>& released() const { return released_; }
 
  private:
+  void release(std::size_t count) {
+    for (; count > 0; --count) {
+      if (waiting_.front().gang != nullptr) released_.push_back(waiting_.front().gang);
+      waiting_.pop_front();
+    }
+  }
   // With equal bundles, it is enough to recount how many fit on the nodes where resources were released.
   bool run_for_alike() {
     Capacity& capacity = layers_.back();
@@ -75,7 +85,7 @@ class Search {
           if (std::size_t host = capacity.find(place.node); host < fitting.size()) judge(host);
         }
       }
-      waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(count));
+      release(count);
     }
     return true;
   }
@@ -100,18 +110,45 @@ class Search {
   const Shape& shape_;
   Endings& endings_;
   std::deque<Ending> waiting_;
+  std::vector<const Gang*> released_;
   std::deque<Capacity> layers_;  // Each overlays the previous one.
   Time at_ = kNever;
 };
 
+// Plans on nodes without any load.
+std::optional<std::vector<NodeId>> plan_when_idle(std::vector<Host> hosts, const Shape& shape) {
+  std::deque<NodeSlots> idle;
+  for (Host& host : hosts) host.slots = &idle.emplace_back(host.slots->total());
+  return shape.plan_on(hosts);
+}
+
+// Returns the resources of which the node has too little. Free fractions of GPUs may be on different GPUs.
+Resources lacking(const NodeSlots& slots, const Resources& wanted) {
+  Resources missing = beyond_of(wanted, slots.free()), gpus;
+  gpus.set_units(kGpuName, wanted.units(kGpuName));
+  if (gpus.units(kGpuName) % Resources::kOne != 0 || !slots.fits(gpus)) missing.add(gpus);
+  return missing;
+}
+
+bool holds_any(const Gang& gang, const std::map<NodeId, Resources>& missing) {
+  for (std::size_t i = 0; i < gang.places.size(); ++i) {
+    auto there = missing.find(gang.places[i].node);
+    if (there == missing.end()) continue;
+    for (const auto& [name, units] : there->second.all())
+      if (gang.shape->bundles[i].units(name) > 0) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
-Endings::Endings(const Running& running, std::vector<Ending> started, Time now, Time gave_up_at)
+Endings::Endings(const Running& running, std::vector<Ending> started, Time now,
+                 std::function<Delay(const Gang&)> delay_of)
     : at_(running.begin()),
       end_(running.end()),
       started_(std::move(started)),
       now_(now),
-      gave_up_at_(gave_up_at) {
+      delay_of_(std::move(delay_of)) {
   std::stable_sort(started_.begin(), started_.end(),
                    [](const Ending& a, const Ending& b) { return a.at > b.at; });
 }
@@ -119,20 +156,26 @@ Endings::Endings(const Running& running, std::vector<Ending> started, Time now, 
 std::optional<Ending> Endings::next() {
   for (; at_ != end_; ++at_) {
     if (at_->second->state == Gang::State::leaving) continue;
-    if (at_->second->retained_since == kNever || at_->second->first_retained_at > gave_up_at_) break;
-    endless_.push_back(at_->second);
+    Delay delay = delay_of_(*at_->second);
+    if (delay == Delay::none) break;
+    (delay == Delay::late ? late_ : last_).push_back(at_->second);
   }
   if (at_ != end_ && (started_.empty() || at_->first.first <= started_.back().at)) {
     const Gang& gang = *at_->second;
     Time at = std::max(now_, at_->first.first);
     ++at_;
-    if (gang.retained_since != kNever) retained_.push_back(&gang);
-    return Ending{at, gang.shape.get(), &gang.places};
+    return Ending{at, gang.shape.get(), &gang.places, &gang};
   }
-  if (started_.empty()) return std::nullopt;
-  Ending next = started_.back();
-  started_.pop_back();
-  return next;
+  if (!started_.empty()) {
+    Ending next = started_.back();
+    started_.pop_back();
+    return next;
+  }
+  std::deque<const Gang*>& delayed = late_.empty() ? last_ : late_;
+  if (delayed.empty()) return std::nullopt;
+  const Gang& gang = *delayed.front();
+  delayed.pop_front();
+  return Ending{kNever, gang.shape.get(), &gang.places, &gang};
 }
 
 Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at, const Shape& shape,
@@ -147,45 +190,20 @@ Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at
     then = &search.capacity();
     nodes = then->plan(shape);
   }
-  if (!nodes) nodes = plan_beside(endings.endless(), shape);  // Work outside of gangs may hold the resources.
+  if (!nodes) nodes = plan_when_idle(now.hosts(), shape);  // Work that is exiting may hold the resources.
   if (!nodes) return;
+  std::map<NodeId, Resources> missing;
   for (const Held& wanted : sum_by_node(shape, *nodes)) {
     NodeSlots left = *then->slots(wanted.node);
     Resources comes = beyond_of(left.free(), now.slots(wanted.node)->free());
     if (Resources held = beyond_of(wanted.wanted, comes); !held.empty()) held_.push_back({wanted.node, held});
+    missing[wanted.node] = lacking(*now.slots(wanted.node), wanted.wanted);
     hold_free(left, wanted.wanted);
     then_.emplace(wanted.node, std::move(left));
     refresh(wanted.node);
   }
-  for (const Gang* gang : endings.retained()) {
-    if (std::ranges::any_of(gang->places, [this](const BundlePlace& place) { return wants(place.node); }))
-      retained_since_ = std::min(retained_since_, gang->retained_since);
-  }
-}
-
-// Plans on nodes that have only the endless gangs. These are idle, so they have lent their CPUs.
-std::optional<std::vector<NodeId>> Reservation::plan_beside(const std::vector<const Gang*>& endless,
-                                                            const Shape& shape) {
-  std::deque<NodeSlots> empty;
-  std::vector<Host> hosts = now_.hosts();
-  for (Host& host : hosts) host.slots = &empty.emplace_back(host.slots->total());
-  auto nodes = shape.plan_on(hosts);
-  if (!nodes || endless.empty()) return nodes;
-  std::map<NodeId, Resources> planned;
-  for (Held& wanted : sum_by_node(shape, *nodes)) planned[wanted.node] = std::move(wanted.wanted);
-  for (const Gang* gang : endless) {
-    for (std::size_t i = 0; i < gang->places.size(); ++i) {
-      NodeId node = gang->places[i].node;
-      std::size_t host = now_.find(node);
-      if (host == hosts.size()) continue;
-      Resources kept = gang->shape->bundles[i];
-      kept.set_units("cpu", 0);
-      // The slots have other numbers here if a GPU is out of service.
-      if (!empty[host].claim(kept, gang->places[i].gpus)) hold_free(empty[host], kept);
-      if (!blocker_ && !empty[host].fits(planned[node])) blocker_ = gang->demand.id;
-    }
-  }
-  return blocker_ ? shape.plan_on(hosts) : nodes;
+  for (const Gang* gang : search.released())
+    if (holds_any(*gang, missing)) holders_.push_back(gang);
 }
 
 void Reservation::refresh(NodeId node) {

@@ -64,7 +64,24 @@ std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bund
   return shape;
 }
 
+void Scheduler::State::update_unit(Gang& gang, bool enters) {
+  JobId id = gang.lineage.unit;
+  if (!id) return;
+  queue::Unit& unit = units[id];
+  auto& members = gang.state == Gang::State::waiting ? unit.waiting : unit.running;
+  if (enters)
+    members.emplace(gang.rank, &gang);
+  else
+    members.erase(gang.rank);
+  if (unit.waiting.empty() || unit.running.empty())
+    started_units.erase(id);
+  else
+    started_units.insert(id);
+  if (unit.waiting.empty() && unit.running.empty()) units.erase(id);
+}
+
 void Scheduler::State::enter(Gang& gang) {
+  update_unit(gang, true);
   if (gang.state == Gang::State::waiting) {
     Time left = gang.ends(0);
     gang.length = left == kNever ? 0 : std::bit_width(static_cast<std::uint64_t>(std::max<Time>(1, left)));
@@ -80,6 +97,7 @@ void Scheduler::State::enter(Gang& gang) {
 }
 
 void Scheduler::State::leave(Gang& gang) {
+  update_unit(gang, false);
   if (gang.state == Gang::State::waiting) {
     lines.remove(gang);
     topology_deadlines.erase({gang.topology_deadline, gang.demand.id});
@@ -169,8 +187,8 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->places = std::move(places);
   gang->since = now;
   gang->backfilled = backfilled;
-  gang->ends_soon = false;
-  gang->retained_since = gang->first_retained_at = kNever;
+  gang->end = {};
+  gang->patience = {};
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);
@@ -183,17 +201,21 @@ void Scheduler::add_unqueued(GangId id, const Resources& held, BundlePlace place
   started(id, {std::move(place)}, now);
 }
 
-bool Scheduler::set_expected_end(GangId id, ExpectedEnd end, Time now) {
+bool Scheduler::set_expected_end(GangId id, ExpectedEnd end) {
   Gang* gang = state_->find(id);
-  if (gang == nullptr || gang->state != Gang::State::running) return false;
-  Time retained_since = end.is_retained ? std::min(gang->retained_since, now) : kNever;
-  if (gang->ends_soon == end.is_soon && gang->retained_since == retained_since) return false;
+  if (gang == nullptr || gang->state != Gang::State::running || gang->end == end) return false;
   state_->leave(*gang);
-  gang->ends_soon = end.is_soon;
-  gang->retained_since = retained_since;
-  gang->first_retained_at = std::min(gang->first_retained_at, retained_since);
+  gang->end = end;
   state_->enter(*gang);
   return true;
+}
+
+void Scheduler::set_lineage(GangId id, Lineage lineage) {
+  Gang* gang = state_->find(id);
+  if (gang == nullptr) return;
+  state_->update_unit(*gang, false);
+  gang->lineage = std::move(lineage);
+  state_->update_unit(*gang, true);
 }
 
 void Scheduler::ended(GangId id, Time) {
@@ -226,6 +248,7 @@ void Scheduler::decide(const std::vector<Host>& hosts, Time now, Decisions& out)
   ++state.round;
   state.now = now;
   state.held.clear();
+  state.awaited_units.clear();
   state.wake_at.reset();
   state.next_start.reset();
   state.first = {};

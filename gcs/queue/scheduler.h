@@ -2,7 +2,8 @@
 // and deterministic: it uses no clock or randomness.
 //
 // A gang starts with all its bundles or not at all. The first gang that does not fit holds a reservation, and
-// later gangs run only if they do not delay it. The life cycle of a gang is:
+// later gangs run only if they do not delay it, or if the work that it waits for needs them. The life cycle
+// of a gang is:
 //
 //   submit ─ decide says start ─ started ─ ended
 //                                   └─ decide says preempt ─ ended, or yielded: it waits again
@@ -33,8 +34,16 @@ enum class Policy : std::uint8_t {
 // When a running gang is expected to return its resources. A reservation prefers the nodes that are free
 // first.
 struct ExpectedEnd {
-  bool is_soon = false;      // It works in short pieces, and leaves when its resources are wanted.
-  bool is_retained = false;  // It is idle and cannot exit, so a reservation waits for it only for a while.
+  bool is_soon = false;     // It works in short pieces, and leaves when its resources are wanted.
+  bool lends = false;       // It waits for other work, and has lent its CPUs.
+  bool is_waiting = false;  // It has done so for a while.
+  bool operator==(const ExpectedEnd&) const = default;
+};
+
+// The work within which a gang was requested.
+struct Lineage {
+  JobId unit;  // The outermost program or batch job. Without it, the gang is related to no other.
+  std::vector<GangId> parents = {};  // It ends when any of these does.
 };
 
 using BundlePlace = Part;
@@ -111,11 +120,12 @@ class Scheduler {
   void exclude(GangId gang, std::vector<NodeId> nodes);
   // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
-  // Reports work that was placed without the scheduler, so that it can have an expected end. It counts in no
+  // Reports work that was placed without the scheduler, so that reservations can wait for it. It counts in no
   // queue, and is known until ended() or submit(). This has no effect on a known gang.
   void add_unqueued(GangId gang, const Resources& held, BundlePlace place, Time now);
   // Returns whether the value has changed. It has no effect unless the gang is running.
-  bool set_expected_end(GangId gang, ExpectedEnd end, Time now);
+  bool set_expected_end(GangId gang, ExpectedEnd end);
+  void set_lineage(GangId gang, Lineage lineage);  // It has no effect on an unknown gang.
   // Reports that a running gang has a new allocation.
   void moved(GangId gang, std::vector<BundlePlace> places);
   // Reports that the gang has finished or was withdrawn. It has no effect on an unknown gang.
@@ -137,7 +147,10 @@ class Scheduler {
   // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
   std::string reason(GangId gang, const std::string& first_name = {}) const;
   WaitReason wait_reason(GangId gang) const;
-  bool is_blocked(GangId gang) const;      // It has no reservation, because retained gangs are in its way.
+  bool has_work(JobId unit) const;
+  bool has_running_work(JobId unit) const;
+  // Returns whether the gang waits for work of that unit, whose requests therefore overtake it.
+  bool is_overtaken_by(GangId gang, JobId unit) const;
   bool has_own_reason(GangId gang) const;  // Otherwise, it waits for the same reason as all gangs like it.
   std::vector<QueueView> queues() const;   // Parents precede their children.
   std::string check() const;               // Returns the broken invariant, or an empty string.
@@ -148,7 +161,7 @@ class Scheduler {
     const std::vector<NodeId>* excluded;  // It is valid until the next change.
   };
   // Returns, of each set of waiting gangs that are alike, the first that `counts` accepts. It omits those
-  // that the open nodes could never hold, and those that are blocked.
+  // that the open nodes could never hold.
   std::vector<LineHead> line_heads(const std::function<bool(GangId)>& counts) const;
   Precedence precedence(const QueueShare& waiting, const QueueShare& running) const;
   bool is_at_limit(const QueueShare& waiting) const;

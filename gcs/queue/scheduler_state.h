@@ -11,6 +11,15 @@
 
 namespace troupe::gcs {
 
+namespace queue {
+
+// The gangs of a program or a batch job, and of everything that it has started.
+struct Unit {
+  std::map<Rank, Gang*> waiting, running;
+};
+
+}  // namespace queue
+
 struct Scheduler::State {
   using Gang = queue::Gang;
 
@@ -26,6 +35,7 @@ struct Scheduler::State {
   void begin_topology_wait(Gang& gang);                   // The gang is next in line and does not fit.
   void enter(Gang& gang);                                 // Adds the gang to its queue in its current state.
   void leave(Gang& gang);
+  void update_unit(Gang& gang, bool enters);
 
   bool impossible(queue::Shape& shape,
                   const std::vector<Host>& hosts) const;  // Assumes that the nodes have no load.
@@ -50,6 +60,9 @@ struct Scheduler::State {
   std::set<std::pair<Time, GangId>> estimates;  // When the backfilled gangs that give way become overdue.
   std::vector<GangId> promised;                 // The gangs that wait for their victims, in order.
   std::set<GangId> leaving;
+  std::unordered_map<JobId, queue::Unit> units;
+  std::set<JobId> started_units;                     // They have both running and waiting gangs.
+  std::set<std::pair<GangId, JobId>> awaited_units;  // See Scheduler::is_overtaken_by().
   std::vector<Held> held;
   std::optional<Expected> next_start;
   GangId first;  // The gang that has the reservation.

@@ -125,14 +125,44 @@ double Shares::share_of_user(std::size_t queue, std::size_t user) const {
   return user < users.size() ? dominant_with_past(users[user].used, users[user].past) : 0;
 }
 
+double Shares::limit_of(const Node& node, std::size_t resource) {
+  double max = at(node.limit, resource), quota = at(node.quota, resource);
+  if (node.settings.borrows || quota <= 0) return max;
+  return max > 0 ? std::min(max, quota) : quota;
+}
+
+std::vector<Shares::Excess> Shares::excesses(std::size_t queue, const Amounts& need,
+                                             const Amounts& lent) const {
+  std::vector<Excess> found;
+  for (; queue != 0; queue = parent(queue)) {
+    for (std::size_t i = 0; i < need.size(); ++i) {
+      double max = limit_of(nodes_[queue], i),
+             excess = at(nodes_[queue].used, i) - at(lent, i) + need[i] - max;
+      if (need[i] > 0 && max > 0 && excess > kShareEpsilon) found.push_back({queue, i, excess});
+    }
+  }
+  return found;
+}
+
+bool Shares::reduce(std::vector<Excess>& excesses, const Gang& gang) const {
+  bool has_changed = false;
+  for (Excess& excess : excesses) {
+    double held = at(gang.shape->need, excess.resource);
+    if (held <= 0 || common_ancestor(excess.queue, gang.queue) != excess.queue) continue;
+    excess.amount -= held;
+    has_changed = true;
+  }
+  std::erase_if(excesses, [](const Excess& excess) { return excess.amount <= kShareEpsilon; });
+  return has_changed;
+}
+
 bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) const {
   for (; queue != 0; queue = nodes_[queue].parent) {
     const Node& node = nodes_[queue];
     for (std::size_t i = 0; i < need.size(); ++i) {
       if (need[i] <= 0) continue;
       if (at(node.forbidden, i) > 0) return true;
-      double max = at(node.limit, i), quota = at(node.quota, i);
-      if (!node.settings.borrows && quota > 0) max = max > 0 ? std::min(max, quota) : quota;
+      double max = limit_of(node, i);
       if (max > 0 && (alone ? 0 : at(node.used, i)) + need[i] > max + kShareEpsilon) return true;
     }
   }

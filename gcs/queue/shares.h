@@ -43,6 +43,14 @@ class Shares {
 
   // Checks the limits of the queue and its ancestors. With `alone`, it ignores the current usage.
   bool beyond_limit(std::size_t queue, const Amounts& need, bool alone = false) const;
+  // The amount of a resource by which a queue would exceed its limit.
+  struct Excess {
+    std::size_t queue = 0, resource = 0;
+    double amount = 0;
+  };
+  std::vector<Excess> excesses(std::size_t queue, const Amounts& need, const Amounts& lent) const;
+  // Subtracts what the gang holds, and drops the excesses that are gone. Returns whether any has changed.
+  bool reduce(std::vector<Excess>& excesses, const Gang& gang) const;
   bool within_quota(std::size_t queue, const Amounts& need) const;   // After adding `need`.
   bool borrows(std::size_t queue, const Amounts& less) const;        // It exceeds its quota without `less`.
   bool is_guaranteed(std::size_t queue, const Amounts& held) const;  // Its quota covers what it now holds.
@@ -75,6 +83,7 @@ class Shares {
   };
   void add_to(Amounts& sum, const Resources& more);
   bool fits_quota(std::size_t queue, const Amounts& amounts, bool is_added) const;
+  static double limit_of(const Node& node, std::size_t resource);  // It is 0 without a limit.
   void weigh(Node& node);
   double dominant_with_past(const Amounts& used, const Amounts& past) const;
   void change_use(const Gang& gang, double sign);

@@ -81,9 +81,15 @@ WaitReason Scheduler::wait_reason(GangId id) const {
   return is_at_limit ? WaitReason::queue_limit : WaitReason::resources;
 }
 
-bool Scheduler::is_blocked(GangId id) const {
-  const Gang* gang = state_->find(id);
-  return gang != nullptr && gang->shape->blocker && gang->shape->blocked == state_->round;
+bool Scheduler::has_work(JobId unit) const { return state_->units.contains(unit); }
+
+bool Scheduler::has_running_work(JobId unit) const {
+  auto found = state_->units.find(unit);
+  return found != state_->units.end() && !found->second.running.empty();
+}
+
+bool Scheduler::is_overtaken_by(GangId id, JobId unit) const {
+  return state_->awaited_units.contains({id, unit});
 }
 
 std::string Scheduler::reason(GangId id, const std::string& first_name) const {
@@ -112,11 +118,6 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
     case Why::turn:
       break;
   }
-  if (is_blocked(id))
-    return fmt::format(
-        "waiting for {} to become free; function worker {} keeps its resources while it waits for its "
-        "program, an actor or a call",
-        what, to_string(ActorId{gang->shape->blocker.value}));
   if (gang->shape->full == state_->round) return fmt::format("waiting for {} to become free", what);
   return fmt::format("waiting behind other work in queue {}", queue);
 }

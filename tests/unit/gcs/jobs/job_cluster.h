@@ -146,6 +146,18 @@ class JobCluster {
     report(name);
   }
 
+  // Returns what a node would report next about an actor.
+  std::optional<Event> next_actor_report() const {
+    for (const auto& [id, actor] : core().actors()) {
+      if (!actor.node || core().node(actor.node)->phase != NodePhase::alive) continue;
+      if (std::uint64_t order = core().process(actor.process)->ending)
+        return JobEndedOn{actor.node, actor.job, order};
+      if (actor.ending) return ActorDestroyed{actor.node, id, actor.incarnation};
+      if (actor.phase == ActorPhase::starting) return ActorAlive{actor.node, id, actor.incarnation, {}};
+    }
+    return std::nullopt;
+  }
+
   Time now = 1'000'000;
   std::map<std::string, FakeAgent> agents;
   std::map<TaskKey, std::vector<std::string>> started;  // The environment of every task that ever ran.

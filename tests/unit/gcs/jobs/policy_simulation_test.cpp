@@ -288,21 +288,9 @@ class History {
     charge_until(until);
   }
 
-  // Returns what a node would report next about an actor.
-  std::optional<Event> next_report() const {
-    for (const auto& [id, actor] : core().actors()) {
-      if (!actor.node || core().node(actor.node)->phase != NodePhase::alive) continue;
-      if (std::uint64_t order = core().process(actor.process)->ending)
-        return JobEndedOn{actor.node, actor.job, order};
-      if (actor.ending) return ActorDestroyed{actor.node, id, actor.incarnation};
-      if (actor.phase == ActorPhase::starting) return ActorAlive{actor.node, id, actor.incarnation, {}};
-    }
-    return std::nullopt;
-  }
-
   void answer_orders() {
     for (bool has_changed = true; std::exchange(has_changed, false);) {
-      while (auto report = next_report()) apply(std::move(*report));
+      while (auto report = cluster_.next_actor_report()) apply(std::move(*report));
       for (auto& [name, agent] : cluster_.agents) {
         auto stopped =
             std::ranges::find_if(agent.tasks, [](auto& one) { return one.second.was_asked_to_stop; });

@@ -48,6 +48,14 @@ class WideJob {
     return spec->actor;
   }
 
+  ActorId spawn_from(ActorId parent) {
+    auto spec = std::make_shared<ActorSpec>();
+    spec->actor = actor_of(actor(parent).process, 1);
+    spec->resources = spec_of(1, 1).resources;
+    cluster.apply(Spawn{1, actor(parent).process, {spec}});
+    return spec->actor;
+  }
+
   ActorId spawn_in_new_gang(const std::string& class_name) {
     auto gang = std::make_shared<GangSpec>();
     gang->demand = {.id = {next_id()}, .bundles = {spec_of(1, 1).resources}, .queue = kDefaultQueue};
@@ -69,7 +77,7 @@ class WideJob {
     cluster.apply(Lend{actor(id).process, id, on});
   }
 
-  void retain(ActorId id) {
+  void wait_for_a_while(ActorId id) {
     lend(id, true);
     cluster.advance(5'000);
     lend(id, true);
@@ -162,7 +170,7 @@ TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLoanHasLastedFiveSeconds) {
     WideJob test(seed % 2 == 0);
     std::vector<ActorId> workers{test.spawn("worker"), test.spawn("worker"), test.spawn("worker")};
     ASSERT_TRUE(test.is_on_b(workers[1]) && test.is_on_b(workers[2]));
-    std::set<ActorId> retained;
+    std::set<ActorId> waiting;
     bool has_any_boundary = false;
     for (unsigned step = 0; step <= seed / 20; ++step) {  // The shortest histories come first.
       ActorId id = workers[random() % workers.size()];
@@ -170,38 +178,37 @@ TEST(WideJobReservation, AWorkerIsAvoidedWhileItsLoanHasLastedFiveSeconds) {
         test.reach_boundary(id);
         has_any_boundary = true;
       } else if (choice == 1) {
-        test.retain(id);
-        retained.insert(id);
+        test.wait_for_a_while(id);
+        waiting.insert(id);
       } else {
         test.lend(id, false);
         if (random() % 2 == 0) test.lend(id, true);
-        retained.erase(id);
+        waiting.erase(id);
       }
     }
-    bool is_tie = !has_any_boundary && !retained.contains(workers[0]) && !retained.contains(workers[2]);
-    if (is_tie) continue;
-    bool prefers_b = !retained.contains(workers[2]);
+    if (!has_any_boundary) continue;  // The actors would not count as workers.
+    bool prefers_b = !waiting.contains(workers[2]);
     EXPECT_EQ(test.keeps_gpu_of(workers[1]), prefers_b) << "seed " << seed;
   }
 }
 
-TEST(WideJobReservation, ARetentionMovesTheReservationWithoutAnyOtherEvent) {
+TEST(WideJobReservation, AWaitingWorkerMovesTheReservationWithoutAnyOtherEvent) {
   WideJob test;
   test.reach_boundary(test.spawn("worker"));
   ActorId on_b = test.spawn("worker");
   test.submit("two", 2);
   JobId narrow = test.submit(kDefaultQueue, 1);
   ASSERT_EQ(test.cluster.job(narrow).state, JobState::waiting);
-  test.retain(on_b);
+  test.wait_for_a_while(on_b);
   EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
 }
 
-TEST(WideJobReservation, TheJobWaitsForYoungerJobsInsteadOfARetainedWorker) {
+TEST(WideJobReservation, TheJobWaitsForYoungerJobsInsteadOfAWaitingWorker) {
   WideJob test;
   JobId other = test.submit(kDefaultQueue, 1);
-  ActorId retained = test.spawn("worker");
-  ASSERT_TRUE(test.is_on_b(retained) && test.is_on_b(test.spawn("replica")));
-  test.retain(retained);
+  ActorId waiting = test.spawn("worker");
+  ASSERT_TRUE(test.is_on_b(waiting) && test.is_on_b(test.spawn("replica")));
+  test.wait_for_a_while(waiting);
   std::vector<JobId> younger{test.submit(kDefaultQueue, 1), test.submit(kDefaultQueue, 1)};
   for (JobId id : {test.endless, other}) test.cluster.exit("a", id, 0);
   JobId wide = test.submit("two", 2);
@@ -221,36 +228,8 @@ TEST(WideJobReservation, ABoundaryCountsIfItPrecedesTheFirstQueues) {
   EXPECT_TRUE(test.keeps_gpu_of(on_b));
 }
 
-TEST(WideJobReservation, NothingIsKeptForAJobThatRetainedWorkersBlockOnEveryNode) {
-  for (bool has_queues : {true, false}) {
-    WideJob test(has_queues);
-    ActorId on_a = test.spawn("worker"), on_b = test.spawn("worker");
-    for (ActorId id : {on_a, on_b}) test.retain(id);
-    JobId wide = test.submit("two", 2);
-    for (JobId id : {wide, test.submit(kDefaultQueue, 2)}) {
-      std::string reason = test.cluster.reason(id);
-      EXPECT_NE(reason.find("function worker " + to_string(on_b)), std::string::npos) << reason;
-    }
-    EXPECT_EQ(test.cluster.wait_reason(wide), WaitReason::resources);
-    ActorId busy = test.spawn("worker");
-    ASSERT_TRUE(test.is_on_b(busy));
-    test.reach_boundary(busy);
-    EXPECT_FALSE(test.cluster.core().should_give_way(busy, false));
-
-    test.leave(on_b);
-    EXPECT_TRUE(test.cluster.core().should_give_way(busy, false));
-    std::string reason = test.cluster.core().waiting_reason(test.actor(test.spawn("worker")));
-    EXPECT_NE(reason.find(has_queues ? "would delay job " + std::to_string(wide.value)
-                                     : "reserved for a waiting job"),
-              std::string::npos)
-        << reason;
-    test.leave(busy);
-    EXPECT_NE(test.cluster.job(wide).state, JobState::waiting);
-  }
-}
-
 // Each worker that gives way stays for a while, as it does for an actor that its last function started.
-TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
+TEST(WideJobReservation, RecurringWaitsDoNotStarveTheJob) {
   for (unsigned seed = 1; seed <= 60 && !HasFailure(); ++seed) {
     std::mt19937 random(seed);
     WideJob test(seed % 2 == 0);
@@ -277,23 +256,25 @@ TEST(WideJobReservation, RecurringRetentionsDoNotStarveTheJob) {
   }
 }
 
-TEST(WideJobReservation, TheJobWaitsOnlyForTheRetentionOfANewWorker) {
-  for (bool is_new : {true, false}) {
-    WideJob test;
+// The job must wait for the worker, which waits for an actor that it has started.
+TEST(WideJobReservation, OnlyTheWorkOnWhichItsNodeDependsOvertakesTheJob) {
+  for (bool has_queues : {true, false}) {
+    WideJob test(has_queues);
     test.submit(kDefaultQueue, 1);
-    ActorId first = test.spawn("worker"), second = test.spawn("worker");
-    test.reach_boundary(first);
-    test.submit("two", 2);
-    test.retain(first);
-    test.lend(first, false);
-    test.leave(is_new ? first : second);
-    JobId narrow = test.submit(kDefaultQueue, 1);
-    ASSERT_EQ(test.cluster.job(narrow).state, JobState::waiting);
-    test.retain(is_new ? second : first);
-    test.cluster.advance(9'000);
-    EXPECT_EQ(test.cluster.job(narrow).state == JobState::waiting, is_new);
-    test.cluster.advance(1'000);
-    EXPECT_NE(test.cluster.job(narrow).state, JobState::waiting);
+    ActorId worker = test.spawn("worker");
+    test.reach_boundary(worker);
+    JobId wide = test.submit("two", 2);
+    ActorId successor = test.spawn("worker"), child = test.spawn_from(worker);
+    JobId stranger = test.submit(kDefaultQueue, 1);
+    test.cluster.advance(60'000);
+    EXPECT_TRUE(test.is_on_b(child));
+    test.leave(child);
+    test.cluster.advance(60'000);
+    EXPECT_FALSE(test.actor(successor).node);
+    EXPECT_EQ(test.cluster.job(stranger).state, JobState::waiting);
+    EXPECT_TRUE(test.cluster.core().should_give_way(worker, false));
+    test.leave(worker);
+    EXPECT_NE(test.cluster.job(wide).state, JobState::waiting);
   }
 }
 

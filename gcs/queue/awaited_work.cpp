@@ -1,0 +1,129 @@
+#include "gcs/queue/awaited_work.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe::gcs::queue {
+namespace {
+
+// Most holders that are about to leave on their own do so within this time.
+constexpr Time kMinPatience = 5'000;
+
+bool is_out_of_patience(const Gang& blocked, const Gang& holder) {
+  return holder.since < blocked.patience.ran_out_at;
+}
+
+// A worker that makes progress leaves at its next boundary, whatever its program waits for.
+bool leaves_on_its_own(const Gang& holder) { return holder.end.is_soon && !holder.end.is_waiting; }
+
+bool is_nested_in(const Gang& request, const Gang& holder) {
+  return std::ranges::count(request.lineage.parents, holder.demand.id) > 0;
+}
+
+}  // namespace
+
+const Unit* AwaitedWork::unit_with_requests(const Gang& holder) const {
+  auto found = state_.units.find(holder.lineage.unit);
+  return found != state_.units.end() && !found->second.waiting.empty() ? &found->second : nullptr;
+}
+
+bool AwaitedWork::may_be_stalled(const Gang& holder) const {
+  return holder.end.is_waiting || (!holder.end.is_soon && unit_with_requests(holder) != nullptr);
+}
+
+void AwaitedWork::wake_at(Time time) { state_.wake_at = std::min(time, state_.wake_at.value_or(kNever)); }
+
+// Work of a started unit avoids other stalled work, which might otherwise wait for it in return.
+Endings AwaitedWork::endings_for(const Gang& blocked, std::vector<Ending> started) const {
+  bool has_started = state_.started_units.contains(blocked.lineage.unit);
+  auto delay_of = [this, &blocked, has_started](const Gang& holder) {
+    bool is_own = has_started && holder.lineage.unit == blocked.lineage.unit;
+    if (is_own && (!leaves_on_its_own(holder) || is_nested_in(blocked, holder))) return Delay::last;
+    bool is_avoided = is_out_of_patience(blocked, holder) &&
+                      (holder.end.is_waiting || (has_started && may_be_stalled(holder)));
+    return is_avoided ? Delay::late : Delay::none;
+  };
+  return {state_.running, std::move(started), now_, delay_of};
+}
+
+Holders AwaitedWork::holders_at_limit(const Gang& blocked) const {
+  Holders holders;
+  if (state_.started_units.empty()) return holders;
+  std::vector<Shares::Excess> excesses = excesses_of(state_, blocked);
+  for (Endings endings = endings_for(blocked); !excesses.empty();) {
+    std::optional<Ending> ending = endings.next();
+    if (!ending) break;
+    if (ending->gang->is_in_queue && state_.shares.reduce(excesses, *ending->gang))
+      holders.push_back(ending->gang);
+  }
+  return holders;
+}
+
+// Each time that the patience runs out, the gang loses what was kept for it. It then watches how long the
+// holder stays, and waits longer than that for the next one. So holders that do end cannot starve it.
+bool AwaitedWork::update_patience(Gang& blocked, const Holders& holders) {
+  Patience& patience = blocked.patience;
+  patience.blocked_since = std::min(patience.blocked_since, now_);
+  if (patience.watched) {
+    patience.longest_stay = std::max(patience.longest_stay, now_ - patience.watched_since);
+    const Gang* watched = state_.find(patience.watched);
+    if (watched == nullptr || watched->state == Gang::State::waiting) patience.watched = {};
+  }
+  const Gang* first_due = nullptr;
+  Time due = kNever;
+  for (const Gang* holder : holders) {
+    if (is_out_of_patience(blocked, *holder) || !may_be_stalled(*holder)) continue;
+    Time its_due = holder->since + patience.longest_stay + kMinPatience;
+    // A worker that waits has already had its time.
+    if (!holder->end.is_waiting) its_due = std::max(its_due, patience.blocked_since + kMinPatience);
+    if (its_due >= due) continue;
+    due = its_due;
+    first_due = holder;
+  }
+  if (first_due == nullptr) return false;
+  if (due > now_) {
+    wake_at(due);
+    return false;
+  }
+  patience.ran_out_at = now_;
+  if (first_due->since >= patience.blocked_since) {
+    patience.watched = first_due->demand.id;
+    patience.watched_since = first_due->since;
+  }
+  return true;
+}
+
+void AwaitedWork::add(const Gang& blocked, const Holders& holders) {
+  std::set<JobId> whole_units;
+  for (const Gang* holder : holders) {
+    const Unit* unit = unit_with_requests(*holder);
+    if (unit == nullptr || whole_units.contains(holder->lineage.unit)) continue;
+    bool needs_whole_unit = !leaves_on_its_own(*holder) && is_out_of_patience(blocked, *holder);
+    if (needs_whole_unit) whole_units.insert(holder->lineage.unit);
+    for (const auto& [rank, request] : unit->waiting) {
+      if (request == &blocked || !(needs_whole_unit || is_nested_in(*request, *holder))) continue;
+      if (known_.insert(request->demand.id).second) requests_.push_back(request);
+      if (!leaves_on_its_own(*holder)) state_.awaited_units.emplace(blocked.demand.id, holder->lineage.unit);
+    }
+  }
+}
+
+bool AwaitedWork::is_extra_worker(const Gang& request) const {
+  return std::ranges::any_of(state_.units.at(request.lineage.unit).running, [&](const auto& entry) {
+    const Gang& worker = *entry.second;
+    return leaves_on_its_own(worker) && worker.shape->bundles == request.shape->bundles &&
+           worker.lineage.parents == request.lineage.parents;
+  });
+}
+
+std::vector<Shares::Excess> excesses_of(Scheduler::State& state, const Gang& gang) {
+  Resources lent;
+  for (GangId id : gang.lineage.parents) {
+    const Gang* parent = state.find(id);
+    if (parent != nullptr && parent->end.lends && parent->queue == gang.queue)
+      lent.set_units("cpu", lent.units("cpu") + parent->shape->bundles.front().units("cpu"));
+  }
+  return state.shares.excesses(gang.queue, gang.shape->need, state.shares.amounts(lent));
+}
+
+}  // namespace troupe::gcs::queue
