@@ -56,7 +56,7 @@ std::string current_user() {
 void inherit_environment(JobSpec& spec, const std::vector<std::string>& overrides) {
   Variables variables;
   for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
-  variables["TROUPE_SUBMITTER"] = describe_submitter(variables);
+  variables["TROUPE_PARENT"] = describe_submitter(variables);
   for (const std::string& name : text::split(variables["TROUPE_JOB_VARIABLES"], ',')) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
   variables.erase(node_tasks::kScriptVariable);

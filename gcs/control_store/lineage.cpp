@@ -46,7 +46,7 @@ void ControlStore::link_to_parent(JobRecord& program) {
 // The client has described itself as "job ID", "process ID" or "pid PID HOST".
 JobId ControlStore::unit_of(const BatchJob& submitted) const {
   const JobSpec& spec = batch_.spec(submitted);
-  std::istringstream submitter(find_variable(spec.environment, "TROUPE_SUBMITTER").value_or(""));
+  std::istringstream submitter(find_variable(spec.environment, "TROUPE_PARENT").value_or(""));
   std::string kind, host;
   std::uint64_t number = 0;
   submitter >> kind >> number >> host;

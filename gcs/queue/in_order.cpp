@@ -359,6 +359,9 @@ class InOrder {
     state_.first = gang.demand.id;
     state_.begin_topology_wait(gang);
     set_reason(gang, Why::places);
+    const queue::Holders& holders = reservation_->holders();
+    auto waiting = std::ranges::find_if(holders, [](const Gang* holder) { return holder->end.is_waiting; });
+    gang.other = waiting != holders.end() ? (*waiting)->demand.id : GangId();
     gang.expected = reservation_->at();
     if (gang.expected != kNever) state_.next_start = Expected{state_.first, gang.expected};
     over_ = state_.policy == Policy::fifo;

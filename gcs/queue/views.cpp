@@ -106,6 +106,11 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
         return fmt::format("{} exceeds the limit of queue {}", what, queue);
       return fmt::format("queue {} has reached its limit", queue);
     case Why::places:
+      if (gang->other)
+        return fmt::format(
+            "next in line; waiting for {} to become free; function worker {} keeps its resources while it "
+            "waits for its program, an actor or a call",
+            what, to_string(ActorId{gang->other.value}));
       return fmt::format("next in line; waiting for {} to become free{}", what,
                          gang->expected == kNever || gang->expected == 0
                              ? ""

@@ -121,5 +121,28 @@ class WideJob(JobsCase):
         self.assert_not_reserved("b")
 
 
+class NestedPrograms(JobsCase):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.new_cluster()
+        self.cluster.start_node("a", "--cpus", "2", "--gpus", "1")
+
+    def test_a_trial_runs_its_functions_on_its_own_gpu(self):
+        (self.cluster.work / "trial.py").write_text(textwrap.dedent("""
+            import troupe
+            print("reward:", troupe.remote(gpus=1)(lambda: 42).remote().get())
+        """))
+        options = ("--metric", "reward", "--goal", "maximize", "--set", "troupe.gpus=1")
+        self.assertIn("42", self.cluster.text("sweep", "run", "trial.py", "a=range(0,2)", *options, PYTHONPATH=str(PACKAGES)))
+
+    def test_a_job_waits_for_its_own_job_although_a_wider_one_is_ahead(self):
+        parent = self.cluster.submit_script(UNTIL_GO + "; troupe job submit --wait -- true")
+        self.cluster.wait_for_state(parent, "running")
+        wide = self.cluster.submit("--cpus", "2", "--", "true")
+        self.cluster.go()
+        for number in (parent, wide):
+            self.cluster.wait_for_state(number, "succeeded")
+
+
 if __name__ == "__main__":
     unittest.main()

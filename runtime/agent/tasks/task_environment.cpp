@@ -116,6 +116,7 @@ TaskEnvironment task_environment(wire::Task::Reader task, const NodeSettings& no
 
   TaskEnvironment out;
   for (auto entry : spec.getEnvironment()) out.shared.push_back(bytes_of(entry));
+  erase_variable(out.shared, "TROUPE_PARENT");  // It is meant for the head.
   Variables own;
   add_job_variables(task, node, own);
   if (is_launched) add_launch_variables(task, node, per_node, own);

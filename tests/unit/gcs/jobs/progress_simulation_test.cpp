@@ -201,10 +201,9 @@ class ProgressHistory {
     if (!program.child_job) {
       JobSpec spec = spec_of(1, stage.gpus);
       spec.queue = program.queue;
-      spec.environment = {
-          program.is_batch_job
-              ? fmt::format("TROUPE_SUBMITTER=job {}", program.batch_job.value)
-              : fmt::format("TROUPE_SUBMITTER=pid {} login", core().job(program.opened.job)->info.pid)};
+      spec.environment = {program.is_batch_job ? fmt::format("TROUPE_PARENT=job {}", program.batch_job.value)
+                                               : fmt::format("TROUPE_PARENT=pid {} login",
+                                                             core().job(program.opened.job)->info.pid)};
       program.child_job = cluster_.submit(spec);
       durations_[program.child_job] = stage.duration;
     }
