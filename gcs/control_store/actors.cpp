@@ -169,8 +169,7 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
     placement_.give_back(node, record.own_resources(), record.lender ? GpuSlots() : record.gpus);
   nested_.give_back(record);
   record.lender = {};
-  for (ActorId borrower : nested_.end(record.spec->actor))
-    move_out(actors_.at(borrower), {"the actor whose resources it used has exited"}, out);
+  evict_borrowers(record.spec->actor, out);
   record.bundle = kAnyBundle;
   ProcessRecord& process = processes_.at(process_id);
   process.hosted.remove(record);

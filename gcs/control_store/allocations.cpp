@@ -98,7 +98,9 @@ void ControlStore::open_allocation(std::uint64_t holder, Allocation allocation) 
 
 void ControlStore::close_allocation(const ActorRecord& record, Actions& out) {
   if (!record.own_resources().empty()) {
-    --jobs_.at(record.job).holders;
+    JobRecord& job = jobs_.at(record.job);
+    --job.holders;
+    job.last_held = now_;
     if (!record.queued) scheduler_.ended({record.spec->actor.value}, now_);
   }
   close_allocation(record.spec->actor.value, now_, out);
@@ -127,16 +129,19 @@ void ControlStore::apply_new_time_limits() {
 
 // Such work has time limits of its own, and the actors without resources may serve it, as a sweep's
 // controller does.
-bool ControlStore::has_limited_work(JobId program) const {
-  return scheduler_.has_work(jobs_.at(program).unit);
+Time ControlStore::last_limited_work(JobId program) const {
+  const JobRecord& record = jobs_.at(program);
+  return scheduler_.has_work(record.unit) ? now_ : record.last_held;
 }
 
 void ControlStore::enforce_time_limits(Actions& out) {
   while (std::optional<std::uint64_t> expired = allocations_.take_expired(now_)) {
     std::uint64_t holder = *expired;
     Allocation& allocation = *allocations_.find(holder);
-    if (!allocation.kind.is_gang && allocation.total.empty() && has_limited_work(allocation.job)) {
-      allocation.limit_from = now_;
+    bool has_no_resources = !allocation.kind.is_gang && allocation.total.empty();
+    if (has_no_resources && last_limited_work(allocation.job) > allocation.limit_from) {
+      allocation.terms.since = allocation.limit_from = last_limited_work(allocation.job);
+      persist(Table::actors, holder, out);
       set_deadline(holder);
       continue;
     }

@@ -206,7 +206,7 @@ class ControlStore {
   void close_allocation(std::uint64_t holder, Time ended, Actions& out);  // It may be closed already.
   void set_deadline(std::uint64_t holder);
   void apply_new_time_limits();
-  bool has_limited_work(JobId program) const;
+  Time last_limited_work(JobId program) const;
   void enforce_time_limits(Actions& out);
 
   // lineage.cpp
@@ -220,6 +220,7 @@ class ControlStore {
   void restore_lineage();
   void offer_parent_reservation(const ActorRecord& record);
   void place_borrowers(Actions& out);
+  void evict_borrowers(ActorId lender, Actions& out);
   void plan_escalation();
   void escalate_blocked_actors();
 
@@ -355,7 +356,7 @@ class ControlStore {
   bool waits_in_queue(const ActorSpec& spec) const;  // It does so even without such a gang.
   std::string queue_of(const ActorSpec& spec) const;
   std::int32_t priority_of(const ActorSpec& spec) const;
-  void submit(ActorRecord& record);
+  void submit(ActorRecord& record, Time waited = 0);
   void count_in_queue(ActorRecord& record);  // It holds its resources already.
   void move_actors_into_queues();
   void submit_beyond(Actions& out);

@@ -23,7 +23,7 @@ std::int32_t ControlStore::priority_of(const ActorSpec& spec) const {
   return of != nullptr ? of->spec->demand.priority : 0;
 }
 
-void ControlStore::submit(ActorRecord& record) {
+void ControlStore::submit(ActorRecord& record, Time waited) {
   Demand demand;
   demand.id = {record.spec->actor.value};  // It is unique, as actors and gangs share one ID space.
   demand.bundles = {record.spec->resources};
@@ -39,7 +39,7 @@ void ControlStore::submit(ActorRecord& record) {
     demand.preemptible = of->spec->demand.preemptible;
     demand.notice = of->spec->demand.notice;
   }
-  demand.submitted = now_;
+  demand.submitted = now_ - waited;
   const Resources wanted = demand.bundles.front();
   scheduler_.submit(std::move(demand), now_);
   update_lineage(record);
@@ -93,7 +93,7 @@ void ControlStore::withdraw(ActorRecord& record) {
   if (std::exchange(record.eviction, nullptr))
     std::erase_if(leaving_, [&](const auto& one) { return one.second.value == record.spec->actor.value; });
   if (!std::exchange(record.queued, false)) return;
-  --alone_;
+  if (--alone_ == 0 && gangs_.empty()) placement_.hold({});
   scheduler_.ended({record.spec->actor.value}, now_);
   settled_changes_ = ~std::uint64_t{0};
 }

@@ -120,12 +120,19 @@ void ControlStore::offer_parent_reservation(const ActorRecord& record) {
   if (lender == nullptr || spec.resources.empty() || spec.detached ||
       (spec.seat.gang && !spec.seat.elsewhere))
     return;
-  const std::string& node = record.home.empty() ? spec.node : record.home;
-  if (node.empty() || node == nodes_.at(lender->node).info.name) nested_.wait(record, *lender);
+  nested_.wait(record, *lender);
 }
 
+// A drain does not matter here, because the lender is work that may finish.
 void ControlStore::place_borrowers(Actions& out) {
-  for (NestedReservations::Loan& loan : nested_.settle([this](ActorId id) { return placement_.waits(id); })) {
+  auto may_borrow = [this](ActorId id, ActorId lender_id) {
+    if (!placement_.waits(id)) return false;
+    const ActorRecord &record = actors_.at(id), &lender = actors_.at(lender_id);
+    const std::string& node = record.home.empty() ? record.spec->node : record.home;
+    return !lender.ending && (node.empty() || node == nodes_.at(lender.node).info.name) &&
+           std::ranges::count(excluded_nodes(record), lender.node) == 0;
+  };
+  for (NestedReservations::Loan& loan : nested_.settle(may_borrow)) {
     ActorRecord& record = actors_.at(loan.borrower);
     NodeId node = actors_.at(loan.lender).node;
     placement_.cancel(loan.borrower);
@@ -133,6 +140,22 @@ void ControlStore::place_borrowers(Actions& out) {
     placement_.claim(node, {}, {});
     record.lender = loan.lender;
     begin_incarnation(record, {loan.borrower, node, std::move(loan.gpus)}, out);
+  }
+}
+
+// The lender has returned its resources. Where it had them from the node, each borrower takes over its part
+// until it has exited.
+void ControlStore::evict_borrowers(ActorId lender, Actions& out) {
+  for (ActorId id : nested_.end(lender)) {
+    ActorRecord& borrower = actors_.at(id);
+    lend(borrower, false);
+    if (placement_.claim(borrower.node, borrower.spec->resources, borrower.gpus)) {
+      placement_.give_back(borrower.node, {}, {});
+      borrower.lender = {};
+      open_allocation(borrower);
+      persist(borrower, out);
+    }
+    move_out(borrower, {"the actor whose resources it used has exited"}, out);
   }
 }
 
@@ -163,7 +186,7 @@ void ControlStore::escalate_blocked_actors() {
   for (ActorId id : blocked) {
     ActorRecord& record = actors_.at(id);
     if (record.queued) continue;
-    submit(record);
+    submit(record, id == reserving ? kEscalationDelay : 0);
     enqueue(record);
   }
 }

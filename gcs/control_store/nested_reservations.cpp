@@ -22,13 +22,13 @@ void NestedReservations::wait(const ActorRecord& actor, const ActorRecord& lende
 }
 
 std::vector<NestedReservations::Loan> NestedReservations::settle(
-    const std::function<bool(ActorId)>& still_waits) {
+    const std::function<bool(ActorId actor, ActorId lender)>& may_borrow) {
   std::vector<Loan> loans;
   for (ActorId id : std::exchange(changed_, {})) {
     Lender& lender = lenders_.at(id);
     std::erase_if(lender.waiting, [&](const auto& entry) {
       const auto& [actor, spec] = entry;
-      if (!still_waits(actor)) return true;
+      if (!may_borrow(actor, id)) return true;
       if (!lender.slots.fits(spec->resources)) return false;
       loans.push_back({actor, id, lender.slots.take(spec->resources)});
       lender.borrowers.insert(actor);

@@ -24,8 +24,8 @@ class NestedReservations {
 
   // The actor waits elsewhere too. It has no effect if the lender could never hold the actor.
   void wait(const ActorRecord& actor, const ActorRecord& lender);
-  // Grants what fits now, to the actors that `still_waits` accepts. It forgets the others.
-  std::vector<Loan> settle(const std::function<bool(ActorId)>& still_waits);
+  // Grants what fits now, to the actors that `may_borrow` accepts. It forgets the others.
+  std::vector<Loan> settle(const std::function<bool(ActorId actor, ActorId lender)>& may_borrow);
   // Records a loan from before a restart of the head. Returns false if the lender lacks the resources.
   bool claim(const ActorSpec& borrower, const GpuSlots& gpus, const ActorRecord& lender);
 

@@ -72,7 +72,7 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
       view->reason = {state.reason, state.waiting};
   }
   for (const auto& [holder, held] : allocations_.all()) {
-    const ActorRecord* record = actor({holder});
+    const ActorRecord* record = held.total.empty() ? nullptr : actor({holder});
     if (ProgramView* view = record != nullptr && !record->ending ? view_of(held.job) : nullptr)
       hold(*view, held, {nodes_.at(record->node).info.name});
   }

@@ -268,6 +268,7 @@ struct JobRecord {
   std::set<NodeId> capable_nodes;   // They have confirmed that they can run it.
   Chain<&ActorRecord::in_job> actors;
   std::uint32_t live = 0;     // actors that are not dead
+  Time last_held = 0;         // When one of its actors last returned resources. It is not stored.
   std::uint32_t holders = 0;  // The actors that hold resources.
   std::string queue;          // That of its latest request for resources, if any. It is not stored.
   std::uint32_t heirs = 0;    // Claims of actors that may need its program: heirs, upgrades and stopped ones.

@@ -3,6 +3,7 @@
 
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
+#include "gcs/access/queue_access.h"
 #include "gcs/head/servants.h"
 #include "gcs/head/wire.h"
 
@@ -12,6 +13,16 @@ std::string SessionServant::queue_of_program() const {
   const JobRecord* job = head().core().job(job_);
   if (job == nullptr || !head().core().queues()) return {};
   return find_variable(job->info.environment, "TROUPE_QUEUE").value_or("");
+}
+
+// An actor without resources is never refused, but it cannot choose the time limit of a queue that its user
+// may not use.
+std::string SessionServant::queue_for_time_limit() const {
+  const std::optional<QueueTree>& queues = head().core().queues();
+  if (caller().has_cluster_token() || !queues) return queue_of_program();
+  auto queue = gcs::admit_to_queue(*queues, caller(), queue_of_program(), 0);
+  if (!queue) queue = gcs::admit_to_queue(*queues, caller(), "", 0);
+  return queue ? *queue : "";
 }
 
 Cause SessionServant::admit_actor(ActorSpec& spec) const {
@@ -24,8 +35,7 @@ Cause SessionServant::admit_actor(ActorSpec& spec) const {
   if (gang == nullptr && spec.seat.elsewhere) spec.seat = {};
   try {
     if (gang != nullptr) require_own_id(spec.seat.gang.value, "the actor's gang");
-    // It needs no access to the queue, whose only effect on it is the time limit.
-    if (spec.resources.empty()) spec.queue = queue_of_program();
+    if (core.queues() && spec.resources.empty()) spec.queue = queue_for_time_limit();
     if (!core.queues() || spec.resources.empty() || (spec.seat.gang && !spec.seat.elsewhere)) return nullptr;
     spec.queue = gang != nullptr ? gang->spec->demand.queue : admit_to_queue(queue_of_program(), 0);
   } catch (const kj::Exception& refusal) {

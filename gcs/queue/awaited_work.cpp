@@ -20,6 +20,13 @@ bool is_nested_in(const Gang& request, const Gang& holder) {
   return std::ranges::count(request.lineage.parents, holder.demand.id) > 0;
 }
 
+// Replaces the watched holder.
+void watch(Patience& patience, const Gang* holder, Time now) {
+  if (patience.watched) patience.longest_stay = std::max(patience.longest_stay, now - patience.watched_since);
+  patience.watched = holder != nullptr ? holder->demand.id : GangId();
+  patience.watched_since = holder != nullptr ? holder->since : 0;
+}
+
 }  // namespace
 
 const Unit* AwaitedWork::unit_with_requests(const Gang& holder) const {
@@ -64,16 +71,14 @@ Holders AwaitedWork::holders_at_limit(const Gang& blocked) const {
 bool AwaitedWork::update_patience(Gang& blocked, const Holders& holders) {
   Patience& patience = blocked.patience;
   patience.blocked_since = std::min(patience.blocked_since, now_);
-  if (patience.watched) {
-    patience.longest_stay = std::max(patience.longest_stay, now_ - patience.watched_since);
-    const Gang* watched = state_.find(patience.watched);
-    if (watched == nullptr || watched->state == Gang::State::waiting) patience.watched = {};
-  }
+  const Gang* watched = state_.find(patience.watched);
+  if (watched == nullptr || watched->state == Gang::State::waiting) watch(patience, nullptr, now_);
   const Gang* first_due = nullptr;
   Time due = kNever;
   for (const Gang* holder : holders) {
     if (is_out_of_patience(blocked, *holder) || !may_be_stalled(*holder)) continue;
-    Time its_due = holder->since + patience.longest_stay + kMinPatience;
+    Time stay_so_far = patience.watched ? holder->since - patience.watched_since : 0;
+    Time its_due = holder->since + std::max(patience.longest_stay, stay_so_far) + kMinPatience;
     // A worker that waits has already had its time.
     if (!holder->end.is_waiting) its_due = std::max(its_due, patience.blocked_since + kMinPatience);
     if (its_due >= due) continue;
@@ -86,26 +91,28 @@ bool AwaitedWork::update_patience(Gang& blocked, const Holders& holders) {
     return false;
   }
   patience.ran_out_at = now_;
-  if (first_due->since >= patience.blocked_since) {
-    patience.watched = first_due->demand.id;
-    patience.watched_since = first_due->since;
-  }
+  if (first_due->since >= patience.blocked_since) watch(patience, first_due, now_);
   return true;
 }
 
 void AwaitedWork::add(const Gang& blocked, const Holders& holders) {
-  std::set<JobId> whole_units;
   for (const Gang* holder : holders) {
     const Unit* unit = unit_with_requests(*holder);
-    if (unit == nullptr || whole_units.contains(holder->lineage.unit)) continue;
+    if (unit == nullptr) continue;
+    JobId id = holder->lineage.unit;
     bool needs_whole_unit = !leaves_on_its_own(*holder) && is_out_of_patience(blocked, *holder);
-    if (needs_whole_unit) whole_units.insert(holder->lineage.unit);
+    if (needs_whole_unit) state_.awaited_units.emplace(blocked.demand.id, id);
+    if (whole_units_.contains(id)) continue;
+    if (needs_whole_unit) whole_units_.insert(id);
     for (const auto& [rank, request] : unit->waiting) {
       if (request == &blocked || !(needs_whole_unit || is_nested_in(*request, *holder))) continue;
       if (known_.insert(request->demand.id).second) requests_.push_back(request);
-      if (!leaves_on_its_own(*holder)) state_.awaited_units.emplace(blocked.demand.id, holder->lineage.unit);
     }
   }
+}
+
+bool AwaitedWork::is_first_of_its_kind(const Gang& request) {
+  return followed_.emplace(request.shape.get(), request.lineage.unit, request.lineage.parents).second;
 }
 
 bool AwaitedWork::is_extra_worker(const Gang& request) const {

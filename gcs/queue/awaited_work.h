@@ -10,6 +10,7 @@
 #pragma once
 
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "gcs/queue/scheduler_state.h"
@@ -36,6 +37,8 @@ class AwaitedWork {
   // In the order of their discovery. add() appends to it.
   const std::vector<Gang*>& requests() const { return requests_; }
   bool contains(const Gang& gang) const { return known_.contains(gang.demand.id); }
+  // Returns true once for all requests that are alike, which wait for the same holders.
+  bool is_first_of_its_kind(const Gang& request);
   // Returns whether the unit already has a worker like this one that makes progress.
   bool is_extra_worker(const Gang& request) const;
 
@@ -48,6 +51,8 @@ class AwaitedWork {
   Time now_;
   std::vector<Gang*> requests_;
   std::set<GangId> known_;
+  std::set<JobId> whole_units_;  // All of their requests are known.
+  std::set<std::tuple<const Shape*, JobId, std::vector<GangId>>> followed_;
 };
 
 // Returns by how much the gang would exceed limits. It may use the CPUs that its waiting parents have lent.

@@ -129,13 +129,16 @@ class InOrder {
 
   void keep_limit_for(Gang& gang) {
     KeptLimit& kept = kept_limits_.try_emplace(gang.queue, KeptLimit{{}, {state_, now_}}).first->second;
+    if (kept.awaited.contains(gang)) return;  // The gang that awaits it has followed it already.
     queue::add_to(kept.amounts, gang.shape->need);
     if (state_.started_units.empty()) return;
     std::size_t next = kept.awaited.requests().size();
     await_at_limit(gang, kept.awaited);
-    for (; next < kept.awaited.requests().size(); ++next)
-      if (Gang& request = *kept.awaited.requests()[next]; is_at_limit(request))
+    for (; next < kept.awaited.requests().size(); ++next) {
+      Gang& request = *kept.awaited.requests()[next];
+      if (kept.awaited.is_first_of_its_kind(request) && is_at_limit(request))
         await_at_limit(request, kept.awaited);
+    }
   }
 
   static void await_at_limit(Gang& gang, AwaitedWork& awaited) {
@@ -146,10 +149,16 @@ class InOrder {
 
   // Later gangs of the line are alike, unless some of them are awaited or may use the CPUs of a parent.
   void skip_at_limit(const Gang& gang) {
-    if (state_.started_units.empty())
-      state_.lines.drop_line(gang.queue);
-    else
+    if (!queues_with_started_work_) {
+      queues_with_started_work_.emplace();
+      for (JobId unit : state_.started_units)
+        for (const auto& [rank, request] : state_.units.at(unit).waiting)
+          queues_with_started_work_->insert(request->queue);
+    }
+    if (queues_with_started_work_->contains(gang.queue))
       state_.lines.pass(gang.queue);
+    else
+      state_.lines.drop_line(gang.queue);
   }
 
   void set_reason(Gang& gang, Why why) {
@@ -290,14 +299,11 @@ class InOrder {
   // Awaited work that cannot start waits for further holders. Later gangs must not take what it needs
   // forever.
   void follow_awaited_work() {
-    std::set<std::tuple<const Shape*, JobId, std::vector<GangId>>> followed;
     std::vector<Held> held;
     for (std::size_t next = 0; next < awaited_.requests().size(); ++next) {
       Gang& gang = *awaited_.requests()[next];
       if (!may_start_as_awaited(gang) || gang.demand.id == state_.first) continue;
-      bool is_first_of_its_kind =
-          followed.emplace(gang.shape.get(), gang.lineage.unit, gang.lineage.parents).second;
-      if (!is_first_of_its_kind || awaited_.is_extra_worker(gang)) continue;
+      if (!awaited_.is_first_of_its_kind(gang) || awaited_.is_extra_worker(gang)) continue;
       if (is_at_limit(gang)) {
         await_at_limit(gang, awaited_);
         continue;
@@ -374,8 +380,9 @@ class InOrder {
   Decisions& out_;
   Capacity capacity_;
   Amounts free_;
-  AwaitedWork awaited_;                           // By the gang that has the reservation.
-  std::map<std::size_t, KeptLimit> kept_limits_;  // By queue.
+  AwaitedWork awaited_;                                            // By the gang that has the reservation.
+  std::map<std::size_t, KeptLimit> kept_limits_;                   // By queue.
+  std::optional<std::set<std::size_t>> queues_with_started_work_;  // It is computed on first use.
   std::vector<const Gang*> started_;
   std::deque<std::vector<BundlePlace>> places_;
   std::vector<queue::Ending> endings_;

@@ -63,7 +63,11 @@ TEST_F(NestedWork, AProgramInATrialUsesWhatTheTrialHasReserved) {
   for (const JobUsage& row : cluster_.core().usage({}, cluster_.now).rows) gpu_seconds += row.gpu_seconds;
   EXPECT_DOUBLE_EQ(gpu_seconds, 20);
 
-  kill(trial);
+  ActorDestroyed destroyed{actor(trial).node, trial, actor(trial).incarnation};
+  cluster_.apply(Kill{0, trial});
+  cluster_.apply(destroyed);
+  EXPECT_EQ(cluster_.core().placement().node(destroyed.node)->free().amount("gpu"), 0);
+  answer_orders();
   EXPECT_EQ(actor(second).phase, ActorPhase::dead);
 }
 
@@ -87,6 +91,14 @@ TEST_F(NestedWork, ALimitBlocksOnlyRequestsForItsResource) {
   EXPECT_TRUE(is_alive(spawn(open(), 1)));
   EXPECT_FALSE(is_alive(spawn(open(), 0, 0.5)));
   EXPECT_EQ(cluster_.wait_reason(blocked), WaitReason::queue_limit);
+}
+
+TEST_F(NestedWork, TheWaitingActorsOfAProgramKeepTheLimitForOnlyOneOfThem) {
+  set_queue({.limit = spec_of(2, 1).resources});
+  ProcessId program = open();
+  for (int i = 0; i < 20; ++i) spawn(program, 0.5, 1);
+  cluster_.advance(60'000);
+  EXPECT_TRUE(is_alive(spawn(open(), 1)));
 }
 
 TEST_F(NestedWork, AnActorWithoutResourcesIsListedAndEndsAtTheTimeLimit) {
