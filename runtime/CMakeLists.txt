@@ -29,5 +29,6 @@ troupe_batch(troupe_runtime worker LIGHT FILES worker/* process/store_journal.cp
 troupe_batch(troupe_runtime process LIGHT FILES process/*)
 troupe_batch(troupe_runtime tasks LIGHT FILES agent/tasks/* agent/program_* agent/stage_* agent/job.cpp)
 troupe_batch(troupe_runtime supervisor LIGHT FILES supervisor/* EXCEPT supervisor/submitter.cpp)  # Job clients link that.
+troupe_batch(troupe_runtime environment LIGHT FILES environment/*)
 troupe_batch(troupe_runtime slurm LIGHT FILES slurm/*)
 troupe_batch(troupe_runtime agent LIGHT FILES agent/*)

@@ -30,11 +30,12 @@ troupe_test(Lint.Runs LABELS scripts NEEDS cpu_meter
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/runs_test.py $<TARGET_FILE:cpu_meter>)
 
 # Crashes, exits and tools of workers, and coordination between them.
-foreach(name coordination lifecycle)
+foreach(name coordination lifecycle variables)
   troupe_test_program(worker_${name} SOURCES workers/${name}.cpp DEPENDS troupe_actors)
 endforeach()
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_coordination TESTS Coordination)
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_lifecycle TESTS Lifecycle TimeLimits)
+troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_variables TESTS Variables)
 troupe_script_tests(Workers workers LABELS actors TESTS DebugContainers)
 if(NOT TROUPE_SANITIZE)
   set(tsan_flags -fsanitize=thread)

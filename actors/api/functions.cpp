@@ -22,6 +22,11 @@ FunctionOptions& FunctionOptions::resource(const std::string& name, double amoun
   return *this;
 }
 
+FunctionOptions& FunctionOptions::env(const std::string& name, const std::string& value) {
+  detail::set_variable(variables_, name, value);
+  return *this;
+}
+
 FunctionOptions& FunctionOptions::bundle(const Gang& group, int index) {
   seat_ = group.bundle(index).seat();
   return *this;

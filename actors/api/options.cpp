@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include "runtime/worker/actor_variables.h"
 #include "troupe/errors.h"
 
 namespace troupe {
@@ -16,6 +17,16 @@ void detail::set_resource(Resources& of, const std::string& name, double amount)
 
 ActorOptions& ActorOptions::resource(const std::string& name, double amount) {
   detail::set_resource(resources_, name, amount);
+  return *this;
+}
+
+void detail::set_variable(std::vector<std::string>& variables, const std::string& name,
+                          const std::string& value) {
+  if (auto set = set_actor_variable(variables, name, value); !set) throw_failure(set.error());
+}
+
+ActorOptions& ActorOptions::env(const std::string& name, const std::string& value) {
+  detail::set_variable(variables_, name, value);
   return *this;
 }
 

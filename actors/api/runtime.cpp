@@ -17,6 +17,7 @@
 #include "runtime/device/library_search.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/process/process.h"
+#include "runtime/worker/actor_variables.h"
 #include "runtime/worker/worker_start.h"
 #include "troupe/detail/function_list.h"
 #include "troupe/nodes.h"
@@ -187,6 +188,10 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   if (options.pinned() && options.isolation() == Isolation::light) {
     throw_failure(Error(ErrorKind::invalid_argument, "light actors share a process, which cannot be pinned"));
   }
+  if (!options.env().empty() && options.isolation() == Isolation::light) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        "env cannot be combined with light: light actors share a process and its variables"));
+  }
   if (options.ends_with_handles() && (options.detached() || !options.name().empty())) {
     throw_failure(Error(ErrorKind::invalid_argument,
                         "ends_with_handles cannot be combined with name or detached: a named or detached "
@@ -217,6 +222,12 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   request.get_or_create = options.get_or_create();
   request.light = options.isolation() == Isolation::light;
   request.pinned = options.pinned();
+  request.variables = options.env();
+  if (!request.light && !table.is_cluster_service) {
+    auto variables = variables_of_child(options.env());
+    if (!variables) throw_failure(variables.error());
+    request.variables = std::move(*variables);
+  }
   request.resources = options.resources();
   request.node = options.node();
   request.max_restarts = options.max_restarts();

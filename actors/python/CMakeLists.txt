@@ -30,7 +30,8 @@ target_include_directories(troupe_python SYSTEM PRIVATE ${DLPACK_INCLUDE})
 # Other extensions, such as PyTorch, have their own copies of the same libraries.
 target_link_options(troupe_python PRIVATE LINKER:--exclude-libs,ALL)
 set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPUT_DIRECTORY ${package})
-troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp)
+troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp
+             native/uploaded_directory.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
 add_library(troupe_python_headers INTERFACE)  # For tools/lint.

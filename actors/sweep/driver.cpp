@@ -5,12 +5,14 @@
 
 #include <algorithm>
 #include <cmath>
+#include <cstdlib>
 #include <thread>
 
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/multi_node.h"
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/worker.h"
+#include "runtime/environment/description.h"
 #include "troupe/errors.h"
 #include "troupe/function.h"
 #include "troupe/runtime.h"
@@ -58,18 +60,22 @@ void throw_if_refused(const Error& death) {
 std::string node_with_access(const std::string& directory, const std::string& preferred) {
   std::vector<NodeDescription> all = nodes();
   std::erase_if(all, [](const NodeDescription& node) { return !node.alive; });
+  // A node answers only when it has the program's directory and packages.
+  bool has_environment =
+      std::getenv(kUploadVariable) != nullptr || std::getenv(kRequirementsVariable) != nullptr;
   std::vector<Future<bool>> answers;
   answers.reserve(all.size());
   for (const NodeDescription& node : all)
     answers.push_back(submit<&sees>(FunctionOptions().cpus(0).node(node.name).retries(0).deadline(10s),
                                     journal_of(directory)));
   std::string seeing, blind;
+  bool has_silent_node = false;
   for (std::size_t i = 0; i < all.size(); ++i) {
     try {
       (answers[i].get() ? seeing : blind) = all[i].name;
       if (!seeing.empty() && seeing == preferred) return seeing;
     } catch (const Failure&) {
-      continue;  // The node is drained, or has left meanwhile.
+      has_silent_node = true;  // It is drained, has left meanwhile, or is still preparing the environment.
     }
   }
   if (seeing.empty() && !blind.empty())
@@ -77,6 +83,7 @@ std::string node_with_access(const std::string& directory, const std::string& pr
                         fmt::format("neither {} nor any other node can access {}; start a node on this "
                                     "machine (`troupe node --cpus 0`), then run `troupe sweep resume`",
                                     blind, directory)));
+  if (has_environment && has_silent_node && preferred.empty()) return seeing;
   return blind.empty() ? preferred : seeing;
 }
 

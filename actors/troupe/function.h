@@ -23,6 +23,7 @@
 #include <string>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
 #include "core/base/resources.h"
 #include "troupe/detail/arguments.h"
@@ -48,6 +49,9 @@ class FunctionOptions {
     node_ = std::move(name);
     return *this;
   }
+  // Sets an environment variable, as ActorOptions::env() does. Only functions with the same variables share a
+  // worker process.
+  FunctionOptions& env(const std::string& name, const std::string& value);
   // Takes the resources from one bundle of a placement group, or from any of its bundles (default: no group).
   FunctionOptions& bundle(const Gang& group, int index);
   FunctionOptions& bundle(const Gang& group);
@@ -72,6 +76,7 @@ class FunctionOptions {
   const Resources& resources() const;
   const std::string& node() const { return node_; }
   const GangSeat& seat() const { return seat_; }
+  const std::vector<std::string>& env() const { return variables_; }  // The entries are NAME=value.
   int retries() const { return retries_; }
   bool retry_exceptions() const { return after_exceptions_; }
   bool after_exceptions() const { return after_exceptions_; }
@@ -85,6 +90,7 @@ class FunctionOptions {
   int retries_ = 3;
   bool after_exceptions_ = false;
   std::chrono::nanoseconds deadline_{0};
+  std::vector<std::string> variables_;
 };
 
 namespace detail {

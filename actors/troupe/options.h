@@ -6,6 +6,7 @@
 #include <limits>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "core/base/resources.h"
 #include "runtime/process/actor_failure.h"
@@ -23,6 +24,7 @@ enum class Isolation {
 namespace detail {
 // What a user asks for; InvalidArgument when nothing can be so.
 void set_resource(Resources& of, const std::string& name, double amount);
+void set_variable(std::vector<std::string>& variables, const std::string& name, const std::string& value);
 }  // namespace detail
 
 class DurableActorOptions;
@@ -58,6 +60,12 @@ class ActorOptions {
   ActorOptions& resource(const std::string& name, double amount);
   // Only on the node of this name. Default: any node.
   ActorOptions& node(std::string name) { return node_ = std::move(name), *this; }
+  // Sets an environment variable of its process, in addition to those of the program and of the spawning
+  // actor or function. What it starts inherits the variable, except for light actors. Its process is executed
+  // instead of forked. Throws InvalidArgument for a malformed name, for a variable that the node sets, such
+  // as CUDA_VISIBLE_DEVICES, and above 32 KiB in total. It does not work for light actors or with
+  // in_process().
+  ActorOptions& env(const std::string& name, const std::string& value);
   // How often it is made again after its process or node died; -1: without limit. Default: 0; durable: -1.
   ActorOptions& max_restarts(int value);
   // Only restarts in any span of this length count against max_restarts. Default: all of the actor's life.
@@ -86,6 +94,7 @@ class ActorOptions {
   bool ends_with_handles() const { return ends_with_handles_; }
   const Resources& resources() const { return resources_; }
   const GangSeat& seat() const { return seat_; }
+  const std::vector<std::string>& env() const { return variables_; }  // The entries are NAME=value.
 
  private:
   friend class Gang;
@@ -98,6 +107,7 @@ class ActorOptions {
   Resources resources_;
   GangSeat seat_;  // troupe/gang.h
   std::optional<Durability> durability_;
+  std::vector<std::string> variables_;
 };
 
 // The same setters, so that the compiler knows what is spawned with them.
@@ -113,6 +123,10 @@ class DurableActorOptions : public ActorOptions {
     return ActorOptions::resource(name, amount), *this;
   }
   DurableActorOptions& node(std::string name) { return ActorOptions::node(std::move(name)), *this; }
+  DurableActorOptions& env(const std::string& name, const std::string& value) {
+    ActorOptions::env(name, value);
+    return *this;
+  }
   DurableActorOptions& max_restarts(int value) { return ActorOptions::max_restarts(value), *this; }
   DurableActorOptions& restart_window(std::chrono::milliseconds value) { return within(value); }
   DurableActorOptions& within(std::chrono::milliseconds value) { return ActorOptions::within(value), *this; }
@@ -126,7 +140,7 @@ class DurableActorOptions : public ActorOptions {
   using ActorOptions::get_or_create, ActorOptions::detached, ActorOptions::name, ActorOptions::node,
       ActorOptions::max_restarts, ActorOptions::isolation, ActorOptions::pinned,
       ActorOptions::ends_with_handles, ActorOptions::within, ActorOptions::restart_window,
-      ActorOptions::on_failure;
+      ActorOptions::on_failure, ActorOptions::env;
 
  private:
   friend class ActorOptions;

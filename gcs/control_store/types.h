@@ -126,6 +126,8 @@ struct ActorSpec {
   std::uint16_t threads = 0;  // As in wire::ActorOptions.
   std::string user = {};      // As in wire::ActorSpec.
   std::string queue = {};     // As in wire::ActorSpec.
+  // As in wire::ActorOptions. The values may be secrets, so no listing has them.
+  std::vector<std::string> environment = {};
 
   std::string full_name() const { return qualified_name(user, name); }
   bool operator==(const ActorSpec&) const = default;

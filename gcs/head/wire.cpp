@@ -106,6 +106,7 @@ std::shared_ptr<ActorSpec> read(wire::ActorSpec::Reader from) {
   spec->shared = options.getShared();
   spec->pinned = options.getPinned();
   spec->threads = options.getThreads();
+  spec->environment = texts(options.getEnvironment());
   spec->user = text(from.getUser());
   spec->queue = text(from.getQueue());
   // 0 is any: one below it in unsigned numbers.
@@ -170,6 +171,8 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   options.setShared(from.shared);
   options.setPinned(from.pinned);
   options.setThreads(from.threads);
+  if (!from.environment.empty())
+    write_texts([&](unsigned n) { return options.initEnvironment(n); }, from.environment);
   options.setGang(from.seat.gang.value);
   options.setBundle(from.seat.bundle + 1);
   options.setElsewhere(from.seat.elsewhere);

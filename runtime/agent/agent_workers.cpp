@@ -131,6 +131,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
   worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();
   if (!light) {
+    for (auto entry : spec.getOptions().getEnvironment()) worker->variables.push_back(text(entry));
     for (auto slot : placement.getGpus()) worker->gpus.push_back(slot);
     for (auto amount : spec.getOptions().getResources()) {
       if (amount.getName() == "gpu") worker->gpu_units = std::min(amount.getUnits(), Resources::kOne);

@@ -48,7 +48,7 @@ void Job::start(std::shared_ptr<WorkerProcess> worker) {
 
 void Job::pump() {
   if (ended_ || pausing_) return;
-  if (launching_ == Launching::off && !waiting_.empty()) prepare_program();
+  if (launching_ == Launching::off && !waiting_.empty()) prepare_environment();
   while (launching_ == Launching::ready && !pausing_ && !waiting_.empty() &&
          launched_.size() < (retry_.in_trouble() ? 1 : kAtOnce)) {
     auto next = std::move(waiting_.front());
@@ -171,6 +171,7 @@ void Job::launch(std::shared_ptr<WorkerProcess> worker) {
     return not_started(std::move(worker), error);
   }
   WorkerStart start = hooks_.parameters(*worker);
+  start.variables = variables_of(*worker);
   if (worker->gpus.size() > 1 && start.devices.find("MIG-") != std::string::npos) {
     hooks_.output(*this,
                   fmt::format("an actor holds several GPUs of node {}, including a MIG instance, and CUDA "

@@ -20,6 +20,7 @@
 #include "runtime/agent/stage_program.h"
 #include "runtime/agent/start_retry.h"
 #include "runtime/agent/starter.h"
+#include "runtime/agent/upload_scratch.h"
 #include "runtime/agent/worker_process.h"
 
 namespace troupe {
@@ -74,6 +75,10 @@ class Job {
   enum class Launching { off, staging, coming, ready };
 
   void pump();
+  // job_staging.cpp
+  void prepare_environment();  // It continues with prepare_program().
+  void on_environment_staged(const Result<StagedProgram>& staged);
+  std::vector<std::string> variables_of(const WorkerProcess& worker) const;
   // job_program.cpp
   void prepare_program();
   kj::Promise<Result<StagedProgram>> stage(bool accepts_any_build);
@@ -104,6 +109,8 @@ class Job {
   Hooks hooks_;
   LineLimit limit_{200};
   StagedProgram program_;
+  std::shared_ptr<UploadScratch> upload_scratch_;
+  std::vector<Relocation> relocations_;  // They have been applied to description_, in this order.
   std::optional<JobCgroup> cgroup_;
   kj::TimePoint staged_at_ = kj::origin<kj::TimePoint>();
   std::string last_refusal_;

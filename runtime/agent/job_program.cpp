@@ -10,6 +10,7 @@
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
 #include "runtime/agent/job.h"
+#include "runtime/environment/description.h"
 #include "runtime/worker/fallback_directory.h"
 #include "runtime/worker/inherited_attributes.h"
 
@@ -38,6 +39,10 @@ std::vector<std::string> Job::environment() const {
     if (is_service)
       std::erase_if(inherited, [](const std::string& entry) { return !entry.starts_with("TROUPE_"); });
     environment = overlay_environment(inherited, own);
+    // An agent that a batch job has started has that job's description.
+    for (const char* name : kDescriptionVariables) {
+      if (!find_variable(description_.environment, name)) erase_variable(environment, name);
+    }
     // They describe the allocation of the agent. Lightning, for example, would take SLURM_NTASKS as its world
     // size.
     std::erase_if(environment, [this](const std::string& entry) {

@@ -28,6 +28,7 @@ class Downloader {
       : job_(job), head_(std::move(head)), is_stopping_(is_stopping) {}
 
   bool is_canceled() const { return is_stopping_ || Clock::now() >= deadline_; }
+  std::optional<std::string> head() const { return head_.empty() ? std::nullopt : std::optional(head_); }
 
   Result<std::string> download(std::size_t index, const BlobDirectory& to) const {
     std::optional<Clock::time_point> first_failure;
@@ -60,7 +61,7 @@ class Downloader {
 
   Result<std::string> try_download(std::size_t index, const BlobDirectory& to) const try {
     ControlLoop loop;
-    auto connection = wait(loop, find_head(loop, head_.empty() ? std::nullopt : std::optional(head_)));
+    auto connection = wait(loop, find_head(loop, head()));
     auto door = connection->bootstrap().castAs<wire::Door>();
     auto request = door.programFileRequest();
     request.setJob(job_);
@@ -84,6 +85,12 @@ class Downloader {
 };
 
 Result<StagedProgram> stage_from_cluster(const StageRequest& request, const Downloader& downloader) {
+  if (!request.environment_scratch.empty()) {
+    auto staged = stage_environment(request.environment, request.environment_scratch, downloader.head(),
+                                    [&] { return downloader.is_canceled(); });
+    if (!staged) return staged.error();
+    return StagedProgram{.environment = *staged};
+  }
   auto blobs = blobs_path();
   if (!blobs) return blobs.error();
   return stage_program(

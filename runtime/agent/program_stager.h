@@ -1,4 +1,5 @@
-// Runs stage_program() on background threads, and downloads the files from the cluster.
+// Runs stage_program() and stage_environment() on background threads, and downloads the files from the
+// cluster.
 //
 // AgentState owns it, on the control thread. The destructor cancels the downloads and joins the threads.
 #pragma once

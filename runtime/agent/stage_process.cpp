@@ -38,6 +38,7 @@ struct StageReply {
   std::string library_path;
   std::vector<std::string> downloaded;
   std::string preload;
+  StagedEnvironment environment;
 };
 
 // The user controls the child, so the reply is not trusted.
@@ -54,7 +55,8 @@ Result<StagedProgram> receive_stage_reply(int socket) try {
   if (reply.has_failed)
     return Error(std::min(static_cast<ErrorKind>(reply.kind), kLastErrorKind), reply.message);
   return StagedProgram{reply.executable, reply.library_path, reply.downloaded,
-                       reply.preload,    reply.message,      pin};
+                       reply.preload,    reply.message,      pin,
+                       reply.environment};
 } catch (const std::exception&) {
   return Error(ErrorKind::internal, "the process that prepares the program has sent an invalid result");
 }
@@ -114,7 +116,7 @@ int serve_stage_request() {
   Writer reply;
   encode(reply,
          staged ? StageReply{false, 0, staged->warning, staged->executable, staged->library_path,
-                             staged->downloaded, staged->preload}
+                             staged->downloaded, staged->preload, staged->environment}
                 : StageReply{true, static_cast<std::uint16_t>(staged.error().kind), staged.error().message});
   std::vector<int> pins;
   if (staged && staged->pin) pins.push_back(staged->pin->get());

@@ -11,6 +11,7 @@
 #include "core/blobs/blob_directory.h"
 #include "core/os/fd.h"
 #include "core/programs/manifest.h"
+#include "runtime/environment/stage_environment.h"
 
 namespace troupe {
 
@@ -24,6 +25,8 @@ struct StageRequest {
   std::int64_t job_started_unix_ms = 0;
   bool driver_exited = false;
   std::vector<std::string> cgroups = {};  // For SpawnOptions, if a process stages the program as its owner.
+  // If it is set, the request is for stage_environment(), and has no manifest.
+  std::string environment_scratch = {};
 };
 
 struct StagedProgram {
@@ -33,6 +36,7 @@ struct StagedProgram {
   std::string preload;                  // An entry that replaces LD_PRELOAD, or empty.
   std::string warning;                  // Explains why the executable is not the build in the manifest.
   std::shared_ptr<UniqueFd> pin;        // ProgramCache::pin()
+  StagedEnvironment environment = {};   // The only result of a request for stage_environment().
 };
 
 struct ProgramSource {

@@ -26,6 +26,7 @@ class StartRetry {
   kj::Maybe<kj::Duration> failed(kj::TimePoint now);
   void succeeded() { in_trouble_ = false; }
   bool in_trouble() const { return in_trouble_; }
+  bool has_patience(kj::TimePoint now) const { return !in_trouble_ || now < since_ + kPatience; }
 
   // What the workers that waited are told.
   static Error given_up(Error why);

@@ -50,11 +50,12 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   std::vector<unsigned> gpus;
   std::int64_t gpu_units = 0;  // its share of each
   std::int64_t cpu_units = 0;
-  int threads = 0;          // It applies if cpu_units is 0.
-  std::vector<int> cpus;    // that it is pinned to; empty: it is not
-  bool is_durable = false;  // One of its actors is.
-  bool shared = true;       // the classes of all its actors are: it may be of another build
-  bool is_refused = false;  // It was not started, because this node cannot run the job's program.
+  int threads = 0;                     // It applies if cpu_units is 0.
+  std::vector<int> cpus;               // that it is pinned to; empty: it is not
+  std::vector<std::string> variables;  // Of its actor, in addition to those of the job.
+  bool is_durable = false;             // One of its actors is.
+  bool shared = true;                  // the classes of all its actors are: it may be of another build
+  bool is_refused = false;             // It was not started, because this node cannot run the job's program.
   LineLimit limit{200};
   bool wanted = false;  // its start was asked for: once, though all its actors may leave before it comes
   struct Hosted {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "core/control/release_wire.h"
+#include "core/os/process.h"
 #include "core/programs/manifest_wire.h"
 #include "core/text/strings.h"
 #include "runtime/process/fingerprint.h"
@@ -56,12 +57,17 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   auto args = to.initArguments(static_cast<unsigned>(arguments.size()));
   for (unsigned i = 0; i < args.size(); ++i) args.set(i, arguments[i].c_str());
   std::vector<const char*> passed;
+  const Interpreter binding = interpreter() != nullptr ? *interpreter() : Interpreter();
   for (char** entry = environ; *entry != nullptr; ++entry) {
+    std::string_view text = *entry;
+    if (find_variable(binding.worker_variables, text.substr(0, text.find('=')))) continue;
     if (is_passed_on(*entry) && !is_network_setting_of_node(*entry)) passed.push_back(*entry);
   }
+  for (const std::string& entry : binding.worker_variables) passed.push_back(entry.c_str());
   // What a job starts is its submitter's, whoever runs the node.
   static const std::string user = "TROUPE_USER=" + user_at_host();
-  if (std::getenv("TROUPE_USER") == nullptr) passed.push_back(user.c_str());
+  if (std::getenv("TROUPE_USER") == nullptr && !find_variable(binding.worker_variables, "TROUPE_USER"))
+    passed.push_back(user.c_str());
   std::error_code gone;
   std::string now = std::filesystem::current_path(gone), other = kFallbackDirectoryVariable + now;
   if (now != worker_directory()) passed.push_back(other.c_str());
@@ -70,7 +76,7 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   passed.push_back(called.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
-  to.setDirectory(worker_directory().c_str());
+  to.setDirectory((binding.worker_directory.empty() ? worker_directory() : binding.worker_directory).c_str());
   to.setHostId(self.host_id.c_str());
   to.setPid(::getpid());
   to.setHasOutbox(true);

@@ -34,9 +34,10 @@ struct SpawnRequest {
   std::vector<std::byte> args;
   std::string name;
   bool detached = false, get_or_create = false, light = false;
-  bool shared = false;  // another build of the program may host it
-  bool pinned = false;  // to CPUs of its own choice
-  int threads = 0;      // OMP_NUM_THREADS, if the actor runs on the CPUs of another actor.
+  bool shared = false;                 // another build of the program may host it
+  bool pinned = false;                 // to CPUs of its own choice
+  int threads = 0;                     // OMP_NUM_THREADS, if the actor runs on the CPUs of another actor.
+  std::vector<std::string> variables;  // See runtime/worker/actor_variables.h.
   Resources resources;
   std::string node;
   int max_restarts = 0;

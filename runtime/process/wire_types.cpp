@@ -35,6 +35,10 @@ void write_spec(wire::ActorSpec::Builder to, const SpawnRequest& request) {
   options.setShared(request.shared);
   options.setPinned(request.pinned);
   options.setThreads(static_cast<std::uint16_t>(request.threads));
+  if (!request.variables.empty()) {
+    auto variables = options.initEnvironment(static_cast<unsigned>(request.variables.size()));
+    for (unsigned i = 0; i < variables.size(); ++i) variables.set(i, request.variables[i].c_str());
+  }
   options.setGang(request.seat.gang.value);
   options.setBundle(request.seat.bundle);
   options.setElsewhere(request.seat.elsewhere);

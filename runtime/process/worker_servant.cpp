@@ -16,6 +16,7 @@
 #include "runtime/lane/lane.h"
 #include "runtime/process/supervisor.h"
 #include "runtime/process/wire_types.h"
+#include "runtime/worker/actor_variables.h"
 
 namespace troupe {
 namespace {
@@ -173,6 +174,18 @@ void WorkerServant::place(wire::Placement::Reader placement) {
                   Error(ErrorKind::mismatch, std::string("the program in the worker has no actor class ") +
                                                  spec.getClassName().cStr() + "; it has " + class_names()));
     return;
+  }
+  if (auto given = spec.getOptions().getEnvironment(); given.size() > 0) {
+    if (start_.variables.empty()) {
+      report_failed(identity.id, identity.incarnation,
+                    Error(ErrorKind::invalid_argument,
+                          "the option env needs a worker process on a node of release 0.5 or later, so it "
+                          "does not work with in_process() or on an older node"));
+      return;
+    }
+    std::vector<std::string> variables;
+    for (auto entry : given) variables.emplace_back(entry.cStr());
+    set_own_variables(std::move(variables));
   }
   if (hosted_.count(identity.id)) return;                               // a repeated request
   while (lanes_[next_lane_ % lanes_.size()]->drivable()) ++next_lane_;  // that is for threads on no lane

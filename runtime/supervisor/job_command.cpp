@@ -102,6 +102,7 @@ Result<std::string> locate_command(Launch& launch) {
   else
     ::unsetenv("PATH");
   yield_to_nccl_configuration(launch.environment);
+  describe_environment(launch);
   auto wrapped = wrap_command(launch, workdir);
   if (!wrapped) return wrapped.error();
   launch.command = std::move(*wrapped);

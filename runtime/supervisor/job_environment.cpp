@@ -7,11 +7,12 @@
 #include <filesystem>
 #include <set>
 
-#include "core/config/home.h"
 #include "core/os/affinity.h"
 #include "core/os/child_process.h"
 #include "core/text/strings.h"
 #include "runtime/agent/tasks/task_environment.h"
+#include "runtime/environment/description.h"
+#include "runtime/environment/packages.h"
 
 namespace troupe::node_tasks {
 namespace {
@@ -19,19 +20,8 @@ namespace {
 using Words = std::vector<std::string>;
 
 constexpr std::chrono::seconds kRemovalTimeout(10);
-// The files of the working directory must not shadow Python's standard modules.
-constexpr const char* kPythonPrologue =
-    "import sys; sys.path[:] = filter(None, sys.path); exec(sys.argv.pop(1))";
 
 void append_words(Words& to, const Words& more) { to.insert(to.end(), more.begin(), more.end()); }
-
-Result<std::string> environment_cache(const Launch& launch) {
-  Result<std::string> parent = launch.owner_directory.empty() ? home() : launch.owner_directory;
-  if (!parent) return parent;
-  std::string cache = *parent + "/environments";
-  if (auto made = make_private_directory(cache); !made) return made.error();
-  return cache;
-}
 
 std::string environment_link(const Launch& launch, const std::string& cache) {
   return cache + "/task-" + find_variable(launch.environment, kTaskVariable).value_or("");
@@ -109,6 +99,16 @@ Result<Words> container_command(const Launch& launch, const std::string& workdir
 
 }  // namespace
 
+void describe_environment(Launch& launch) {
+  // A job that another job has submitted has only its own options. --pip adds its part when it has run.
+  for (const char* name : kDescriptionVariables) erase_variable(launch.environment, name);
+  if (!launch.image.empty()) replace_variable(launch.environment, kImageVariable, launch.image);
+  if (launch.tree.empty()) return;
+  std::error_code ignored;
+  replace_variable(launch.environment, kUploadVariable, launch.tree);
+  replace_variable(launch.environment, kUploadPathVariable, std::filesystem::current_path(ignored).string());
+}
+
 Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
   Words command = launch.command;
   std::set<std::string> mounts = {std::filesystem::path(workdir + "/.").lexically_normal().parent_path()};
@@ -117,12 +117,10 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
       return Error(
           ErrorKind::not_found,
           fmt::format("--pip needs python3, which is not in the job's PATH on node {}", launch.node_name));
-    auto cache = environment_cache(launch);
+    auto cache = environment_cache(launch.owner_directory);
     if (!cache) return cache.error();
-    command = {"python3",           "-c",
-               kPythonPrologue,     requirements_module(),
-               launch.requirements, environment_link(launch, *cache),
-               launch.image};
+    command = requirements_command("python3");
+    append_words(command, {launch.requirements, environment_link(launch, *cache), launch.image});
     append_words(command, launch.command);
     mounts.insert(*cache);
     if (launch.requirements.starts_with('/'))
@@ -137,7 +135,8 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
 void release_environment(const Launch& launch) {
   if (launch.requirements.empty()) return;
   FileAccessAs as_owner(launch.account);
-  if (auto cache = environment_cache(launch)) ::unlink(environment_link(launch, *cache).c_str());
+  if (auto cache = environment_cache(launch.owner_directory))
+    ::unlink(environment_link(launch, *cache).c_str());
 }
 
 void remove_containers(const Launch& launch) {

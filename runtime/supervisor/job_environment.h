@@ -11,6 +11,10 @@
 
 namespace troupe::node_tasks {
 
+// Adds the description of the job's environment to its variables, so that the actors of its programs get that
+// environment on every node. The working directory must be the job's.
+void describe_environment(Launch& launch);
+
 // Returns the command to execute, which is the job's own if it has neither option. Fails with not_found if
 // the node has no container runtime for the image.
 Result<std::vector<std::string>> wrap_command(const Launch& launch, const std::string& workdir);
@@ -20,8 +24,5 @@ void release_environment(const Launch& launch);
 
 // Deletes the containers that Podman has left because it was killed. It waits for at most 10 s.
 void remove_containers(const Launch& launch);
-
-// Returns the text of python/troupe_requirements.py.
-std::string requirements_module();
 
 }  // namespace troupe::node_tasks

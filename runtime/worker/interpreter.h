@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace troupe {
 
@@ -15,7 +16,9 @@ struct Interpreter {
   // Runs on the main thread of a new worker, before it has other threads. It reseeds what the zygote has
   // seeded.
   void (*on_worker_start)() = nullptr;
-  std::string (*describe_stacks)() = nullptr;  // For `troupe stack`. It must return within a second.
+  std::string (*describe_stacks)() = nullptr;      // For `troupe stack`. It must return within a second.
+  std::vector<std::string> worker_variables = {};  // NAME=value. They replace the driver's in its workers.
+  std::string worker_directory = {};               // If it is empty, workers start in the driver's.
 };
 
 void install_interpreter(Interpreter interpreter);

@@ -74,6 +74,8 @@ std::string WorkerStart::encode() const {
   put(out, channel_fd), put(out, isolation), put(out, lanes);
   put(out, journals), put(out, socket_dir), put(out, tcp_host), put(out, token_hex);
   put(out, set_devices ? 1 : 0), put(out, devices), put(out, gpu_units), put(out, threads), put(out, cpus);
+  if (!variables.empty()) put(out, variables.size());
+  for (const std::string& entry : variables) put(out, entry);
   return out;
 }
 
@@ -102,6 +104,12 @@ Result<WorkerStart> WorkerStart::decode(std::string_view text) {
   fields.get(out.journals), fields.get(out.socket_dir), fields.get(out.tcp_host), fields.get(out.token_hex);
   fields.get(set_devices), fields.get(out.devices), fields.get(out.gpu_units), fields.get(out.threads);
   fields.get(out.cpus);
+  if (!fields.rest.empty()) {
+    std::size_t count = 0;
+    fields.get(count);
+    fields.good = fields.good && count > 0;
+    for (; fields.good && count > 0; --count) fields.get(out.variables.emplace_back());
+  }
   if (!fields.good || !fields.rest.empty()) {
     return Error(ErrorKind::invalid_argument, "the worker's parameters are corrupt");
   }

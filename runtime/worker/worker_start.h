@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "core/base/error.h"
 
@@ -32,6 +33,9 @@ struct WorkerStart {
   int threads = 0;             // OMP_NUM_THREADS, unless the program's environment has one; 0: none
   std::string cpus;            // that it runs on, as "0,1"; empty: any
   std::int64_t gpu_units = 0;  // of each GPU it sees, its share: Resources::kOne is all of it
+  // Of its actor, as NAME=value. They are encoded last, so without any, programs of release 0.4 can decode
+  // it.
+  std::vector<std::string> variables = {};
 
   std::string encode() const;  // text without NUL
   static Result<WorkerStart> decode(std::string_view text);

@@ -109,7 +109,7 @@ class Zygote {
       return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
     if (auto known = WorkerStart::check_format(text); !known) return failed(token, known.error(), EINVAL);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
-    if (!program_.empty() || needs_own_thread_count(text)) return execute(token, text, fds);
+    if (!program_.empty() || needs_new_process(text)) return execute(token, text, fds);
     bool starves = child_starves.fires();
     // Parsed only in the child: the parent has more to fork.
     SpawnOptions options;
@@ -121,11 +121,10 @@ class Zygote {
     become_worker(text, fds);
   }
 
-  // Only a new process reads OMP_NUM_THREADS again.
-  bool needs_own_thread_count(std::string_view text) const {
-    if (!threads_are_fixed_) return false;
+  // Only a new process reads again the variables that libraries read when they load, such as OMP_NUM_THREADS.
+  bool needs_new_process(std::string_view text) const {
     auto start = WorkerStart::decode(text);
-    return start && start->threads > 0;
+    return start && (!start->variables.empty() || (threads_are_fixed_ && start->threads > 0));
   }
 
   static void leave_no_descriptors() {
@@ -168,6 +167,7 @@ class Zygote {
     if (start->set_devices) more.push_back("CUDA_VISIBLE_DEVICES=" + start->devices);
     if (start->threads > 0 && std::getenv(kThreads) == nullptr)
       more.push_back(std::string(kThreads) + "=" + std::to_string(start->threads));
+    more.insert(more.end(), start->variables.begin(), start->variables.end());
     options.environment = overlay_environment(more, {});
     options.fds = {
         {fds[1].get(), STDOUT_FILENO}, {fds[2].get(), STDERR_FILENO}, {fds[0].get(), start->channel_fd}};

@@ -21,7 +21,8 @@ ON_PUBLIC_HEADERS = ("actors/data/", "actors/serve/", "actors/support/", "actors
 UTILITIES = {"core/base/backoff.h", "core/base/clock.h", "core/base/concurrently.h", "core/base/labels.h",
              "core/blobs/directory_listing.h",
              "core/blobs/hash.h", "core/os/capture.h", "core/os/files.h", "core/os/process.h", "core/os/signals.h",
-             "core/os/torchrun.h", "core/programs/elf_file.h", "core/text/strings.h", "runtime/agent/visible_gpus.h"}
+             "core/os/torchrun.h", "core/programs/elf_file.h", "core/text/strings.h", "runtime/agent/visible_gpus.h",
+             "runtime/environment/description.h"}
 COMMANDS = "tools/troupe/"
 # The directory of the troupe command that is not a command itself, and that every command may include.
 SHARED_BY_COMMANDS = "tools/troupe/cli"

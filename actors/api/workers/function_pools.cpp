@@ -39,21 +39,22 @@ FunctionPools& FunctionPools::of(Lane& lane) {
 WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
   const Resources& resources = options.resources();
   for (Entry& entry : entries_) {
-    if (entry.resources == resources && entry.node == options.node() && entry.seat == options.seat())
+    if (entry.resources == resources && entry.node == options.node() && entry.seat == options.seat() &&
+        entry.variables == options.env())
       return *entry.pool;
   }
   // The light actors of a lane share its pools, so the workers belong to none of them.
   ActorId owner = worker_ != nullptr ? worker_->id() : lane_.hands_off() ? ActorId() : running_actor();
   WorkerPool::Trade trade;
   trade.what = "the worker pool for functions";
-  trade.spawn = [resources, node = options.node(), seat = options.seat(), owner] {
-    return FunctionWorker::spawn(resources, node, seat, owner);
+  trade.spawn = [resources, node = options.node(), seat = options.seat(), owner, variables = options.env()] {
+    return FunctionWorker::spawn(resources, node, seat, owner, variables);
   };
   // The free resources of nodes say nothing about those of a bundle.
   if (options.node().empty() && !options.seat().gang && !reservation()) {
     trade.resources = resources;
-    trade.spawn_on = [resources, owner](const std::string& node) {
-      return FunctionWorker::spawn(resources, node, {}, owner);
+    trade.spawn_on = [resources, owner, variables = options.env()](const std::string& node) {
+      return FunctionWorker::spawn(resources, node, {}, owner, variables);
     };
   }
   trade.others_wait = [this] { return has_unmet_demand(); };
@@ -72,7 +73,7 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
   }
   auto pool = std::make_shared<WorkerPool>(lane_, rules, std::move(trade));
-  entries_.push_back({resources, options.node(), options.seat(), pool, fits_locally});
+  entries_.push_back({resources, options.node(), options.seat(), pool, fits_locally, options.env()});
   if (fits_locally) pool->lend(local_slots_);
   return *pool;
 }

@@ -1,5 +1,5 @@
-// The worker pools of one submitter of remote functions: one for each combination of resources, node and
-// bundle.
+// The worker pools of one submitter of remote functions: one for each combination of resources, node,
+// bundle and variables.
 //
 // A FunctionWorker owns the pools for its nested functions, and a lane owns those of all other code that runs
 // on it. All methods require the lock of that lane.
@@ -8,6 +8,7 @@
 #include <deque>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "actors/api/workers/worker_pool.h"
 #include "troupe/function.h"
@@ -42,6 +43,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
     GangSeat seat;
     std::shared_ptr<WorkerPool> pool;
     bool fits_locally = false;
+    std::vector<std::string> variables;
   };
   bool has_unmet_demand() const;
 

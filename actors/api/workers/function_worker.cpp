@@ -17,6 +17,7 @@
 #include "core/base/pool_trim.h"
 #include "runtime/call/route.h"
 #include "runtime/process/process.h"
+#include "runtime/worker/actor_variables.h"
 #include "troupe/detail/keep_resources.h"
 
 namespace troupe::detail {
@@ -41,8 +42,11 @@ std::atomic<ActorId> process_parent;
 std::atomic<int> in_process_workers;
 
 ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
-                     int depth) {
+                     int depth, const std::vector<std::string>& variables = {}) {
   SpawnRequest request;
+  auto all_variables = variables_of_child(variables);
+  if (!all_variables) throw_failure(all_variables.error());
+  request.variables = std::move(*all_variables);
   request.class_name = function_table().name;
   Writer args;
   encode(args, resources.all());
@@ -154,8 +158,8 @@ Invocation* FunctionWorker::decode_stand_in_report(Reader& args) {
 }
 
 ActorId FunctionWorker::spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
-                              ActorId owner) {
-  return spawn_worker(resources, node, seat, owner, 0);
+                              ActorId owner, const std::vector<std::string>& variables) {
+  return spawn_worker(resources, node, seat, owner, 0, variables);
 }
 
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
@@ -272,7 +276,7 @@ bool FunctionWorker::can_host(const FunctionOptions& options) const {
   const GangSeat& seat = options.seat();
   bool is_in_seat =
       !seat.gang || (seat.gang == seat_.gang && (seat.bundle == 0 || seat.bundle == seat_.bundle));
-  return resources_.covers(options.resources()) && is_in_seat &&
+  return resources_.covers(options.resources()) && is_in_seat && has_own_variables(options.env()) &&
          (options.node().empty() || options.node() == cell_.identity().node_name);
 }
 

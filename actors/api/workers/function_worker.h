@@ -35,7 +35,7 @@ class FunctionWorker final : private CallGate {
 
   // Throws Failure if the worker cannot be requested.
   static ActorId spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
-                       ActorId owner);
+                       ActorId owner, const std::vector<std::string>& variables);
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 

@@ -39,6 +39,8 @@ class Settings {
   Options with_resources(Options options) const {
     for (const auto& [name, amount] : get<std::map<std::string, double>>("resources"))
       options.resource(name, amount);
+    for (auto [name, value] : get<nb::dict>("variables"))
+      options.env(nb::cast<nb::bytes>(name).c_str(), nb::cast<nb::bytes>(value).c_str());
     return options.node(get<std::string>("node"));
   }
 
@@ -223,6 +225,7 @@ struct Function {
 PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb::tuple& args,
                     const nb::dict& kwargs) {
   const ActorOptions options = Settings(settings).actor_options();
+  if (options.detached()) keep_uploaded_directory();
   // The head keeps the arguments of a detached actor longer than any object lives.
   Call call = to_call(nb::borrow<nb::args>(args), nb::borrow<nb::kwargs>(kwargs),
                       options.detached() ? kNeverStored : kMaxInlineBytes);

@@ -10,6 +10,7 @@
 #include "core/cluster/release.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/process/process.h"
+#include "runtime/worker/actor_variables.h"
 #include "troupe/context.h"
 #include "troupe/detail/function_list.h"
 #include "troupe/runtime.h"
@@ -53,15 +54,23 @@ void bind_errors(nb::module_& module) {
 }
 
 PyMailbox start(std::vector<std::string> worker_command, std::string job_name, std::string troupe_command,
-                std::string head, std::vector<std::string> local_cluster) {
+                std::string head, std::vector<std::string> local_cluster,
+                const std::vector<nb::bytes>& worker_variables, const nb::bytes& working_directory) {
   StartOptions options{std::move(worker_command), std::move(job_name), std::move(troupe_command),
                        std::move(head), std::move(local_cluster)};
+  for (const nb::bytes& entry : worker_variables) options.worker_variables.emplace_back(entry.c_str());
+  options.working_directory = working_directory.c_str();
   return run_in_background([options = std::move(options)](const auto&) -> Mailbox::Letter {
     return [connection = connect(options)] {
       begin_session(connection);
       return nb::none();
     };
   });
+}
+
+void check_worker_variable(const nb::bytes& name, const nb::bytes& value) {
+  if (auto checked = check_variable({name.c_str(), name.size()}, {value.c_str(), value.size()}); !checked)
+    throw nb::value_error(("env_vars: " + checked.error().message).c_str());
 }
 
 nb::dict amounts_of(const Resources& resources) {
@@ -110,6 +119,7 @@ NB_MODULE(_native, module) {
   module.def("session", &current_session);
   module.def("is_worker", &is_worker);
   module.def("environment", &environment_entries);
+  module.def("check_variable", &check_worker_variable);
   module.def("nodes", &list_nodes);
   module.def("identity", &identity);
   module.def("is_canceled", [] {

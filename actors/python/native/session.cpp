@@ -11,6 +11,9 @@
 
 #include "actors/python/native/gil.h"
 #include "actors/python/native/promises.h"
+#include "actors/python/native/uploaded_directory.h"
+#include "core/os/process.h"
+#include "runtime/environment/description.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/interpreter.h"
@@ -22,7 +25,14 @@ class Connection {
  public:
   explicit Connection(const StartOptions& options) {
     std::lock_guard lock(mutex());
-    install_interpreter({options.worker_command.at(0), options.job_name, options.troupe_command});
+    Interpreter python{options.worker_command.at(0), options.job_name, options.troupe_command};
+    python.worker_variables = options.worker_variables;
+    if (!options.working_directory.empty()) {
+      upload_.emplace(options.working_directory);
+      replace_variable(python.worker_variables, kUploadVariable, upload_->tree());
+      python.worker_directory = find_variable(python.worker_variables, kUploadPathVariable).value_or("");
+    }
+    install_interpreter(std::move(python));
     if (!options.local_cluster.empty()) {
       auto launched = OwnCluster::launch(options.local_cluster);
       if (!launched) throw_failure(launched.error());
@@ -36,6 +46,8 @@ class Connection {
     runtime_.emplace(
         static_cast<int>(arguments.size()), arguments.data(), promise_classes(),
         options.head == "auto" ? RuntimeOptions().own_cluster(false) : RuntimeOptions().head(options.head));
+    bool is_named = !options.head.empty() && options.head != "auto";
+    if (upload_) upload_->share(is_named ? std::optional(options.head) : std::nullopt);
   }
   ~Connection() {
     if (::getpid() != creator_) {
@@ -43,10 +55,13 @@ class Connection {
       return;
     }
     std::lock_guard lock(mutex());
+    if (upload_ && !keeps_upload_) upload_->unshare();
     runtime_.reset();
     cluster_.reset();
   }
   Connection(const Connection&) = delete;
+
+  void keep_upload() { keeps_upload_ = true; }
 
  private:
   // The connection of an interrupted troupe.init() may still be starting or ending.
@@ -58,6 +73,8 @@ class Connection {
   pid_t creator_ = ::getpid();
   std::unique_ptr<OwnCluster> cluster_;
   std::optional<Runtime> runtime_;
+  std::optional<UploadedDirectory> upload_;
+  bool keeps_upload_ = false;
 };
 
 namespace {
@@ -117,6 +134,10 @@ std::shared_ptr<Connection> connect(const StartOptions& options) {
 void begin_session(std::shared_ptr<Connection> connection) {
   current_connection() = std::move(connection);
   running_session = ++last_session;
+}
+
+void keep_uploaded_directory() {
+  if (current_connection()) current_connection()->keep_upload();
 }
 
 void end_session() {

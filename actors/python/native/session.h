@@ -20,6 +20,9 @@ struct StartOptions {
   std::string job_name, troupe_command;
   std::string head;  // With "auto", a cluster must be running. If it is empty, one is started otherwise.
   std::vector<std::string> local_cluster;  // If there are options of `troupe local`, it is started with them.
+  std::vector<std::string> worker_variables;  // NAME=value.
+  // The directory to upload, if any. Workers start in its copy, whose path kUploadPathVariable stands for.
+  std::string working_directory;
 };
 
 // A connection to a cluster. It blocks while it is created or destroyed, and needs no GIL.
@@ -30,6 +33,9 @@ std::shared_ptr<Connection> connect(const StartOptions& options);
 void begin_session(std::shared_ptr<Connection> connection);
 void end_session();
 [[noreturn]] void run_worker(void (*on_start)());
+
+// Leaves the uploaded directory on the head when the session ends, for detached actors. It requires the GIL.
+void keep_uploaded_directory();
 
 // Counts a thread that uses the runtime without the GIL. Create and destroy it with the GIL.
 class SessionUse {

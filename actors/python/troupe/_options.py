@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from . import _native
+from ._environment import checked_option, variables_of_option
 from ._placement import PlacementGroup, PlacementGroupSchedulingStrategy
 from ._runtime import RESOURCE_NAMES
 
@@ -42,13 +43,14 @@ _RULES: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "retry_exceptions": ("True, False or a list of exception classes", _is_retry_rule),
     "placement_group": ("a PlacementGroup", lambda value: isinstance(value, PlacementGroup)),
     "placement_group_bundle_index": ("an integer >= 0, or -1 for any bundle", _is_count(-1)),
+    "runtime_env": ("a dict", lambda value: isinstance(value, Mapping)),
     "scheduling_strategy": ('"DEFAULT" or a PlacementGroupSchedulingStrategy', lambda value: value == "DEFAULT" or isinstance(value, PlacementGroupSchedulingStrategy)),
 }
 _ALIASES = {"num_cpus": "cpus", "num_gpus": "gpus"}
 _PLACE = {"cpus", "gpus", "memory", "resources", "node", "placement_group", "placement_group_bundle_index", "scheduling_strategy"}
 ALLOWED = {
-    "an actor": _PLACE | {"name", "lifetime", "get_if_exists", "max_restarts", "max_task_retries", "max_concurrency"},
-    "a function": _PLACE | {"name", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
+    "an actor": _PLACE | {"name", "runtime_env", "lifetime", "get_if_exists", "max_restarts", "max_task_retries", "max_concurrency"},
+    "a function": _PLACE | {"name", "runtime_env", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a method": {"max_task_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a C++ method": {"max_task_retries", "timeout"},
 }
@@ -68,7 +70,7 @@ def merged(subject: str, earlier: Given, later: Given) -> Given:
             expected, is_valid = _RULES["get_if_exists"]
         if value is not None and not is_valid(value):
             raise ValueError(f"{spelling} must be {expected}, got {value!r}")
-        result[name] = value
+        result[name] = checked_option(value) if name == "runtime_env" and value is not None else value
     if isinstance(strategy := result.pop("scheduling_strategy", None), PlacementGroupSchedulingStrategy):
         result.update(vars(strategy))
     return {name: value for name, value in result.items() if value is not None}
@@ -92,6 +94,7 @@ class Options:
     num_returns: int
     streams: bool
     backpressure: bool
+    variables: dict[bytes, bytes]
 
     @staticmethod
     def of(given: Given, is_generator: bool = False) -> Options:
@@ -107,5 +110,5 @@ class Options:
             {**given.get("resources", {}), **own}, given.get("node", ""), group and group._gang, given.get("placement_group_bundle_index", -1),
             given.get("name", ""), given.get("lifetime") == "detached", given.get("get_if_exists", False), given.get("max_restarts", 0),
             given.get("max_retries", given.get("max_task_retries", 0)), bool(given.get("retry_exceptions")), given.get("timeout"), 1 if streams else returns, streams,
-            given.get("backpressure", False),
+            given.get("backpressure", False), variables_of_option(given.get("runtime_env", {})),
         )

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from . import _native
+from ._environment import Workers
 
 if TYPE_CHECKING:
     from ._actors import ActorHandle
@@ -21,6 +22,8 @@ PYTHON_VERSION = f"{sys.version_info.major}.{sys.version_info.minor}"
 RESOURCE_NAMES = {"CPU": "cpu", "GPU": "gpu"}
 # Workers import modules from the same directories as the driver.
 _WORKER_CODE = "import sys; sys.path[:] = sys.argv[2:]; import troupe._worker; troupe._worker.main(sys.argv[1])"
+# The .pth files of a virtual environment for `pip` may have added further directories.
+_WORKER_CODE_WITH_PACKAGES = _WORKER_CODE.replace("sys.argv[2:]", "dict.fromkeys(filter(None, sys.argv[2:] + sys.path))")
 
 _lock = threading.RLock()
 _exiting = threading.Event()
@@ -43,11 +46,14 @@ def connect() -> None:
 
 
 def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
-         object_store_memory: int | None = None, ignore_reinit_error: bool = False) -> None:
+         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None) -> None:
     """Connects to a cluster. The first call of any other function does so too.
 
     `address` is the head's HOST:PORT, "auto" for the current cluster, or "local" for a new cluster on this machine. Without
-    it, a new cluster is started if none is running, or if one of the other arguments describes its node."""
+    it, a new cluster is started if none is running, or if one of the other arguments describes its node.
+
+    `runtime_env` applies to all actors and functions, but not to this process. `working_dir` is a directory in whose copy they
+    start, `env_vars` is a dict of variables, and `pip` is a list of requirements or a requirements file."""
     sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory}
     local = [f"{flag}={amount}" for flag, amount in sizes.items() if amount is not None]
     local += [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
@@ -62,12 +68,13 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
             raise RuntimeError("troupe.init() has already been called; call troupe.shutdown() first, or pass ignore_reinit_error=True")
         if _exiting.is_set():
             raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
-        paths = [os.path.abspath(path) for path in sys.path]
-        command = [sys.executable, "-u", "-c", _WORKER_CODE, PYTHON_VERSION, *paths]
+        workers = Workers.of(runtime_env)
+        code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE
+        command = [workers.executable, "-u", "-c", code, PYTHON_VERSION, *workers.paths]
         job_name = getattr(sys.modules.get("__main__"), "__file__", None) or sys.executable
         if address == "local":
             address, local = None, ["--nodes=1", *local]
-        receive(_native.start(command, job_name, COMMAND, address or "", local))
+        receive(_native.start(command, job_name, COMMAND, address or "", local, workers.begin_session(), os.fsencode(workers.working_dir)))
 
 
 def shutdown() -> None:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from . import _native, _runtime
 from ._actors import ActorHandle, Description
+from ._environment import PATH_VARIABLE
 
 if TYPE_CHECKING:
     from ._runners import Runner
@@ -21,6 +22,7 @@ def main(drivers_version: str) -> None:
     if drivers_version != _runtime.PYTHON_VERSION:
         sys.exit(f"troupe: {sys.executable} is Python {_runtime.PYTHON_VERSION} on this node, but the driver runs Python {drivers_version}")
     sys.argv[:] = [""]
+    sys.path[:0] = [os.path.abspath(path) for path in os.environ.get(PATH_VARIABLE, "").split(os.pathsep) if path]
     _native.run_worker()
 
 

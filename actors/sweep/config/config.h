@@ -61,6 +61,7 @@ struct Plan {
   std::string program;               // As written in the file. Empty for a function of the driver.
   std::vector<std::string> command;  // With unexpanded macros. Empty if trials are functions.
   std::string directory;             // The working directory of the commands.
+  std::string copied_tree;           // The blob of which `directory` is a copy on this node, if any.
   Space space;
   std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
   // Each point runs once for each of these. The space has their parameters as constants.

@@ -26,7 +26,8 @@ ProgramCopy::ProgramCopy(const Handle<SweepController>& controller, Plan& plan) 
   blobs.collect();
   try {
     troupe::detail::KeepResources keep;
-    directories::unpack(blobs, controller.call<&SweepController::lend_program>().get(), copy);
+    plan.copied_tree = controller.call<&SweepController::lend_program>().get();
+    directories::unpack(blobs, plan.copied_tree, copy);
   } catch (const ActorError& refusal) {
     throw_invalid("node {} cannot access the sweep's directories and cannot get a copy: {}",
                   context().node_name(), refusal.error().message);

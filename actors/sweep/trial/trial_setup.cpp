@@ -8,6 +8,7 @@
 #include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/trial/python_hooks.h"
 #include "core/os/torchrun.h"
+#include "runtime/environment/description.h"
 
 namespace troupe::sweep {
 namespace {
@@ -75,6 +76,10 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
   if (std::string timeout = torchrun_timeout(out.grace);
       !timeout.empty() && std::getenv(kTorchrunTimeoutVariable) == nullptr)
     out.environment.push_back(kTorchrunTimeoutVariable + ("=" + timeout));
+  if (!plan.copied_tree.empty()) {  // The trial's actors need the copy too.
+    out.environment.push_back(kUploadVariable + ("=" + plan.copied_tree));
+    out.environment.push_back(kUploadPathVariable + ("=" + fs::weakly_canonical(plan.directory).string()));
+  }
   add_rendezvous(plan, rendezvous, out.environment);
   return out;
 }

@@ -1,7 +1,7 @@
 """A cached virtual environment for a requirements file, for batch jobs and served models. Uses only the standard library.
 
 As a program, it takes the file, the task's link in the cache directory, the name of the container image or "", and a command to run in
-the environment.
+the environment. With only the cache directory, it prints the environment that REQUIREMENTS_VARIABLE describes.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import contextlib
 import fcntl
 import hashlib
 import importlib.util
+import json
 import os
 import pathlib
 import platform
@@ -27,6 +28,11 @@ from typing import Any, NoReturn
 # It is part of the cache key, so a change of the layout does not reuse old environments.
 LAYOUT_VERSION = 1
 CANNOT_RUN_STATUS = 127
+# See runtime/environment/description.h. The first is a JSON object with the requirements `file` or "", the `directory` in which pip
+# runs, and the file's `lines`, or null if they are too long for a variable.
+REQUIREMENTS_VARIABLE = "TROUPE_REQUIREMENTS_V1"
+INTERPRETER_VARIABLE = "TROUPE_INTERPRETER_V1"
+MAX_DESCRIBED_BYTES = 32 << 10
 
 
 class InstallationFailed(Exception):
@@ -135,6 +141,41 @@ def activate(directory: pathlib.Path) -> None:
     os.environ["PATH"] = f"{directory / 'bin'}{os.pathsep}{os.environ.get('PATH', os.defpath)}"
 
 
+def describe(requirements: str) -> None:
+    """Lets the nodes that run this job's actors build the same environment."""
+    lines: list[str] | None = None
+    with contextlib.suppress(OSError):
+        lines = read_requirements(pathlib.Path(requirements))
+    if len(json.dumps(lines)) > MAX_DESCRIBED_BYTES:
+        lines = None
+    os.environ[REQUIREMENTS_VARIABLE] = json.dumps({"file": requirements, "directory": os.getcwd(), "lines": lines}, ensure_ascii=False)
+    os.environ[INTERPRETER_VARIABLE] = sys.executable
+
+
+def prepare_described(cache: pathlib.Path) -> pathlib.Path:
+    """The file comes first, because it may name others beside it. The lines replace a file that is missing here or has changed."""
+    described = json.loads(os.environ[REQUIREMENTS_VARIABLE])
+    with contextlib.suppress(OSError):
+        os.chdir(described["directory"])
+    file, lines = pathlib.Path(described["file"]), described["lines"]
+    if lines is not None and not (file.is_file() and read_requirements(file) == lines):
+        text = "".join(f"{line}\n" for line in lines).encode()
+        file = cache / f"requirements-{hashlib.sha256(text).hexdigest()[:16]}.txt"
+        partial = file.with_suffix(f".{os.getpid()}")
+        partial.write_bytes(text)
+        partial.replace(file)
+    return prepare(file, cache, "", [])
+
+
+def print_described(cache: str) -> None:
+    try:
+        print(f"\n{prepare_described(pathlib.Path(cache))}")
+    except InstallationFailed:
+        sys.exit(1)
+    except OSError as error:
+        sys.exit(f"cannot create an environment: {error}")
+
+
 def run_job(requirements: str, task_link: str, image: str, *command: str) -> NoReturn:
     link = pathlib.Path(task_link)
     try:
@@ -149,6 +190,7 @@ def run_job(requirements: str, task_link: str, image: str, *command: str) -> NoR
     except OSError as error:
         sys.exit(f"troupe: --pip: cannot create an environment for {requirements}: {error}")
     activate(directory)
+    describe(requirements)
     os.environ["TROUPE_PIP_ENVIRONMENT"] = str(directory)
     for number in (signal.SIGPIPE, signal.SIGXFSZ):  # Python ignores them, which the command would inherit.
         signal.signal(number, signal.SIG_DFL)
@@ -160,4 +202,7 @@ def run_job(requirements: str, task_link: str, image: str, *command: str) -> NoR
 
 
 if __name__ == "__main__":
-    run_job(*sys.argv[1:])
+    if len(sys.argv) == 2:
+        print_described(sys.argv[1])
+    else:
+        run_job(*sys.argv[1:])

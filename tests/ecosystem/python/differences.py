@@ -12,7 +12,6 @@ DIFFERENCES = {
     "no KeyboardInterrupt": "cancel() raises nothing in a running function and kills its worker after 5 s, whereas Ray raises KeyboardInterrupt in it.",
     "kill is graceful": "kill() runs an idle actor's destructor and atexit handlers, whereas Ray runs neither.",
     "main thread": "Methods do not run on the main thread of their process, whereas those of a plain Ray actor do.",
-    "runtime_env": "There is no runtime_env option.",
     "namespaces": "There is no namespace option.",
     "concurrency groups": "There are no concurrency groups.",
     "max_calls": "There is no max_calls option.",

@@ -37,6 +37,7 @@ RULES = {
     "runtime/agent/": "runtime sim integration health operations security shipping",
     "runtime/agent/tasks/": "runtime jobs",
     "runtime/device/": "runtime integration gpu",
+    "runtime/environment/": "jobs python serve shipping",
     "runtime/group/": "runtime integration gpu",
     "runtime/slurm/": "jobs",
     "runtime/supervisor/": "jobs serve",

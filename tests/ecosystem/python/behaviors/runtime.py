@@ -2,8 +2,7 @@
 
 import os
 
-from ..differences import differs
-from ..framework import ON_RAY, Behaviors, api, get
+from ..framework import Behaviors, api, get
 
 
 class Runtime(Behaviors):
@@ -47,10 +46,6 @@ class Runtime(Behaviors):
     def test_function_knows_its_node_id(self):
         self.assertEqual(get(self.task(lambda: api.get_runtime_context().get_node_id())), api.nodes()[0]["NodeID"])
 
-    @differs("runtime_env")
     def test_runtime_env_sets_variables(self):
         options = {"runtime_env": {"env_vars": {"COLOR": "red"}}}
-        if ON_RAY:
-            self.assertEqual(get(self.task(os.getenv, "COLOR", **options)), "red")
-        else:
-            self.assertRaisesRegex(ValueError, "runtime_env", self.task, os.getenv, "COLOR", **options)
+        self.assertEqual(get(self.task(os.getenv, "COLOR", **options)), "red")

@@ -1,0 +1,55 @@
+#include "actors/python/native/uploaded_directory.h"
+
+#include <fmt/format.h>
+
+#include <array>
+#include <cstdint>
+#include <utility>
+
+#include "core/auth/random.h"
+#include "core/base/log.h"
+#include "core/blobs/cluster_blobs.h"
+#include "troupe/errors.h"
+
+namespace troupe::python {
+namespace {
+
+Result<BlobDirectory> open_local_blobs() {
+  auto path = blobs_path();
+  if (!path) return path.error();
+  return BlobDirectory::open(*path);
+}
+
+}  // namespace
+
+UploadedDirectory::UploadedDirectory(const std::string& path) : tree_(directories::pack(blobs_, path)) {
+  if (tree_.outside_links.empty()) return;
+  log(Level::warning,
+      fmt::format("working_dir has symbolic links that point outside it, such as {}; their targets are not "
+                  "uploaded",
+                  tree_.outside_links.front()));
+}
+
+void UploadedDirectory::share(std::optional<std::string> head) {
+  std::array<std::uint8_t, 16> random{};
+  if (auto drawn = random_bytes(random); !drawn) throw_failure(drawn.error());
+  auto local = open_local_blobs();
+  if (!local) throw_failure(local.error());
+  head_ = std::move(head);
+  name_ = fmt::format("uploads/{:02x}", fmt::join(random, ""));
+  auto shared = ClusterBlobs(*local, head_).share(name_, tree_.blobs);
+  if (shared) return;
+  unshare();
+  throw_failure(Error(shared.error().kind, "cannot upload working_dir: " + shared.error().message));
+}
+
+void UploadedDirectory::unshare() {
+  auto local = open_local_blobs();
+  if (name_.empty() || !local) return;
+  if (auto removed = ClusterBlobs(*local, head_).unshare(name_); !removed)
+    log(Level::warning,
+        fmt::format("cannot remove the upload {} from the head: {}", name_, removed.error().message));
+  name_.clear();
+}
+
+}  // namespace troupe::python

@@ -1,0 +1,100 @@
+#include "runtime/environment/stage_environment.h"
+
+#include <fmt/core.h>
+
+#include <cctype>
+#include <filesystem>
+
+#include "core/os/process.h"
+#include "runtime/environment/description.h"
+#include "runtime/environment/packages.h"
+#include "runtime/environment/upload.h"
+
+namespace troupe {
+namespace {
+
+bool continues_file_name(char next) {
+  return std::isalnum(static_cast<unsigned char>(next)) != 0 || next == '.' || next == '-' || next == '_';
+}
+
+Result<void> check_image(const std::vector<std::string>& variables) {
+  std::string image = find_variable(variables, kImageVariable).value_or("");
+  if (image.empty() || image == environment_value(kImageVariable)) return {};
+  return Error(ErrorKind::invalid_argument,
+               fmt::format("its job has --image {}, but actors, functions and trials cannot run in a "
+                           "container; use --pip instead, or start a cluster inside the container with "
+                           "`troupe run --local`",
+                           image));
+}
+
+Result<std::string> stage_upload(const std::vector<std::string>& variables, const std::string& scratch,
+                                 const std::optional<std::string>& head,
+                                 const std::function<bool()>& is_canceled) {
+  std::string tree = find_variable(variables, kUploadVariable).value_or("");
+  if (tree.empty()) return std::string();
+  std::string copy = scratch + "/work";
+  std::error_code ignored;
+  for (const std::string& path : {find_variable(variables, kUploadPathVariable).value_or(""), copy}) {
+    if (std::filesystem::is_directory(path, ignored)) return path;
+  }
+  std::filesystem::remove_all(copy + ".partial", ignored);
+  auto copied = copy_upload({tree, copy + ".partial", copy, head, is_canceled});
+  if (copied) return copy;
+  return Error(copied.error().kind, "cannot copy the uploaded working directory: " + copied.error().message);
+}
+
+}  // namespace
+
+bool describes_environment(const std::vector<std::string>& variables) {
+  return find_variable(variables, kUploadVariable) || find_variable(variables, kRequirementsVariable) ||
+         find_variable(variables, kImageVariable);
+}
+
+Result<StagedEnvironment> stage_environment(std::vector<std::string> variables, const std::string& scratch,
+                                            const std::optional<std::string>& head,
+                                            const std::function<bool()>& is_canceled) {
+  if (auto checked = check_image(variables); !checked) return checked.error();
+  // A worker's getcwd() must return the path that its variables have.
+  std::error_code ignored;
+  std::string canonical = std::filesystem::weakly_canonical(scratch, ignored);
+  auto upload = stage_upload(variables, canonical.empty() ? scratch : canonical, head, is_canceled);
+  if (!upload) return upload.error();
+  StagedEnvironment staged{*upload, ""};
+  if (!find_variable(variables, kRequirementsVariable)) return staged;
+  variables = Relocation(variables, staged).apply(variables);
+  staged.packages = find_variable(variables, kPackagesPathVariable).value_or("");
+  if (has_packages(staged.packages)) return staged;
+  auto packages = install_packages(std::move(variables), is_canceled);
+  if (!packages)
+    return Error(packages.error().kind, "cannot install the Python packages: " + packages.error().message);
+  staged.packages = *packages;
+  return staged;
+}
+
+Relocation::Relocation(const std::vector<std::string>& variables, const StagedEnvironment& staged) {
+  auto add = [&](const char* name, const std::string& to) {
+    std::string from = find_variable(variables, name).value_or("");
+    if (!from.empty() && !to.empty() && from != to) paths_.emplace_back(std::move(from), to);
+  };
+  add(kPackagesPathVariable, staged.packages);
+  add(kUploadPathVariable, staged.upload);
+}
+
+std::string Relocation::apply(std::string text) const {
+  for (const auto& [from, to] : paths_) {
+    for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at)) {
+      std::size_t end = at + from.size();
+      bool is_whole = end == text.size() || !continues_file_name(text[end]);
+      if (is_whole) text.replace(at, from.size(), to);
+      at += is_whole ? to.size() : from.size();
+    }
+  }
+  return text;
+}
+
+std::vector<std::string> Relocation::apply(std::vector<std::string> texts) const {
+  for (std::string& text : texts) text = apply(std::move(text));
+  return texts;
+}
+
+}  // namespace troupe

@@ -1,0 +1,179 @@
+"""Whatever a program starts has its directory, variables and packages, on two hosts without a shared file system.
+
+TROUPE_TEST_SEED selects other chains of parents and children."""
+
+import itertools
+import json
+import os
+import random
+import re
+import shutil
+import sys
+import textwrap
+import unittest
+import zipfile
+from pathlib import Path
+
+from python_case import PACKAGES, TIMEOUT
+from support.cluster import ClusterCase
+from support.namespaces import can_create_namespace, in_namespace
+from support.waiting import wait_until
+
+SEED = os.environ.get("TROUPE_TEST_SEED", "1")
+ROOTS = ("program", "job")
+KINDS = ("actor", "function", "trial")
+HOSTS = ("near", "far")
+WHEEL = "kit-1-py3-none-any.whl"
+
+
+def generate_chains(generator):
+    """Yields (root, chain) until each kind of parent has had each kind of child on the other host."""
+    missing = list(itertools.product(ROOTS + KINDS, KINDS))
+    generator.shuffle(missing)
+    while missing:
+        root = generator.choice([parent for parent, _ in missing if parent in ROOTS] or ROOTS)
+        parent, host, chain = root, "near", []
+        while missing and len(chain) < 3:
+            kind = next((child for one, child in missing if one == parent), None) or generator.choice(KINDS)
+            is_new = (parent, kind) in missing
+            missing = [pair for pair in missing if pair != (parent, kind)]
+            host = HOSTS[host == "near"] if is_new else generator.choice(HOSTS)
+            names = [] if kind == "trial" else generator.sample("ABC", generator.randrange(3))
+            chain.append({"kind": kind, "node": host, "variables": {f"CHAIN_{name}": f"{kind} = {len(chain)}" for name in names}})
+            parent = kind
+        yield root, chain
+
+
+def expected_reports(root, chain):
+    # As in Ray, runtime_env does not apply to the driver, and therefore not to a command that the driver runs.
+    has_context = root == "job" or chain[0]["kind"] != "trial"
+    variables = {"CHAIN_SHELL": "exported"} | ({"CHAIN_A": root} if has_context else {})
+    for step in chain:
+        variables = variables | step["variables"]
+        yield {"host": step["node"], "directory": "of the project", "variables": variables, "packages": [has_context] * 2}
+
+
+@unittest.skipUnless(os.geteuid() == 0 and can_create_namespace("mount"), "needs root and mount namespaces")
+class TwoHosts(ClusterCase):
+    """Each host has its own `local`, with its Troupe home and temporary files, and its own `users`. Only the near one has the project."""
+
+    timeout = TIMEOUT
+
+    def setUp(self):
+        super().setUp()
+        self.start_head()
+        self.local, self.project = self.directory / "local", self.directory / "project"
+        self.local.mkdir(mode=0o700)
+        (self.directory / "users").mkdir()
+        self.env["TEST_HOST_FILE"] = str(self.directory / "users/host")
+        self.write_project()
+        self.env |= {"TROUPE_HEAD": self.head.address, "TROUPE_TOKEN": (self.directory / "home/token").read_text().strip(),
+                     "TROUPE_HOME": str(self.local), "TMPDIR": str(self.local), "PATH": f"{Path(sys.executable).parent}:{self.env['PATH']}"}
+        self.nodes = {}
+        for host in HOSTS:
+            setup = f"mount -t tmpfs -o mode=700 none local && mount -t tmpfs -o mode=755 none users && printf {host} > users/host"
+            setup += " && mount -t tmpfs none project" if host == "far" else ""
+            self.nodes[host] = self.start_node("--name", host, "--cpus", "8", "--users-dir", self.directory / "users", prefix=in_namespace("mount", setup))
+        self.work = self.project
+
+    def write_project(self):
+        (self.project / "data").mkdir(parents=True)
+        (self.project / "data/marker").write_text("of the project")
+        shutil.copy(Path(__file__).with_name("descendant.py"), self.project)
+        (self.project / "main.py").write_text("import sys, descendant\ndescendant.main(*sys.argv[1:])\n")
+        (self.project / ".gitignore").write_text("out-*\n")
+        (self.project / "requirements.txt").write_text(f"--no-index\n./{WHEEL}\n")
+        with zipfile.ZipFile(self.project / WHEEL, "w") as wheel:
+            wheel.writestr("kit.py", "")
+            wheel.writestr("kit-1.dist-info/METADATA", "Metadata-Version: 2.1\nName: kit\nVersion: 1\n")
+            wheel.writestr("kit-1.dist-info/WHEEL", "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n")
+            wheel.writestr("kit-1.dist-info/RECORD", "")
+
+    def files_of(self, host, pattern):
+        return list(Path(f"/proc/{self.nodes[host].pid}/root{self.local}").glob(pattern))
+
+    def run_chain(self, root, chain):
+        command = ("python3", "main.py", root, json.dumps(chain))
+        if root == "job":
+            # No trial fits into the job's own reservation, which would decide its host.
+            options = ("--node", "near", "--cpus", "0.5", "--upload-workdir", "--pip", "requirements.txt", "--env", "CHAIN_A=job")
+            command = ("troupe", "job", "submit", "--wait", *options, "--", *command)
+        else:
+            command += (json.dumps({"working_dir": ".", "pip": "requirements.txt", "env_vars": {"CHAIN_A": "program"}}),)
+        return json.loads(re.search(r"^report (.*)", self.call(*command, CHAIN_SHELL="exported"), re.MULTILINE)[1])
+
+    def script(self, text):
+        (self.project / "script.py").write_text("import os, troupe\n" + textwrap.dedent(text))
+        return "python3", "script.py"
+
+    def test_each_kind_of_child_inherits_from_each_kind_of_parent(self):
+        for root, chain in generate_chains(random.Random(SEED)):
+            with self.subTest(root=root, chain=chain):
+                self.assertEqual(self.run_chain(root, chain), list(expected_reports(root, chain)))
+        for host in HOSTS:
+            self.assertEqual(len(self.files_of(host, "environments/*/complete")), 1, "a host installs the packages once")
+            wait_until(lambda host=host: not self.files_of(host, "nodes/*/scratch/*-upload-*"), "the copies to be removed")
+
+    def test_the_account_of_a_user_builds_the_environment(self):
+        self.directory.chmod(0o755)
+        # The build directory may be private.
+        shutil.copytree(PACKAGES, self.directory / "python", ignore=shutil.ignore_patterns("bin"))
+        token = self.call("troupe", "user", "add", "alice", "--account", "61401:61401").splitlines()[0]
+        self.env |= {"TROUPE_TOKEN": token, "PYTHONPATH": str(self.directory / "python"), "TMPDIR": "/tmp", "HOME": str(self.directory)}
+        chain = [{"kind": "actor", "node": "far", "variables": {"CHAIN_B": "b"}}, {"kind": "function", "node": "near", "variables": {}}]
+        for root in ROOTS:
+            self.assertEqual(self.run_chain(root, chain), list(expected_reports(root, chain)))
+        self.assertEqual([file.stat().st_uid for file in self.files_of("far", "../users/*/environments/*/complete")], [61401])
+        wait_until(lambda: not self.files_of("far", "../users/*/scratch/*-upload-*"), "the copies to be removed")
+
+    def test_a_failed_installation_fails_the_call_with_the_messages_of_pip(self):
+        output = self.call(*self.script("""
+            troupe.init(runtime_env={"pip": ["--no-index", "absent-package"]})
+            troupe.remote(os.getpid, max_retries=0).remote().get()
+        """), status=1)
+        self.assertRegex(output, "(?s)on node .*cannot install the Python packages.*No matching distribution found for absent-package")
+
+    def test_the_actors_of_a_job_with_an_image_are_refused(self):
+        programs = self.directory / "programs"
+        programs.mkdir()
+        (programs / "apptainer").write_text('#!/bin/sh\nwhile [ "$1" != python3 ]; do shift; done\nexec "$@"\n')
+        (programs / "apptainer").chmod(0o755)
+        script = self.script("troupe.remote(os.getpid).remote().get()")
+        output = self.call("troupe", "job", "submit", "--wait", "--node", "near", "--image", "tools.sif", "--", *script, status=1,
+                           PATH=f"{programs}:{self.env['PATH']}")
+        self.assertIn("its job has --image tools.sif, but actors, functions and trials cannot run in a container", output)
+
+    def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):
+        output = self.call(*self.script("""
+            import subprocess, sys
+            troupe.init(runtime_env={"working_dir": ".", "env_vars": {"KEY": "made-up", "LONGER": "${TMPDIR}:${ABSENT}x"}})
+            assert "KEY" not in os.environ
+
+            @troupe.remote(node="far", name="named", runtime_env={"env_vars": {"OTHER": "${KEY}-too", "PYTHONHASHSEED": "0", "PYTHONPATH": "data"}})
+            class Worker:
+                def look(self): return os.environ["OTHER"], os.environ["LONGER"], sys.flags.hash_randomization, os.path.abspath("data") in sys.path
+
+            assert Worker.remote().look.remote().get() == ("made-up-too", os.environ["TMPDIR"] + ":x", 0, True)
+            for arguments in (["list", "actors", "--json"], ["status", "--json"], ["job", "list", "--json"]):
+                subprocess.run(["troupe", *arguments], check=True)
+        """))
+        self.assertIn("named", output)
+        self.assertNotIn("made-up", output)
+
+    def test_what_is_not_supported_is_refused_by_name(self):
+        self.call(*self.script("""
+            import unittest
+            refuses = unittest.TestCase().assertRaisesRegex
+            for given, error, text in [({"conda": "base"}, ValueError, "'conda'"), ({"working_dir": "s3://a/b.zip"}, ValueError, "working_dir"),
+                                       ({"pip": "absent.txt"}, ValueError, "absent.txt"), ({"pip": {"pip_version": "1"}}, ValueError, "pip_version"),
+                                       ({"env_vars": {"RANK": 1}}, TypeError, "RANK"), ({"env_vars": {"TROUPE_HEAD": ""}}, ValueError, "TROUPE_HEAD")]:
+                refuses(error, text, troupe.init, runtime_env=given)
+            refuses(ValueError, "'pip'.*troupe.init", troupe.remote, os.getpid, runtime_env={"pip": ["kit"]})
+            refuses(ValueError, "CUDA_VISIBLE_DEVICES", troupe.remote, os.getpid, runtime_env={"env_vars": {"CUDA_VISIBLE_DEVICES": "0"}})
+            assert not troupe.is_initialized()
+            troupe.remote(os.getpid, runtime_env=None).remote().get()
+        """))
+
+
+if __name__ == "__main__":
+    unittest.main()
