@@ -8,6 +8,7 @@
 
 #include "core/os/signals.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/environment/spare_copies.h"
 
 namespace troupe {
 
@@ -20,7 +21,7 @@ UploadScratch::UploadScratch(const std::string& prefix, std::optional<Account> a
 UploadScratch::~UploadScratch() {
   auto remove = [path = path_, account = account_] {
     FileAccessAs as_owner(account);
-    node_tasks::remove_tree(path);
+    retire_copy(path, node_tasks::remove_tree);
   };
   try {
     thread_without_signals(remove).detach();

@@ -8,6 +8,7 @@
 #include "core/os/process.h"
 #include "runtime/environment/description.h"
 #include "runtime/environment/packages.h"
+#include "runtime/environment/spare_copies.h"
 #include "runtime/environment/upload.h"
 
 namespace troupe {
@@ -32,15 +33,19 @@ Result<std::string> stage_upload(const std::vector<std::string>& variables, cons
                                  const std::function<bool()>& is_canceled) {
   std::string tree = find_variable(variables, kUploadVariable).value_or("");
   if (tree.empty()) return std::string();
-  std::string copy = scratch + "/work";
+  std::string copy = scratch + kScratchCopy;
   std::error_code ignored;
   for (const std::string& path : {find_variable(variables, kUploadPathVariable).value_or(""), copy}) {
     if (std::filesystem::is_directory(path, ignored)) return path;
   }
+  if (take_spare_copy(scratch, tree)) return copy;
   std::filesystem::remove_all(copy + ".partial", ignored);
   auto copied = copy_upload({tree, copy + ".partial", copy, head, is_canceled});
-  if (copied) return copy;
-  return Error(copied.error().kind, "cannot copy the uploaded working directory: " + copied.error().message);
+  if (!copied)
+    return Error(copied.error().kind,
+                 "cannot copy the uploaded working directory: " + copied.error().message);
+  record_copy(scratch, tree);
+  return copy;
 }
 
 }  // namespace

@@ -126,6 +126,28 @@ class TwoHosts(ClusterCase):
         self.assertEqual([file.stat().st_uid for file in self.files_of("far", "../users/*/environments/*/complete")], [61401])
         wait_until(lambda: not self.files_of("far", "../users/*/scratch/*-upload-*"), "the copies to be removed")
 
+    def test_a_program_takes_over_only_a_copy_that_is_unchanged(self):
+        script = self.script("""
+            import descendant, sys
+            from pathlib import Path
+            troupe.init(runtime_env={"working_dir": "."})
+
+            def visit(change):
+                marker = Path("data/marker")
+                assert marker.read_text() == "of the project" and not Path("new").exists() and descendant.observe()
+                print("copied at", marker.stat().st_ctime_ns)
+                if change:
+                    Path(change).write_text("of the visitor")
+
+            troupe.remote(visit, node="far").remote(sys.argv[1]).get()
+        """)
+        (self.project / ".gitignore").write_text("__pycache__\n")
+        times = []
+        for change in ("", "data/marker", "new", ""):
+            times.append(re.search(r"copied at (\d+)", self.call(*script, change))[1])
+            wait_until(lambda: not self.files_of("far", "nodes/*/scratch/*-upload-*"), "the copy to be retired")
+        self.assertEqual([earlier == later for earlier, later in itertools.pairwise(times)], [True, False, False])
+
     def test_a_failed_installation_fails_the_call_with_the_messages_of_pip(self):
         output = self.call(*self.script("""
             troupe.init(runtime_env={"pip": ["--no-index", "absent-package"]})
