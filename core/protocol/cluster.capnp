@@ -297,10 +297,6 @@ interface Session {
   # Returns when the head has stored the program that the job's detached actors need. A driver waits for it before it exits.
   stateToRestore @23 (actor :UInt64, incarnation :UInt32) -> (source :StateSource);
   # For the process of an incarnation with Recovery.restores.
-  reportWait @24 (waiter :UInt64, wait :UInt64, needs :List(List(UInt64))) -> (deadlock :Text);
-  # An actor of the asking process, or with 0 the main thread of a driver, is blocked without a timeout. It needs a reply
-  # from one actor of each list. `wait` identifies the wait within the process. The report expires unless it is repeated.
-  # The answer describes the deadlock that the waiter is part of, if any.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }

@@ -45,10 +45,11 @@ std::uint32_t Bundles::live(GangId id) const {
   return gang == nullptr ? 0 : gang->live;
 }
 
-std::uint32_t Bundles::choose(const Seat& seat, const Resources& wanted) const {
+std::uint32_t Bundles::choose(const Seat& seat, const Resources& wanted, std::optional<NodeId> node) const {
   const Gang* gang = find(seat.gang);
   if (gang == nullptr || !gang->is_open) return kAnyBundle;
   for (std::uint32_t i = 0; i < gang->slots.size(); ++i) {
+    if (node && gang->parts[i].node != *node) continue;
     if ((seat.bundle == kAnyBundle || seat.bundle == i) && gang->slots[i].fits(wanted)) return i;
   }
   return kAnyBundle;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -43,8 +44,9 @@ class Bundles {
   const std::vector<Resources>* wanted(GangId id) const;  // Returns null for an unknown gang.
   std::uint32_t live(GangId id) const;                    // Returns the number of its actors.
 
-  // Returns the bundle for an actor, or kAnyBundle if none has enough capacity.
-  std::uint32_t choose(const Seat& seat, const Resources& wanted) const;
+  // Returns the bundle for an actor, or kAnyBundle if none has enough capacity. With `node`, it must be
+  // there.
+  std::uint32_t choose(const Seat& seat, const Resources& wanted, std::optional<NodeId> node) const;
   bool could_hold(const Seat& seat, const Resources& wanted) const;  // Assumes that the gang is empty.
   GpuSlots take(GangId id, std::uint32_t bundle, const Resources& wanted);
   bool claim(GangId id, std::uint32_t bundle, const Resources& wanted, const GpuSlots& gpus);

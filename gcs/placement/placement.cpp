@@ -307,7 +307,10 @@ void Placement::settle(Settled& out) {
   judged_.clear();
   while (!ready_.empty()) {
     auto [order, shape] = *ready_.begin();
-    std::uint32_t bundle = bundles_.choose(shape->seat, shape->wanted);
+    std::optional<NodeId> required;
+    if (!shape->affinity.empty())
+      required = by_name_.contains(shape->affinity) ? by_name_.at(shape->affinity) : NodeId{};
+    std::uint32_t bundle = bundles_.choose(shape->seat, shape->wanted, required);
     if (bundle != kAnyBundle && !shape->excludes(bundles_.part(shape->seat.gang, bundle)->node)) {
       GangId gang = shape->seat.gang;
       ActorId actor = shape->queue.begin()->second;
