@@ -11,6 +11,22 @@
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
+namespace {
+
+// The nodes of a temporary cluster are on the head's machine, so a dead agent's connection closes at once. A
+// silent agent has only stalled, and nothing could replace it.
+constexpr auto kMaxLocalStall = 1 * kj::HOURS;
+
+void report_local_stall(HeadState& head, NodeId node) {
+  std::string what = fmt::format("the agent of node {} has stalled", to_string(node));
+  std::string why = fmt::format("its process is alive; waiting up to {} min", kMaxLocalStall / kj::MINUTES);
+  if (Observer* observer = head.observer())
+    observer->record_event({head.now(), "head", "the head", "saw that " + what, true, {why}});
+  else
+    log(Level::warning, what + ": " + why);
+}
+
+}  // namespace
 
 Connections::Connections(HeadState& head) : head_(head), outages_(head.options().heartbeat_timeout) {}
 
@@ -28,6 +44,10 @@ kj::Promise<void> Connections::watch_nodes() {
         const NodeRecord* record = head_.core().node(entry.first);
         return record == nullptr || record->phase == NodePhase::dead;
       });
+    }
+    for (const auto& [id, peer] : nodes_) {
+      if (head_.options().is_temporary && peer->silence.too_long(now) && !peer->silence.too_long(before))
+        report_local_stall(head_, id);
     }
     declare_silent_nodes_lost(now);
     return watch_nodes();
@@ -54,6 +74,7 @@ void Connections::declare_silent_nodes_lost(kj::TimePoint now) {
       log(Level::warning, what + ": " + why);
   }
   if (!allowed || census.silent == 0) return;
+  if (head_.options().is_temporary) allowed = std::max(*allowed, kMaxLocalStall);
   for (const auto& [id, peer] : nodes_) {
     if (!peer->silence.too_long(now) || peer->silence.length(now) <= *allowed) continue;
     node_gone(id, peer.get(),

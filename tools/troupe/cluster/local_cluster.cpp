@@ -25,7 +25,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 constexpr auto kStartPatience = std::chrono::seconds(90);
 constexpr auto kEndPatience = std::chrono::seconds(10);
-// No other node could replace an only node, so it gets more time on an overloaded machine.
+// The head waits much longer for a silent node. This sets how long callers wait for news of a dead worker.
 constexpr auto kOnlyNodeTimeout = std::max(kDefaultHeartbeatTimeout, std::chrono::milliseconds(5000));
 constexpr int kLifeline = 3;
 constexpr const char* kPrefix = "troupe-run-";
