@@ -135,8 +135,11 @@ void submit_function(Lane& lane, const FunctionOptions& options, Piece* piece) {
   Inside inside;
   if (FunctionWorker* worker = FunctionWorker::of(current().cell); worker != nullptr && holds(lane))
     return worker->submit(options, piece);
-  if (OnLane here(lane); here) return FunctionPools::of(lane).pool_for(options).submit(piece);
-  lane.post_function([&lane, options, piece] { FunctionPools::of(lane).pool_for(options).submit(piece); });
+  bool consumes = is_consuming_results();
+  if (OnLane here(lane); here) return FunctionPools::of(lane).pool_for(options).submit(piece, consumes);
+  lane.post_function([&lane, options, piece, consumes] {
+    FunctionPools::of(lane).pool_for(options).submit(piece, consumes);
+  });
 }
 
 bool waits_for_function_workers(const FunctionOptions& options) {

@@ -15,6 +15,14 @@ void Assignment::insert(WorkItem& item, WorkItem* before, WorkItem* after, std::
   preferring_ += item.node != 0 ? 1 : 0;
 }
 
+void Assignment::add_consumer(WorkItem& item, std::int64_t now) {
+  insert(item, first_overtaken_ != nullptr ? first_overtaken_->before : last_, first_overtaken_, now);
+  newest_consumer_ = &item;
+  if (first_overtaken_ == nullptr || ++overtakes_ < kMaxOvertakes) return;
+  first_overtaken_ = first_overtaken_->after;
+  overtakes_ = 0;
+}
+
 void Assignment::bounce(WorkItem& item, std::int64_t now) {
   item.alone = true;
   item.kind->ns.store(std::max(item.kind->ns.load(std::memory_order_relaxed), 2 * kAhead),
@@ -23,6 +31,11 @@ void Assignment::bounce(WorkItem& item, std::int64_t now) {
 }
 
 void Assignment::take_out(WorkItem& item) {
+  if (&item == first_overtaken_) {
+    first_overtaken_ = item.after;
+    overtakes_ = 0;
+  }
+  if (&item == newest_consumer_) newest_consumer_ = nullptr;
   (item.before != nullptr ? item.before->after : first_) = item.after;
   (item.after != nullptr ? item.after->before : last_) = item.before;
   --waiting_;

@@ -4,6 +4,8 @@
 // members stay idle and can be released. If no member is idle, pieces that are known to be small are sent
 // ahead to a member that will finish soon, because a round trip for each would take longer than the work.
 //
+// A piece that consumes results frees their memory, so it overtakes the pieces that do not.
+//
 // A piece with a large input prefers the node that has it. It overtakes others for a member there, and is
 // held back while that node can start a member for it.
 //
@@ -52,12 +54,19 @@ class Assignment {
       20'000'000;                                // Nanoseconds of work per member that justify another.
   static constexpr std::size_t kLookAhead = 64;  // The pieces that are considered for their nodes.
 
+  static constexpr int kMaxOvertakes = 16;  // The consumers that may overtake each other piece in turn.
+
   explicit Assignment(AssignmentRules rules) : rules_(rules) {}
 
   // ---- events ----
   // These queue the item at the back and at the front.
-  void add(WorkItem& item, std::int64_t now) { insert(item, last_, nullptr, now); }
+  void add(WorkItem& item, std::int64_t now) {
+    insert(item, last_, nullptr, now);
+    if (first_overtaken_ == nullptr) first_overtaken_ = &item;
+    newest_consumer_ = nullptr;
+  }
   void put_back(WorkItem& item, std::int64_t now) { insert(item, nullptr, first_, now); }
+  void add_consumer(WorkItem& item, std::int64_t now);  // Queues it behind the other consumers.
   void asked() { ++asked_; }
   void joined(PlanMember& member, std::int64_t now);  // A requested member is ready.
   void refused() { --asked_; }                        // A requested member will not join.
@@ -72,8 +81,8 @@ class Assignment {
     PlanMember* member;
   };
   // Returns the piece for a free local slot, or null. next_local() assigns it to self().
-  WorkItem* local_candidate() const { return self_.pieces < lent_ ? last_ : nullptr; }
-  Turn next_local(std::int64_t now) { return give(*last_, self_, now); }
+  WorkItem* local_candidate() const { return self_.pieces < lent_ ? newest() : nullptr; }
+  Turn next_local(std::int64_t now) { return give(*newest(), self_, now); }
   std::optional<Turn> next(std::int64_t now, std::size_t look_ahead = kLookAhead);
   std::size_t to_request(std::int64_t now) const;
   std::uint64_t node_to_request(
@@ -92,9 +101,11 @@ class Assignment {
   WorkItem* take_first();  // Dequeues a piece without assigning it.
   PlanMember& self() { return self_; }
   std::size_t members() const { return members_; }
+  std::size_t members_and_requests() const { return members_ + asked_; }
   std::size_t waiting() const { return waiting_; }
 
  private:
+  WorkItem* newest() const { return newest_consumer_ != nullptr ? newest_consumer_ : last_; }
   void insert(WorkItem& item, WorkItem* before, WorkItem* after, std::int64_t now);
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
@@ -105,6 +116,9 @@ class Assignment {
 
   AssignmentRules rules_;
   WorkItem *first_ = nullptr, *last_ = nullptr;
+  WorkItem* first_overtaken_ = nullptr;  // Consumers are queued before it, or last if it is null.
+  int overtakes_ = 0;                    // The consumers that have been queued before it.
+  WorkItem* newest_consumer_ = nullptr;  // It is null if a newer piece has been added.
   std::size_t waiting_ = 0, members_ = 0, asked_ = 0;
   std::vector<PlanMember*> idle_, busy_;  // The most recently busy member is last in idle_.
   std::size_t turn_ = 0;                  // An index into busy_.

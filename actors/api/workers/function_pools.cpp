@@ -51,11 +51,11 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
   };
   // The free resources of nodes say nothing about those of a bundle.
   if (options.node().empty() && !options.seat().gang && !reservation()) {
-    trade.resources = resources;
     trade.spawn_on = [resources, owner](const std::string& node) {
       return FunctionWorker::spawn(resources, node, {}, owner);
     };
   }
+  trade.resources = resources;
   trade.others_wait = [this] { return has_unmet_demand(); };
   trade.waits = [this] { release_idle_workers(0); };
   trade.name_of = name_of_function;

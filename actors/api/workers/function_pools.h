@@ -10,11 +10,16 @@
 #include <string>
 
 #include "actors/api/workers/worker_pool.h"
+#include "runtime/call/current.h"
 #include "troupe/function.h"
 
 namespace troupe::detail {
 
 class FunctionWorker;
+
+// Returns whether a function that is submitted now consumes results. A function with future arguments is
+// submitted by a continuation, and the submitter holds their values until it has run.
+inline bool is_consuming_results() { return current().result != nullptr; }
 
 class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
  public:

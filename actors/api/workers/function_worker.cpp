@@ -286,7 +286,7 @@ void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
     children.push_back(Ref<CallState>::share(&piece->result()));
     if (parent->has_object_arguments) argument_loader_.release(parent);  // It may wait for the child.
   }
-  pools_->pool_for(options).submit(piece);
+  pools_->pool_for(options).submit(piece, is_consuming_results());
 }
 
 bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources) const {

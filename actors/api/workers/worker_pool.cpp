@@ -49,7 +49,7 @@ WorkerPool::~WorkerPool() {
   }
 }
 
-void WorkerPool::submit(Piece* piece) {
+void WorkerPool::submit(Piece* piece, bool consumes_results) {
   piece->workers = this;
   if (closed_) {
     piece->fail(Error(ErrorKind::cancelled, fmt::format("{} has shut down", trade_.what)));
@@ -59,10 +59,12 @@ void WorkerPool::submit(Piece* piece) {
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
   if (!piece->inputs.empty()) choose_node(*piece);
-  if (broadcasts_.empty())
-    plan_.add(*piece, steady_ns());
-  else
+  if (!broadcasts_.empty())
     broadcasts_.back().later.push_back(piece);
+  else if (consumes_results)
+    plan_.add_consumer(*piece, steady_ns());
+  else
+    plan_.add(*piece, steady_ns());
   work();
 }
 
@@ -82,6 +84,7 @@ void WorkerPool::work() {
   if (plan_.has_preferences()) request_members_beside_inputs(now);
   if (now >= request_at_) {
     std::size_t more = plan_.to_request(now);
+    if (more > 0 && !admits_member(now)) more = 0;
     for (std::size_t n = more; n > 0; --n) request_member();
     if (more > 0 && trade_.waits) trade_.waits();
   }
@@ -183,6 +186,7 @@ void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good)
   std::int64_t now = steady_ns();
   bool is_local = member.is_stand_in || &member == self_.get();
   plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
+  limit_.finished(now);
   if (!member.is_stand_in) return;
   --member.pieces;
   member.last = now;

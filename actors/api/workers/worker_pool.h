@@ -15,6 +15,7 @@
 
 #include "actors/api/workers/assignment.h"
 #include "actors/api/workers/broadcast_log.h"
+#include "actors/api/workers/worker_limit.h"
 #include "core/base/ids.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -77,7 +78,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   WorkerPool(const WorkerPool&) = delete;
   WorkerPool& operator=(const WorkerPool&) = delete;
 
-  void submit(Piece* piece);
+  void submit(Piece* piece, bool consumes_results = false);  // See Assignment::add_consumer().
   void work();                   // Sends pieces, and requests and releases members.
   void ended(Piece& piece);      // Piece calls this when an attempt has finished.
   void dropped(Piece& piece);    // Piece calls this when the lane stops.
@@ -110,6 +111,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   bool may_send(const WorkItem& item);
   PoolWorker* local_member_for(const Piece& piece);
   void account_for_end(PoolWorker& member, Piece& piece, bool is_good);
+  bool admits_member(std::int64_t now);  // worker_pool_limit.cpp. If it returns true, one must be requested.
   // worker_pool_objects.cpp
   void choose_node(Piece& piece) const;
   void request_members_beside_inputs(std::int64_t now);
@@ -148,6 +150,8 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
 
   Lane& lane_;
   Assignment plan_;
+  WorkerLimit limit_;
+  bool has_warned_of_limit_ = false;
   Trade trade_;
   const AssignmentRules rules_;
   std::size_t size_ = rules_.max;                                     // The size of a pool.

@@ -61,7 +61,10 @@ void WorkerPool::choose_node(Piece& piece) const {
 }
 
 void WorkerPool::request_members_beside_inputs(std::int64_t now) {
-  while (std::uint64_t node = plan_.node_to_request(now)) request_member({node});
+  while (std::uint64_t node = plan_.node_to_request(now)) {
+    if (!admits_member(now)) break;
+    request_member({node});
+  }
   if (!plan_.node_capacity().should_ask(now) || !Process::running()) return;
   plan_.node_capacity().asked(now);
   Process::get().nodes([weak = weak_from_this(), &lane = lane_](Result<std::vector<NodeSummary>> nodes) {
@@ -74,8 +77,9 @@ void WorkerPool::request_members_beside_inputs(std::int64_t now) {
 void WorkerPool::learn_capacity(const Result<std::vector<NodeSummary>>& nodes) {
   std::map<NodeCapacity::Node, int> free;
   node_names_.clear();
+  bool may_grow = !limit_.is_reached(plan_.members_and_requests());
   for (const NodeSummary& node : nodes ? *nodes : std::vector<NodeSummary>()) {
-    free[node.id.value] = nodes->size() > 1 ? workers_that_fit(node, trade_.resources) : 0;
+    free[node.id.value] = may_grow && nodes->size() > 1 ? workers_that_fit(node, trade_.resources) : 0;
     node_names_[node.id] = node.name;
   }
   plan_.node_capacity().learned(std::move(free), steady_ns());

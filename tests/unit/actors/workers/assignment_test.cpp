@@ -4,6 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <deque>
+#include <map>
+#include <random>
 #include <vector>
 
 namespace troupe::detail {
@@ -157,6 +160,50 @@ TEST_F(AssignmentTest, IdleWorkersAreReleased) {
   plan.left(a);
   EXPECT_EQ(plan.to_release(now), nullptr);
   EXPECT_EQ(plan.members(), 1u);
+}
+
+TEST_F(AssignmentTest, ConsumersOvertakeOtherPiecesInTheirOwnOrder) {
+  std::array<Piece, 4> pieces{Piece(unknown), Piece(unknown), Piece(unknown), Piece(unknown)};
+  plan.add(pieces[2], now);
+  plan.add_consumer(pieces[0], now);
+  plan.add(pieces[3], now);
+  plan.add_consumer(pieces[1], now);
+  plan.lend(1);
+  EXPECT_EQ(plan.local_candidate(), &pieces[1]) << "a local slot still takes the newest";
+  for (Piece& piece : pieces) EXPECT_EQ(plan.take_first(), &piece);
+  EXPECT_EQ(plan.local_candidate(), nullptr);
+}
+
+TEST_F(AssignmentTest, ConsumersStarveNoPiece) {
+  for (unsigned seed = 0; seed < 50; ++seed) {
+    SCOPED_TRACE(seed);
+    std::mt19937 random(seed);
+    std::deque<Piece> pieces;
+    std::map<const WorkItem*, std::size_t> due;  // The number of pieces that may start before it.
+    std::size_t started = 0;
+    auto start_one = [&] {
+      auto found = due.find(plan.take_first());
+      ASSERT_NE(found, due.end());
+      EXPECT_LE(started++, found->second);
+      due.erase(found);
+    };
+    for (int step = 0; step < 2000; ++step) {
+      if (plan.waiting() > 0 && random() % 2 == 0) {
+        start_one();
+        continue;
+      }
+      Piece& piece = pieces.emplace_back(unknown);
+      std::size_t ahead = plan.waiting();
+      bool consumes = random() % (seed + 2) != 0;
+      due[&piece] = started + ahead + (consumes ? 0 : (ahead + 1) * Assignment::kMaxOvertakes);
+      if (consumes)
+        plan.add_consumer(piece, now);
+      else
+        plan.add(piece, now);
+    }
+    while (plan.waiting() > 0) start_one();
+    EXPECT_TRUE(due.empty());
+  }
 }
 
 TEST_F(AssignmentTest, AWaitingFunctionRunsItsNewestChild) {
