@@ -12,6 +12,7 @@
 #include "runtime/objects/lending.h"
 #include "runtime/objects/losses.h"
 #include "runtime/objects/object_session.h"
+#include "runtime/objects/remote_store.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
@@ -173,6 +174,7 @@ void ObjectClient::declare_lost(ObjectHandle& object, const Error& why) {
 ObjectClient::Capacity ObjectClient::capacity() const {
   auto session = this->session();
   if (!session) return {};
+  if (session->remote) return session->remote->capacity();
   const OverflowFile* overflow = session->table->overflow();
   return {session->table->capacity(), overflow != nullptr ? overflow->size() : 0};
 }
@@ -187,6 +189,7 @@ void ObjectHandle::release() {
 void ObjectClient::retire(ObjectHandle& object) {
   if (is_fork) return;
   std::shared_ptr<ObjectSession> session = object.session_;
+  if (session && session->remote) session->remote->forget(object);
   if (object.holding_ != ObjectHandle::Holding::counted) {
     if (object.holding_ == ObjectHandle::Holding::unsealed)
       push(*session, {Op::discard, {}, {}, object.slot_});
@@ -204,6 +207,9 @@ void ObjectClient::retire(ObjectHandle& object) {
 }
 
 void ObjectClient::push(ObjectSession& session, Op op) {
+  if (session.remote && !is_fork &&
+      (op.what == Op::created || op.what == Op::watched || op.what == Op::discard))
+    session.remote->release(op.slot);
   if (session.dead.load(std::memory_order_relaxed)) return;
   {
     std::lock_guard lock(session.mutex);
@@ -244,10 +250,13 @@ ObjectSpace::~ObjectSpace() {
   if (session_) ObjectClient::get().push(*session_, {ObjectClient::Op::discard, {}, {}, blank_.slot});
 }
 
-std::byte* ObjectSpace::bytes() const { return session_->table->writable_at(blank_.offset); }
+std::byte* ObjectSpace::bytes() const {
+  return session_->remote ? session_->remote->buffer(blank_.slot)
+                          : session_->table->writable_at(blank_.offset);
+}
 
 void ObjectSpace::write(std::uint64_t at, std::span<const std::byte> from) {
-  if (session_->table->is_overflow(blank_.offset))
+  if (session_->remote || session_->table->is_overflow(blank_.offset))
     std::copy(from.begin(), from.end(), bytes() + at);
   else
     session_->copy->copy(session_->table->writable(nullptr), blank_.offset + at, from);
@@ -280,10 +289,21 @@ static std::uint32_t sample_bytes(const std::byte* bytes, std::uint64_t size) {
 
 void ObjectClient::seal(ObjectHandle& object, std::shared_ptr<const void> keep) {
   ObjectSession& session = *object.session_;
-  session.table->seal(object.slot_, object.id_, object.size_);
   object.holding_ = ObjectHandle::Holding::counted;
   object.claimed_ = true;
-  std::uint32_t fingerprint = sample_bytes(session.table->writable_at(object.blank_.offset), object.size_);
+  if (!session.remote) {
+    session.table->seal(object.slot_, object.id_, object.size_);
+  } else if (auto sent = session.remote->upload(
+                 object.slot_, object.size_, [this](std::function<void()> work) { post(std::move(work)); });
+             !sent) {
+    object.mark_lost(std::make_shared<const Error>(ErrorKind::object_lost,
+                                                   fmt::format("object {} could not be sent to its node: {}",
+                                                               to_string(object.id_), sent.error().message)));
+    return push(session, {Op::discard, {}, {}, object.slot_});
+  }
+  std::uint32_t fingerprint = sample_bytes(session.remote ? session.remote->buffer(object.slot_)
+                                                          : session.table->writable_at(object.blank_.offset),
+                                           object.size_);
   {
     std::lock_guard lock(mutex_);
     objects_[object.id_] = {&object, fingerprint};
@@ -320,6 +340,7 @@ ObjectSpace ObjectClient::try_reserve(std::uint64_t size) {
     want();
     return out;
   }
+  if (session->remote) return out;
   if (size > kLargestReserved || session->dead || session->table->writable(nullptr) == nullptr) return out;
   std::uint64_t extent = reserve_size(size);
   std::uint32_t wanted = reserve_count(extent);
@@ -373,6 +394,7 @@ std::optional<ObjectBytes> ObjectClient::pin(ObjectHandle& object) {
   std::lock_guard lock(object.mutex_);
   if (object.lost_ || !object.session_) return std::nullopt;
   ObjectSession& session = *object.session_;
+  if (session.remote) return session.dead ? std::nullopt : session.remote->find_copy(object);
   if (object.pins_ == 0) {
     auto where = session.dead ? std::nullopt : session.pins->pin(object.slot_, object.id_);
     const std::byte* bytes = where ? session.table->readable_at(where->offset) : nullptr;
@@ -415,7 +437,8 @@ std::uint64_t ObjectClient::open(Ref<ObjectHandle> object, std::int64_t patience
     return ticket;
   }
   auto ask = [this, ticket, object, patience_ms, answer] {
-    ask_for_bytes(ticket, object, patience_ms, in_time(answer, patience_ms));
+    bool limits_itself = object->session_ && object->session_->remote;
+    ask_for_bytes(ticket, object, patience_ms, limits_itself ? answer : in_time(answer, patience_ms));
   };
   auto refuse = [answer] { answer(no_session(nullptr)); };
   if (!post(ask, refuse)) refuse();
@@ -433,6 +456,7 @@ Result<ObjectBytes> ObjectClient::open_now(ObjectHandle& object, std::int64_t pa
 }
 
 std::byte* ObjectClient::writable(const ObjectHandle& pinned) {
+  if (pinned.session_->remote) return nullptr;
   std::lock_guard lock(pinned.mutex_);
   return pinned.session_->table->writable_at(pinned.offset_);
 }
@@ -494,7 +518,8 @@ Ref<ObjectHandle> ObjectClient::receive(const Traveller& from) {
 // A transit of this node's process 0 is announced by nobody, so the claim only takes a hold.
 Ref<ObjectHandle> ObjectClient::receive_held(const ObjectId& id, std::uint64_t size) {
   (void)attach();
-  return receive({id, {node()}, 0, size});
+  auto session = this->session();
+  return receive({id, {session ? session->node : NodeId()}, 0, size});
 }
 
 ObjectSpace ObjectClient::lend(ObjectHandle& object, Traveller& out) {

@@ -7,7 +7,7 @@
 //
 // Owner: the process, to its end; get() is the only one. Any thread, unless it says otherwise. Bounded:
 // blanks in reserve are given back when they are idle or the store asks; every wait has a limit. Errors:
-// unavailable (no store on this machine, or it ended), object_store_full, object_lost, deadline_exceeded.
+// unavailable (the cluster has no store, or it ended), object_store_full, object_lost, deadline_exceeded.
 #pragma once
 
 #include <atomic>
@@ -47,7 +47,7 @@ class ObjectClient {
   using Answer = std::function<void(Result<T>)>;
   struct Outside {
     ControlLoop* loop = nullptr;
-    std::function<kj::Promise<std::string>()> find_store;  // the path of its socket; on the control thread
+    std::function<kj::Promise<std::string>()> find_store;  // a socket or see RemoteStore; control thread
     std::optional<Token> token;
   };
 

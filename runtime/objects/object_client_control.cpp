@@ -6,6 +6,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/objects/object_client.h"
 #include "runtime/objects/object_session.h"
+#include "runtime/objects/remote_store.h"
 #include "runtime/objects/wire_objects.h"
 
 namespace troupe {
@@ -113,45 +114,49 @@ void ObjectClient::begin_attach() {
   if (std::exchange(attaching_, true)) return;
   auto made = std::make_shared<ObjectSession>();
   auto& loop = *outside_.loop;
-  auto connected = outside_.find_store().then([this, &loop](std::string path) {
+  auto attach_locally = [this, &loop, made](const std::string& path) {
     Address address;
     address.path = path;
-    return connect_authenticated(loop, address, *outside_.token);
+    auto connected = connect_authenticated(loop, address, *outside_.token);
+    auto greeted = connected.then([](kj::Own<SocketStream> stream) {
+      auto byte = kj::heap<char>();
+      auto read = stream->read(byte.get(), 1, 1);
+      return read.then(
+          [stream = kj::mv(stream), byte = kj::mv(byte)](size_t) mutable { return kj::mv(stream); });
+    });
+    auto socket = std::make_shared<SocketStream*>();  // The session's connection owns it.
+    auto asked = greeted.then([this, made, socket](kj::Own<SocketStream> stream) {
+      auto fds = stream->take_fds();
+      if (fds.size() != 2)
+        kj::throwFatalException(kj_exception(Error(ErrorKind::mismatch, "the object store sent no memory")));
+      auto table = ObjectTable::map({std::move(fds[0]), std::move(fds[1])});
+      if (!table) kj::throwFatalException(kj_exception(table.error()));
+      made->table = std::move(*table);
+      made->copy.emplace(made->table->capacity());
+      *socket = stream.get();
+      auto connection = kj::heap<RpcConnection>(kj::mv(stream));
+      auto store = connection->bootstrap().castAs<wire::ObjectStore>();
+      auto request = store.attachRequest();
+      request.setClient(kj::heap<Told>(*this, made));
+      request.setTakesOverflow(true);
+      made->store = kj::mv(store);
+      made->connection = kj::mv(connection);
+      return request.send();
+    });
+    return asked.then([this, made, socket](capnp::Response<wire::ObjectStore::AttachResults> answer) {
+      if (auto fds = (*socket)->take_fds(); fds.size() == 1)
+        made->table->set_overflow(std::make_unique<OverflowFile>(std::move(fds[0]), answer.getOverflow()));
+      made->node = {answer.getNode()};
+      made->cluster = answer.getCluster();
+      made->process = answer.getProcess();
+      made->pins.emplace(*made->table, answer.getPins());
+    });
+  };
+  auto found = outside_.find_store().then([this, &loop, made, attach_locally](std::string where) {
+    if (!RemoteStore::is_remote(where)) return attach_locally(where);
+    return RemoteStore::attach(loop, where, *outside_.token, made, kj::heap<Told>(*this, made));
   });
-  auto greeted = connected.then([](kj::Own<SocketStream> stream) {
-    auto byte = kj::heap<char>();
-    auto read = stream->read(byte.get(), 1, 1);
-    return read.then(
-        [stream = kj::mv(stream), byte = kj::mv(byte)](size_t) mutable { return kj::mv(stream); });
-  });
-  auto socket = std::make_shared<SocketStream*>();  // The session's connection owns it.
-  auto asked = greeted.then([this, made, socket](kj::Own<SocketStream> stream) {
-    auto fds = stream->take_fds();
-    if (fds.size() != 2)
-      kj::throwFatalException(kj_exception(Error(ErrorKind::mismatch, "the object store sent no memory")));
-    auto table = ObjectTable::map({std::move(fds[0]), std::move(fds[1])});
-    if (!table) kj::throwFatalException(kj_exception(table.error()));
-    made->table = std::move(*table);
-    made->copy.emplace(made->table->capacity());
-    *socket = stream.get();
-    auto connection = kj::heap<RpcConnection>(kj::mv(stream));
-    auto store = connection->bootstrap().castAs<wire::ObjectStore>();
-    auto request = store.attachRequest();
-    request.setClient(kj::heap<Told>(*this, made));
-    request.setTakesOverflow(true);
-    made->store = kj::mv(store);
-    made->connection = kj::mv(connection);
-    return request.send();
-  });
-  auto done = asked.then([this, made, socket](capnp::Response<wire::ObjectStore::AttachResults> answer) {
-    if (auto fds = (*socket)->take_fds(); fds.size() == 1)
-      made->table->set_overflow(std::make_unique<OverflowFile>(std::move(fds[0]), answer.getOverflow()));
-    made->node = {answer.getNode()};
-    made->cluster = answer.getCluster();
-    made->process = answer.getProcess();
-    made->pins.emplace(*made->table, answer.getPins());
-    attached(made);
-  });
+  auto done = found.then([this, made] { attached(made); });
   auto late = loop.timer().afterDelay(kAttachMs * kj::MILLISECONDS).then([] {
     kj::throwFatalException(kj_exception(hangs()));
   });
@@ -177,7 +182,7 @@ void ObjectClient::attached(std::shared_ptr<ObjectSession> session) {
     session_ = session;
     trouble_ = nullptr;
   }
-  node_ = session->node.value;
+  node_ = session->remote ? 0 : session->node.value;  // It tells callers with whom they share memory.
   changed_.notify_all();
   for (auto& then : std::exchange(waiting_, {})) then(session);
 }
@@ -368,10 +373,11 @@ void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::ui
   Error error(ErrorKind::unavailable, "the node's object store has shut down");
   answer = in_time(std::move(answer), patience_ms);
   KJ_IF_MAYBE (store, session->store) {
-    if (session->table->writable(&error) == nullptr) return answer(error);
+    if (!session->remote && session->table->writable(&error) == nullptr) return answer(error);
     flush(*session);
     // So that it fits the reserve when it comes back.
-    if (size <= kLargestReserved && size <= session->table->capacity() / 16) size = reserve_size(size);
+    if (!session->remote && size <= kLargestReserved && size <= session->table->capacity() / 16)
+      size = reserve_size(size);
     auto call = store->createRequest();
     call.setTicket(ticket);
     call.setSize(size);
@@ -382,6 +388,10 @@ void ObjectClient::ask_for_space(std::shared_ptr<ObjectSession> session, std::ui
                                auto space = std::make_shared<ObjectSpace>();
                                space->session_ = session;
                                space->blank_ = read_blank(got.getBlank());
+                               if (session->remote) {
+                                 auto allocated = session->remote->allocate(space->blank_);
+                                 return allocated ? answer(std::move(space)) : answer(allocated.error());
+                               }
                                Error unmapped;
                                if (session->table->writable_at(space->blank_.offset, &unmapped) == nullptr)
                                  return answer(unmapped);
@@ -405,6 +415,7 @@ void ObjectClient::ask_for_bytes(std::uint64_t ticket, Ref<ObjectHandle> object,
   auto session = object->session_;
   KJ_IF_MAYBE (store, session->store) {
     flush(*session);
+    if (session->remote) return session->remote->download(object, patience_ms, answer);
     auto call = store->getRequest();
     call.setTicket(ticket);
     write_id(call.initId(), object->id());

@@ -9,6 +9,7 @@ namespace troupe {
 
 std::shared_ptr<std::byte> ObjectClient::map_copy_on_write(const ObjectHandle& pinned, std::uint64_t offset,
                                                            std::uint64_t size) {
+  if (pinned.session_->remote) return nullptr;
   std::lock_guard lock(pinned.mutex_);
   const ObjectTable& table = *pinned.session_->table;
   if (table.is_overflow(pinned.offset_)) return nullptr;

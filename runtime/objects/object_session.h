@@ -22,7 +22,10 @@
 
 namespace troupe {
 
+class RemoteStore;
+
 struct ObjectSession : std::enable_shared_from_this<ObjectSession> {
+  std::shared_ptr<RemoteStore> remote;  // If it is set, there is no table, pins or copy.
   std::unique_ptr<ObjectTable> table;
   std::optional<PinPage> pins;
   NodeId node;

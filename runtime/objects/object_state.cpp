@@ -111,10 +111,21 @@ Result<void> ObjectState::listen() {
 }
 
 void ObjectState::accept_peer(kj::Own<SocketStream> stream, StorePeer peer) {
-  auto connection =
-      kj::heap<RpcConnection>(kj::mv(stream), kj::heap<OtherStoreServant>(weak_from_this(), peer), true);
-  auto ended = connection->on_disconnect();
+  auto connection = std::make_shared<RemoteStoreDoor::ConnectionSlot>();
+  auto servant = kj::heap<OtherStoreServant>(weak_from_this(), peer, connection);
+  *connection = kj::heap<RpcConnection>(kj::mv(stream), kj::mv(servant), true);
+  auto ended = (*connection)->on_disconnect();
   loop_.spawn("serving another node", ended.attach(kj::mv(connection)).catch_([](kj::Exception&&) {}));
+}
+
+std::uint64_t ObjectState::accept_driver(kj::Own<RpcConnection> connection) {
+  std::uint64_t number = ++connection_;
+  auto on_end = [this, alive = std::weak_ptr<int>(alive_), number] {
+    if (!alive.expired()) connection_ended(number);
+  };
+  loop_.spawn("watching a driver of the object store", connection->on_disconnect().then(kj::mv(on_end)));
+  connections_[number].connection = kj::mv(connection);
+  return number;
 }
 
 kj::Promise<Vacancy> ObjectState::vacate(bool despite_holders) {
@@ -266,7 +277,7 @@ StoreCore::Process ObjectState::attach(std::uint64_t connection,
   results.setProcess(process);
   results.setPins(page);
   if (OverflowFile* overflow = table_->overflow(); overflow != nullptr && params.getTakesOverflow()) {
-    at->second.stream->attach_to_next_write(overflow->descriptor());
+    if (at->second.stream != nullptr) at->second.stream->attach_to_next_write(overflow->descriptor());
     results.setOverflow(overflow->size());
   }
   process_of_[connection] = process;
@@ -521,12 +532,13 @@ kj::Promise<std::optional<ObjectHost::Region>> ObjectState::pin_copy(const Objec
   return read(id);
 }
 
-kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId& id) {
+kj::Promise<std::optional<ObjectHost::Region>> ObjectState::read(const ObjectId& id,
+                                                                 StoreCore::Now patience) {
   auto paf = kj::newPromiseAndFulfiller<StoreCore::Found>();
   auto ticket = ++ticket_;
   own_gets_[ticket] = kj::mv(paf.fulfiller);
   decide([&](StoreCore& core, StoreCore::Now now, StoreCore::Actions& out) {
-    core.get(self_, ticket, id, now + kReserve, now, out);
+    core.get(self_, ticket, id, now + patience, now, out);
   });
   std::weak_ptr<int> alive = alive_;
   return paf.promise.then([this, alive](StoreCore::Found found) -> std::optional<Region> {

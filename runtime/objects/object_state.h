@@ -31,6 +31,7 @@ namespace troupe {
 enum class StorePeer : std::uint8_t {
   cluster,     // It has the cluster token.
   user_store,  // The same user's store on another node.
+  driver,      // The store's user, who may run programs. It may list the objects and attach remotely.
   observer     // A command of the store's user, which may only list the objects.
 };
 
@@ -52,6 +53,12 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   // The streams are authenticated.
   void accept(kj::Own<SocketStream> stream);
   void accept_peer(kj::Own<SocketStream> stream, StorePeer peer);
+  // Takes the connection of a driver on another machine, and returns its number for attach().
+  std::uint64_t accept_driver(kj::Own<RpcConnection> connection);
+  // A local process seals its blank in the shared table itself.
+  void seal_for_driver(std::uint32_t slot, const ObjectId& id, std::uint64_t size) {
+    table_->seal(slot, id, size);
+  }
   // The store of the cluster token passes the peers of users on, and includes their stores in its answers.
   void serve_users(std::weak_ptr<UserStores> users) { users_ = std::move(users); }
   kj::Promise<Vacancy> vacate(bool despite_holders);  // As in wire::OtherStore.
@@ -95,7 +102,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
   TaskArguments& task_arguments() { return *task_arguments_; }
   std::shared_ptr<const void> memory() const { return table_; }  // keeps it mapped
   // Pinned, from wherever it is; nothing: the store ends.
-  kj::Promise<std::optional<Region>> read(const ObjectId& id);
+  kj::Promise<std::optional<Region>> read(const ObjectId& id, StoreCore::Now patience = kReserve);
   // The same for several objects, without a region for those that fail. It must not be canceled.
   using Regions = kj::Array<std::optional<Region>>;
   kj::Promise<Regions> read_all(const std::vector<ObjectId>& ids);
@@ -128,7 +135,7 @@ class ObjectState final : public ObjectHost, public std::enable_shared_from_this
     kj::Own<RpcConnection> connection;
     std::int32_t pid = 0;
     UniqueFd process;
-    SocketStream* stream = nullptr;  // The connection owns it.
+    SocketStream* stream = nullptr;  // The connection owns it. It is null for a remote driver.
   };
 
   Result<void> listen();

@@ -185,6 +185,9 @@ capnp::Capability::Server::DispatchCallResult OtherStoreServant::dispatchCall(
   auto is = [&](const char* name) {
     return method == capnp::Schema::from<wire::OtherStore>().getMethodByName(name).getOrdinal();
   };
+  if (interface == capnp::typeId<wire::RemoteStoreDoor>() &&
+      (peer_ == StorePeer::cluster || peer_ == StorePeer::driver))
+    return door_.dispatchCall(interface, method, context);
   bool is_allowed = peer_ == StorePeer::cluster ||
                     (interface == capnp::typeId<wire::OtherStore>() &&
                      (peer_ == StorePeer::user_store || is("memory") || is("list") || is("users")));

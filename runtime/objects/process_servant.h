@@ -9,6 +9,7 @@
 #include "core/protocol/blobs.capnp.h"
 #include "core/protocol/objects.capnp.h"
 #include "runtime/objects/object_state.h"
+#include "runtime/objects/remote_servant.h"
 
 namespace troupe {
 
@@ -33,8 +34,9 @@ class ProcessServant final : public wire::ObjectStore::Server {
 
 class OtherStoreServant final : public wire::NodeDoor::Server {
  public:
-  OtherStoreServant(std::weak_ptr<ObjectState> state, StorePeer peer)
-      : state_(std::move(state)), peer_(peer) {}
+  OtherStoreServant(std::weak_ptr<ObjectState> state, StorePeer peer,
+                    std::weak_ptr<RemoteStoreDoor::ConnectionSlot> connection)
+      : state_(std::move(state)), peer_(peer), door_(state_, std::move(connection)) {}
   ~OtherStoreServant() noexcept(false);
   // Refuses every request that the peer is not explicitly allowed to make.
   DispatchCallResult dispatchCall(std::uint64_t interface, std::uint16_t method,
@@ -61,6 +63,7 @@ class OtherStoreServant final : public wire::NodeDoor::Server {
   kj::Promise<void> source(SourceContext context, int tries);
   std::weak_ptr<ObjectState> state_;
   StorePeer peer_;
+  RemoteStoreDoor door_;
   NodeId from_;
 };
 

@@ -28,8 +28,7 @@ Result<void> UserStores::start() {
   auto socket = listen_on({.path = options_.users_socket}, bound);
   if (!socket) return socket.error();
   auto on_process = [this](kj::Own<SocketStream> stream) {
-    confirm(kj::mv(stream), true,
-            [](ObjectState& store, kj::Own<SocketStream> own) { store.accept(kj::mv(own)); });
+    confirm(kj::mv(stream), [](ObjectState& store, kj::Own<SocketStream> own) { store.accept(kj::mv(own)); });
   };
   processes_ =
       std::make_unique<Acceptor>(loop_, std::move(*socket), options_.token, on_process, is_claim_of_program);
@@ -58,30 +57,31 @@ bool UserStores::admits_peer(const std::string& claim) {
 }
 
 void UserStores::accept_peer(kj::Own<SocketStream> stream) {
-  StorePeer peer = is_claim_of_program(stream->peer().claim) ? StorePeer::observer : StorePeer::user_store;
-  Serve serve = [peer](ObjectState& store, kj::Own<SocketStream> own) {
-    store.accept_peer(kj::mv(own), peer);
+  auto serve_as = [](StorePeer peer) -> Serve {
+    return [peer](ObjectState& store, kj::Own<SocketStream> own) { store.accept_peer(kj::mv(own), peer); };
   };
-  if (peer == StorePeer::observer)
-    confirm(kj::mv(stream), false, serve);
+  if (is_claim_of_program(stream->peer().claim))
+    confirm(kj::mv(stream), serve_as(StorePeer::driver), serve_as(StorePeer::observer));
   else
-    serve_with_store(kj::mv(stream), serve);
+    serve_with_store(kj::mv(stream), serve_as(StorePeer::user_store));
 }
 
-void UserStores::confirm(kj::Own<SocketStream> stream, bool runs_programs, const Serve& serve) {
+void UserStores::confirm(kj::Own<SocketStream> stream, const Serve& serve, const Serve& serve_viewer) {
   const std::string& claim = stream->peer().claim;
   if (claim.empty()) return;
   if (options_.runs_job && options_.runs_job(claim)) return serve_with_store(kj::mv(stream), serve);
   KJ_IF_MAYBE (membership, membership_) {
     auto request = membership->castAs<wire::TaskMembership>().checkClaimRequest();
     request.setClaim(claim.c_str());
-    auto confirmed = request.send().then(
-        [runs_programs](auto&& answer) { return runs_programs ? answer.getMayRun() : answer.getIsValid(); });
+    auto confirmed = request.send().then([serve, serve_viewer](auto&& answer) -> Serve {
+      if (answer.getMayRun()) return serve;
+      return answer.getIsValid() ? serve_viewer : nullptr;
+    });
     auto served = loop_.timer()
                       .timeoutAfter(kConfirmationTimeout, kj::mv(confirmed))
-                      .then([weak = weak_from_this(), stream = kj::mv(stream), serve](bool is_valid) mutable {
-                        if (auto self = weak.lock(); self && is_valid)
-                          self->serve_with_store(kj::mv(stream), serve);
+                      .then([weak = weak_from_this(), stream = kj::mv(stream)](const Serve& chosen) mutable {
+                        if (auto self = weak.lock(); self && chosen)
+                          self->serve_with_store(kj::mv(stream), chosen);
                       });
     loop_.spawn("checking a user's token", served.catch_([](kj::Exception&&) {}));
   }

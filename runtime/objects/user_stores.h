@@ -31,9 +31,10 @@ class UserStores : public std::enable_shared_from_this<UserStores> {
   kj::Promise<Vacancy> vacate(bool despite_holders);
 
  private:
-  // Calls `serve` with the store of the stream's user if the head confirms the token.
+  // Calls `serve` with the store of the stream's user if the head confirms the token. If the user may not run
+  // programs, it calls `serve_viewer` instead, which may be empty.
   using Serve = std::function<void(ObjectState&, kj::Own<SocketStream>)>;
-  void confirm(kj::Own<SocketStream> stream, bool runs_programs, const Serve& serve);
+  void confirm(kj::Own<SocketStream> stream, const Serve& serve, const Serve& serve_viewer = nullptr);
   void serve_with_store(kj::Own<SocketStream> stream, const Serve& serve);
   Result<std::shared_ptr<ObjectState>> store_of(const std::string& user);
   kj::Promise<void> release_unused_memory();

@@ -1,5 +1,5 @@
 // How a process finds the object store of its node: a worker in its agent's folder, a driver by asking the
-// head for a node on the same machine.
+// head for a node on the same machine, or else on another one.
 #pragma once
 
 #include "core/auth/token.h"

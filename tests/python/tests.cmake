@@ -5,7 +5,7 @@ endif()
 troupe_test_program(python_peer SOURCES python/peer.cpp DEPENDS troupe_actors)
 troupe_test_program(python_table_peer SOURCES python/table_peer.cpp DEPENDS troupe_actors)
 troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python TESTS Cpp Generated Library Table)
-troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Programs Reservations)
+troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Programs RemoteDriver Reservations Stalls WorkerPools)
 troupe_test_needs(Python.Cpp python_peer)
 troupe_test_needs(Python.Table python_table_peer)
 if(TROUPE_SANITIZE)
@@ -15,7 +15,8 @@ if(TROUPE_SANITIZE)
     execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library} OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE)
     string(APPEND preload "${path} ")
   endforeach()
-  set_property(TEST Python.Cpp Python.Generated Python.Library Python.Programs Python.Reservations Python.Table
+  set_property(TEST Python.Cpp Python.Generated Python.Library Python.Programs Python.RemoteDriver
+                    Python.Reservations Python.Stalls Python.Table Python.WorkerPools
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)
 else()
   troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON

@@ -158,6 +158,7 @@ ENDINGS = {"Admin.shutdown": Row(ADMINISTRATORS), "Admin.leave": Row(ADMINISTRAT
 # The node's TCP port. A user sees only that user's own object store.
 NODE_PORT = {
     "NodeDoor.blobs": Row(CLUSTER),
+    "RemoteStoreDoor.enter": Row(MEMBERS),
     "OtherStore.memory": Row(EVERYONE),
     "OtherStore.users": Row(EVERYONE),
     "OtherStore.list": Row(EVERYONE, "limit = 10"),
@@ -165,7 +166,7 @@ NODE_PORT = {
 }
 # The node's sockets for local processes. Users have a socket of their own.
 OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask readRanges".split()]
-# These capabilities are handed to the head or to a node. No address serves them to anybody.
+# These capabilities are handed to the head, a node or a remote driver. No address serves them to anybody.
 PRIVATE = {
     "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",
     "TaskAgent": "runTask stopTask readTaskLog execInTask changeTask",
@@ -174,6 +175,8 @@ PRIVATE = {
     "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState",
     "StateSource": "read",
     "ObjectClient": "lost giveBack gone",
+    "RemoteStore": "write open",
+    "ObjectReader": "read",
 }
 PRIVATE_REQUESTS = [f"{interface}.{method}" for interface, methods in PRIVATE.items() for method in methods.split()]
 

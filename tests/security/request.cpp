@@ -14,6 +14,7 @@
 #include "core/control/rpc.h"
 #include "core/protocol/backup.capnp.h"
 #include "core/protocol/blobs.capnp.h"
+#include "core/protocol/remote_store.capnp.h"
 
 namespace troupe::test {
 namespace {
@@ -39,9 +40,10 @@ capnp::InterfaceSchema find_interface(const std::string& name) {
 capnp::InterfaceSchema interface_named(const std::string& name) {
   using namespace wire;
   return find_interface<Admin, Agent, AttachedProcess, BackupAdmin, BackupSource, BlobStore, Door, FleetAdmin,
-                        Head, JobClient, JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectStore, Observed,
-                        ObserverAdmin, OtherStore, Session, StateSource, TaskAgent, TaskMembership, Upload,
-                        UsersAdmin, Worker, WorkersAgent>(name);
+                        Head, JobClient, JobsAdmin, Membership, NodeDoor, ObjectClient, ObjectReader,
+                        ObjectStore, Observed, ObserverAdmin, OtherStore, RemoteStore, RemoteStoreDoor,
+                        Session, StateSource, TaskAgent, TaskMembership, Upload, UsersAdmin, Worker,
+                        WorkersAgent>(name);
 }
 
 void complete_parameters(capnp::DynamicStruct::Builder parameters) {

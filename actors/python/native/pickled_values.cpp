@@ -91,7 +91,7 @@ Tensor byte_tensor(std::span<const std::byte> bytes) {
       {static_cast<std::int64_t>(bytes.size())});
 }
 
-// Returns an empty reference on a machine without an object store.
+// Returns an empty reference if no object store is available.
 AnyObject try_to_store(const Tensor& tensor) {
   try {
     return store_tensor(tensor);
