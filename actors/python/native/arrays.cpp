@@ -108,7 +108,7 @@ std::optional<Tensor> view_as_tensor(nb::handle array, bool is_written) {
   if (nb::hasattr(array, "_mask")) return std::nullopt;  // A masked array would lose its mask.
   if (PyObject_CheckBuffer(array.ptr()) != 0)
     return is_written ? import_array<>(array) : import_array<nb::ro>(array);
-  static nb::handle prepare = package_attribute("_serialization", "prepare_tensor");
+  nb::handle prepare = cached([] { return package_attribute("_serialization", "prepare_tensor"); });
   nb::object prepared = prepare(array);
   return is_written ? import_array<>(prepared) : import_array<nb::ro>(prepared);
 }

@@ -99,7 +99,8 @@ struct PythonMethod {
         options(Settings(settings).with_retries(CallOptions())) {}
 
   nb::object remote(const nb::args& args, const nb::kwargs& kwargs) const {
-    static nb::handle resolved_by_callee = package_attribute("_objects", "resolved_by_callee");
+    nb::handle resolved_by_callee =
+        cached([] { return package_attribute("_objects", "resolved_by_callee"); });
     Call call = to_call(args, kwargs);
     call.name = name;
     call.returns = returns;

@@ -21,7 +21,7 @@ std::string hex_of(const PyObjectRef& ref) {
 }
 
 nb::tuple reduce_reference(const PyObjectRef& ref) {
-  static nb::handle borrow = package_attribute("_serialization", "borrow");
+  nb::handle borrow = cached([] { return package_attribute("_serialization", "borrow"); });
   Outcome& outcome = *ref.outcome;
   if (outcome.is_done() || !is_pickling()) return reduce_part({ref.outcome}, "an ObjectRef");
   std::shared_ptr<Actor> promise = outcome.promise.lock();
@@ -157,7 +157,7 @@ nb::object to_reference(std::shared_ptr<Outcome> outcome) {
 }
 
 nb::object to_generator(ItemStream stream) {
-  static nb::handle generator_class = package_attribute("_objects", "ObjectRefGenerator");
+  nb::handle generator_class = cached([] { return package_attribute("_objects", "ObjectRefGenerator"); });
   return generator_class(PyStream(std::move(stream)));
 }
 

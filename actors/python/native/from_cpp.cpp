@@ -112,7 +112,7 @@ class CppReader {
   }
 
   nb::object read_actor() {
-    static nb::handle handle_class = package_attribute("_actors", "ActorHandle");
+    nb::handle handle_class = cached([] { return package_attribute("_actors", "ActorHandle"); });
     const auto& actor = take_part<std::shared_ptr<Actor>>();
     return actor ? handle_class(PyActor{actor}) : nb::none();
   }

@@ -53,4 +53,13 @@ std::shared_ptr<const void> release_with_gil(std::shared_ptr<const void> value);
 // Returns an attribute of a module of this package. It is never released.
 nb::handle package_attribute(const char* module, const char* name);
 
+// Returns the result of an earlier call of this lambda, or calls it. Requires the GIL. The initializer of a
+// static variable would deadlock if it released the GIL to a thread that then waited for the same variable.
+template <class Find>
+nb::handle cached(Find find) {
+  static PyObject* found = nullptr;
+  if (found == nullptr) found = find().ptr();
+  return found;
+}
+
 }  // namespace troupe::python

@@ -19,7 +19,7 @@ namespace {
 constexpr std::size_t kMaxCachedFunctions = 1024;
 
 Error error_of_exception(nb::handle exception, bool is_for_python) {
-  static nb::handle pack = package_attribute("exceptions", "_pack");
+  nb::handle pack = cached([] { return package_attribute("exceptions", "_pack"); });
   Error error(ErrorKind::actor_error, "");
   nb::bytes pickled;
   std::tie(error.type, error.message, error.backtrace, pickled) =

@@ -136,8 +136,9 @@ BufferPlace add_buffer(Value& value, nb::handle buffer) {
 }
 
 Value pickle(nb::handle object, std::size_t max_inline_bytes) {
-  static nb::handle standard_dumps = nb::object(nb::module_::import_("pickle").attr("dumps")).release();
-  static nb::handle dumps = package_attribute("_serialization", "dumps");
+  nb::handle standard_dumps =
+      cached([] { return nb::object(nb::module_::import_("pickle").attr("dumps")).release(); });
+  nb::handle dumps = cached([] { return package_attribute("_serialization", "dumps"); });
   constexpr int kMaxBuiltInValues = 512;
   Value value{.tag = Tag::pickled};
   PicklingScope scope({.written = &value, .max_inline_bytes = max_inline_bytes});
@@ -160,7 +161,8 @@ nb::object slice_of(nb::handle memory, const BufferPlace& place) {
 }
 
 nb::object unpickle(const Value& value, FetchTimeout timeout) {
-  static nb::handle loads = nb::object(nb::module_::import_("pickle").attr("loads")).release();
+  nb::handle loads =
+      cached([] { return nb::object(nb::module_::import_("pickle").attr("loads")).release(); });
   nb::object memory;
   std::span<const std::byte> bytes = std::as_bytes(std::span(value.bytes));
   if (value.tag == Tag::stored) {
@@ -288,7 +290,7 @@ nb::object to_python(const Value& value, FetchTimeout timeout) {
 }
 
 void raise_error(const Error& error, Origin origin) {
-  static nb::handle from_error = package_attribute("exceptions", "_from_error");
+  nb::handle from_error = cached([] { return package_attribute("exceptions", "_from_error"); });
   nb::object exception = from_error(nb::cast(error, nb::rv_policy::copy), origin != Origin::runtime,
                                     origin == Origin::python_function);
   PyErr_SetObject(exception.type().ptr(), exception.ptr());
@@ -314,7 +316,7 @@ nb::object wait_and_read(Outcome& outcome, std::int64_t limit) {
 }
 
 nb::tuple reduce_part(Part part, const char* class_name) {
-  static nb::handle restore = package_attribute("_serialization", "restore_part");
+  nb::handle restore = cached([] { return package_attribute("_serialization", "restore_part"); });
   if (pickling.written == nullptr)
     throw nb::type_error((std::string(class_name) +
                           " can be pickled only as an argument or a result of a call, or by troupe.put()")

@@ -256,7 +256,7 @@ class CppWriter {
   }
 
   void write_fields(const ValueType& type, nb::handle object) {
-    static nb::handle fields_of = package_attribute("_serialization", "fields_of");
+    nb::handle fields_of = cached([] { return package_attribute("_serialization", "fields_of"); });
     nb::object fields = PyDict_Check(object.ptr()) ? nb::borrow(object) : fields_of(object);
     auto expected = [&] {
       return fmt::format("{}, a dict with the keys [{}]", type.name, fmt::join(type.fields, ", "));
@@ -302,7 +302,7 @@ class CppWriter {
   }
 
   static std::shared_ptr<Actor> actor_of(nb::handle object) {
-    static nb::handle handle_class = package_attribute("_actors", "ActorHandle");
+    nb::handle handle_class = cached([] { return package_attribute("_actors", "ActorHandle"); });
     if (object.is_none()) return nullptr;
     require(nb::isinstance(object, handle_class), "an actor handle", object);
     return nb::cast<const PyActor&>(object.attr("_troupe_actor")).actor;
