@@ -3,14 +3,15 @@
 import unittest
 
 from graph_case import GraphCase
+from support.namespaces import can_create_namespace, in_namespace
 from support.waiting import wait_until
 
 
 class Objects(GraphCase):
-    def start_case(self, name, *node_options):
+    def start_case(self, name, *node_options, prefix=()):
         for node in ("home", None, None):
             self.add_node(*node_options, name=node)
-        return self.start("graph_cases", name)
+        return self.start(*prefix, "graph_cases", name)
 
     def run_with_loss(self, name, lose, *node_options):
         program = self.start_case(name, *node_options)
@@ -24,6 +25,10 @@ class Objects(GraphCase):
 
     def test_arguments_and_results_exceed_a_message_and_the_memory(self):
         self.finish(self.start_case("large_values"))
+
+    @unittest.skipUnless(can_create_namespace("mount", map_root=True), "requires a mount namespace")
+    def test_the_same_for_a_driver_without_a_node(self):
+        self.finish(self.start_case("large_values", prefix=in_namespace("mount", map_root=True)))
 
     def test_a_put_succeeds_while_all_memory_is_pinned(self):
         self.finish(self.start_case("fragmented"))
