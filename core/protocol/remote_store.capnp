@@ -16,7 +16,7 @@ interface RemoteStore extends(Objects.ObjectStore) {
   # Of the inherited methods, it lacks `lease`, `get` and `prepareTask`.
   write @0 (slot :UInt32, offset :UInt64, bytes :Data) -> ();
   # Fills a part of a blank of `create`, before the driver reports the object as created.
-  open @1 (id :Objects.ObjectId, patienceMs :UInt64) -> (reader :ObjectReader, size :UInt64);
+  open @1 (id :Objects.ObjectId, timeoutMs :UInt64) -> (reader :ObjectReader, size :UInt64);
   # Waits until the object is in the node's memory, where it stays until the reader is dropped.
 }
 

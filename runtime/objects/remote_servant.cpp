@@ -15,7 +15,7 @@ namespace troupe {
 namespace {
 
 constexpr std::uint64_t kMaxRemoteReadBytes = 4 << 20;
-constexpr std::uint64_t kMaxRemotePatienceMs = std::uint64_t{1} << 40;
+constexpr std::uint64_t kMaxRemoteTimeoutMs = std::uint64_t{1} << 40;
 
 Error store_has_shut_down() { return {ErrorKind::unavailable, "the object store has shut down"}; }
 
@@ -99,9 +99,9 @@ class RemoteStoreServant final : public wire::RemoteStore::Server {
 
   kj::Promise<void> open(OpenContext context) override {
     auto params = context.getParams();
-    auto patience = static_cast<StoreCore::Now>(std::min(params.getPatienceMs(), kMaxRemotePatienceMs));
+    auto timeout = static_cast<StoreCore::Now>(std::min(params.getTimeoutMs(), kMaxRemoteTimeoutMs));
     return require_same_store()
-        ->read(read_id(params.getId()), patience)
+        ->read(read_id(params.getId()), timeout)
         .then([context](std::optional<ObjectRegion> region) mutable -> kj::Promise<void> {
           if (!region) return kj_exception(store_has_shut_down());
           context.getResults().setSize(region->size);

@@ -43,6 +43,12 @@ Result<std::shared_ptr<std::byte>> allocate_private(std::uint64_t size) {
                                     [](std::byte* own) { ::operator delete(own, kRemoteBufferAlignment); });
 }
 
+void require_complete(std::uint64_t bytes, std::uint64_t expected) {
+  if (bytes >= expected) return;
+  kj::throwFatalException(kj_exception(Error(
+      ErrorKind::internal, fmt::format("the object store must have {} bytes, got {}", expected, bytes))));
+}
+
 // Copies an object in chunks, of which a fixed number are in flight.
 class ChunkedCopy {
  public:
@@ -197,22 +203,22 @@ kj::Promise<void> RemoteStore::read(wire::ObjectReader::Client reader, const Buf
     request.setSize(length);
     return request.send().then(
         [bytes, offset, length](capnp::Response<wire::ObjectReader::ReadResults> part) {
-          KJ_REQUIRE(part.getBytes().size() == length);
+          require_complete(part.getBytes().size(), length);
           std::memcpy(bytes.get() + offset, part.getBytes().begin(), length);
         });
   });
 }
 
-void RemoteStore::download(const Ref<ObjectHandle>& object, std::int64_t patience_ms,
+void RemoteStore::download(const Ref<ObjectHandle>& object, std::int64_t timeout_ms,
                            const ObjectClient::Answer<ObjectBytes>& answer) {
-  patience_ms = std::clamp<std::int64_t>(patience_ms, 0, kMaxRemoteOpenMs);
+  timeout_ms = std::clamp<std::int64_t>(timeout_ms, 0, kMaxRemoteOpenMs);
   auto request = store().openRequest();
   write_id(request.initId(), object->id());
-  request.setPatienceMs(static_cast<std::uint64_t>(patience_ms));
+  request.setTimeoutMs(static_cast<std::uint64_t>(timeout_ms));
   // The handle keeps the session, and so this object, alive.
   auto copy = std::make_shared<Copy>(Copy{object, nullptr});
   auto fill = [this, copy](capnp::Response<wire::RemoteStore::OpenResults> opened) -> kj::Promise<void> {
-    KJ_REQUIRE(opened.getSize() >= copy->object->size());
+    require_complete(opened.getSize(), copy->object->size());
     auto bytes = allocate_private(copy->object->size());
     if (!bytes) return kj_exception(bytes.error());
     copy->bytes = std::move(*bytes);
@@ -233,7 +239,7 @@ void RemoteStore::download(const Ref<ObjectHandle>& object, std::int64_t patienc
   kj::Promise<capnp::Response<wire::RemoteStore::OpenResults>> opened = request.send();
   loop_.spawn(
       "downloading an object",
-      unless_silent(loop_.timer(), patience_ms * kj::MILLISECONDS + kRemoteChunkTimeout, kj::mv(opened))
+      unless_silent(loop_.timer(), timeout_ms * kj::MILLISECONDS + kRemoteChunkTimeout, kj::mv(opened))
           .then(kj::mv(fill))
           .then(kj::mv(succeed), kj::mv(fail)));
 }

@@ -45,9 +45,9 @@ class RemoteStore {
   Result<void> upload(std::uint32_t slot, std::uint64_t size, const Post& post);
 
   // ---- reading ----
-  // `patience_ms` limits the wait until the node has the object. The copy takes as long as it makes progress.
+  // `timeout_ms` limits the wait until the node has the object. The copy takes as long as it makes progress.
   // Control thread.
-  void download(const Ref<ObjectHandle>& object, std::int64_t patience_ms,
+  void download(const Ref<ObjectHandle>& object, std::int64_t timeout_ms,
                 const ObjectClient::Answer<ObjectBytes>& answer);
   // Returns a copy that another reader still uses. Any thread.
   std::optional<ObjectBytes> find_copy(const ObjectHandle& object) const;
