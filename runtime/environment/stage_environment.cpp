@@ -1,8 +1,11 @@
 #include "runtime/environment/stage_environment.h"
 
-#include <fmt/core.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <cctype>
+#include <climits>
 #include <filesystem>
 
 #include "core/os/process.h"
@@ -14,8 +17,19 @@
 namespace troupe {
 namespace {
 
+// The program chooses the texts, and the agent must not run out of memory. No process could start with that
+// many more bytes of arguments and variables.
+constexpr std::size_t kMaxRelocationGrowth = 8 << 20;
+
 bool continues_file_name(char next) {
   return std::isalnum(static_cast<unsigned char>(next)) != 0 || next == '.' || next == '-' || next == '_';
+}
+
+// A path from another node may name a directory that some other user has created here.
+bool is_trusted_directory(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode) &&
+         (info.st_uid == ::geteuid() || info.st_uid == 0);
 }
 
 Result<std::string> stage_upload(const std::vector<std::string>& variables, const std::string& scratch,
@@ -26,7 +40,7 @@ Result<std::string> stage_upload(const std::vector<std::string>& variables, cons
   std::string copy = scratch + kScratchCopy;
   std::error_code ignored;
   for (const std::string& path : {find_variable(variables, kUploadPathVariable).value_or(""), copy}) {
-    if (std::filesystem::is_directory(path, ignored)) return path;
+    if (is_trusted_directory(path)) return path;
   }
   if (take_spare_copy(scratch, tree)) return copy;
   std::filesystem::remove_all(copy + ".partial", ignored);
@@ -56,7 +70,7 @@ Result<StagedEnvironment> stage_environment(std::vector<std::string> variables, 
   if (!find_variable(variables, kRequirementsVariable)) return staged;
   variables = Relocation(variables, staged).apply(variables);
   staged.packages = find_variable(variables, kPackagesPathVariable).value_or("");
-  if (has_packages(staged.packages)) return staged;
+  if (is_trusted_directory(staged.packages) && has_packages(staged.packages)) return staged;
   auto packages = install_packages(std::move(variables), is_canceled);
   if (!packages)
     return Error(packages.error().kind, "cannot install the Python packages: " + packages.error().message);
@@ -67,7 +81,8 @@ Result<StagedEnvironment> stage_environment(std::vector<std::string> variables, 
 Relocation::Relocation(const std::vector<std::string>& variables, const StagedEnvironment& staged) {
   auto add = [&](const char* name, const std::string& to) {
     std::string from = find_variable(variables, name).value_or("");
-    if (!from.empty() && !to.empty() && from != to) paths_.emplace_back(std::move(from), to);
+    bool are_paths = !from.empty() && !to.empty() && std::max(from.size(), to.size()) <= PATH_MAX;
+    if (are_paths && from != to) paths_.emplace_back(std::move(from), to);
   };
   add(kPackagesPathVariable, staged.packages);
   add(kUploadPathVariable, staged.upload);
@@ -75,18 +90,28 @@ Relocation::Relocation(const std::vector<std::string>& variables, const StagedEn
 
 std::string Relocation::apply(std::string text) const {
   for (const auto& [from, to] : paths_) {
-    for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at)) {
+    std::string result;
+    std::size_t copied = 0;
+    for (std::size_t at = text.find(from);
+         at != std::string::npos && result.size() < at + kMaxRelocationGrowth; at = text.find(from, copied)) {
       std::size_t end = at + from.size();
       bool is_whole = end == text.size() || !continues_file_name(text[end]);
-      if (is_whole) text.replace(at, from.size(), to);
-      at += is_whole ? to.size() : from.size();
+      result.append(text, copied, at - copied).append(is_whole ? to : from);
+      copied = end;
     }
+    text = result.append(text, copied);
   }
   return text;
 }
 
 std::vector<std::string> Relocation::apply(std::vector<std::string> texts) const {
-  for (std::string& text : texts) text = apply(std::move(text));
+  std::size_t before = 0, after = 0;
+  for (std::string& text : texts) {
+    if (after > before + kMaxRelocationGrowth) break;
+    before += text.size();
+    text = apply(std::move(text));
+    after += text.size();
+  }
   return texts;
 }
 

@@ -29,8 +29,9 @@ OwnVariables& own_variables() {
 
 bool is_set_by_node(std::string_view name) {
   return std::ranges::any_of(kDescriptionVariables, [name](const char* one) { return name == one; }) ||
-         text::is_one_of(name, {kRoleVariable, kWorkerVariable, kZygoteVariable, kLauncherVariable,
-                                kPackagesPathVariable, "TROUPE_HEAD", "TROUPE_TOKEN", "TROUPE_PROCESS"});
+         text::is_one_of(
+             name, {kRoleVariable, kWorkerVariable, kZygoteVariable, kLauncherVariable, kPackagesPathVariable,
+                    "TROUPE_HEAD", "TROUPE_TOKEN", "TROUPE_PROCESS", "CUDA_DEVICE_ORDER", "NCCL_HOSTID"});
 }
 
 Result<void> put_variable(std::vector<std::string>& variables, std::string_view name,

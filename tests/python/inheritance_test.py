@@ -149,7 +149,9 @@ class TwoHosts(ClusterCase):
 
     def test_a_failed_installation_fails_the_call_with_the_messages_of_pip(self):
         output = self.call(*self.script("""
-            troupe.init(runtime_env={"pip": ["--no-index", "absent-package"]})
+            with open("included.txt", "w") as file:
+                print("--no-index\\nabsent-package", file=file)
+            troupe.init(runtime_env={"working_dir": ".", "pip": ["--no-index", "-r included.txt"]})
             troupe.remote(os.getpid, max_retries=0).remote().get()
         """), status=1)
         self.assertRegex(output, "(?s)on node .*cannot install the Python packages.*No matching distribution found for absent-package")

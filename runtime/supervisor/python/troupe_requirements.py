@@ -16,6 +16,7 @@ import os
 import pathlib
 import platform
 import re
+import shlex
 import shutil
 import signal
 import site
@@ -152,6 +153,12 @@ def describe(requirements: str) -> None:
     os.environ[INTERPRETER_VARIABLE] = sys.executable
 
 
+def with_absolute_include(line: str, directory: pathlib.Path) -> str:
+    """pip looks for an included file beside the one that includes it, which would be in the cache."""
+    include = re.fullmatch(r"(-[rc]\s*|--(?:requirement|constraint)[=\s]+)([^\s:$]+)", line)
+    return f"{include[1]}{shlex.quote(str((directory / include[2]).absolute()))}" if include else line
+
+
 def prepare_described(cache: pathlib.Path) -> pathlib.Path:
     """The file comes first, because it may name others beside it. The lines replace a file that is missing here or has changed."""
     described = json.loads(os.environ[REQUIREMENTS_VARIABLE])
@@ -159,7 +166,7 @@ def prepare_described(cache: pathlib.Path) -> pathlib.Path:
         os.chdir(described["directory"])
     file, lines = pathlib.Path(described["file"]), described["lines"]
     if lines is not None and not (file.is_file() and read_requirements(file) == lines):
-        text = "".join(f"{line}\n" for line in lines).encode()
+        text = "".join(f"{with_absolute_include(line, file.parent)}\n" for line in lines).encode()
         file = cache / f"requirements-{hashlib.sha256(text).hexdigest()[:16]}.txt"
         partial = file.with_suffix(f".{os.getpid()}")
         partial.write_bytes(text)
