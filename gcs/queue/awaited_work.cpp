@@ -7,10 +7,10 @@ namespace troupe::gcs::queue {
 namespace {
 
 // Most holders that are about to leave on their own do so within this time.
-constexpr Time kMinPatience = 5'000;
+constexpr Time kMinHolderTimeout = 5'000;
 
-bool is_out_of_patience(const Gang& blocked, const Gang& holder) {
-  return holder.since < blocked.patience.ran_out_at;
+bool has_timed_out_on(const Gang& blocked, const Gang& holder) {
+  return holder.since < blocked.timeout.expired_at;
 }
 
 // A worker that makes progress leaves at its next boundary, whatever its program waits for.
@@ -21,10 +21,10 @@ bool is_nested_in(const Gang& request, const Gang& holder) {
 }
 
 // Replaces the watched holder.
-void watch(Patience& patience, const Gang* holder, Time now) {
-  if (patience.watched) patience.longest_stay = std::max(patience.longest_stay, now - patience.watched_since);
-  patience.watched = holder != nullptr ? holder->demand.id : GangId();
-  patience.watched_since = holder != nullptr ? holder->since : 0;
+void watch(HolderTimeout& timeout, const Gang* holder, Time now) {
+  if (timeout.watched) timeout.longest_stay = std::max(timeout.longest_stay, now - timeout.watched_since);
+  timeout.watched = holder != nullptr ? holder->demand.id : GangId();
+  timeout.watched_since = holder != nullptr ? holder->since : 0;
 }
 
 }  // namespace
@@ -46,7 +46,7 @@ Endings AwaitedWork::endings_for(const Gang& blocked, std::vector<Ending> starte
   auto delay_of = [this, &blocked, has_started](const Gang& holder) {
     bool is_own = has_started && holder.lineage.unit == blocked.lineage.unit;
     if (is_own && (!leaves_on_its_own(holder) || is_nested_in(blocked, holder))) return Delay::last;
-    bool is_avoided = is_out_of_patience(blocked, holder) &&
+    bool is_avoided = has_timed_out_on(blocked, holder) &&
                       (holder.end.is_waiting || (has_started && may_be_stalled(holder)));
     return is_avoided ? Delay::late : Delay::none;
   };
@@ -66,21 +66,21 @@ Holders AwaitedWork::holders_at_limit(const Gang& blocked) const {
   return holders;
 }
 
-// Each time that the patience runs out, the gang loses what was kept for it. It then watches how long the
+// Each time that the timeout expires, the gang loses what was kept for it. It then watches how long the
 // holder stays, and waits longer than that for the next one. So holders that do end cannot starve it.
-bool AwaitedWork::update_patience(Gang& blocked, const Holders& holders) {
-  Patience& patience = blocked.patience;
-  patience.blocked_since = std::min(patience.blocked_since, now_);
-  const Gang* watched = state_.find(patience.watched);
-  if (watched == nullptr || watched->state == Gang::State::waiting) watch(patience, nullptr, now_);
+bool AwaitedWork::update_timeout(Gang& blocked, const Holders& holders) {
+  HolderTimeout& timeout = blocked.timeout;
+  timeout.blocked_since = std::min(timeout.blocked_since, now_);
+  const Gang* watched = state_.find(timeout.watched);
+  if (watched == nullptr || watched->state == Gang::State::waiting) watch(timeout, nullptr, now_);
   const Gang* first_due = nullptr;
   Time due = kNever;
   for (const Gang* holder : holders) {
-    if (is_out_of_patience(blocked, *holder) || !may_be_stalled(*holder)) continue;
-    Time stay_so_far = patience.watched ? holder->since - patience.watched_since : 0;
-    Time its_due = holder->since + std::max(patience.longest_stay, stay_so_far) + kMinPatience;
+    if (has_timed_out_on(blocked, *holder) || !may_be_stalled(*holder)) continue;
+    Time stay_so_far = timeout.watched ? holder->since - timeout.watched_since : 0;
+    Time its_due = holder->since + std::max(timeout.longest_stay, stay_so_far) + kMinHolderTimeout;
     // A worker that waits has already had its time.
-    if (!holder->end.is_waiting) its_due = std::max(its_due, patience.blocked_since + kMinPatience);
+    if (!holder->end.is_waiting) its_due = std::max(its_due, timeout.blocked_since + kMinHolderTimeout);
     if (its_due >= due) continue;
     due = its_due;
     first_due = holder;
@@ -90,8 +90,8 @@ bool AwaitedWork::update_patience(Gang& blocked, const Holders& holders) {
     wake_at(due);
     return false;
   }
-  patience.ran_out_at = now_;
-  if (first_due->since >= patience.blocked_since) watch(patience, first_due, now_);
+  timeout.expired_at = now_;
+  if (first_due->since >= timeout.blocked_since) watch(timeout, first_due, now_);
   return true;
 }
 
@@ -100,7 +100,7 @@ void AwaitedWork::add(const Gang& blocked, const Holders& holders) {
     const Unit* unit = unit_with_requests(*holder);
     if (unit == nullptr) continue;
     JobId id = holder->lineage.unit;
-    bool needs_whole_unit = !leaves_on_its_own(*holder) && is_out_of_patience(blocked, *holder);
+    bool needs_whole_unit = !leaves_on_its_own(*holder) && has_timed_out_on(blocked, *holder);
     if (needs_whole_unit) state_.awaited_units.emplace(blocked.demand.id, id);
     if (whole_units_.contains(id)) continue;
     if (needs_whole_unit) whole_units_.insert(id);

@@ -4,7 +4,7 @@
 // A blocked gang waits for running gangs, its *holders*. A holder may in turn wait for a request that was
 // made within it, or for any other request of its unit. Letting the former start first costs the blocked gang
 // nothing, because they end with the holder. The latter may outlast the holder, so they overtake only when
-// the blocked gang has run out of patience.
+// the blocked gang has timed out on the holder.
 //
 // Owner: one round of the scheduler.
 #pragma once
@@ -29,8 +29,8 @@ class AwaitedWork {
   // Returns the gangs that must end before `blocked` is within the limit of its queue.
   Holders holders_at_limit(const Gang& blocked) const;
 
-  // Returns whether the patience of `blocked` has just run out, which can change endings_for().
-  bool update_patience(Gang& blocked, const Holders& holders);
+  // Returns whether the timeout of `blocked` has just expired, which can change endings_for().
+  bool update_timeout(Gang& blocked, const Holders& holders);
   // Adds the waiting gangs on which these holders depend.
   void add(const Gang& blocked, const Holders& holders);
 

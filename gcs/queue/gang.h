@@ -71,9 +71,9 @@ enum class Why : std::uint8_t {
 
 // How long a blocked gang waits for holders that may depend on work that it keeps from starting
 // (awaited_work.h).
-struct Patience {
+struct HolderTimeout {
   Time blocked_since = kNever;
-  Time ran_out_at = 0;    // It no longer expects the holders from before then to leave on their own.
+  Time expired_at = 0;    // It no longer expects the holders from before then to leave on their own.
   Time longest_stay = 0;  // Of the holders that it has watched.
   GangId watched;
   Time watched_since = 0;
@@ -104,7 +104,7 @@ struct Gang {
   GangId other;
   Time expected = 0;           // Its expected start, or 0 or kNever if unknown.
   Time topology_deadline = 0;  // It accepts any domains from then on. It is 0 until the gang is next in line.
-  Patience patience;           // It applies to this wait.
+  HolderTimeout timeout;       // It applies to this wait.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }

@@ -143,7 +143,7 @@ class InOrder {
 
   static void await_at_limit(Gang& gang, AwaitedWork& awaited) {
     queue::Holders holders = awaited.holders_at_limit(gang);
-    if (awaited.update_patience(gang, holders)) holders = awaited.holders_at_limit(gang);
+    if (awaited.update_timeout(gang, holders)) holders = awaited.holders_at_limit(gang);
     awaited.add(gang, holders);
   }
 
@@ -292,7 +292,7 @@ class InOrder {
           .holders();
     };
     queue::Holders holders = plan();
-    if (awaited_.update_patience(gang, holders)) holders = plan();
+    if (awaited_.update_timeout(gang, holders)) holders = plan();
     awaited_.add(gang, holders);
   }
 
@@ -308,8 +308,8 @@ class InOrder {
         await_at_limit(gang, awaited_);
         continue;
       }
-      gang.patience.blocked_since = std::min(gang.patience.blocked_since, now_);
-      bool has_own_reservation = now_ - gang.patience.blocked_since >= kOwnReservationAfter;
+      gang.timeout.blocked_since = std::min(gang.timeout.blocked_since, now_);
+      bool has_own_reservation = now_ - gang.timeout.blocked_since >= kOwnReservationAfter;
       if (auto nodes = capacity_.plan(*gang.shape)) {
         if (has_own_reservation)
           std::ranges::move(sum_by_node(*gang.shape, *nodes), std::back_inserter(held));

@@ -188,7 +188,7 @@ void Scheduler::started(GangId id, std::vector<BundlePlace> places, Time now, bo
   gang->since = now;
   gang->backfilled = backfilled;
   gang->end = {};
-  gang->patience = {};
+  gang->timeout = {};
   gang->promised.clear();
   std::erase(state_->promised, id);
   state_->enter(*gang);

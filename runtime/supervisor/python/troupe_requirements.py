@@ -64,8 +64,9 @@ def add_requirements(digest: Any, file: pathlib.Path, seen: set[pathlib.Path]) -
         option, value = "", line
         if match := re.fullmatch(r"(--[a-z-]+|-[a-z])[ =]*(.*)", line):
             option, value = match.groups()
-        if option in ("-r", "--requirement", "-c", "--constraint") and (file.parent / value).is_file():
-            add_requirements(digest, file.parent / value, seen)
+        included = file.parent / value.strip("'\"")
+        if option in ("-r", "--requirement", "-c", "--constraint") and included.is_file():
+            add_requirements(digest, included, seen)
             continue
         named = re.split(r"[\s;\[]", re.sub(r".*file:(//(localhost)?(?=/))?", "", value))[0]
         found = next((base / named for base in (pathlib.Path(), file.parent) if named and os.path.exists(base / named)), None)
