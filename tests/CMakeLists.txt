@@ -229,6 +229,8 @@ endfunction()
 troupe_snippet_test(Run actors snippets OPTIONS --gpus 2)
 troupe_snippet_test(OwnClass actors snippet_own_class)
 set_tests_properties(Snippets.OwnClass PROPERTIES PASS_REGULAR_EXPRESSION "101 102")
+troupe_snippet_test(Function actors snippet_function)
+set_tests_properties(Snippets.Function PROPERTIES PASS_REGULAR_EXPRESSION "144")
 troupe_snippet_test(Coordination actors snippet_coordination)
 troupe_test_program(snippet_unit_test SOURCES ../docs/snippets/unit_test.cpp DEPENDS troupe_actors GTest::gtest_main)
 troupe_test(Snippets.UnitTest LABELS actors NEEDS snippet_unit_test TIMEOUT ${short_limit} COMMAND snippet_unit_test)
@@ -238,6 +240,7 @@ troupe_snippet_test(Jobs jobs snippet_jobs)
 set_tests_properties(Snippets.Jobs PROPERTIES PASS_REGULAR_EXPRESSION "rate 0.1\nsucceeded with status 0\nstopped")
 troupe_snippet_test(Training train snippet_training)
 troupe_snippet_test(Data data snippet_data ARGUMENTS ${troupe_SOURCE_DIR}/docs)
+troupe_test_needs(Data.Records snippet_records)  # It is only compiled.
 troupe_snippet_test(Sweep sweep snippet_sweep ARGUMENTS ${CMAKE_CURRENT_BINARY_DIR}/snippet_sweep)
 
 # The workload of tools/chaos.

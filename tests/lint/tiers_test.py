@@ -143,9 +143,8 @@ class Components(unittest.TestCase):
                 self.assertNotEqual(components.components_of(name), frozenset(), name)
 
     def test_every_source_of_an_example_selects_the_tests_that_run_it(self):
-        for unit in UNITS:
-            if unit.sources and unit.sources[0].startswith(("examples/", "docs/")):
-                self.assertNotEqual(affected_components(set(unit.sources[:1]), UNITS, SUITES), components.ALWAYS, unit.sources[0])
+        sources = [name for unit in UNITS for name in unit.sources[:1] if name.startswith(("examples/", "docs/"))]
+        self.assertEqual([name for name in sources if affected_components({name}, UNITS, SUITES) == components.ALWAYS], [])
 
     def test_a_change_selects_its_component_and_those_that_use_the_file(self):
         self.assertEqual(components_after("actors/sweep/storage/results.cpp"), {"lint", "sweep"})
