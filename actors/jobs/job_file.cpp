@@ -1,15 +1,13 @@
 #include "actors/jobs/job_file.h"
 
 #include <fmt/core.h>
-#include <fmt/ranges.h>
 
 #include <cmath>
 #include <cstdint>
 #include <filesystem>
+#include <limits>
 
-#include "actors/jobs/array_spec.h"
-#include "actors/jobs/begin_time.h"
-#include "actors/jobs/queries.h"
+#include "actors/jobs/job_options.h"
 #include "actors/jobs/sbatch.h"
 #include "actors/support/settings/section.h"
 
@@ -41,82 +39,8 @@ std::vector<std::string> read_command(const Section& all) {
   return words;
 }
 
-std::vector<std::string> read_environment(const Section& all) {
-  std::vector<std::string> out;
-  if (!all.has("env")) return out;
-  const YamlNode& env = all.node("env");
-  if (env.kind != YamlNode::Kind::map)
-    all.fail("env must be a mapping of names to values, as in \"env: {LR: 0.1}\"", env);
-  for (const auto& [name, value] : env.pairs) {
-    if (name.text.empty() || name.text.find('=') != name.text.npos)
-      all.fail(fmt::format("env: expected a non-empty variable name without '=', got \"{}\"",
-                           name.text.substr(0, name.text.find('=')) + (name.text.empty() ? "" : "=...")),
-               name);
-    if (!value.items.empty() || !value.pairs.empty())
-      all.fail(fmt::format("env: {} must be a single value, got a list or mapping", name.text), value);
-    out.push_back(name.text + "=" + value.text);
-  }
-  return out;
-}
-
-double read_amount(const Section& all, const char* key, double otherwise) {
-  double amount = all.number(key, otherwise);
-  if (!std::isfinite(amount) || amount < 0)
-    all.fail(fmt::format("{} must be a finite number >= 0, got \"{}\"", key, all.text(key)), all.node(key));
-  return amount;
-}
-
-std::string read_array(const Section& all) {
-  if (!all.has("array")) return "";
-  std::string indexes = fmt::to_string(fmt::join(all.texts("array"), ","));
-  if (auto parsed = parse_array_spec(indexes); !parsed)
-    all.fail("array: " + parsed.error().message, all.node("array"));
-  return indexes;
-}
-
-std::vector<std::string> read_dependencies(const Section& all, const char* key) {
-  std::vector<std::string> jobs = all.texts(key);
-  for (const std::string& job : jobs)
-    if (!try_parse_job_name(job))
-      all.fail(fmt::format("{}: expected a job number, got \"{}\"", key, job), all.node(key));
-  return jobs;
-}
-
-std::string read_begin(const Section& all) {
-  std::string begin = all.text("begin");
-  if (auto parsed = parse_begin_time(begin, 0); !begin.empty() && !parsed)
-    all.fail("begin: " + parsed.error().message, all.node("begin"));
-  return begin;
-}
-
-// A path in the file is relative to the file's directory.
 std::string beside_job_file(const fs::path& file, const std::string& path) {
   return (fs::absolute(file).parent_path() / settings::expand_home(path)).lexically_normal().string();
-}
-
-std::vector<std::string> read_custom_resources(const Section& all) {
-  std::vector<std::string> out;
-  if (!all.has("resources")) return out;
-  Section amounts = all.section("resources", "resources");
-  for (const auto& pair : amounts.all().pairs)
-    out.push_back(fmt::format("{}={}", pair.first.text, read_amount(amounts, pair.first.text.c_str(), 0)));
-  return out;
-}
-
-void read_durations(const Section& all, JobRequest& request) {
-  using std::chrono::milliseconds;
-  if (const char* key = all.key("estimate", "time"); all.has(key))
-    request.estimate = milliseconds(all.time_limit_ms(key));
-  if (all.has("time") && !all.has("time_limit"))
-    fmt::print(stderr,
-               "note: {}: time is an estimate and does not stop the job; to set a limit, use time_limit or "
-               "--time-limit\n",
-               all.file());
-  if (all.has("topology_wait"))
-    request.topology_wait = milliseconds(std::llround(all.seconds("topology_wait") * 1000));
-  if (all.has("time_limit")) request.time_limit = milliseconds(all.time_limit_ms("time_limit"));
-  if (const char* key = all.key("grace_period", "notice"); all.has(key))
-    request.grace_period = milliseconds(std::llround(all.seconds(key) * 1000));
 }
 
 void check_job_keys(const Section& all) {
@@ -126,87 +50,72 @@ void check_job_keys(const Section& all) {
     if (key != "folder" && key.starts_with('f') && !settings::suggestion(key, {"folder"}).empty())
       all.fail(fmt::format("unknown key {} in the file; did you mean workdir?", key), pair.first);
   }
-  all.expect({"command",
-              "workdir",
-              "upload_workdir",
-              "env",
-              "name",
-              "cpus",
-              "gpus",
-              "memory",
-              "resources",
-              "nodes",
-              "launch",
-              "node",
-              "labels",
-              "retries",
-              "queue",
-              "priority",
-              "estimate",
-              "time_limit",
-              "preemptible",
-              "no_requeue",
-              "grace_period",
-              "output",
-              "error",
-              "array",
-              "after",
-              "hold",
-              "require_topology",
-              "prefer_topology",
-              "topology_wait",
-              "after_any",
-              "after_failure",
-              "begin",
-              "exclude",
-              "pip",
-              "image"},
-             {"folder", "ship", "time", "notice"});
+  std::vector<const char*> keys = {"command"}, old_keys;
+  for (const JobOption& option : job_options()) {
+    keys.push_back(option.key);
+    if (option.old_key != nullptr) old_keys.push_back(option.old_key);
+  }
+  all.expect(keys, old_keys);
+}
+
+// Reads a key into the member of its type.
+struct KeyReader {
+  const Section& all;
+  const JobOption& option;
+  const char* key;
+
+  void operator()(std::string& to) const {
+    to = option.choices.empty() ? all.text(key) : all.choice(key, option.choices);
+  }
+  void operator()(bool& to) const { to = all.boolean(key, to); }
+  void operator()(double& to) const { to = read_amount(all, key); }
+  void operator()(std::vector<std::string>& to) const { to = all.texts(key); }
+  void operator()(std::optional<std::chrono::milliseconds>& to) const {
+    to.emplace(option.needs_time_unit ? all.time_limit_ms(key) : std::llround(all.seconds(key) * 1000));
+  }
+  template <std::integral T>
+  void operator()(T& to) const {
+    to = static_cast<T>(all.integer(key, to, option.min, std::numeric_limits<T>::max()));
+  }
+};
+
+// A key without a value is checked too, because it may come from an unset variable of a template.
+void check_key(const Section& all, const JobOption& option, const char* key, const JobRequest& request) {
+  if (option.check == nullptr || all.all().find(key) == nullptr) return;
+  std::vector<std::string> values;
+  if (const auto* text = std::get_if<std::string JobRequest::*>(&option.field)) {
+    if (all.has(key) || option.read == nullptr) values = {request.**text};
+  } else {
+    values = request.*std::get<std::vector<std::string> JobRequest::*>(option.field);
+  }
+  for (const std::string& value : values)
+    if (std::string problem = option.check(value); !problem.empty())
+      all.fail(fmt::format("{}: {}", key, problem), all.node(key));
 }
 
 JobRequest read_request(const Section& all, const fs::path& path) {
   check_job_keys(all);
   JobRequest request;
   request.command = read_command(all);
-  std::string workdir = all.text(all.key("workdir", "folder"), ".");
-  request.workdir = beside_job_file(path, workdir);
-  request.uploads = all.boolean(all.key("upload_workdir", "ship"), false);
-  request.environment = read_environment(all);
-  request.name = all.text("name", path.stem().string());
-  request.cpus = read_amount(all, "cpus", request.cpus);
-  request.gpus = read_amount(all, "gpus", request.gpus);
-  request.memory = all.bytes("memory");
-  if (memory_lacks_unit(request.memory))
-    all.fail(describe_missing_unit("memory", request.memory), all.node("memory"));
-  request.resources = read_custom_resources(all);
-  request.nodes = static_cast<std::uint32_t>(all.integer("nodes", request.nodes, 1, UINT32_MAX));
-  if (all.has("launch")) request.launch = all.choice("launch", {"node", "gpu"});
-  request.node = all.text("node");
-  request.labels = all.labels();
-  request.required_topology = all.text("require_topology");
-  if (all.all().find("require_topology") != nullptr && request.required_topology.empty())
-    all.fail("require_topology must be a level, such as rack, got an empty value",
-             all.node("require_topology"));
-  request.preferred_topology = all.text("prefer_topology");
-  request.retries = static_cast<std::uint32_t>(all.integer("retries", request.retries, 0, UINT32_MAX));
-  request.queue = all.text("queue");
-  request.priority = static_cast<std::int32_t>(all.integer("priority", 0, INT32_MIN, INT32_MAX));
-  request.no_requeue = all.boolean("no_requeue", false);
-  request.preemptible = all.boolean("preemptible", false);
-  read_durations(all, request);
-  request.output = all.path("output");
-  request.error = all.path("error");
-  request.array = read_array(all);
-  request.after = read_dependencies(all, "after");
-  request.after_any = read_dependencies(all, "after_any");
-  request.after_failure = read_dependencies(all, "after_failure");
-  request.begin = read_begin(all);
-  request.excluded_nodes = all.texts("exclude");
-  if (all.has("pip")) request.requirements = beside_job_file(path, all.text("pip"));
-  request.image = all.text("image");
+  request.name = path.stem().string();
+  for (const JobOption& option : job_options()) {
+    const char* key = option.old_key != nullptr ? all.key(option.key, option.old_key) : option.key;
+    if (all.has(key) && option.read != nullptr)
+      option.read(all, key, request);
+    else if (all.has(key))
+      std::visit([&](auto field) { KeyReader{all, option, key}(request.*field); }, option.field);
+    check_key(all, option, key, request);
+  }
+  // These paths are relative to the file's directory.
+  request.workdir = beside_job_file(path, request.workdir.empty() ? "." : request.workdir);
+  if (all.has("pip")) request.requirements = beside_job_file(path, request.requirements);
+  if (all.has("time") && !all.has("time_limit"))
+    fmt::print(stderr,
+               "note: {}: time is an estimate and does not stop the job; to set a limit, use time_limit or "
+               "--time-limit\n",
+               all.file());
   for (const char* key : kNumberKeys)
     if (all.has(key)) request.explicit_numbers.emplace_back(key);
-  request.hold = all.boolean("hold", false);
   return request;
 }
 

@@ -63,7 +63,7 @@ std::string without_digit_separators(std::string text) {
   return text;
 }
 
-std::string joined(std::initializer_list<const char*> names) {
+std::string joined(const std::vector<const char*>& names) {
   std::string all;
   for (const char* name : names) all += (all.empty() ? "" : ", ") + std::string(name);
   return all;
@@ -125,8 +125,7 @@ void Section::fail(const std::string& message, const YamlNode& at) const {
                       file_ + (line != 0 ? ":" + std::to_string(line) : std::string()) + ": " + message));
 }
 
-void Section::expect(std::initializer_list<const char*> known,
-                     std::initializer_list<const char*> aliases) const {
+void Section::expect(const std::vector<const char*>& known, const std::vector<const char*>& aliases) const {
   for (const auto& [key, value] : node_.pairs) {
     if (std::find(known.begin(), known.end(), key.text) != known.end()) continue;
     if (std::find(aliases.begin(), aliases.end(), key.text) != aliases.end()) continue;
@@ -203,7 +202,7 @@ double Section::bytes(const char* key) const {
   return static_cast<double>(*parsed);
 }
 
-std::string Section::choice(const char* key, std::initializer_list<const char*> names) const {
+std::string Section::choice(const char* key, const std::vector<const char*>& names) const {
   std::string chosen = text(key, *names.begin());
   if (std::find(names.begin(), names.end(), chosen) != names.end()) return chosen;
   fail(fmt::format("{} must be one of {}, got \"{}\"{}", key, joined(names), chosen,

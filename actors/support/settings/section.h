@@ -34,8 +34,7 @@ class Section {
   [[noreturn]] void fail(const std::string& message) const { fail(message, node_); }
   [[noreturn]] void fail(const std::string& message, const YamlNode& at) const;
   // Throws if the map has a key that is in neither list. Messages mention only the `known` keys.
-  void expect(std::initializer_list<const char*> known,
-              std::initializer_list<const char*> aliases = {}) const;
+  void expect(const std::vector<const char*>& known, const std::vector<const char*>& aliases = {}) const;
   // Returns `alias` if the map uses that older spelling, and `name` otherwise. Throws if it has both.
   const char* key(const char* name, const char* alias) const;
 
@@ -65,7 +64,7 @@ class Section {
   std::int64_t time_limit_ms(const char* key) const;
   std::vector<std::string> labels() const;  // Returns the mapping under the key `labels` as KEY=VALUE.
   // The value must be one of the names, of which the first is the default.
-  std::string choice(const char* key, std::initializer_list<const char*> names) const;
+  std::string choice(const char* key, const std::vector<const char*>& names) const;
 
  private:
   const YamlNode& node_;

@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include "actors/jobs/array_spec.h"
 #include "actors/jobs/job_file.h"
 #include "actors/jobs/sbatch_directives.h"
 #include "actors/support/settings/section.h"
@@ -32,105 +31,40 @@ bool has_time_spelling(std::size_t command_size) {
   return false;
 }
 
+// Adds the flag for the member of its type.
+struct FlagAdder {
+  App& app;
+  const jobs::JobOption& option;
+  OptionSpec spec{option.flags, option.metavar, option.help, option.default_text};
+
+  Option* operator()(std::string& to) const {
+    Option* flag = add_value(app, to, spec);
+    return option.choices.empty() ? flag : limit_to(flag, {option.choices.begin(), option.choices.end()});
+  }
+  Option* operator()(bool& to) const { return app.add_flag(option.flags, to, option.help); }
+  Option* operator()(double& to) const { return add_amount(app, to, spec); }
+  Option* operator()(std::vector<std::string>& to) const { return add_repeated(app, to, spec); }
+  Option* operator()(std::optional<std::chrono::milliseconds>& to) const {
+    return add_duration(app, to, spec);
+  }
+  template <std::integral T>
+  Option* operator()(T& to) const {
+    return add_integer(app, to, spec, option.min, std::numeric_limits<T>::max());
+  }
+};
+
 }  // namespace
 
-void add_allocation_options(App& app, RequestOptions& options) {
-  jobs::JobRequest& request = options.request;
-  add_value(app, request.name, {"--name", "NAME", "name of the job", "the name of the program or job file"});
-  add_value(app, request.workdir,
-            {"--workdir,--chdir,--working-dir,--folder", "DIR",
-             "working directory, which must exist on the node unless it is uploaded",
-             "the current directory, or the job file's directory"});
-  app.add_flag(
-      "--upload-workdir,--ship", request.uploads,
-      "run in an uploaded copy of the working directory, without the files that .gitignore excludes");
-  add_repeated(
-      app, request.environment,
-      {"--env", "NAME=VALUE", "environment variable for the command; NAME alone passes its current value"});
-  add_value(app, request.requirements,
-            {"--pip", "FILE",
-             "requirements file, which is installed in a virtual environment that each node caches", "none"});
-  add_value(app, request.image,
-            {"--image", "IMAGE", "container image to run in, through Podman or Apptainer", "none"});
-  add_amount(app, request.cpus, {"--cpus", "N", "number of CPUs to reserve"});
-  add_amount(app, request.gpus, {"--gpus", "N", "number of GPUs to reserve; 0.5 shares a GPU"});
-  add_value(app, options.memory,
-            {"--memory,--mem", "SIZE", "memory reservation and limit, such as 2GiB", "none"});
-  add_repeated(app, request.resources, {"--resource", "NAME=AMOUNT", "custom resource to reserve"});
-  add_value(app, request.node, {"--node", "NAME", "node to run on", "any node"});
-  add_repeated(app, request.excluded_nodes, {"--exclude", "NODES", "nodes to avoid, such as a,b or n[1-4]"});
-  add_repeated(app, request.labels, {"--label", "KEY=VALUE", "required node label"});
-  add_integer(app, request.nodes,
-              {"-N,--nodes", "N",
-               "number of bundles of these resources to reserve together; by default, the command runs in "
-               "the first, and "
-               "its actors can use all"},
-              1, UINT32_MAX);
-  add_value(app, request.required_topology,
-            {"--require-topology", "LEVEL",
-             "topology level, such as rack, within one domain of which all bundles must be", "none"});
-  add_value(app, request.preferred_topology,
-            {"--prefer-topology", "LEVEL",
-             "topology level of which the bundles use as few domains as possible", "none"});
-  add_duration(
-      app, request.topology_wait,
-      {"--topology-wait", "DURATION",
-       "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
-       "0s"});
-  add_value(app, request.queue,
-            {"--queue", "NAME", "queue to submit to", "your first queue, or the queue named default"});
-  add_integer(app, request.priority,
-              {"--priority", "N", "priority within the queue; higher values run first"}, INT32_MIN,
-              INT32_MAX);
-  add_duration(app, request.time_limit,
-               {"--time-limit", "DURATION",
-                "maximum run time of an attempt; a job that reaches it is stopped and fails",
-                "the queue's default, or none"});
-  add_duration(app, request.estimate,
-               {"--estimate,--time", "DURATION",
-                "expected run time, which lets the scheduler backfill short jobs; unlike --time-limit, it "
-                "does not stop the job",
-                "unknown"});
-}
-
-void add_batch_options(App& app, jobs::JobRequest& request) {
-  limit_to(add_value(app, request.launch,
-                     {"--launch", "MODE",
-                      "run the command once per node or once per GPU, on distinct nodes and with PyTorch's "
-                      "rank variables",
-                      "run it once"}),
-           {"node", "gpu"});
-  add_integer(app, request.retries, {"--retries", "N", "number of retries after the command fails"}, 0,
-              UINT32_MAX);
-  app.add_flag("--preemptible", request.preemptible,
-               "allow higher-priority jobs to preempt this job; it is requeued");
-  app.add_flag("--no-requeue", request.no_requeue,
-               "fail after an eviction or the loss of a node, despite retries");
-  add_duration(app, request.grace_period,
-               {"--grace-period,--notice", "DURATION",
-                "time between SIGTERM and SIGKILL when the job is stopped or preempted", "10s"});
-  add_value(app, request.output,
-            {"--output", "FILE", "file on the node for standard output, relative to the working directory",
-             "only the job's log"});
-  add_value(app, request.error,
-            {"--error", "FILE", "file on the node for standard error", "the file of --output"});
-  add_value(app, request.array,
-            {"--array", "INDEXES",
-             "submit one job per index, such as 0-99, 1,3,5 or 0-10:2; a suffix such as %8 limits how many "
-             "run at once",
-             "a single job"})
-      ->check([](const std::string& input) -> std::string {
-        auto parsed = jobs::parse_array_spec(input);
-        return parsed ? "" : parsed.error().message;
-      });
-  add_repeated(app, request.after, {"--after", "JOB", "job or array that must succeed first"});
-  add_repeated(app, request.after_any,
-               {"--after-any", "JOB", "job or array that must finish first, in any state"});
-  add_repeated(app, request.after_failure,
-               {"--after-failure", "JOB", "job or array that must finish first without succeeding"});
-  add_value(app, request.begin,
-            {"--begin", "TIME", "earliest start, such as now+2h, 16:00 or 2027-03-01T08:00", "now"});
-  app.add_flag("--hold", request.hold, "do not start the job until `troupe job release`");
+void add_job_options(App& app, RequestOptions& options, jobs::JobOption::Scope widest) {
+  for (const jobs::JobOption& option : jobs::job_options()) {
+    if (option.scope > widest) continue;
+    const FlagAdder add{app, option};
+    const bool is_size = option.field == jobs::JobOption::Field(&jobs::JobRequest::memory);
+    Option* flag = is_size
+                       ? add(options.memory)
+                       : std::visit([&](auto field) { return add(options.request.*field); }, option.field);
+    if (option.check != nullptr) flag->check(option.check);
+  }
 }
 
 std::vector<std::string> command_after_options(const App& app) {
@@ -153,11 +87,10 @@ jobs::JobRequest parsed_request(const App& app, const RequestOptions& options) {
   }
   for (const char* key : jobs::kNumberKeys)
     if (app.count(fmt::format("--{}", key)) > 0) request.explicit_numbers.emplace_back(key);
-  if (app.count("--require-topology") > 0 && request.required_topology.empty())
-    throw UsageError("--require-topology: expected a level, such as rack, got an empty value");
-  for (const char* option : {"--time-limit", "--estimate"}) {
-    if (app.count(option) == 0) continue;
-    std::string problem = settings::describe_missing_time_unit(option, app.results(option).back());
+  for (const jobs::JobOption& option : jobs::job_options()) {
+    if (!option.needs_time_unit || app.count(option.flag()) == 0) continue;
+    std::string problem =
+        settings::describe_missing_time_unit(option.flag(), app.results(option.flag()).back());
     if (!problem.empty()) throw UsageError(problem);
   }
   if (request.estimate && !request.time_limit && has_time_spelling(request.command.size()))
@@ -172,46 +105,17 @@ void merge_job_file(const App& app, jobs::JobRequest& request) {
     throw UsageError(fmt::format("options must come before the job file {}, got \"{}\" after it", path,
                                  without_value(request.command[1])));
   jobs::JobRequest file = jobs::read_job_file(path);
-  auto take = [&](const char* option, auto jobs::JobRequest::*field) {
-    if (app.count(option) == 0) request.*field = file.*field;
-  };
-  take("--name", &jobs::JobRequest::name);
-  take("--workdir", &jobs::JobRequest::workdir);
-  take("--cpus", &jobs::JobRequest::cpus);
-  take("--gpus", &jobs::JobRequest::gpus);
-  take("--memory", &jobs::JobRequest::memory);
-  take("--node", &jobs::JobRequest::node);
-  take("--label", &jobs::JobRequest::labels);
-  take("--nodes", &jobs::JobRequest::nodes);
-  take("--require-topology", &jobs::JobRequest::required_topology);
-  take("--prefer-topology", &jobs::JobRequest::preferred_topology);
-  take("--topology-wait", &jobs::JobRequest::topology_wait);
-  take("--launch", &jobs::JobRequest::launch);
-  take("--retries", &jobs::JobRequest::retries);
-  take("--queue", &jobs::JobRequest::queue);
-  take("--priority", &jobs::JobRequest::priority);
-  take("--estimate", &jobs::JobRequest::estimate);
-  take("--time-limit", &jobs::JobRequest::time_limit);
-  take("--grace-period", &jobs::JobRequest::grace_period);
-  take("--no-requeue", &jobs::JobRequest::no_requeue);
-  take("--preemptible", &jobs::JobRequest::preemptible);
-  take("--output", &jobs::JobRequest::output);
-  take("--error", &jobs::JobRequest::error);
-  take("--array", &jobs::JobRequest::array);
-  take("--after", &jobs::JobRequest::after);
-  take("--after-any", &jobs::JobRequest::after_any);
-  take("--after-failure", &jobs::JobRequest::after_failure);
-  take("--begin", &jobs::JobRequest::begin);
-  take("--exclude", &jobs::JobRequest::excluded_nodes);
-  take("--pip", &jobs::JobRequest::requirements);
-  take("--image", &jobs::JobRequest::image);
-  take("--hold", &jobs::JobRequest::hold);
+  for (const jobs::JobOption& option : jobs::job_options()) {
+    if (app.count(option.flag()) == 0) {
+      std::visit([&](auto field) { request.*field = file.*field; }, option.field);
+    } else if (option.adds_to_file) {
+      auto list = std::get<std::vector<std::string> jobs::JobRequest::*>(option.field);
+      (request.*list).insert((request.*list).begin(), (file.*list).begin(), (file.*list).end());
+    }
+  }
   request.command = file.command;
   request.explicit_numbers.insert(request.explicit_numbers.end(), file.explicit_numbers.begin(),
                                   file.explicit_numbers.end());
-  request.uploads |= file.uploads;
-  request.environment.insert(request.environment.begin(), file.environment.begin(), file.environment.end());
-  request.resources.insert(request.resources.begin(), file.resources.begin(), file.resources.end());
 }
 
 }  // namespace troupe::tools

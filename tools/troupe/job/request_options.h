@@ -3,7 +3,7 @@
 // The RequestOptions must outlive the parser. Thread: main. Errors: UsageError, and Failed for a job file.
 #pragma once
 
-#include "actors/jobs/request.h"
+#include "actors/jobs/job_options.h"
 #include "tools/troupe/cli/app.h"
 
 namespace troupe::tools {
@@ -13,10 +13,8 @@ struct RequestOptions {
   std::string memory;
 };
 
-// Adds the options that describe an allocation.
-void add_allocation_options(App& app, RequestOptions& options);
-// Adds the options that apply only to a submitted command.
-void add_batch_options(App& app, jobs::JobRequest& request);
+// Adds the flags of the table in job_options.h, up to that scope.
+void add_job_options(App& app, RequestOptions& options, jobs::JobOption::Scope widest);
 
 // Returns the words that follow the options. Throws if the first one is an unknown option.
 std::vector<std::string> command_after_options(const App& app);

@@ -109,7 +109,7 @@ Run add_job_shell(App& app) {
   auto options = std::make_shared<ShellOptions>();
   app.prefix_command();
   add_head_option(app, options->head);
-  add_allocation_options(app, options->job);
+  add_job_options(app, options->job, jobs::JobOption::Scope::allocation);
   app.get_option("--name")->default_str("shell, or the name of the program");
   app.get_option("--workdir")->default_str("the current directory");
   app.add_flag("-t,--tty", options->terminal,

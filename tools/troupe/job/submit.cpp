@@ -94,8 +94,7 @@ Run add_job_submit(App& app) {
                     "troupe job submit --upload-workdir --time-limit 1h30m -- ./train",
                     "troupe job submit --wait --env LR=0.1 train.yaml"}});
   add_head_option(app, options->head);
-  add_allocation_options(app, options->job);
-  add_batch_options(app, options->job.request);
+  add_job_options(app, options->job, jobs::JobOption::Scope::batch);
   app.add_flag(
       "--wait", options->waits,
       "stream the job's output until it finishes, and exit with its status; an array's output is not shown");
