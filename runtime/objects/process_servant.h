@@ -25,6 +25,7 @@ class ProcessServant final : public wire::ObjectStore::Server {
   kj::Promise<void> cancel(CancelContext context) override;
   kj::Promise<void> prepareTask(PrepareTaskContext context) override;
   kj::Promise<void> readRanges(ReadRangesContext context) override;
+  StoreCore::Process process() const { return process_; }
 
  private:
   std::weak_ptr<ObjectState> state_;

@@ -74,7 +74,7 @@ class RemoteStoreServant final : public wire::RemoteStore::Server {
       if (op.isDiscard()) blanks_.erase(op.getDiscard());
       if (!op.isCreated()) continue;
       auto blank = blanks_.extract(op.getCreated().getSlot());
-      if (blank && op.getCreated().getSize() <= blank.mapped().size)
+      if (blank && is_own_blank(*state, blank.key()) && op.getCreated().getSize() <= blank.mapped().size)
         state->seal_for_driver(blank.key(), read_id(op.getId()), op.getCreated().getSize());
     }
     return process_.update(context);
@@ -84,7 +84,7 @@ class RemoteStoreServant final : public wire::RemoteStore::Server {
     auto state = require_same_store();
     auto params = context.getParams();
     auto blank = blanks_.find(params.getSlot());
-    if (blank == blanks_.end()) {
+    if (blank == blanks_.end() || !is_own_blank(*state, blank->first)) {
       return kj_exception(
           Error(ErrorKind::invalid_argument,
                 fmt::format("slot must be one that the driver is writing, got {}", params.getSlot())));
@@ -114,6 +114,11 @@ class RemoteStoreServant final : public wire::RemoteStore::Server {
   struct Extent {
     std::uint64_t offset = 0, size = 0;
   };
+
+  // The store takes a slot back when it gives up on the driver, and may then give it to another process.
+  bool is_own_blank(ObjectState& state, std::uint32_t slot) const {
+    return state.core().has_blank(process_.process(), slot);
+  }
 
   std::shared_ptr<ObjectState> require_same_store() const {
     auto state = require_store(state_);

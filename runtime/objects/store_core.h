@@ -194,6 +194,10 @@ class StoreCore {
   std::vector<Demand> demands() const;  // Of the processes that pin memory or wait for it.
   // Offsets and sizes of what processes write, or have lent.
   std::vector<std::pair<std::uint64_t, std::uint64_t>> blanks() const;
+  bool has_blank(Process process, std::uint32_t slot) const {
+    auto found = blanks_.find(slot);
+    return found != blanks_.end() && found->second.process == process;
+  }
   struct View {
     ObjectId id;
     std::uint64_t size = 0;
