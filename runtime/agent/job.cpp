@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "core/base/fault_point.h"
+#include "runtime/environment/container.h"
 #include "runtime/worker/inherited_attributes.h"
 #include "runtime/worker/library_path.h"
 
@@ -17,6 +18,7 @@ namespace {
 FaultPoint launch_fails("agent.launch.fail");
 
 constexpr std::size_t kLastErrors = 8;
+constexpr kj::Duration kImagePullTimeout = 30 * kj::MINUTES;
 constexpr auto kEndPatience = 4 * kj::SECONDS;
 constexpr auto kParting = 8 * kj::SECONDS;  // more than a worker takes to end its actors
 
@@ -81,6 +83,10 @@ void Job::start_launcher() {
   if (cgroup_) options.cgroups = cgroup_->process_files();
   if (executes_ && options.account)
     options.executable = "/proc/self/exe";  // Its path may be closed to users.
+  if (describes_container(description_.environment)) {
+    if (waiting_.empty()) return;  // The next worker starts the zygote.
+    if (auto moved = move_into_container(options); !moved) return refuse_waiting(moved.error());
+  }
   Starter::Callbacks callbacks;
   callbacks.ready = [this] {
     launching_ = Launching::ready;
@@ -154,15 +160,16 @@ void Job::start_launcher() {
 }
 
 void Job::arm_patience() {
-  loop_.spawn("waiting for a zygote",
-              loop_.timer()
-                  .afterDelay(hooks_.patience)
-                  .then([this, attempt = ++attempt_, alive = std::weak_ptr<int>(alive_)] {
-                    if (alive.expired() || attempt != attempt_) return;
-                    if (launching_ != Launching::coming) return;
-                    too_slow_ = true;
-                    launcher_->kill_parent();
-                  }));
+  loop_.spawn(
+      "waiting for a zygote",
+      loop_.timer()
+          .afterDelay(describes_container(description_.environment) ? kImagePullTimeout : hooks_.patience)
+          .then([this, attempt = ++attempt_, alive = std::weak_ptr<int>(alive_)] {
+            if (alive.expired() || attempt != attempt_) return;
+            if (launching_ != Launching::coming) return;
+            too_slow_ = true;
+            launcher_->kill_parent();
+          }));
 }
 
 void Job::launch(std::shared_ptr<WorkerProcess> worker) {

@@ -79,6 +79,9 @@ class Job {
   void prepare_environment();  // It continues with prepare_program().
   void on_environment_staged(const Result<StagedProgram>& staged);
   std::vector<std::string> variables_of(const WorkerProcess& worker) const;
+  // job_container.cpp
+  bool has_program_in_image() const;
+  Result<void> move_into_container(SpawnOptions& zygote) const;
   // job_program.cpp
   void prepare_program();
   kj::Promise<Result<StagedProgram>> stage(bool accepts_any_build);

@@ -6,10 +6,12 @@
 #include <filesystem>
 #include <utility>
 
+#include "core/blobs/upload_name.h"
 #include "core/cluster/release.h"
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
 #include "runtime/agent/job.h"
+#include "runtime/environment/container.h"
 #include "runtime/environment/description.h"
 #include "runtime/worker/fallback_directory.h"
 #include "runtime/worker/inherited_attributes.h"
@@ -22,8 +24,8 @@ constexpr auto kReportStagingAfter = 5 * kj::SECONDS;
 }  // namespace
 
 std::vector<std::string> Job::environment() const {
-  std::vector<std::string> own = {kRoleVariable,     kWorkerVariable, kZygoteVariable,
-                                  kLauncherVariable, "TROUPE_TOKEN",  "TROUPE_HEAD"};
+  std::vector<std::string> own = {kRoleVariable,  kWorkerVariable, kZygoteVariable,    kLauncherVariable,
+                                  "TROUPE_TOKEN", "TROUPE_HEAD",   kUploadNameVariable};
   std::vector<std::string> environment;
   bool is_service = find_variable(description_.environment, kAttributesVariable) == "";
   if (description_.owner) {
@@ -83,7 +85,7 @@ std::string Job::working_directory() {
 // This runs before each zygote starts, because the installed files may have changed since the last one.
 void Job::prepare_program() {
   if (description_.refusal) return refuse_waiting(*description_.refusal);
-  if (description_.manifest.files.empty()) {
+  if (description_.manifest.files.empty() || has_program_in_image()) {
     program_.executable = description_.executable;
     return start_launcher();
   }
@@ -99,7 +101,8 @@ void Job::prepare_program() {
 // The members may be of shared classes, so another build of the program is no reason to refuse it yet.
 kj::Promise<std::optional<Error>> Job::check_program(const std::string& node_name) {
   if (description_.refusal) return std::optional(report_refusal(node_name, *description_.refusal));
-  if (launching_ == Launching::coming || launching_ == Launching::ready) return std::optional<Error>();
+  if (launching_ == Launching::coming || launching_ == Launching::ready || has_program_in_image())
+    return std::optional<Error>();
   return stage(true).then([this, node_name, alive = std::weak_ptr<int>(alive_)](
                               Result<StagedProgram> staged) -> kj::Promise<std::optional<Error>> {
     if (staged) return std::optional<Error>();
@@ -144,7 +147,10 @@ void Job::on_staged(Result<StagedProgram> staged) {
 }
 
 kj::Duration Job::time_since_staging() const {
-  return launching_ == Launching::staging ? 0 * kj::SECONDS : loop_.timer().now() - staged_at_;
+  bool may_be_pulling_image =
+      launching_ == Launching::coming && describes_container(description_.environment);
+  return launching_ == Launching::staging || may_be_pulling_image ? 0 * kj::SECONDS
+                                                                  : loop_.timer().now() - staged_at_;
 }
 
 // The head moves the actors of these workers to other nodes.

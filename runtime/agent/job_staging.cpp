@@ -21,18 +21,9 @@ void Job::prepare_environment() {
   if (find_variable(description_.environment, kAttributesVariable) == "") {
     for (const char* name : kDescriptionVariables) erase_variable(description_.environment, name);
   }
-  // Packages that were chosen for an image may not suit the node's Python.
-  std::string image = find_variable(description_.environment, kImageVariable).value_or("");
-  if (!image.empty() && image != environment_value(kImageVariable)) {
-    hooks_.output(
-        *this,
-        fmt::format("actors, functions and trials run outside the job's image {}, and without its "
-                    "packages; to keep them inside, start a cluster there with `troupe run --local`",
-                    image),
-        true);
-    for (const char* name : {kImageVariable, kRequirementsVariable})
-      erase_variable(description_.environment, name);
-  }
+  // A node that runs in the job's container starts the workers directly.
+  if (find_variable(description_.environment, kImageVariable) == environment_value(kImageVariable))
+    erase_variable(description_.environment, kImageDirectoryVariable);
   if (description_.refusal || !describes_environment(description_.environment)) return prepare_program();
   launching_ = Launching::staging;
   if (!upload_scratch_)

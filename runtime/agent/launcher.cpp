@@ -197,6 +197,8 @@ void Launcher::end() {
 
 void Launcher::kill_zygote() {
   if (state_->pid > 0) ::kill(state_->pid, SIGKILL);
+  // A zygote in a container outlives the runtime's process, and keeps the socket open.
+  if (state_->socket.is_open()) ::shutdown(state_->socket.native_handle(), SHUT_RDWR);
 }
 
 pid_t Launcher::pid() const { return state_->pid; }

@@ -12,10 +12,12 @@ inline constexpr const char* kUploadPathVariable = "TROUPE_UPLOAD_PATH_V1";
 inline constexpr const char* kRequirementsVariable = "TROUPE_REQUIREMENTS_V1";
 inline constexpr const char* kInterpreterVariable = "TROUPE_INTERPRETER_V1";
 inline constexpr const char* kPackagesPathVariable = "TROUPE_PIP_ENVIRONMENT";
-// The container image in which this process runs.
+// The container image in which this process runs, and the job's working directory, which is mounted there.
 inline constexpr const char* kImageVariable = "TROUPE_IMAGE_V1";
+inline constexpr const char* kImageDirectoryVariable = "TROUPE_IMAGE_DIRECTORY_V1";
 
-inline constexpr const char* kDescriptionVariables[] = {
-    kUploadVariable, kUploadPathVariable, kRequirementsVariable, kInterpreterVariable, kImageVariable};
+inline constexpr const char* kDescriptionVariables[] = {kUploadVariable,       kUploadPathVariable,
+                                                        kRequirementsVariable, kInterpreterVariable,
+                                                        kImageVariable,        kImageDirectoryVariable};
 
 }  // namespace troupe

@@ -13,6 +13,7 @@
 #include "core/config/home.h"
 #include "core/os/child_process.h"
 #include "core/text/strings.h"
+#include "runtime/environment/container.h"
 #include "runtime/environment/description.h"
 
 namespace troupe {
@@ -65,7 +66,10 @@ bool has_packages(const std::string& path) {
 
 Result<std::string> install_packages(std::vector<std::string> environment,
                                      const std::function<bool()>& is_canceled) {
-  auto interpreter = find_interpreter(environment);
+  const bool has_container = describes_container(environment);
+  Result<std::string> interpreter = has_container
+                                        ? find_variable(environment, kInterpreterVariable).value_or("python3")
+                                        : find_interpreter(environment);
   if (!interpreter) return interpreter;
   auto cache = environment_cache("");
   if (!cache) return cache;
@@ -81,6 +85,8 @@ Result<std::string> install_packages(std::vector<std::string> environment,
   options.directory = "/";
   options.fds = {{null.get(), 0}, {output.get(), 1}, {errors.get(), 2}};
   options.death_signal = SIGKILL;
+  if (auto entered = has_container ? enter_container(options, {{}, "/", {*cache}}) : Result<void>(); !entered)
+    return entered.error();
   auto child = ChildProcess::spawn(options);
   if (!child) return child.error();
   std::optional<int> status;

@@ -23,7 +23,7 @@ bool describes_environment(const std::vector<std::string>& variables);
 
 // Uses the directory and the packages in place if this node has them at the program's paths. Otherwise, it
 // copies the upload into `scratch`, which the caller removes, and installs the packages in the node's cache.
-// Fails if the program has an image in which this process does not run. `head` is as in find_cluster().
+// `head` is as in find_cluster().
 Result<StagedEnvironment> stage_environment(std::vector<std::string> variables, const std::string& scratch,
                                             const std::optional<std::string>& head,
                                             const std::function<bool()>& is_canceled);

@@ -9,8 +9,8 @@
 
 #include "core/os/affinity.h"
 #include "core/os/child_process.h"
-#include "core/text/strings.h"
 #include "runtime/agent/tasks/task_environment.h"
+#include "runtime/environment/container.h"
 #include "runtime/environment/description.h"
 #include "runtime/environment/packages.h"
 
@@ -27,74 +27,32 @@ std::string environment_link(const Launch& launch, const std::string& cache) {
   return cache + "/task-" + find_variable(launch.environment, kTaskVariable).value_or("");
 }
 
-// These describe the files of the submitter's machine, so the image's own values apply.
-bool describes_host(std::string_view name) {
-  return name.starts_with("CONDA_") || name.starts_with("BASH_FUNC_") || name.starts_with("XDG_") ||
-         text::is_one_of(name, {"PATH", "LD_LIBRARY_PATH", "LD_PRELOAD", "PYTHONHOME", "VIRTUAL_ENV", "HOME",
-                                "TMPDIR", "SHELL", "PWD", "CUDA_HOME"});
-}
-
 std::string container_label(const Launch& launch) {
   return "troupe.task=" + find_variable(launch.environment, kTaskVariable).value_or("");
 }
 
-Words podman_command(const Launch& launch, const std::string& workdir, const Words& mounts) {
-  Words words = {"podman",
-                 "run",
-                 "--rm",
-                 "--interactive",
-                 "--init",
-                 "--network=host",
-                 "--ipc=host",
-
-                 "--log-driver=none",
-                 "--security-opt=label=disable",
-                 "--entrypoint=",
-                 "--label=" + container_label(launch),
-                 "--workdir=" + workdir};
+Result<Words> command_to_enter_image(const Launch& launch, const std::string& workdir,
+                                     std::set<std::string> mounts) {
+  Container container{launch.image,
+                      workdir,
+                      std::move(mounts),
+                      launch.has_gpus,
+                      {"--interactive", "--init", "--label=" + container_label(launch)}};
   // A cgroup of the container's own would take it out of the job's, and would reset its affinity. Only crun
   // can do without one, and only root can be sure to have the cpuset controller.
   if (!launch.cgroup.empty())
-    words.emplace_back("--cgroups=disabled");
+    container.podman_options.emplace_back("--cgroups=disabled");
   else if (::geteuid() == 0 && !launch.cpus.empty())
-    words.push_back("--cpuset-cpus=" + cpu_list(launch.cpus));
-  if (launch.has_terminal) words.emplace_back("--tty");
-  if (launch.has_gpus) words.emplace_back("--device=nvidia.com/gpu=all");
-  for (const std::string& path : mounts) words.push_back(fmt::format("--volume={0}:{0}", path));
-  // Podman reads the values from its environment, so other users cannot see them in its arguments.
-  for (const Words* entries : {&launch.environment, &launch.processes.front()}) {
-    for (const std::string& entry : *entries) {
-      if (std::string name = entry.substr(0, entry.find('=')); !describes_host(name))
-        words.push_back("--env=" + name);
-    }
-  }
-  append_words(words, {"--", launch.image});
-  return words;
-}
-
-Words apptainer_command(const Launch& launch, const std::string& image, const std::string& workdir,
-                        const Words& mounts) {
-  Words words = {"apptainer", "exec", "--pwd", workdir};
-  if (launch.has_gpus) words.emplace_back("--nv");
-  for (const std::string& path : mounts) append_words(words, {"--bind", path});
-  words.push_back(image);
-  return words;
-}
-
-Result<Words> container_command(const Launch& launch, const std::string& workdir, const Words& mounts) {
-  const std::string& image = launch.image;
-  bool has_scheme = image.find("://") != std::string::npos;
-  bool needs_apptainer = image.ends_with(".sif") || image.starts_with('/') || image.starts_with('.') ||
-                         (has_scheme && !image.starts_with("docker://"));
-  if (!needs_apptainer && find_program("podman")) return podman_command(launch, workdir, mounts);
-  if (find_program("apptainer"))
-    return apptainer_command(launch, needs_apptainer || has_scheme ? image : "docker://" + image, workdir,
-                             mounts);
-  return Error(
-      ErrorKind::not_found,
-      fmt::format("--image {} needs {}, which is not in the job's PATH on node {}; install it there, or "
-                  "select another node with --label",
-                  image, needs_apptainer ? "apptainer" : "podman or apptainer", launch.node_name));
+    container.podman_options.push_back("--cpuset-cpus=" + cpu_list(launch.cpus));
+  if (launch.has_terminal) container.podman_options.emplace_back("--tty");
+  Words variables = launch.environment;
+  append_words(variables, launch.processes.front());
+  // The supervisor runs the command with the job's PATH.
+  auto command = container_command(container, variables, environment_value("PATH"));
+  if (command) return command;
+  return Error(command.error().kind,
+               fmt::format("{} on node {}; install it there, or select another node with --label",
+                           command.error().message, launch.node_name));
 }
 
 }  // namespace
@@ -102,11 +60,12 @@ Result<Words> container_command(const Launch& launch, const std::string& workdir
 void describe_environment(Launch& launch) {
   // A job that another job has submitted has only its own options. --pip adds its part when it has run.
   for (const char* name : kDescriptionVariables) erase_variable(launch.environment, name);
-  if (!launch.image.empty()) replace_variable(launch.environment, kImageVariable, launch.image);
-  if (launch.tree.empty()) return;
   std::error_code ignored;
+  const std::string workdir = std::filesystem::current_path(ignored);
+  if (!launch.image.empty()) describe_container(launch.environment, launch.image, workdir);
+  if (launch.tree.empty()) return;
   replace_variable(launch.environment, kUploadVariable, launch.tree);
-  replace_variable(launch.environment, kUploadPathVariable, std::filesystem::current_path(ignored).string());
+  replace_variable(launch.environment, kUploadPathVariable, workdir);
 }
 
 Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
@@ -127,7 +86,7 @@ Result<Words> wrap_command(const Launch& launch, const std::string& workdir) {
       mounts.insert(std::filesystem::path(launch.requirements).parent_path());
   }
   if (launch.image.empty()) return command;
-  auto container = container_command(launch, workdir, {mounts.begin(), mounts.end()});
+  auto container = command_to_enter_image(launch, workdir, std::move(mounts));
   if (container) append_words(*container, command);
   return container;
 }

@@ -24,6 +24,7 @@
 #include "core/os/process.h"
 #include "core/os/process_tree.h"
 #include "core/os/socket_message.h"
+#include "runtime/environment/description.h"
 #include "runtime/worker/entropy.h"
 #include "runtime/worker/interpreter.h"
 #include "runtime/worker/thread_libraries.h"
@@ -32,6 +33,7 @@ namespace troupe {
 namespace {
 
 constexpr const char* kThreads = "OMP_NUM_THREADS";
+constexpr int kReapIntervalMs = 100;
 
 using zygote::Notice;
 using zygote::Request;
@@ -58,7 +60,10 @@ class Zygote {
     if (program_.empty()) {
       bool drew_entropy = interpreter() == nullptr && entropy::was_drawn();  // before OpenSSL may draw some
       prepare_proofs();
-      if (int threads = threads_of_this_process(); threads > 1 || drew_entropy) {
+      int threads = threads_of_this_process();
+      cannot_fork_ = threads > 1 || drew_entropy;
+      // The agent's launcher, which otherwise takes over, cannot run in a container.
+      if (cannot_fork_ && std::getenv(kImageDirectoryVariable) == nullptr) {
         Notice notice;
         notice.what = Notice::threads;
         notice.number = threads;
@@ -76,8 +81,9 @@ class Zygote {
     say({});
     for (;;) {
       pollfd waits[2] = {{socket_, POLLIN, 0}, {ended_, POLLIN, 0}};
-      if (::poll(waits, 2, -1) < 0 && errno != EINTR) ::_exit(2);
-      if (waits[1].revents != 0) reap();
+      // Another thread may take SIGCHLD.
+      if (::poll(waits, 2, cannot_fork_ ? kReapIntervalMs : -1) < 0 && errno != EINTR) ::_exit(2);
+      if (waits[1].revents != 0 || cannot_fork_) reap();
       while (waits[0].revents != 0 && receive()) {
         if (start_) return std::move(start_);
       }
@@ -109,7 +115,7 @@ class Zygote {
       return failed(token, Error(ErrorKind::resource_exhausted, "no file descriptors are available"), EMFILE);
     if (auto known = WorkerStart::check_format(text); !known) return failed(token, known.error(), EINVAL);
     if (fork_fails.fires()) return failed(token, fork_error(EAGAIN, "cannot fork a worker"), EAGAIN);
-    if (!program_.empty() || needs_new_process(text)) return execute(token, text, fds);
+    if (!program_.empty() || cannot_fork_ || needs_new_process(text)) return execute(token, text, fds);
     bool starves = child_starves.fires();
     // Parsed only in the child: the parent has more to fork.
     SpawnOptions options;
@@ -254,6 +260,7 @@ class Zygote {
   std::string program_, program_arg0_;
   std::vector<std::string> arguments_;
   bool threads_are_fixed_ = false;  // a library has already chosen its number of threads
+  bool cannot_fork_ = false;
   int ended_ = -1;
   sigset_t mask_;
   std::vector<pid_t> children_;

@@ -8,6 +8,7 @@ import tarfile
 import unittest
 
 from support.job_cluster import UNTIL_GO, SharedClusterCase
+from support.waiting import wait_until
 
 IMAGE = "localhost/troupe-test:1"
 
@@ -47,7 +48,7 @@ class Podman(SharedClusterCase):
         cls.cluster.env |= {"CONTAINERS_STORAGE_CONF": str(root / "storage.conf"), "CONTAINERS_CONF": str(root / "containers.conf")}
         with tarfile.open(root / "image.tar", "w", dereference=True) as image:
             programs = [f"/bin/{name}" for name in ("sh", "nproc", "sleep")]
-            libraries = subprocess.run(["ldd", *programs], stdout=subprocess.PIPE, text=True, check=True).stdout
+            libraries = subprocess.run(["ldd", *programs, shutil.which("worker_variables")], stdout=subprocess.PIPE, text=True, check=True).stdout
             for file in {*programs, *re.findall(r"(/\S+) \(0x", libraries)}:
                 image.add(file)
         cls.cluster.call("podman", "import", root / "image.tar", IMAGE)
@@ -60,6 +61,12 @@ class Podman(SharedClusterCase):
         options = ("--image", IMAGE, "--launch", "gpu", "--env", "GREETING=hello")
         self.assertEqual(self.cluster.run("job", "submit", "--wait", *options, "--", "sh", "-c", script, status=3).stdout, b"done\n")
         self.assertEqual(self.cluster.lines("result"), ["hello 0 1"])
+
+    def test_the_workers_of_a_program_run_in_the_image_whether_or_not_they_can_be_forked(self):
+        shutil.copy(shutil.which("worker_variables"), self.cluster.work)
+        for variables in ((), ("--env", "TEST_EARLY_THREAD=1")):
+            self.cluster.run("job", "submit", "--wait", "--image", IMAGE, "--env", "COLOR=red", *variables, "--", "./worker_variables", "in_image")
+        wait_until(lambda: self.cluster.call("podman", "ps", "--all", "--quiet") == "", "the containers to be removed")
 
     def test_a_stop_signals_the_command_and_leaves_no_container(self):
         script = f"trap 'echo >> signaled' TERM; echo >> started; {UNTIL_GO}"

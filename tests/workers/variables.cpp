@@ -1,5 +1,6 @@
 // The option env of actors and functions.
 #include <troupe/function.h>
+#include <unistd.h>
 
 #include "program.h"
 
@@ -84,6 +85,19 @@ void refusals() {
                  "combined with light");
 }
 
+// The image of tests/jobs/image_test.py has no /etc/debian_version.
+std::string place() {
+  return (std::filesystem::exists("/etc/debian_version") ? "outside " : "inside ") + look();
+}
+
+void in_image() {
+  expect(troupe::submit<&place>().get(), "inside red -");
+  expect(troupe::submit<&place>(FunctionOptions().env("SHAPE", "round")).get(), "inside red round");
+  auto crashing = troupe::spawn<Witness>();
+  check(failure_of([&] { crashing.call<&Witness::crash>().get(); }).kind == troupe::ErrorKind::actor_died,
+        "it has died");
+}
+
 void in_process() {
   troupe::on_failure([](const troupe::ActorFailure&) {});
   expect_refusal(
@@ -95,6 +109,10 @@ void in_process() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  if (std::getenv("TEST_EARLY_THREAD") != nullptr) std::thread(::pause).detach();
   return run_case(argc, argv, troupe::classes<Witness>,
-                  {{"inheritance", inheritance}, {"refusals", refusals}, {"in_process", in_process}});
+                  {{"inheritance", inheritance},
+                   {"refusals", refusals},
+                   {"in_process", in_process},
+                   {"in_image", in_image}});
 }

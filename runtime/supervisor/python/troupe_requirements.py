@@ -33,6 +33,7 @@ CANNOT_RUN_STATUS = 127
 # runs, and the file's `lines`, or null if they are too long for a variable.
 REQUIREMENTS_VARIABLE = "TROUPE_REQUIREMENTS_V1"
 INTERPRETER_VARIABLE = "TROUPE_INTERPRETER_V1"
+IMAGE_VARIABLE = "TROUPE_IMAGE_V1"
 MAX_DESCRIBED_BYTES = 32 << 10
 
 
@@ -172,7 +173,7 @@ def prepare_described(cache: pathlib.Path) -> pathlib.Path:
         partial = file.with_suffix(f".{os.getpid()}")
         partial.write_bytes(text)
         partial.replace(file)
-    return prepare(file, cache, "", [])
+    return prepare(file, cache, os.environ.get(IMAGE_VARIABLE, ""), [])
 
 
 def print_described(cache: str) -> None:

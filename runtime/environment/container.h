@@ -1,0 +1,42 @@
+// Runs a command in a job's image, through Podman or Apptainer (docs/guides/job-environments.md).
+//
+// Thread: any. The functions read only the file system.
+#pragma once
+
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "core/base/error.h"
+#include "core/os/process.h"
+
+namespace troupe {
+
+struct Container {
+  std::string image;
+  std::string workdir;
+  std::set<std::string> mounts;  // Each has the same path inside.
+  bool has_gpus = false;
+  std::vector<std::string> podman_options = {};
+};
+
+// Returns whether the variable refers to the files of one machine, so that an image keeps its own value.
+bool describes_host(std::string_view name);
+
+// Returns the words that precede the command. The runtime is searched in `path`, and passes on its own values
+// of the `variables`. Fails with not_found if no runtime there suits the image.
+Result<std::vector<std::string>> container_command(const Container& container,
+                                                   const std::vector<std::string>& variables,
+                                                   const std::string& path);
+
+// Adds what enter_container() needs to the variables of a job, which are still those of its node.
+void describe_container(std::vector<std::string>& variables, const std::string& image,
+                        const std::string& workdir);
+// Returns whether these variables of a program ask for a container.
+bool describes_container(const std::vector<std::string>& variables);
+// Changes the options, whose variables describe a container, so that their program runs in it. It sets the
+// image, and mounts the job's working directory.
+Result<void> enter_container(SpawnOptions& options, Container container);
+
+}  // namespace troupe
