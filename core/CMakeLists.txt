@@ -1,5 +1,5 @@
 troupe_schemas(troupe_protocol common.capnp call.capnp cluster.capnp blobs.capnp objects.capnp store.capnp fleet.capnp
-               telemetry.capnp jobs.capnp users.capnp backup.capnp remote_store.capnp)
+               telemetry.capnp jobs.capnp users.capnp backup.capnp remote_store.capnp waits.capnp)
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS *.cpp)
 troupe_library(troupe_core SOURCES ${sources}
   DEPENDS troupe_protocol Threads::Threads

@@ -4,6 +4,7 @@ troupe_library(troupe_gcs SOURCES ${sources} DEPENDS troupe_core PRIVATE $<LINK_
 target_include_directories(troupe_gcs SYSTEM PRIVATE ${HIREDIS_INCLUDE_DIRS} ${NLOHMANN_INCLUDE})
 troupe_batch(troupe_gcs control_store FILES control_store/* groups/* jobs/*)
 troupe_batch(troupe_gcs scheduling FILES placement/* queue/*)
+troupe_batch(troupe_gcs deadlocks LIGHT FILES deadlocks/*)
 troupe_batch(troupe_gcs store LIGHT FILES store/* EXCEPT store/redis_dialer.cpp)
 troupe_batch(troupe_gcs backup LIGHT FILES backup/*)
 troupe_batch(troupe_gcs servants LIGHT FILES head/*servant* head/access_control.cpp head/pending_requests.cpp head/connections.cpp)

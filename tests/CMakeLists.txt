@@ -30,10 +30,11 @@ troupe_test(Lint.Runs LABELS scripts NEEDS cpu_meter
             COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/lint/runs_test.py $<TARGET_FILE:cpu_meter>)
 
 # Crashes, exits and tools of workers, and coordination between them.
-foreach(name coordination lifecycle variables)
+foreach(name coordination deadlocks lifecycle variables)
   troupe_test_program(worker_${name} SOURCES workers/${name}.cpp DEPENDS troupe_actors)
 endforeach()
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_coordination TESTS Coordination)
+troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_deadlocks TESTS Deadlocks)
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_lifecycle TESTS Lifecycle TimeLimits)
 troupe_script_tests(Workers workers LABELS actors integration NEEDS worker_variables TESTS Variables)
 troupe_script_tests(Workers workers LABELS actors TESTS DebugContainers)
@@ -144,6 +145,7 @@ troupe_gtest_program(test_job_client FILES jobs/client_test.cpp DEPENDS troupe_j
 troupe_test(Jobs.Client LABELS jobs NEEDS troupe test_job_client
             COMMAND troupe run --local --cpus 2 $<TARGET_FILE:test_job_client>)
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Affinity FullDisk Image Pip SlurmScripts)
+troupe_test_needs(Jobs.Image worker_variables)
 troupe_script_tests(Jobs jobs LABELS jobs slow TIMEOUT ${chaos_limit} TESTS RealSlurm)
 troupe_gtest_program(test_job_spec FILES jobs/spec_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Spec LABELS jobs NEEDS troupe test_job_spec

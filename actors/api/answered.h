@@ -15,10 +15,12 @@ namespace troupe::detail {
 // `ask` receives the callback for the response. A Future<void> discards the response's value. Prefer that to
 // a continuation, which would keep the future alive forever if the lane stopped before the response arrived.
 template <class T, class Ask>
-Future<T> answered(Ask&& ask) {
-  auto state = Ref<FutureState<T>>::adopt(new FutureState<T>(default_lane()));
+Future<T> answered(Ask&& ask, FutureState<T>* new_state = nullptr) {
+  auto state =
+      Ref<FutureState<T>>::adopt(new_state != nullptr ? new_state : new FutureState<T>(default_lane()));
   ask([state](auto answer) {
     run_on(state->lane(), [state, answer = std::move(answer)]() mutable {
+      if (state->done()) return;
       if (!answer) {
         state->fail(answer.error());
         return;

@@ -11,6 +11,9 @@
 #include "runtime/lane/lane.h"
 #include "runtime/lane/user_code_scope.h"
 #include "runtime/process/process.h"
+#include "runtime/waits/declared_waits.h"
+#include "runtime/waits/thread_waits.h"
+#include "troupe/detail/dependency.h"
 #include "troupe/stream.h"
 
 namespace troupe::detail {
@@ -38,7 +41,9 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   state.help(limit_ns);
   if (state.done()) return true;
   Inside inside;
-  ActorCell* cell = current().cell;
+  const Current& code = current();
+  ThreadWait visible(state, code, limit_ns);
+  ActorCell* cell = code.cell;
   if (Interruptible::Check check = Interruptible::check()) return wait_with_checks(state, limit_ns, check);
   if (cell == nullptr) return wait_outside_actors(state, limit_ns);
   if (CallState* result = current().result) {
@@ -95,6 +100,12 @@ bool look(CallState& state) {
   lent = steady_ns();
   return done;
 }
+
+std::shared_ptr<void> depend_on_any(std::vector<Ref<CallState>> futures) {
+  return declare_dependency(std::move(futures));
+}
+
+std::shared_ptr<void> keep_books_for_dependency() { return declare_bookkeeper(); }
 
 void cancel(CallState& state) {
   Inside inside;

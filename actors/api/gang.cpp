@@ -6,6 +6,7 @@
 
 #include "actors/api/answered.h"
 #include "actors/api/internal/reservation.h"
+#include "actors/api/internal/target_state.h"
 #include "core/base/log.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/lane/user_code_scope.h"
@@ -130,12 +131,16 @@ ActorOptions Gang::seat() const {
 
 Future<GangUpdate> Gang::next_update(std::optional<std::uint32_t> after) const {
   if (!held_) refuse_gang("this gang has no bundles");
-  return detail::answered<GangUpdate>([&](Answer<GangUpdate> answer) {
+  auto ask = [&](Answer<GangUpdate> answer) {
     auto on_update = [refused = held_->refused, answer = std::move(answer)](Result<GangUpdate> found) {
       answer(!found && *refused ? Result<GangUpdate>(**refused) : std::move(found));
     };
     Process::get().await_gang(id(), after, std::move(on_update));
-  });
+  };
+  if (!after) return detail::answered<GangUpdate>(ask);
+  WaitTarget placement{WaitTarget::Kind::gang, id().value};
+  return detail::answered<GangUpdate>(ask,
+                                      new detail::TargetState<GangUpdate>(detail::default_lane(), placement));
 }
 
 Future<std::vector<std::string>> Gang::placed() const {

@@ -17,6 +17,7 @@
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/process.h"
+#include "runtime/waits/declared_waits.h"
 
 namespace troupe {
 
@@ -26,7 +27,7 @@ namespace {
 // Requires the lane's lock.
 void finish_at(Lane& lane, std::int64_t at, const Ref<LaterState<void>>& slept) {
   if (slept->done()) return;
-  auto wake = [slept] {
+  auto wake = [slept, pending = declare_timer()] {
     slept->follow(nullptr);
     if (slept->done()) return;
     slept->value.emplace();
@@ -81,6 +82,7 @@ class RepeatingTimer::Schedule {
   std::int64_t period_;
   std::int64_t next_;
   std::function<void()> work_;
+  Declaration pending_ = declare_timer();
 };
 
 namespace {

@@ -30,6 +30,9 @@ StreamedLog stream_job_log(JobSession& session, std::uint64_t id, const LogSelec
     read_once(session.client());
     return {job, reader.missing_bytes()};
   }
+  // A job that only watches another's log, as with `troupe job logs`, need not wait for its end.
+  std::optional<EndlessWait> wait;
+  if (selection.is_verbatim) wait.emplace(JobIds{id});
   for (auto interval = kMinPollInterval;; interval = std::min(interval * 2, kMaxPollInterval)) {
     if (session.retry(read_once)) interval = kMinPollInterval;
     if (reader.is_done(job)) return {job, reader.missing_bytes()};
@@ -37,7 +40,9 @@ StreamedLog stream_job_log(JobSession& session, std::uint64_t id, const LogSelec
       std::this_thread::sleep_for(interval);
     } else {
       // Unlike a sleep, this returns as soon as the job finishes.
-      session.retry([&](HeadClient& client) { return await_jobs(client, {id}, interval); });
+      session.retry([&](HeadClient& client) {
+        return wait ? wait->await(client, interval) : await_jobs(client, {id}, interval);
+      });
     }
   }
 }

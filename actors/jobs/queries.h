@@ -10,6 +10,7 @@
 #include "actors/jobs/errors.h"
 #include "actors/jobs/records.h"
 #include "core/config/head_client.h"
+#include "runtime/waits/thread_waits.h"
 
 namespace troupe::jobs {
 
@@ -96,6 +97,19 @@ bool is_batch_job(HeadClient& client, std::uint64_t id);  // It is true for an a
 
 // Returns whether all have finished. The timeout must be well below that of HeadClient::wait.
 bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout);
+
+// A wait that continues until the jobs have finished. It makes the calling thread, and the batch job in which
+// that runs, visible to the deadlock detector, and prints the head's warning. It must be a local variable.
+class EndlessWait {
+ public:
+  explicit EndlessWait(JobIds ids) : ids_(std::move(ids)) {}
+  bool await(HeadClient& client, std::chrono::milliseconds timeout);  // As await_jobs().
+
+ private:
+  JobIds ids_;
+  ThreadWait visible_{ids_};
+  std::string warning_;
+};
 
 // Each returns the jobs that it has changed.
 JobIds stop_jobs(HeadClient& client, const JobFilter& filter);

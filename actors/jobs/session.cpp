@@ -68,12 +68,17 @@ void JobSession::reconnect(Clock::time_point deadline, std::string reason) {
 bool wait_until_finished(JobSession& session, const JobIds& ids,
                          std::optional<std::chrono::milliseconds> timeout) {
   using std::chrono::milliseconds;
-  constexpr milliseconds kMaxCallTime{10'000};
+  constexpr milliseconds kMaxCallTime{5'000};
+  if (!timeout) {
+    EndlessWait wait(ids);
+    while (!session.retry([&](HeadClient& client) { return wait.await(client, kMaxCallTime); })) {
+    }
+    return true;
+  }
   const auto start = std::chrono::steady_clock::now();
   for (;;) {
     auto elapsed = std::chrono::duration_cast<milliseconds>(std::chrono::steady_clock::now() - start);
-    milliseconds time =
-        timeout ? std::min(std::max(*timeout, elapsed) - elapsed, kMaxCallTime) : kMaxCallTime;
+    milliseconds time = std::min(std::max(*timeout, elapsed) - elapsed, kMaxCallTime);
     if (session.retry([&](HeadClient& client) { return await_jobs(client, ids, time); })) return true;
     if (time < kMaxCallTime) return false;
   }

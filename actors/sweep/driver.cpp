@@ -13,6 +13,7 @@
 #include "actors/sweep/trial/program_copy.h"
 #include "actors/sweep/trial/worker.h"
 #include "runtime/environment/description.h"
+#include "troupe/detail/dependency.h"
 #include "troupe/errors.h"
 #include "troupe/function.h"
 #include "troupe/runtime.h"
@@ -220,7 +221,15 @@ View Driver::turn() {
   } else if (!view.over) {
     start_workers(view.wanted);
   }
+  declare_dependency();
   return view;
+}
+
+// A sweep with a time limit ends even if no worker ever starts.
+void Driver::declare_dependency() {
+  std::vector<Ref<CallState>> ends;
+  for (const Worker& worker : workers_) ends.push_back(Ref<CallState>::share(worker.end.state().get()));
+  if (plan_.time.count() == 0) dependency_ = troupe::detail::depend_on_any(std::move(ends));
 }
 
 void Driver::wait() {

@@ -46,6 +46,7 @@ class Driver {
   void collect();
   void update_capacity();
   void start_workers(std::uint32_t wanted);
+  void declare_dependency();
 
   std::string directory_;
   RecordFile lock_;
@@ -54,6 +55,7 @@ class Driver {
   Plan plan_;
   Handle<SweepController> controller_;
   std::vector<Worker> workers_;
+  std::shared_ptr<void> dependency_;  // On the workers.
   std::uint32_t last_worker_ = 0;
   std::uint32_t capacity_ = 0;
   bool has_run_ = false;  // A trial has run, so the cluster can hold one.

@@ -5,6 +5,7 @@
 
 using Cxx = import "/capnp/c++.capnp";
 using Common = import "common.capnp";
+using Waits = import "waits.capnp";
 $Cxx.namespace("troupe::wire");
 
 struct NodeInfo {
@@ -249,7 +250,8 @@ interface Agent {
 
 interface Session {
   # What a driver or worker may ask of the head.
-  spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned));
+  spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned), knowsVariables :Bool);
+  # Heads before 0.5 ignore ActorOptions.environment.
   resolve @1 (actor :UInt64, after :UInt32, over :Bool, now :Bool) -> (state :Common.ActorState);  # cancellable
   # Answers when the actor is alive with an incarnation > after, or dead, or known to be infeasible; `over`: or
   # when incarnation `after` has ended, whatever comes next; `now`: or as soon as the head knows the actor.
@@ -327,6 +329,9 @@ interface JobClient {
   handOver @8 (of :Incarnation, emptiesOutbox :Bool) -> ();
   # The durable actor stops serving and takes a snapshot. It serves again if that fails, or if it is not ended soon.
   exportState @9 (of :Incarnation) -> (source :StateSource);
+  waits @10 () -> (report :Waits.WaitReport);
+  deadlock @11 (text :Text, fails :Bool, request :UInt64) -> ();
+  # With `fails`, the awaited request with that key fails with this text. Otherwise, the text is a warning.
 }
 
 interface WorkersAgent @0xc81be73999c7039f {

@@ -211,6 +211,7 @@ void ControlStore::requeue(ActorRecord& record, Time failed_at) {
 
 void ControlStore::enqueue(ActorRecord& record) {
   record.wake_at = 0;
+  if (!placement_.waits(record.spec->actor)) record.enqueued_at = now_;
   if (record.avoided.empty() && record.history.suspect_failures >= 2)
     record.avoided = {record.history.suspect};
   const std::string& node = record.home.empty() ? record.spec->node : record.home;

@@ -169,6 +169,7 @@ void ControlStore::reply(RequestId request, Answer answer, Turn after, Actions& 
 }
 
 void ControlStore::trim(Actions& out) {
+  for (DropUpload& upload : std::exchange(unused_uploads_, {})) carry_out(upload, out);
   while (dead_actors_.size() > options_.dead_actors) {
     ActorId id = dead_actors_.front();
     dead_actors_.pop_front();

@@ -15,6 +15,7 @@
 #include "gcs/control_store/actor_machine.h"
 #include "gcs/control_store/allocation_table.h"
 #include "gcs/control_store/dangling.h"
+#include "gcs/control_store/empty_cluster.h"
 #include "gcs/control_store/events.h"
 #include "gcs/control_store/nested_reservations.h"
 #include "gcs/control_store/records.h"
@@ -97,6 +98,10 @@ class ControlStore {
   std::vector<ActorId> wanted_workers(ProcessId spawner) const;  // Its actors that other work waits for.
   std::string user_of(JobId id) const;  // Returns a name such as "ada@login1", or "" for an unknown job.
   QueueBounds bounds_of(const std::string& queue) const;
+  std::string queue_of(const ActorSpec& spec) const;
+  const ActorRecord* lender_for(
+      const ActorRecord& record) const;  // See nested_reservations.h. It may be null.
+  const std::vector<NodeType>& node_types() const { return options_.types; }
   // By the ID of an actor or a gang.
   const Allocation* allocation(std::uint64_t holder) const { return allocations_.find(holder); }
   const std::map<std::uint64_t, Allocation>& allocations() const { return allocations_.all(); }
@@ -178,13 +183,10 @@ class ControlStore {
 
   // Nodes and GPUs that are out of service (health.cpp).
   void add_fault(NodeId id, NodeFault fault, Actions& out);
-  bool is_widespread(const NodeFault& fault) const;
   void apply_faults(NodeId id);
   void evict_for_faults(NodeId id, Actions& out);
-  void evict_from_gpu(NodeId id, const NodeFault& fault, Actions& out);
+  void evict_gangs(const std::vector<GangId>& gangs, const std::string& why, Time grace, Actions& out);
   void evict_from_node(NodeId id, const NodeFault& fault, Actions& out);
-  static bool can_restart_elsewhere(const ActorRecord& record);
-  static std::string why_emptied(const NodeRecord& node);
   void report_task(const TaskStatus& status, Actions& out);
   std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
@@ -335,9 +337,6 @@ class ControlStore {
   GangId named_gang(const std::string& name) const;
   void settle_gangs(Actions& out);
   std::string queue_reason(GangId id) const;  // Returns why the scheduler keeps this gang or actor waiting.
-  // Whether the cluster could hold them, if nothing ran there: as it is, or with all nodes that may come.
-  enum class Chance : std::uint8_t { now, later, never };
-  class Emptied;
   bool knows_nodes() const { return !nodes_.empty() || !options_.types.empty(); }
   void judge_gangs(Actions& out);
   void judge_new(GangRecord& record, Actions& out);
@@ -354,7 +353,6 @@ class ControlStore {
   void gang_left(GangId id, Actions& out);  // if nobody is in it any more
   // Actors of a submitted job that its gang has no room for: each is a gang of its own to the scheduler.
   bool waits_in_queue(const ActorSpec& spec) const;  // It does so even without such a gang.
-  std::string queue_of(const ActorSpec& spec) const;
   std::int32_t priority_of(const ActorSpec& spec) const;
   void submit(ActorRecord& record, Time waited = 0);
   void count_in_queue(ActorRecord& record);  // It holds its resources already.
@@ -437,6 +435,7 @@ class ControlStore {
       last_told_;  // These drivers hear how their actors end, though this event ended their jobs.
   std::deque<ActorId> dead_actors_;
   std::deque<JobId> dead_jobs_;
+  std::vector<DropUpload> unused_uploads_;  // Of the programs that this event has closed.
   std::deque<NodeId> dead_nodes_;
   bool has_new_dead_nodes_ = false;  // Or they have changed, so that some may have to be forgotten.
   std::unordered_map<std::string, NodeId> latest_nodes_;

@@ -23,7 +23,7 @@ void ControlStore::on(NodeDrain& e, Actions& out) {
     if (e.reason.empty() && node.drain) e.reason = node.drain->reason;
     node.drain.reset();
     if (e.on) node.drain = {e.reason.substr(0, kMaxDrainReasonBytes), e.notice < 0 ? 0 : now_ + e.notice};
-    if (!e.on) node.faults.clear();
+    if (!e.on) node.health.clear();
     has_new_dead_nodes_ = true;
     persist(Table::nodes, id.value, out);
   } else if (node.drain && (!e.on || e.notice < 0)) {
@@ -42,7 +42,7 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
   bool is_dead = node.phase == NodePhase::dead;
   drained_.erase({node.leave_by, id});
   node.leave_by = is_dead ? 0 : now_ + notice;
-  node.evicted_actors.reset();
+  node.health.end_eviction();
   std::string why = fmt::format("node {} is being drained", node.info.name);
   std::vector<GangId> gangs;
   for (const auto& [gang, record] : gangs_) {
@@ -73,10 +73,8 @@ void ControlStore::empty_node(NodeId id, Actions& out) {
   std::vector<ActorRecord*> there;
   for (ProcessId process : node.processes)
     processes_.at(process).hosted.each([&](ActorRecord& record) { there.push_back(&record); });
-  if (node.evicted_actors)
-    std::erase_if(there,
-                  [&](const ActorRecord* one) { return !node.evicted_actors->contains(one->spec->actor); });
-  for (ActorRecord* record : there) move_out(*record, why_emptied(node), out);
+  std::erase_if(there, [&](const ActorRecord* one) { return node.health.spares(one->spec->actor); });
+  for (ActorRecord* record : there) move_out(*record, node.health.why_work_leaves(node.info.name), out);
 }
 
 // Other actors may need such an actor to save their work, so it is evicted after them.
@@ -106,8 +104,9 @@ void ControlStore::on(Ready& e, Actions& out) {
     if (record.eviction) {
       leaving.emplace_back(&record, *record.eviction);
     } else if (record.bundle == kAnyBundle) {
-      bool is_spared = node.evicted_actors && !node.evicted_actors->contains(record.spec->actor);
-      if (node.leave_by != 0 && !is_spared) leaving.emplace_back(&record, why_emptied(node));
+      bool is_spared = node.health.spares(record.spec->actor);
+      if (node.leave_by != 0 && !is_spared)
+        leaving.emplace_back(&record, node.health.why_work_leaves(node.info.name));
     } else if (const GangRecord* of = gang(record.spec->seat.gang); of->phase == GangPhase::leaving) {
       leaving.emplace_back(&record, of->eviction);
     }

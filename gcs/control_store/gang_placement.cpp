@@ -4,57 +4,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
-#include "gcs/placement/topology_plan.h"
 
 namespace troupe::gcs {
-
-// A view of the cluster without any load.
-class ControlStore::Emptied {
- public:
-  explicit Emptied(const ControlStore& core)
-      : levels_(core.topology_levels()), slots_(core.placement_.empty_hosts()) {
-    hosts_.reserve(slots_.size());
-    for (const auto& [id, slots] : slots_) hosts_.push_back({id, &slots, 0});
-    if (core.options_.types.empty()) return;
-    std::set<std::string> names;
-    for (const auto& [id, slots] : slots_) names.insert(core.node(id)->info.name);
-    std::map<std::string, std::uint32_t> there;
-    for (const auto& [number, one] : core.instances()) there[one.type] += names.contains(one.name) ? 1 : 0;
-    for (const NodeType& type : core.options_.types)
-      types_.emplace_back(type.resources, type.max - std::min(type.max, there[type.name]));
-  }
-  Emptied(const Emptied&) = delete;
-
-  Chance judge(const GangSpec& spec) const {
-    const Demand& demand = spec.demand;
-    if (spec.excluded_nodes.empty() && fits(demand, hosts_)) return Chance::now;
-    std::vector<Host> all = hosts_;
-    for (const std::string& name : spec.excluded_nodes)
-      std::erase_if(all, [&](const Host& host) { return host.slots->total().units(name_label(name)) > 0; });
-    if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
-    if (types_.empty()) return Chance::never;
-    std::uint64_t number = ~std::uint64_t{0};  // It is not the ID of any node.
-    for (const auto& [slots, max] : types_) {
-      for (std::size_t i = std::min<std::size_t>(max, demand.bundles.size()); i > 0; --i)
-        all.push_back({{number--}, &slots, 0});
-    }
-    return fits(demand, all) ? Chance::later : Chance::never;
-  }
-
- private:
-  bool fits(const Demand& demand, const std::vector<Host>& hosts) const {
-    if (demand.topology.required.empty())
-      return plan_gang(hosts, demand.bundles, demand.strategy).has_value();
-    return plan_in_topology(hosts, demand.bundles, demand.strategy, levels_, demand.topology).has_value();
-  }
-
-  const TopologyLevels& levels_;
-  std::vector<std::pair<NodeId, NodeSlots>> slots_;
-  std::vector<Host> hosts_;
-  std::vector<std::pair<NodeSlots, std::uint32_t>> types_;  // The launchable node types and their counts.
-};
 
 namespace {
 
@@ -67,7 +19,7 @@ bool alike(const GangSpec& a, const GangSpec& b) {
 
 // An infeasible gang is withheld from the scheduler, because it would occupy the reservation.
 void ControlStore::judge_gangs(Actions& out) {
-  Emptied cluster(*this);
+  EmptyCluster cluster(*this);
   list_limited_nodes();
   judged_ = nullptr;
   for (auto& [id, record] : gangs_) {
@@ -82,7 +34,7 @@ void ControlStore::judge_gangs(Actions& out) {
 // Consecutive gangs often have the same shape.
 void ControlStore::judge_new(GangRecord& record, Actions& out) {
   if (judged_ == nullptr || !alike(*judged_, *record.spec))
-    judged_chance_ = Emptied(*this).judge(*record.spec);
+    judged_chance_ = EmptyCluster(*this).judge(*record.spec);
   judged_ = record.spec;
   apply_judgement(record, out);
   scheduler_.exclude(record.spec->demand.id, excluded_nodes(record));

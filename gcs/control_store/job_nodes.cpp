@@ -218,7 +218,7 @@ JobReason ControlStore::explain_wait(const BatchJob& job, const GangRecord& gang
       options_.types.empty())  // An autoscaler may have larger nodes.
     state.waiting += describe_largest(gang.spec->demand.bundles.front(), nodes_);
   auto has_fault = [](const auto& entry) {
-    return entry.second.phase != NodePhase::dead && !entry.second.faults.empty();
+    return entry.second.phase != NodePhase::dead && entry.second.health.has_faults();
   };
   bool lacks_nodes = state.reason == WaitReason::infeasible || state.reason == WaitReason::unusable_nodes;
   if (lacks_nodes && std::ranges::any_of(nodes_, has_fault))

@@ -4,6 +4,8 @@
 #include <algorithm>
 
 #include "core/base/program_id.h"
+#include "core/blobs/upload_name.h"
+#include "core/os/process.h"
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
@@ -138,7 +140,10 @@ void ControlStore::on(JobEndedOn& e, Actions& out) {
 
 void ControlStore::close_job_if_gone(JobId id) {
   JobRecord& job = jobs_.at(id);
-  if (job.ended && job.actors.empty() && job.heirs == 0) dead_jobs_.push_back(id);
+  if (!job.ended || !job.actors.empty() || job.heirs != 0) return;
+  dead_jobs_.push_back(id);
+  std::string upload = find_variable(job.info.environment, kUploadNameVariable).value_or("");
+  if (upload.starts_with(kUploadNamePrefix)) unused_uploads_.push_back({std::move(upload), job.info.owner});
 }
 
 void ControlStore::on(SessionOpen& e, Actions& out) {

@@ -11,6 +11,8 @@ namespace {
 
 // A request that is only briefly held back is not worth moving to the scheduler.
 constexpr Time kEscalationDelay = 1'000;
+// Placement gets only what gangs leave over, so an actor joins their queue after this time.
+constexpr Time kStarvationDelay = 10'000;
 
 // A host ID ends with the mount namespace, which a worker need not share with its agent.
 std::string_view machine_of(std::string_view host_id) { return host_id.substr(0, host_id.rfind('-')); }
@@ -113,14 +115,15 @@ void ControlStore::restore_lineage() {
   }
 }
 
-void ControlStore::offer_parent_reservation(const ActorRecord& record) {
+const ActorRecord* ControlStore::lender_for(const ActorRecord& record) const {
   const ActorSpec& spec = *record.spec;
+  if (spec.resources.empty() || spec.detached || (spec.seat.gang && !spec.seat.elsewhere)) return nullptr;
   const ProcessRecord* worker = process(jobs_.at(record.job).parent);
-  const ActorRecord* lender = worker != nullptr && !worker->light ? worker->hosted.first() : nullptr;
-  if (lender == nullptr || spec.resources.empty() || spec.detached ||
-      (spec.seat.gang && !spec.seat.elsewhere))
-    return;
-  nested_.wait(record, *lender);
+  return worker != nullptr && !worker->light ? worker->hosted.first() : nullptr;
+}
+
+void ControlStore::offer_parent_reservation(const ActorRecord& record) {
+  if (const ActorRecord* lender = lender_for(record)) nested_.wait(record, *lender);
 }
 
 // A drain does not matter here, because the lender is work that may finish.
@@ -179,7 +182,10 @@ void ControlStore::escalate_blocked_actors() {
     if (line.wanted.empty() || line.seat.queued || (line.seat.gang && !line.seat.elsewhere)) continue;
     for (const auto& [order, id] : line.actors) {
       bool has_started = scheduler_.has_running_work(jobs_.at(actors_.at(id).job).unit);
-      if (has_started && id != reserving && !placement_.needs_another_node(id)) blocked.push_back(id);
+      bool is_starving = order == line.actors.begin()->first && !gangs_.empty() && scheduler_.first() &&
+                         now_ - actors_.at(id).enqueued_at >= kStarvationDelay;
+      if ((has_started || is_starving) && id != reserving && !placement_.needs_another_node(id))
+        blocked.push_back(id);
     }
   }
   if (reserving && !blocked.empty()) blocked.insert(blocked.begin(), reserving);

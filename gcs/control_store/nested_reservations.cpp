@@ -17,7 +17,7 @@ NestedReservations::Lender* NestedReservations::lender_of(const ActorRecord& bor
 
 void NestedReservations::wait(const ActorRecord& actor, const ActorRecord& lender) {
   if (!lender.spec->resources.covers(actor.spec->resources)) return;
-  entry_of(lender).waiting.insert_or_assign(actor.spec->actor, actor.spec);
+  entry_of(lender).waiting[actor.spec->resources.all()].insert_or_assign(actor.spec->actor, actor.spec);
   changed_.insert(lender.spec->actor);
 }
 
@@ -26,14 +26,16 @@ std::vector<NestedReservations::Loan> NestedReservations::settle(
   std::vector<Loan> loans;
   for (ActorId id : std::exchange(changed_, {})) {
     Lender& lender = lenders_.at(id);
-    std::erase_if(lender.waiting, [&](const auto& entry) {
-      const auto& [actor, spec] = entry;
-      if (!may_borrow(actor, id)) return true;
-      if (!lender.slots.fits(spec->resources)) return false;
-      loans.push_back({actor, id, lender.slots.take(spec->resources)});
-      lender.borrowers.insert(actor);
-      return true;
-    });
+    for (auto& [shape, line] : lender.waiting) {
+      for (auto next = line.begin(); next != line.end(); next = line.erase(next)) {
+        const auto& [actor, spec] = *next;
+        if (!may_borrow(actor, id)) continue;
+        if (!lender.slots.fits(spec->resources)) break;
+        loans.push_back({actor, id, lender.slots.take(spec->resources)});
+        lender.borrowers.insert(actor);
+      }
+    }
+    std::erase_if(lender.waiting, [](const auto& entry) { return entry.second.empty(); });
   }
   return loans;
 }

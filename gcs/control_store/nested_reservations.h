@@ -36,9 +36,10 @@ class NestedReservations {
   std::set<ActorId> end(ActorId lender);
 
  private:
+  using Shape = std::vector<std::pair<std::string, std::int64_t>>;
   struct Lender {
     NodeSlots slots;
-    std::map<ActorId, SpecPtr> waiting = {};
+    std::map<Shape, std::map<ActorId, SpecPtr>> waiting = {};  // If one does not fit, none of its shape does.
     std::set<ActorId> borrowers = {};
   };
   Lender& entry_of(const ActorRecord& lender);

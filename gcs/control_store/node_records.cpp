@@ -37,7 +37,7 @@ bool ControlStore::is_autoscaled(const NodeRecord& node) const {
 
 void ControlStore::add_node_record(NodeId id, NodeRecord node) {
   if (const NodeRecord* previous = this->node(latest_node(node.info.name))) {
-    node.faults = previous->faults;
+    node.health = NodeHealth(previous->health.faults());
     node.drain = previous->drain;
     node.draining = node.drain.has_value();
   }

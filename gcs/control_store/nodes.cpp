@@ -121,7 +121,7 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out,
   node.is_down = cause == EndCause::lost && !has_given_notice && !is_replaceable;
   if (is_replaceable) {
     node.drain.reset();
-    node.faults.clear();
+    node.health.clear();
   }
   persist(Table::nodes, id.value, out);
   // Before what takes the place of its actors. Where nothing does, they may end in order.

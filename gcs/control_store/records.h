@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gcs/autoscaler/instance.h"
+#include "gcs/control_store/node_health.h"
 #include "gcs/control_store/restart_history.h"
 #include "gcs/control_store/types.h"
 #include "gcs/jobs/job_table.h"
@@ -104,7 +105,8 @@ struct ActorRecord {
   Cause failure;
   Turn written = 0;  // turn of the last write
   Time alive_since = 0;
-  Time wake_at = 0;  // end of the back-off, 0: none
+  Time wake_at = 0;      // end of the back-off, 0: none
+  Time enqueued_at = 0;  // When it last asked for its resources. It is not stored.
   std::uint32_t incarnation = 0;
   std::uint32_t restarts = 0;
   RestartHistory history;
@@ -224,7 +226,7 @@ enum class NodePhase : std::uint8_t {
 };  // awaited: known from before the head's restart
 
 struct NodeRecord {
-  bool awaits_repair() const { return is_down || drain || !faults.empty(); }
+  bool awaits_repair() const { return is_down || drain || health.has_faults(); }
 
   NodeInfo info;
   NodePhase phase = NodePhase::alive;
@@ -236,10 +238,8 @@ struct NodeRecord {
   std::string reason;
   EndCause end_cause = EndCause::lost;  // It is not stored.
   std::set<ProcessId> processes;
-  std::set<JobId> jobs;           // with an entry in JobRecord::nodes
-  std::vector<NodeFault> faults;  // A node that joins under the same name inherits them.
-  // If it is set, only these actors must leave at `leave_by`.
-  std::optional<std::set<ActorId>> evicted_actors;
+  std::set<JobId> jobs;             // with an entry in JobRecord::nodes
+  NodeHealth health;                // A node that joins under the same name inherits its faults.
   std::optional<Drain> drain;       // It is inherited like the faults, and implies `draining`.
   bool is_down = false;             // It was lost without notice.
   std::set<TaskKey> unknown_tasks;  // See unknown_tasks.cpp. The node lists them again at each join.

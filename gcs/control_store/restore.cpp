@@ -34,7 +34,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     node.info = std::move(stored.info);
     node.joined = stored.joined;
     node.reason = std::move(stored.reason);
-    node.faults = std::move(stored.faults);
+    node.health = NodeHealth(std::move(stored.faults));
     node.drain = std::move(stored.drain);
     node.draining = node.drain.has_value();
     node.is_down = stored.is_down;
@@ -92,7 +92,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
   Restored found;
   for (StoredActor& stored : snapshot.actors) restore_actor(stored, found, out);
   for (const auto& [id, node] : nodes_)
-    if (!node.faults.empty())
+    if (node.health.has_faults())
       apply_faults(id);  // Work may still hold these GPUs, and has claimed them by now.
   for (int i = 0; i < kCounters; ++i) next_[i] = limits_[i] += snapshot.margin;
   for (const StoredActor& stored : snapshot.actors) link_to_owner(stored, found);

@@ -134,7 +134,7 @@ FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::
     SeenNode seen{node.info.name, slots};
     // A node that has not yet reconnected after a restart of the head will still accept pending work.
     seen.is_open = core.accepts_work(node);
-    if (!node.faults.empty()) seen.fault = node.faults.front().describe(node.info.name);
+    if (node.health.has_faults()) seen.fault = node.health.faults().front().describe(node.info.name);
     bool is_free = slots->free() == slots->total();
     seen.works = !is_free || awaited.count(node.info.name) != 0 || has_active_actors(core, node, running);
     seen.is_empty = is_free && core.placement().live(id) == 0;

@@ -66,6 +66,8 @@ class HeadServer {
     // See request_vacate(). It is null if the nodes have no object stores.
     std::function<kj::Promise<Vacancy>(const NodeInfo& node, bool despite_holders)> vacate = {};
     std::shared_ptr<Webhook> webhook = {};  // It may be null.
+    // See DeadlockTracker. Without it, the head does not look for deadlocks.
+    std::optional<Time> deadlock_timeout = {};
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

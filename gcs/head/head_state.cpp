@@ -68,6 +68,7 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
     return all;
   });
   tasks_.add(peers_.watch_nodes());
+  if (options_.deadlock_timeout) tasks_.add(deadlocks_.run());
   turns_.begin();
   done.fulfill();
 }

@@ -21,6 +21,7 @@
 #include "gcs/head/access_control.h"
 #include "gcs/head/connections.h"
 #include "gcs/head/damage.h"
+#include "gcs/head/deadlock_watch.h"
 #include "gcs/head/fleet.h"
 #include "gcs/head/groups.h"
 #include "gcs/head/head_server.h"
@@ -92,6 +93,8 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   std::map<ActorId, PendingRestore>& restores() { return restores_; }
   AccessControl& access() { return access_; }
   const AccessControl& access() const { return access_; }
+  DeadlockWatch& deadlocks() { return deadlocks_; }
+  const DeadlockWatch& deadlocks() const { return deadlocks_; }
   HeadShutdown& end() { return end_; }
   Fleet* fleet() { return fleet_.get(); }           // null: nodes come and go by hand
   Observer* observer() { return observer_.get(); }  // null: none was asked for
@@ -137,6 +140,7 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Groups groups_;
   HeadShutdown end_;
   AccessControl access_{*this};
+  DeadlockWatch deadlocks_{*this, options_.deadlock_timeout.value_or(0)};
   std::map<std::string, ProgramFiles> program_files_;  // By owner.
   std::map<ActorId, PendingRestore> restores_;
   std::unique_ptr<Fleet> fleet_;

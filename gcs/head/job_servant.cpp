@@ -190,6 +190,12 @@ kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
     ids.push_back({id});
   }
   kj::TimePoint deadline = head().timer().now() + context.getParams().getTimeoutMs() * kj::MILLISECONDS;
+  // A job's variables can reach a client of another cluster, so an unknown ID is no error.
+  const JobId waiter{context.getParams().getWaitingJob()};
+  if (head().core().batch().job(waiter) != nullptr && may(Access::own, waiter)) {
+    head().deadlocks().note_job_wait(waiter, ids, context.getParams().getTimeoutMs());
+    context.getResults().setDeadlock(text(head().deadlocks().warning_for(waiter)));
+  }
   allow_cancellation(context);
   return when_finished(head_, std::move(ids), deadline, kFirstJobPoll).then([context](bool finished) mutable {
     context.getResults().setFinished(finished);

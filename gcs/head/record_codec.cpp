@@ -33,7 +33,8 @@ std::string encode_node(const NodeRecord& from) {
     write(to.initInfo(), from.info);
     to.setAlive(from.phase != NodePhase::dead);
     to.setJoinedUnix(from.joined / 1000);
-    if (!from.faults.empty()) write(to.initFaults(static_cast<unsigned>(from.faults.size())), from.faults);
+    if (from.health.has_faults())
+      write(to.initFaults(static_cast<unsigned>(from.health.faults().size())), from.health.faults());
     to.setReason(text(from.reason));
     to.setIsDown(from.is_down);
     if (!from.drain) return;

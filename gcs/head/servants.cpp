@@ -305,6 +305,7 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
       .then([context, refused = std::move(refused)](kj::Own<Answer>&& answer) mutable {
         auto& results = std::get<std::vector<SpawnResult>>(*answer);
         for (const auto& [index, result] : refused) results.insert(results.begin() + index, result);
+        context.getResults().setKnowsVariables(true);
         auto list = context.getResults().initSpawned(static_cast<unsigned>(results.size()));
         for (unsigned i = 0; i < list.size(); ++i) {
           list[i].setActor(results[i].actor.value);

@@ -46,7 +46,7 @@ std::string describe_node(const NodeRecord& node) {
     notes.push_back(node.drain && !node.drain->reason.empty() ? "draining: " + node.drain->reason
                                                               : "draining");
   if (node.info.is_unchecked && !is_dead) notes.emplace_back("has not passed its checks yet");
-  for (const NodeFault& fault : node.faults) {
+  for (const NodeFault& fault : node.health.faults()) {
     std::string subject = fault.gpu == NodeFault::kWholeNode ? "" : fmt::format("GPU {} is ", fault.gpu);
     notes.push_back(fmt::format("{}out of service: {}", subject, fault.reason));
   }
@@ -86,6 +86,7 @@ std::vector<std::string> warnings_of(const HeadState& head, const Visibility& vi
   if (const auto& record = head.options().restored; record && record->is_recent(head.now()))
     all.push_back(fmt::format("the head was restored from {}; {}", record->backup_name(), record->warning()));
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
+  for (std::string& line : head.deadlocks().warnings(visibility)) all.push_back(std::move(line));
   add_warnings_of_old_state(head.core(), all);
   std::size_t infeasible = 0;
   for (const auto& [id, record] : head.core().actors()) {
@@ -123,7 +124,8 @@ void view_node(const ControlStore& core, NodeId id, wire::NodeView::Builder to) 
     if (auto there = nodes.find(id); there != nodes.end()) hosted += there->second.leases;
   }
   to.setHostedActors(static_cast<std::int32_t>(hosted));
-  if (!node.faults.empty()) write(to.initFaults(static_cast<unsigned>(node.faults.size())), node.faults);
+  if (node.health.has_faults())
+    write(to.initFaults(static_cast<unsigned>(node.health.faults().size())), node.health.faults());
   to.setSetsClosed(true);
   to.setClosed(!core.accepts_work(node));
   to.setReason(text(describe_node(node)));

@@ -75,7 +75,7 @@ void Observer::record_event(ClusterEvent event, bool calls_webhook) {
 
 void Observer::check_faults(const NodeRecord& node, SeenNode& seen, Time now) {
   const std::string& name = node.info.name;
-  for (const NodeFault& fault : node.faults) {
+  for (const NodeFault& fault : node.health.faults()) {
     auto is_same = [&](const NodeFault& other) {
       return other.gpu == fault.gpu && other.cause == fault.cause;
     };
@@ -85,12 +85,12 @@ void Observer::check_faults(const NodeRecord& node, SeenNode& seen, Time now) {
     record_event({now, "node", fault.subject(name), "is out of service", true, {fault.reason}, name}, true);
   }
   std::set<std::int32_t> reported;
-  for (const NodeFault& fault : node.faults) reported.insert(fault.gpu);
+  for (const NodeFault& fault : node.health.faults()) reported.insert(fault.gpu);
   for (const NodeFault& fault : seen.faults) {
     if (reported.insert(fault.gpu).second)
       record_event({now, "node", fault.subject(name), "is back in service", false, {}, name});
   }
-  seen.faults = node.faults;
+  seen.faults = node.health.faults();
 }
 
 void Observer::check_changes(NodeId id, Time now) {

@@ -24,7 +24,7 @@ Observer::Observer(const ControlStore& core, const std::string& events_file, Tim
       webhook_(std::move(webhook)),
       ticked_(now) {
   for (const auto& [id, node] : core.nodes())
-    if (node.phase != NodePhase::dead) nodes_[id].faults = node.faults;
+    if (node.phase != NodePhase::dead) nodes_[id].faults = node.health.faults();
   for (const auto& [id, job] : core.jobs()) check_changes(id, now);
 }
 

@@ -36,7 +36,7 @@ const char* state_of_node(const ControlStore& core, const NodeRecord& node) {
   if (node.phase == NodePhase::awaited) return "reconnecting";
   if (core.accepts_work(node)) return "ready";
   if (node.info.is_unchecked) return "checking";
-  return node.faults.empty() ? "draining" : "out of service";
+  return node.health.faults().empty() ? "draining" : "out of service";
 }
 
 std::string name_of_job(const ControlStore& core, JobId id) {
@@ -92,7 +92,7 @@ std::string Observer::overview(Time now) const {
       gpus.emplace_back(json::object())["jobs"] = std::move(jobs);
     }
     json faults = json::array();
-    for (const NodeFault& fault : node.faults) {
+    for (const NodeFault& fault : node.health.faults()) {
       faults.push_back(fault.describe(node.info.name));
       if (fault.gpu >= 0 && fault.gpu < count)
         gpus[static_cast<std::size_t>(fault.gpu)]["fault"] = fault.reason;

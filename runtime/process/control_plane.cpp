@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/control/recovery_wire.h"
+#include "core/control/waits_wire.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/inspection.h"
@@ -16,6 +17,7 @@
 #include "runtime/process/state_transfer.h"
 #include "runtime/process/wire_types.h"
 #include "runtime/process/worker_servant.h"
+#include "runtime/waits/wait_inspector.h"
 
 namespace troupe {
 
@@ -26,6 +28,12 @@ struct Ignore final : kj::TaskSet::ErrorHandler {
     log(Level::warning, "control plane: " + error_of(failure).describe());
   }
 };
+
+Error head_ignores_variables() {
+  return {
+      ErrorKind::mismatch,
+      "the head runs an older release, which cannot give variables to actors or functions; upgrade the head"};
+}
 
 }  // namespace
 
@@ -84,8 +92,26 @@ class ControlPlane::Client final : public wire::JobClient::Server {
       context.getResults().setSource(serve_state(std::move(state)));
     });
   }
+  kj::Promise<void> waits(WaitsContext context) override {
+    return wait_inspector().report().then([context](const WaitReport& report) mutable {
+      write_wait_report(context.getResults().initReport(), report);
+    });
+  }
+  kj::Promise<void> deadlock(DeadlockContext context) override {
+    auto params = context.getParams();
+    if (params.getFails())
+      wait_inspector().fail({params.getRequest(), Error(ErrorKind::cycle, params.getText().cStr())});
+    else
+      log(Level::warning, params.getText().cStr());
+    return kj::READY_NOW;
+  }
 
  private:
+  WaitInspector& wait_inspector() {
+    KJ_REQUIRE(plane_.hooks_.lanes != nullptr, "this process has no lanes");
+    return wait_inspector_ ? *wait_inspector_
+                           : wait_inspector_.emplace(plane_.loop_.timer(), *plane_.hooks_.lanes);
+  }
   WorkerServant& host() const {
     WorkerServant* found = plane_.hooks_.host();
     KJ_REQUIRE(found != nullptr, "this process hosts no actors");
@@ -94,6 +120,7 @@ class ControlPlane::Client final : public wire::JobClient::Server {
 
   ControlPlane& plane_;
   Inspection inspection_;
+  std::optional<WaitInspector> wait_inspector_;
 };
 
 ControlPlane::ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks)
@@ -219,18 +246,25 @@ kj::Promise<void> ControlPlane::send_spawns(wire::Session::Client& session,
   auto call = session.spawnRequest();
   auto list = call.initActors(static_cast<unsigned>(part.size()));
   std::vector<std::pair<ActorId, std::string>> actors;
+  std::set<ActorId> with_variables;
   for (unsigned i = 0; i < list.size(); ++i) {
     write_spec(list[i], part[i]);
     actors.emplace_back(part[i].actor, part[i].class_name);
+    if (!part[i].variables.empty()) with_variables.insert(part[i].actor);
   }
-  return call.send().then([this, actors](capnp::Response<wire::Session::SpawnResults> answer) {
-    auto spawned = answer.getSpawned();
-    for (unsigned i = 0; i < spawned.size() && i < actors.size(); ++i) {
-      if (spawned[i].hasFailure())
-        spawn_failed(actors[i].first, actors[i].second, read_failure(spawned[i].getFailure()));
-    }
-    spawns_.answered();
-  });
+  return call.send().then(
+      [this, actors, with_variables](capnp::Response<wire::Session::SpawnResults> answer) {
+        auto spawned = answer.getSpawned();
+        for (unsigned i = 0; i < spawned.size() && i < actors.size(); ++i) {
+          if (spawned[i].hasFailure()) {
+            spawn_failed(actors[i].first, actors[i].second, read_failure(spawned[i].getFailure()));
+          } else if (!answer.getKnowsVariables() && with_variables.contains(actors[i].first)) {
+            unwanted_.add(actors[i].first);
+            spawn_failed(actors[i].first, actors[i].second, head_ignores_variables());
+          }
+        }
+        spawns_.answered();
+      });
 }
 
 void ControlPlane::spawn_failed(ActorId actor, const std::string& class_name, const Error& why) {
@@ -254,18 +288,23 @@ void ControlPlane::spawn_named(SpawnRequest request, std::function<void(ActorId)
     answer(std::move(which));
   };
   session_.request(
-      [shared, resumed, answered](wire::Session::Client& session) {
+      [this, shared, resumed, answered](wire::Session::Client& session) {
         auto call = session.spawnRequest();
         write_spec(call.initActors(1)[0], *shared);
-        return call.send().then([resumed, answered](capnp::Response<wire::Session::SpawnResults> response) {
-          auto spawned = response.getSpawned()[0];
-          if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
-          if (spawned.getResumed()) resumed({spawned.getActor()});
-          if (spawned.hasFailure())
-            answered(read_failure(spawned.getFailure()));
-          else
-            answered(ActorId{spawned.getActor()});
-        });
+        return call.send().then(
+            [this, shared, resumed, answered](capnp::Response<wire::Session::SpawnResults> response) {
+              auto spawned = response.getSpawned()[0];
+              if (!response.getKnowsVariables() && !shared->variables.empty()) {
+                unwanted_.add(shared->actor);
+                return answered(head_ignores_variables());
+              }
+              if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
+              if (spawned.getResumed()) resumed({spawned.getActor()});
+              if (spawned.hasFailure())
+                answered(read_failure(spawned.getFailure()));
+              else
+                answered(ActorId{spawned.getActor()});
+            });
       },
       [this, shared, answered](const Error& why) {
         unwanted_.add(shared->actor);

@@ -42,6 +42,7 @@ class ControlPlane {
     // Sets a link up from one of our lanes to a place; link_setup.h in the product.
     std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
     std::function<WorkerServant*()> host;  // It returns null in a process that hosts no actors.
+    const std::vector<std::unique_ptr<Lane>>* lanes = nullptr;  // Without them, it reports no waits.
   };
 
   ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks);

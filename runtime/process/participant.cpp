@@ -106,6 +106,7 @@ ControlPlane::Hooks Participant::hooks() {
   };
   hooks.connect = outside_.connect;
   hooks.host = [this] { return host_; };
+  hooks.lanes = &lanes_;
   return hooks;
 }
 

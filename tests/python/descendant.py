@@ -5,6 +5,7 @@ A chain is a list of steps, each with a kind, a node and further variables."""
 import importlib.util
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -47,11 +48,15 @@ def run_trial(step, rest):
 
 def start_chain(chain):
     if not chain:
+        if file := os.environ.get("TEST_PARKED"):
+            with open(file, "a") as parked:
+                print(os.getpid(), file=parked)
+            signal.pause()
         return []
     step, *rest = chain
     if step["kind"] == "trial":
         return run_trial(step, rest)
-    options = {"node": step["node"], "cpus": 0, "runtime_env": {"env_vars": step["variables"]}}
+    options = {"node": step["node"], "cpus": step.get("cpus", 0), "runtime_env": {"env_vars": step["variables"]}}
     if step["kind"] == "function":
         return troupe.remote(continue_chain, **options).remote(rest).get()
     actor = troupe.remote(Actor, **options).remote()

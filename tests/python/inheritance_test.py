@@ -1,4 +1,4 @@
-"""Whatever a program starts has its directory, variables and packages, on two hosts without a shared file system.
+"""Whatever a program starts has its directory, variables, packages, image, user, queue and time limit, on two hosts without a shared file system.
 
 TROUPE_TEST_SEED selects other chains of parents and children."""
 
@@ -92,14 +92,16 @@ class TwoHosts(ClusterCase):
     def files_of(self, host, pattern):
         return list(Path(f"/proc/{self.nodes[host].pid}/root{self.local}").glob(pattern))
 
-    def run_chain(self, root, chain):
+    def command_of(self, root, chain, *job_options):
         command = ("python3", "main.py", root, json.dumps(chain))
-        if root == "job":
-            options = ("--node", "near", "--upload-workdir", "--pip", "requirements.txt", "--env", "CHAIN_A=job")
-            command = ("troupe", "job", "submit", "--wait", *options, "--", *command)
-        else:
-            command += (json.dumps({"working_dir": ".", "pip": "requirements.txt", "env_vars": {"CHAIN_A": "program"}}),)
-        return json.loads(re.search(r"^report (.*)", self.call(*command, CHAIN_SHELL="exported"), re.MULTILINE)[1])
+        if root == "program":
+            return *command, json.dumps({"working_dir": ".", "pip": "requirements.txt", "env_vars": {"CHAIN_A": "program"}})
+        options = ("--node", "near", "--upload-workdir", "--pip", "requirements.txt", "--env", "CHAIN_A=job", *job_options)
+        return "troupe", "job", "submit", "--wait", *options, "--", *command
+
+    def run_chain(self, root, chain, *job_options):
+        output = self.call(*self.command_of(root, chain, *job_options), CHAIN_SHELL="exported")
+        return json.loads(re.search(r"^report (.*)", output, re.MULTILINE)[1])
 
     def script(self, text):
         (self.project / "script.py").write_text("import os, troupe\n" + textwrap.dedent(text))
@@ -156,15 +158,53 @@ class TwoHosts(ClusterCase):
         """), status=1)
         self.assertRegex(output, "(?s)on node .*cannot install the Python packages.*No matching distribution found for absent-package")
 
-    def test_the_actors_of_a_job_with_an_image_say_that_they_run_outside_of_it(self):
+    def test_each_host_enters_the_image_of_a_job(self):
         programs = self.directory / "programs"
         programs.mkdir()
-        (programs / "apptainer").write_text('#!/bin/sh\nwhile [ "$1" != python3 ]; do shift; done\nexec "$@"\n')
+        (programs / "apptainer").write_text(textwrap.dedent("""\
+            #!/bin/sh
+            while [ "$1" != tools.sif ]; do shift; done
+            shift
+            echo "$1" >>"$TROUPE_HOME/entered"
+            CHAIN_IMAGE=$(cat "$TEST_HOST_FILE") PATH=${APPTAINERENV_PATH:-$PATH} exec "$@"
+        """))
         (programs / "apptainer").chmod(0o755)
-        script = self.script("troupe.remote(os.getpid).remote().get()")
-        output = self.call("troupe", "job", "submit", "--wait", "--node", "near", "--image", "tools.sif", "--", *script,
-                           PATH=f"{programs}:{self.env['PATH']}")
-        self.assertIn("actors, functions and trials run outside the job's image tools.sif", output)
+        self.env["PATH"] = f"{programs}:{self.env['PATH']}"
+        chain = [{"kind": "actor", "node": "far", "variables": {}}, {"kind": "function", "node": "near", "variables": {}}]
+        expected = list(expected_reports("job", chain))
+        for report in expected:
+            report["variables"] = report["variables"] | {"CHAIN_IMAGE": report["host"]}
+        self.assertEqual(self.run_chain("job", chain, "--image", "tools.sif"), expected)
+        [entered] = self.files_of("far", "entered")
+        self.assertEqual(len(entered.read_text().splitlines()), 2, "one container installs the packages, and one runs the workers")
+
+    def test_each_kind_of_child_is_listed_accounted_and_limited_with_its_root(self):
+        queues = self.directory / "queues.yaml"
+        queues.write_text("queues: {lab: {}, other: {}}")
+        self.call("troupe", "queue", "set", queues)
+        self.env |= {"TROUPE_USER": "ada", "TEST_PARKED": str(self.directory / "parked")}
+        roots = []
+        for root, chain in generate_chains(random.Random(SEED)):
+            chain[-1]["cpus"] = 0.5 if len(roots) % 2 else 0
+            command = self.command_of(root, chain, *("--queue", "lab") * (root == "job"))
+            roots.append(self.start(*command, **({"TROUPE_QUEUE": "lab"} if root == "program" else {})))
+        parked = self.directory / "parked"
+        wait_until(lambda: parked.exists() and len(parked.read_text().split()) == len(roots), lambda: "".join(one.output() for one in roots))
+
+        listed = json.loads(self.call("troupe", "job", "list", "--active", "--json"))
+        self.assertGreaterEqual(len(listed), len(roots))
+        self.assertEqual({(job["user"], job["queue"]) for job in listed}, {("ada", "lab")})
+        queues.write_text("queues: {lab: {max_time_limit: 1s, max_grace_period: 1s}, other: {}}")
+        self.call("troupe", "queue", "set", queues)
+        for job in listed:
+            if job["kind"] != "program":
+                self.call("troupe", "job", "update", job["id"], "--time-limit", "1s")
+        for pid in parked.read_text().split():
+            wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
+        self.call("troupe", "job", "stop", "--user", "ada", "--force")
+        wait_until(lambda: all(actor["state"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
+        usage = json.loads(self.call("troupe", "job", "usage", "--json"))
+        self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
 
     def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):
         output = self.call(*self.script("""

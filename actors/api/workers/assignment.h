@@ -97,7 +97,7 @@ class Assignment {
 
   // The piece has come back unstarted from a busy member. Pieces of its kind go to idle members for a while.
   void bounce(WorkItem& item, std::int64_t now);
-  const WorkItem* first() const { return first_; }
+  WorkItem* first() const { return first_; }
   WorkItem* take_first();  // Dequeues a piece without assigning it.
   PlanMember& self() { return self_; }
   std::size_t members() const { return members_; }

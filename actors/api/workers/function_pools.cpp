@@ -5,6 +5,7 @@
 #include "actors/api/internal/reservation.h"
 #include "actors/api/workers/function_worker.h"
 #include "core/base/clock.h"
+#include "runtime/worker/actor_variables.h"
 #include "troupe/runtime.h"
 
 namespace troupe::detail {
@@ -16,6 +17,16 @@ constexpr std::int64_t kNestedRequestDelayNs = 10'000'000;
 
 // Every worker has its own pools, so their idle workers would keep one another waiting.
 constexpr std::int64_t kNestedIdleTimeoutNs = 50'000'000;
+
+// The functions of an actor run on its CPUs only if they have found no others for this long.
+constexpr std::int64_t kActorStandInDelayNs = 200'000'000;
+
+bool fits_on_cpus_of(const ActorIdentity& actor, const FunctionOptions& options) {
+  const Resources& resources = options.resources();
+  bool needs_only_cpus = resources.all().size() == 1 && resources.units("cpu") > 0;
+  return needs_only_cpus && resources.amount("cpu") <= actor.cpus && has_own_variables(options.env()) &&
+         !options.seat().gang && (options.node().empty() || options.node() == actor.node_name);
+}
 
 struct LanePools final : LaneGuest {
   std::shared_ptr<FunctionPools> pools;
@@ -71,6 +82,13 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
       return worker_->runs_inline(piece, resources);
     };
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
+  } else if (worker_ == nullptr && owner && fits_on_cpus_of(current().cell->identity(), options)) {
+    fits_locally = true;
+    trade.runs_inline = [](const Piece&) { return false; };
+    trade.stand_in_delay = kActorStandInDelayNs;
+    trade.spawn_stand_in = [actor = current().cell->identity(), resources] {
+      return FunctionWorker::spawn_stand_in_for(actor, resources);
+    };
   }
   auto pool = std::make_shared<WorkerPool>(lane_, rules, std::move(trade));
   entries_.push_back({resources, options.node(), options.seat(), pool, fits_locally, options.env()});
@@ -92,6 +110,12 @@ void FunctionPools::set_local_slots(int slots) {
   for (Entry& entry : entries_) {
     if (entry.fits_locally) entry.pool->lend(change);
   }
+}
+
+// A wait may have begun before these pools existed.
+void FunctionPools::on_actor_wait(bool begins) {
+  actor_waits_ = std::max(0, actor_waits_ + (begins ? 1 : -1));
+  set_local_slots(std::min(actor_waits_, 1));
 }
 
 bool FunctionPools::has_functions() const {

@@ -34,6 +34,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   void release_idle_workers(std::int64_t nanoseconds);
   // Sets how many nested functions may run on the owning worker's resources.
   void set_local_slots(int slots);
+  void on_actor_wait(bool begins);  // For the pools of a lane.
   bool has_functions() const;
   bool has_busy_stand_in() const;
   // Returns true while a function is unfinished or a worker has not exited.
@@ -56,6 +57,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
   FunctionWorker* worker_;
   std::deque<Entry> entries_;
   int local_slots_ = 0;
+  int actor_waits_ = 0;
   std::int64_t release_until_ = 0;
 };
 

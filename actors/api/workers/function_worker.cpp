@@ -41,8 +41,9 @@ std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
 std::atomic<int> in_process_workers;
 
+// With a depth, the worker is a stand-in. It tells its `parent`, if any, when it waits.
 ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
-                     int depth, const std::vector<std::string>& variables = {}) {
+                     int depth, ActorId parent, const std::vector<std::string>& variables = {}) {
   SpawnRequest request;
   auto all_variables = variables_of_child(variables);
   if (!all_variables) throw_failure(all_variables.error());
@@ -50,7 +51,7 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
   request.class_name = function_table().name;
   Writer args;
   encode(args, resources.all());
-  encode(args, depth > 0 ? owner.value : 0);
+  encode(args, parent.value);
   encode(args, depth);
   encode(args, owner || Process::get().program());
   encode(args, std::pair(seat.gang.value, seat.bundle));
@@ -159,7 +160,11 @@ Invocation* FunctionWorker::decode_stand_in_report(Reader& args) {
 
 ActorId FunctionWorker::spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
                               ActorId owner, const std::vector<std::string>& variables) {
-  return spawn_worker(resources, node, seat, owner, 0, variables);
+  return spawn_worker(resources, node, seat, owner, 0, {}, variables);
+}
+
+ActorId FunctionWorker::spawn_stand_in_for(const ActorIdentity& actor, const Resources& resources) {
+  return spawn_worker(resources, actor.node_name, {}, actor.id, 1, {});
 }
 
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
@@ -305,7 +310,7 @@ bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources)
 }
 
 ActorId FunctionWorker::spawn_stand_in(const Resources& resources) const {
-  return spawn_worker(resources, cell_.identity().node_name, seat_, id(), depth_ + 1);
+  return spawn_worker(resources, cell_.identity().node_name, seat_, id(), depth_ + 1, id());
 }
 
 // ---- lending CPUs to the cluster ----
@@ -413,7 +418,8 @@ void await_object_arguments(Invocation& function) {
 
 void function_waits(const ActorCell& cell, bool begins, bool has_timeout) {
   if (KeepResources::is_active()) return;
-  if (FunctionWorker* worker = FunctionWorker::of(&cell)) worker->on_wait(begins, has_timeout);
+  if (FunctionWorker* worker = FunctionWorker::of(&cell)) return worker->on_wait(begins, has_timeout);
+  if (cell.lane().guest) FunctionPools::existing(cell.lane())->on_actor_wait(begins);
 }
 
 bool is_in_function() { return FunctionWorker::of(current().cell) != nullptr; }

@@ -36,6 +36,8 @@ class FunctionWorker final : private CallGate {
   // Throws Failure if the worker cannot be requested.
   static ActorId spawn(const Resources& resources, const std::string& node, const GangSeat& seat,
                        ActorId owner, const std::vector<std::string>& variables);
+  // Spawns a worker that runs on the CPUs of an actor that is not a function worker.
+  static ActorId spawn_stand_in_for(const ActorIdentity& actor, const Resources& resources);
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 

@@ -1,5 +1,5 @@
 // Hooks through which the rest of the API informs the worker of the running function (function_worker.h).
-// They do nothing in code that is not part of a remote function.
+// Except for function_waits(), they do nothing in code that is not part of a remote function.
 #pragma once
 
 #include <cstdint>
@@ -13,7 +13,8 @@ class CallState;
 
 namespace detail {
 
-// Reports that a function starts or stops waiting, so that it lends its resources. Requires the lane's lock.
+// Reports that a function or an actor starts or stops waiting, so that it lends its resources. Requires the
+// lane's lock.
 void function_waits(const ActorCell& cell, bool begins, bool has_timeout = false);
 
 class FunctionWait {

@@ -25,12 +25,13 @@ class WorkerLimit {
   // In all methods, `workers` includes those that are requested.
   std::size_t bound() const { return kWorkersPerSlot * slots_; }
   bool is_reached(std::size_t workers) const { return workers >= std::max(bound(), raised_); }
+  bool is_stalled(std::int64_t now) const { return now - moved_at_ >= kStallNs; }
 
   // Returns whether the pool may request one more worker, which it then must do.
   bool admits(std::size_t workers, bool has_requests, std::int64_t now) {
     if (is_reached(workers)) {
       // A request that is still pending shows that the workers are computing.
-      if (has_requests || now - moved_at_ < kStallNs) return false;
+      if (has_requests || !is_stalled(now)) return false;
       raised_ = workers + slots_ / 2;
     }
     moved_at_ = now;

@@ -43,6 +43,7 @@ void Piece::run() { workers->ended(*this); }
 void Piece::discard() { workers->dropped(*this); }
 
 WorkerPool::~WorkerPool() {
+  declared_queue_ = nullptr;
   while (WorkItem* item = plan_.take_first()) delete static_cast<Piece*>(item);
   for (Broadcast& broadcast : broadcasts_) {
     for (Piece* piece : broadcast.later) delete piece;
@@ -165,6 +166,18 @@ void WorkerPool::give_way(const std::vector<ActorId>& wanted) {
   if (chosen == nullptr) return;
   chosen->leaving = true;
   if (chosen->pieces == 0) retire(*chosen);
+}
+
+// A pool that is still finishing pieces or growing is in no deadlock, and is not worth the effort.
+QueuedWork WorkerPool::describe_stalled_queue() const {
+  constexpr std::size_t kMaxDescribedPieces = 10'000;
+  QueuedWork queue;
+  if (plan_.first() == nullptr || !limit_.is_stalled(steady_ns())) return queue;
+  for (WorkItem* item = plan_.first(); item != nullptr && queue.results.size() < kMaxDescribedPieces;
+       item = item->after)
+    queue.results.push_back(&static_cast<Piece*>(item)->result());
+  for (const auto& member : staying_members()) queue.workers.push_back(member->id);
+  return queue;
 }
 
 void WorkerPool::lend(int change) {

@@ -20,6 +20,7 @@
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/process.h"
+#include "runtime/waits/declared_waits.h"
 #include "troupe/detail/piece.h"
 #include "troupe/handle.h"
 #include "troupe/pool.h"
@@ -71,6 +72,9 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
     ActorId self;
     std::function<bool(const Piece&)> runs_inline;
     std::function<ActorId()> spawn_stand_in;
+    // If this is set, a stand-in is spawned only for a piece that has had no member for that many
+    // nanoseconds.
+    std::int64_t stand_in_delay = 0;
   };
   WorkerPool(Lane& lane, AssignmentRules rules, Trade trade)
       : lane_(lane), plan_(rules), trade_(std::move(trade)), rules_(rules) {}
@@ -112,6 +116,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   PoolWorker* local_member_for(const Piece& piece);
   void account_for_end(PoolWorker& member, Piece& piece, bool is_good);
   bool admits_member(std::int64_t now);  // worker_pool_limit.cpp. If it returns true, one must be requested.
+  QueuedWork describe_stalled_queue() const;
   // worker_pool_objects.cpp
   void choose_node(Piece& piece) const;
   void request_members_beside_inputs(std::int64_t now);
@@ -173,6 +178,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   std::int64_t needed_ = 0;            // When the pool last needed all of its pending members.
   std::int64_t turned_ = 0;            // When the pool last checked whether another program is waiting.
   bool closed_ = false, has_scheduled_check_ = false;
+  Declaration declared_queue_ = declare_queue(lane_, [this] { return describe_stalled_queue(); });
 };
 
 // Holds the lock of the lane that carries this thread's calls. It converts to false if the lock was not

@@ -58,7 +58,9 @@ PoolWorker* WorkerPool::local_member_for(const Piece& piece) {
     if (!self_) self_ = std::make_unique<PoolWorker>(trade_.self);
     return self_.get();
   }
-  if (!stand_in_ && steady_ns() >= stand_in_retry_at_) {
+  bool is_early = trade_.stand_in_delay > 0 &&
+                  (plan_.members() > 0 || steady_ns() - plan_.first()->since < trade_.stand_in_delay);
+  if (!stand_in_ && !is_early && steady_ns() >= stand_in_retry_at_) {
     try {
       stand_in_ = std::make_shared<PoolWorker>(trade_.spawn_stand_in());
     } catch (const Failure&) {

@@ -226,7 +226,6 @@ struct Function {
 PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb::tuple& args,
                     const nb::dict& kwargs) {
   const ActorOptions options = Settings(settings).actor_options();
-  if (options.detached()) keep_uploaded_directory();
   // The head keeps the arguments of a detached actor longer than any object lives.
   Call call = to_call(nb::borrow<nb::args>(args), nb::borrow<nb::kwargs>(kwargs),
                       options.detached() ? kNeverStored : kMaxInlineBytes);

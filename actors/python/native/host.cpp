@@ -9,6 +9,7 @@
 #include <mutex>
 
 #include "actors/api/internal/finish_on_lane.h"
+#include "actors/api/internal/target_state.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/dynamic_classes.h"
 #include "troupe/detail/function_list.h"
@@ -110,7 +111,9 @@ struct Reply {
 };
 
 Reply make_reply(const Call& call) {
-  return {Ref<Reply::State>::adopt(new Reply::State(detail::default_lane())), {call.method, call.returns}};
+  auto* state =
+      new detail::TargetState<std::optional<Value>>(detail::default_lane(), {WaitTarget::Kind::threads});
+  return {Ref<Reply::State>::adopt(state), {call.method, call.returns}};
 }
 
 // A Python object whose close() is called when the lane drops it.

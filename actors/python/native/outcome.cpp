@@ -6,6 +6,7 @@
 #include <random>
 
 #include "actors/api/internal/finish_on_lane.h"
+#include "runtime/waits/declared_waits.h"
 
 namespace troupe::python {
 namespace {
@@ -36,6 +37,24 @@ class NeedsAll final : public Signal {
 
  private:
   Outcomes outcomes_;
+};
+
+// It tells the detector of deadlocks that its waiter needs at least one of the unfinished calls.
+class NeedsSome final : public Signal, public WaitSource {
+ public:
+  explicit NeedsSome(const Outcomes& outcomes) : FutureState(detail::default_lane()) {
+    for (const auto& outcome : outcomes) {
+      if (!outcome->is_done()) calls_.push_back(Ref<CallState>::share(outcome->state()));
+    }
+  }
+  void add_alternatives(Alternatives& out) const override {
+    for (const Ref<CallState>& call : calls_) {
+      if (!call->done()) out.futures.push_back(call.get());
+    }
+  }
+
+ private:
+  std::vector<Ref<CallState>> calls_;
 };
 
 void wait_for_signal(Signal& signal, const Outcomes& outcomes, std::shared_ptr<Outcome::Listener> listener,
@@ -158,14 +177,14 @@ void Outcome::unsubscribe(const std::shared_ptr<Listener>& listener) {
 }
 
 Future<void> when_all_are_done(const Outcomes& outcomes) {
-  auto signal = Ref<Signal>::adopt(new Signal(detail::default_lane()));
+  auto signal = Ref<Signal>::adopt(new NeedsSome(outcomes));
   auto listener = count_down(signal, outcomes.size());
   for (const auto& outcome : outcomes) outcome->subscribe(listener);
   return Future<void>(std::move(signal));
 }
 
 void wait_for_some(const Outcomes& outcomes, std::size_t count, std::int64_t limit) {
-  auto signal = Ref<Signal>::adopt(new Signal(detail::default_lane()));
+  auto signal = Ref<Signal>::adopt(new NeedsSome(outcomes));
   // A function's wait with a timeout keeps its children out of its process, so the fastest one can end it.
   wait_for_signal(*signal, outcomes, count_down(signal, count),
                   limit != 0 ? limit : detail::limit_after(std::chrono::years(100)));

@@ -12,6 +12,7 @@
 #include "actors/python/native/gil.h"
 #include "actors/python/native/promises.h"
 #include "actors/python/native/uploaded_directory.h"
+#include "core/blobs/upload_name.h"
 #include "core/os/process.h"
 #include "runtime/environment/description.h"
 #include "runtime/process/own_cluster.h"
@@ -30,6 +31,7 @@ class Connection {
     if (!options.working_directory.empty()) {
       upload_.emplace(options.working_directory);
       replace_variable(python.worker_variables, kUploadVariable, upload_->tree());
+      replace_variable(python.worker_variables, kUploadNameVariable, upload_->name());
       python.worker_directory = find_variable(python.worker_variables, kUploadPathVariable).value_or("");
     }
     install_interpreter(std::move(python));
@@ -39,6 +41,7 @@ class Connection {
       cluster_ = std::move(*launched);
       cluster_->make_current();
     }
+    ends_cluster_ = cluster_ || (options.head.empty() && OwnCluster::is_needed());
     std::vector<std::string> words = options.worker_command;
     std::vector<char*> arguments;
     arguments.reserve(words.size());
@@ -55,13 +58,12 @@ class Connection {
       return;
     }
     std::lock_guard lock(mutex());
-    if (upload_ && !keeps_upload_) upload_->unshare();
+    // Any other head drops the upload after the last actor.
+    if (upload_ && ends_cluster_) upload_->unshare();
     runtime_.reset();
     cluster_.reset();
   }
   Connection(const Connection&) = delete;
-
-  void keep_upload() { keeps_upload_ = true; }
 
  private:
   // The connection of an interrupted troupe.init() may still be starting or ending.
@@ -74,7 +76,7 @@ class Connection {
   std::unique_ptr<OwnCluster> cluster_;
   std::optional<Runtime> runtime_;
   std::optional<UploadedDirectory> upload_;
-  bool keeps_upload_ = false;
+  bool ends_cluster_ = false;
 };
 
 namespace {
@@ -134,10 +136,6 @@ std::shared_ptr<Connection> connect(const StartOptions& options) {
 void begin_session(std::shared_ptr<Connection> connection) {
   current_connection() = std::move(connection);
   running_session = ++last_session;
-}
-
-void keep_uploaded_directory() {
-  if (current_connection()) current_connection()->keep_upload();
 }
 
 void end_session() {

@@ -34,9 +34,6 @@ void begin_session(std::shared_ptr<Connection> connection);
 void end_session();
 [[noreturn]] void run_worker(void (*on_start)());
 
-// Leaves the uploaded directory on the head when the session ends, for detached actors. It requires the GIL.
-void keep_uploaded_directory();
-
 // Counts a thread that uses the runtime without the GIL. Create and destroy it with the GIL.
 class SessionUse {
  public:

@@ -9,10 +9,17 @@
 #include "core/auth/random.h"
 #include "core/base/log.h"
 #include "core/blobs/cluster_blobs.h"
+#include "core/blobs/upload_name.h"
 #include "troupe/errors.h"
 
 namespace troupe::python {
 namespace {
+
+std::string new_upload_name() {
+  std::array<std::uint8_t, 16> random{};
+  if (auto drawn = random_bytes(random); !drawn) throw_failure(drawn.error());
+  return fmt::format("{}{:02x}", kUploadNamePrefix, fmt::join(random, ""));
+}
 
 Result<BlobDirectory> open_local_blobs() {
   auto path = blobs_path();
@@ -22,7 +29,8 @@ Result<BlobDirectory> open_local_blobs() {
 
 }  // namespace
 
-UploadedDirectory::UploadedDirectory(const std::string& path) : tree_(directories::pack(blobs_, path)) {
+UploadedDirectory::UploadedDirectory(const std::string& path)
+    : tree_(directories::pack(blobs_, path)), name_(new_upload_name()) {
   if (tree_.outside_links.empty()) return;
   log(Level::warning,
       fmt::format("working_dir has symbolic links that point outside it, such as {}; their targets are not "
@@ -31,12 +39,9 @@ UploadedDirectory::UploadedDirectory(const std::string& path) : tree_(directorie
 }
 
 void UploadedDirectory::share(std::optional<std::string> head) {
-  std::array<std::uint8_t, 16> random{};
-  if (auto drawn = random_bytes(random); !drawn) throw_failure(drawn.error());
   auto local = open_local_blobs();
   if (!local) throw_failure(local.error());
   head_ = std::move(head);
-  name_ = fmt::format("uploads/{:02x}", fmt::join(random, ""));
   auto shared = ClusterBlobs(*local, head_).share(name_, tree_.blobs);
   if (shared) return;
   unshare();
@@ -45,11 +50,10 @@ void UploadedDirectory::share(std::optional<std::string> head) {
 
 void UploadedDirectory::unshare() {
   auto local = open_local_blobs();
-  if (name_.empty() || !local) return;
+  if (!local) return;
   if (auto removed = ClusterBlobs(*local, head_).unshare(name_); !removed)
     log(Level::warning,
         fmt::format("cannot remove the upload {} from the head: {}", name_, removed.error().message));
-  name_.clear();
 }
 
 }  // namespace troupe::python

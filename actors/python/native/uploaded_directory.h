@@ -17,6 +17,7 @@ class UploadedDirectory {
   UploadedDirectory(const UploadedDirectory&) = delete;
 
   const std::string& tree() const { return tree_.blob; }
+  const std::string& name() const { return name_; }  // See kUploadNameVariable.
   // Sends the files that the head lacks. `head` is as in find_cluster().
   void share(std::optional<std::string> head);
   // Lets the head drop the files. It only warns of a failure.
@@ -26,7 +27,7 @@ class UploadedDirectory {
   Blobs blobs_;
   directories::Tree tree_;
   std::optional<std::string> head_;
-  std::string name_;  // It is empty unless the files are shared.
+  std::string name_;
 };
 
 }  // namespace troupe::python

@@ -131,6 +131,10 @@ class Workers:
         # The original paths stay, for the files that the upload leaves out, such as a virtual environment.
         paths = [one for path in self.paths for one in (self._in_upload(path), path) if one]
         self.paths = list(dict.fromkeys([_UPLOAD, *paths]))
+        if requirements := os.environ.get(_REQUIREMENTS_VARIABLE):  # They may name files in the upload that this one replaces.
+            described = json.loads(requirements)
+            described["directory"] = self._in_upload(described["directory"]) or described["directory"]
+            self.variables[_REQUIREMENTS_VARIABLE] = json.dumps(described, ensure_ascii=False)
         inherited = self.variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
         self.variables |= {"TROUPE_UPLOAD_PATH_V1": _UPLOAD, "PWD": _UPLOAD, "PYTHONPATH": os.pathsep.join(filter(None, (_UPLOAD, inherited)))}
 

@@ -20,6 +20,7 @@
 #include "actors/sweep/storage/results.h"
 #include "actors/sweep/storage/trial_files.h"
 #include "troupe/actor.h"
+#include "troupe/detail/dependency.h"
 #include "troupe/record_file.h"
 #include "troupe/sweep.h"
 
@@ -76,6 +77,7 @@ class SweepController {
   Assignment assign(std::uint32_t worker);
   std::vector<std::uint32_t> end_overdue_functions();
 
+  std::shared_ptr<void> keeps_books_ = troupe::detail::keep_books_for_dependency();
   std::string directory_;
   std::string program_;  // The archive of the program's directory, created on first use.
   std::unique_ptr<Plan> plan_;

@@ -11,6 +11,7 @@
 #include "actors/support/checked.h"
 #include "actors/train/policy/gang_options.h"
 #include "actors/train/report/announce.h"
+#include "troupe/detail/dependency.h"
 #include "troupe/nodes.h"
 #include "troupe/runtime.h"
 
@@ -94,6 +95,7 @@ bool RankGroup::announce_wait() const {
 void RankGroup::wait_for_resources() const {
   if (gang_.size() == 0) return;
   auto placed = gang_.placed();
+  auto dependency = troupe::detail::depend_on_any({Ref<CallState>::share(placed.state().get())});
   if (!placed.wait_for(kQuietWait)) announce_wait();
   placed.get();
 }

@@ -27,6 +27,7 @@ RULES = {
     "gcs/autoscaler/": "gcs autoscaler",
     "gcs/backup/": "gcs operations",
     "gcs/control_store/": "gcs sim integration operations health jobs shipping",
+    "gcs/deadlocks/": "gcs actors python",
     "gcs/head/": "gcs sim integration operations jobs security shipping",
     "gcs/jobs/": "gcs sim jobs",
     "gcs/observer/": "gcs dashboard",

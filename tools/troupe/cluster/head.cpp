@@ -21,6 +21,7 @@
 #include "core/control/kj_error.h"
 #include "core/control/rpc.h"
 #include "core/text/units.h"
+#include "gcs/deadlocks/deadlock_tracker.h"
 #include "gcs/head/head_server.h"
 #include "gcs/head/vacate.h"
 #include "gcs/observer/webhook.h"
@@ -67,6 +68,7 @@ struct Options {
   CertificateFiles certificates;
   std::string topology_levels = "zone,block,rack";
   std::uint32_t max_job_failures = 3;
+  std::optional<std::chrono::milliseconds> deadlock_timeout;
   std::size_t keep_jobs = gcs::JobTable::Options().max_finished;
 };
 
@@ -241,6 +243,8 @@ int head(Options options) {
   server_options.core.jobs.max_finished = options.keep_jobs;
   server_options.core.topology_levels = std::move(topology_levels);
   server_options.core.max_job_failures = options.max_job_failures;
+  server_options.deadlock_timeout =
+      options.deadlock_timeout ? options.deadlock_timeout->count() : gcs::DeadlockTracker::kDefaultTimeout;
   server_options.vacate = [&loop, token](const gcs::NodeInfo& node, bool despite_holders) {
     return gcs::request_vacate(loop, token, node, despite_holders);
   };
@@ -318,6 +322,11 @@ Run add_head(App& app) {
                {"--job-node-timeout", "DURATION",
                 "time for which a running job waits for the agent of a lost node to come back", "5min"},
                {.min = 1s, .max = 1'000'000s});
+  add_duration(
+      app, options->deadlock_timeout,
+      {"--deadlock-timeout", "DURATION",
+       "time from the report of a deadlock until its youngest request fails; 0 disables the failure", "30s"},
+      {.min = 0s, .max = 1'000'000s, .plain_number_unit = 1s});
   add_value(
       app, options->topology_levels,
       {"--topology-levels", "KEYS", "keys of the node labels that describe the network, the widest first"});

@@ -138,17 +138,17 @@ TEST(FailureLedger, OneUserCannotTakeANodeOutOfService) {
 TEST_F(NodeFaults, JobsThatFailOnlyOnOneNodeTakeItOutOfService) {
   for (const char* name : {"bad", "good"}) cluster.add_node(name, 1);
   for (int job = 0; job < 2; ++job) run_from_bad_node(0);
-  EXPECT_TRUE(record("bad").faults.empty());
+  EXPECT_TRUE(record("bad").health.faults().empty());
   run_from_bad_node(0);
-  ASSERT_EQ(record("bad").faults.size(), 1U);
-  EXPECT_EQ(record("bad").faults[0].cause, "job_failures");
+  ASSERT_EQ(record("bad").health.faults().size(), 1U);
+  EXPECT_EQ(record("bad").health.faults()[0].cause, "job_failures");
 }
 
 TEST_F(NodeFaults, JobsThatFailEverywhereTakeNothingOutOfService) {
   for (const char* name : {"bad", "good"}) cluster.add_node(name, 1);
   for (int job = 0; job < 10; ++job) run_from_bad_node(1);
-  EXPECT_TRUE(record("bad").faults.empty());
-  EXPECT_TRUE(record("good").faults.empty());
+  EXPECT_TRUE(record("bad").health.faults().empty());
+  EXPECT_TRUE(record("good").health.faults().empty());
 }
 
 }  // namespace

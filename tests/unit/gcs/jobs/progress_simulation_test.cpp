@@ -2,21 +2,24 @@
 // stream of other batch jobs. It checks the rule of docs/design/policy.md that started work can finish.
 // TROUPE_SEEDS sets the number of histories.
 //
-// Programs that hold resources while they wait for more can deadlock in every order of scheduling. The
-// generator excludes that: the programs of one history could all have their largest demand at once.
+// Programs that hold resources while they wait for more can deadlock in every order of scheduling. In half of
+// the histories, all programs could have their largest demand at once, so no deadlock may be reported. In the
+// others, a program that stalls must be reported, and one that is reported must not continue by itself.
 #include <fmt/core.h>
 
 #include <cstdlib>
 #include <deque>
 #include <random>
 
+#include "gcs/deadlocks/deadlock_tracker.h"
 #include "tests/unit/gcs/jobs/job_cluster.h"
 
 namespace troupe::gcs::job_tests {
 namespace {
 
 constexpr Time kTick = 1'000;
-constexpr Time kDeadline = 3'600'000;  // The work of a history takes a few minutes.
+constexpr Time kDeadline = 3'600'000;      // The work of a history takes a few minutes.
+constexpr Time kDeadlockTimeout = 90'000;  // It is longer than any stage and any delay of the scheduler.
 constexpr double kNodeCpus = 8, kNodeGpus = 4;
 
 enum class Child : std::uint8_t { actor, placement_group, function, waiting_function, sweep, job };
@@ -47,6 +50,7 @@ struct WaitingProgram {
   JobOpened opened = {};
   std::uint64_t last_id = 0;
   bool has_finished = false;
+  bool is_reported = false;  // As a part of a deadlock that has not been broken.
   ActorId held = {};
   // The state of the first stage.
   ActorId child = {};
@@ -58,7 +62,8 @@ struct WaitingProgram {
 
 class ProgressHistory {
  public:
-  explicit ProgressHistory(unsigned seed) : random_(seed), has_queues_(seed % 3 != 0) {
+  explicit ProgressHistory(unsigned seed)
+      : random_(seed), has_queues_(seed % 3 != 0), is_crowded_(seed % 2 == 0) {
     node_count_ = 1 + below(3);
     for (std::size_t i = 0; i < node_count_; ++i) cluster_.add_node(node_name(i), kNodeCpus, kNodeGpus);
     if (has_queues_) {
@@ -66,9 +71,12 @@ class ProgressHistory {
       Queue assured{.name = "assured", .quota = spec_of(0, 2).resources};
       cluster_.apply(SetQueues{0, {{limited, assured}}});
     }
-    // One program needs at most three GPUs and four CPUs at once.
-    for (std::size_t i = 0; i < std::min<std::size_t>(node_count_, 2); ++i) add_program(i);
+    // Unless the history is crowded, one program needs at most three GPUs and four CPUs at once.
+    std::size_t program_count = is_crowded_ ? 2 + below(4) : std::min<std::size_t>(node_count_, 2);
+    for (std::size_t i = 0; i < program_count; ++i) add_program(i);
   }
+
+  int broken_deadlocks() const { return broken_deadlocks_; }
 
   void run() {
     const Time start = cluster_.now;
@@ -80,6 +88,7 @@ class ProgressHistory {
       finish_jobs();
       answer_orders();
       check_limit();
+      if (cluster_.now % (2 * kTick) == 0) look_for_deadlocks();
       cluster_.advance(kTick);
       if (finished_at == 0 && std::ranges::all_of(programs_, &WaitingProgram::has_finished))
         finished_at = cluster_.now;
@@ -92,6 +101,7 @@ class ProgressHistory {
   const ControlStore& core() const { return cluster_.core(); }
   std::size_t below(std::size_t count) { return random_() % count; }
   Time seconds_below(std::size_t count) { return kTick * static_cast<Time>(1 + below(count)); }
+  double some_gpus() { return static_cast<double>(below(is_crowded_ ? 3 : 2)); }
   static std::string node_name(std::size_t index) { return fmt::format("n{}", index); }
   std::string queue_name(std::size_t index) const {
     return !has_queues_ ? "" : index % 2 == 0 ? "limited" : "assured";
@@ -99,11 +109,11 @@ class ProgressHistory {
 
   void add_program(std::size_t index) {
     WaitingProgram program{queue_name(index), seconds_below(20), below(2) == 0};
-    program.stages.push_back({Child::actor, static_cast<double>(below(2)), seconds_below(10), 1, true});
+    program.stages.push_back({Child::actor, some_gpus(), seconds_below(10), 1, true});
     for (std::size_t count = 1 + below(4); count > 0; --count) {
       auto child = static_cast<Child>(below(6));
-      program.stages.push_back({child, static_cast<double>(below(2)), seconds_below(12),
-                                1 + static_cast<int>(below(5)), child == Child::actor && below(2) == 0});
+      program.stages.push_back({child, some_gpus(), seconds_below(12), 1 + static_cast<int>(below(5)),
+                                child == Child::actor && below(2) == 0});
     }
     programs_.push_back(std::move(program));
   }
@@ -154,13 +164,19 @@ class ProgressHistory {
     if (program.is_batch_job && !cluster_.job(program.batch_job).is_running()) return;
     if (!program.opened.job) program.opened = open(program, {});
     if (!has_finished_stage(program, program.stages.front())) return;
+    EXPECT_FALSE(program.is_reported) << "program " << program.opened.job.value << " was in no deadlock";
     program.stages.pop_front();
     program.child = {};
     program.group = {};
     program.child_job = {};
     program.child_ends = 0;
-    if (!program.stages.empty()) return;
+    if (program.stages.empty()) exit(program);
+  }
+
+  void exit(WaitingProgram& program) {
     program.has_finished = true;
+    for (const PoolMember& member : program.members)
+      if (member.trial.job) cluster_.apply(JobEnd{0, member.trial.job, "it was killed", EndCause::killed});
     cluster_.apply(JobEnd{0, program.opened.job, "it has exited", EndCause::finished});
     if (program.is_batch_job) job_ends_[program.batch_job] = cluster_.now;
   }
@@ -266,6 +282,77 @@ class ProgressHistory {
     return true;
   }
 
+  // ---- deadlocks ----
+
+  static Wait wait_for(const WaitingProgram& program, std::vector<WaitTarget> targets) {
+    std::uint64_t key = program.stages.size();
+    for (const WaitTarget& target : targets) key = key * 31 + target.id;
+    Wait wait;
+    if (!targets.empty()) wait.requests.push_back({key, std::move(targets)});
+    return wait;
+  }
+
+  // Reports a method of the actor, which waits for a call to `awaited` if that is set.
+  void report_method(const WaitingProgram& program, ActorId id, ActorId awaited, ClusterWaits& waits) const {
+    if (!id || !is_alive(id)) return;
+    Wait wait = awaited ? wait_for(program, {{WaitTarget::Kind::call, awaited.value}}) : Wait();
+    wait.role = Wait::Role::method;
+    wait.actor = id;
+    waits.processes[core().actor(id)->process].waits.push_back(std::move(wait));
+  }
+
+  void report_waits(const WaitingProgram& program, ClusterWaits& waits) const {
+    const Child kind = program.stages.front().child;
+    std::vector<WaitTarget> targets;
+    if (program.child) targets.push_back({WaitTarget::Kind::call, program.child.value});
+    if (program.child_job) targets.push_back({WaitTarget::Kind::job, program.child_job.value});
+    report_method(program, program.child, {}, waits);
+    for (const PoolMember& member : program.members) {
+      targets.push_back({WaitTarget::Kind::actor, member.id.value});
+      if (member.piece_ends != 0 || member.awaited)
+        report_method(program, member.id, kind == Child::waiting_function ? member.awaited : ActorId(),
+                      waits);
+      report_method(program, member.awaited, {}, waits);
+      if (member.trial.job)
+        waits.processes[member.trial.process].waits = {
+            wait_for(program, {{WaitTarget::Kind::call, member.awaited.value}})};
+    }
+    WaitReport& driver = waits.processes[program.opened.process];
+    driver.waits = {wait_for(program, std::move(targets))};
+    if (kind == Child::sweep) driver.waits.front().role = Wait::Role::dependency;
+  }
+
+  void look_for_deadlocks() {
+    ClusterWaits waits;
+    for (const auto& [id, actor] : core().actors())
+      if (actor.phase == ActorPhase::alive) waits.processes[actor.process];
+    for (const WaitingProgram& program : programs_)
+      if (program.opened.job && !program.has_finished) report_waits(program, waits);
+    DeadlockTracker::Verdicts verdicts = deadlocks_.update(core(), std::move(waits), cluster_.now);
+    for (const Deadlock& deadlock : verdicts.to_report) {
+      EXPECT_TRUE(is_crowded_) << deadlock.describe([](JobId) { return true; });
+      for (WaitingProgram& program : programs_)
+        program.is_reported |= deadlock.jobs.contains(program.opened.job);
+    }
+    for (const Deadlock& deadlock : verdicts.to_break) fail(deadlock.youngest);
+  }
+
+  // A program ignores the failure of a job, and exits after any other.
+  void fail(const Deadlock::Request& request) {
+    ++broken_deadlocks_;
+    for (WaitingProgram& program : programs_) program.is_reported = false;
+    if (request.job) {
+      cluster_.apply(JobEnd{1, request.job, "a deadlock ended it", EndCause::killed});
+      durations_.erase(request.job);
+      return;
+    }
+    JobId job = core().process(request.process)->job;
+    if (ProcessId worker = core().job(job)->parent) job = core().process(worker)->job;
+    auto is_it = [&](const WaitingProgram& program) { return program.opened.job == job; };
+    if (WaitingProgram& program = *std::ranges::find_if(programs_, is_it); !program.has_finished)
+      exit(program);
+  }
+
   // ---- the rest of the cluster ----
 
   void disturb() {
@@ -342,7 +429,9 @@ class ProgressHistory {
   }
 
   std::mt19937 random_;
-  const bool has_queues_;
+  const bool has_queues_, is_crowded_;
+  DeadlockTracker deadlocks_{kDeadlockTimeout};
+  int broken_deadlocks_ = 0;
   std::size_t node_count_ = 0;
   JobCluster cluster_;
   std::vector<WaitingProgram> programs_;
@@ -354,10 +443,14 @@ class ProgressHistory {
 
 TEST(ProgressSimulation, StartedWorkFinishesAndNoJobStarves) {
   const char* count = std::getenv("TROUPE_SEEDS");
+  int broken_deadlocks = 0;
   for (unsigned seed = 1; seed <= (count != nullptr ? std::stoul(count) : 100) && !HasFailure(); ++seed) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
-    ProgressHistory(seed).run();
+    ProgressHistory history(seed);
+    history.run();
+    broken_deadlocks += history.broken_deadlocks();
   }
+  EXPECT_GT(broken_deadlocks, 0);
 }
 
 }  // namespace

@@ -1,0 +1,50 @@
+#include "gcs/control_store/empty_cluster.h"
+
+#include <algorithm>
+
+#include "core/base/labels.h"
+#include "gcs/control_store/control_store.h"
+#include "gcs/placement/topology_plan.h"
+
+namespace troupe::gcs {
+
+EmptyCluster::EmptyCluster(const ControlStore& core)
+    : levels_(core.topology_levels()), slots_(core.placement().empty_hosts()) {
+  hosts_.reserve(slots_.size());
+  for (const auto& [id, slots] : slots_) hosts_.push_back({id, &slots, 0});
+  if (core.node_types().empty()) return;
+  std::set<std::string> names;
+  for (const auto& [id, slots] : slots_) names.insert(core.node(id)->info.name);
+  std::map<std::string, std::uint32_t> launched;
+  for (const auto& [number, one] : core.instances()) launched[one.type] += names.contains(one.name) ? 1 : 0;
+  for (const NodeType& type : core.node_types())
+    types_.emplace_back(type.resources, type.max - std::min(type.max, launched[type.name]));
+}
+
+NodeSlots* EmptyCluster::slots_of(NodeId node) {
+  auto found = std::ranges::lower_bound(slots_, node, {}, &std::pair<NodeId, NodeSlots>::first);
+  return found != slots_.end() && found->first == node ? &found->second : nullptr;
+}
+
+Chance EmptyCluster::judge(const GangSpec& spec) const {
+  const Demand& demand = spec.demand;
+  if (spec.excluded_nodes.empty() && fits(demand, hosts_)) return Chance::now;
+  std::vector<Host> all = hosts_;
+  for (const std::string& name : spec.excluded_nodes)
+    std::erase_if(all, [&](const Host& host) { return host.slots->total().units(name_label(name)) > 0; });
+  if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
+  if (types_.empty()) return Chance::never;
+  std::uint64_t number = ~std::uint64_t{0};  // It is not the ID of any node.
+  for (const auto& [slots, max] : types_) {
+    for (std::size_t i = std::min<std::size_t>(max, demand.bundles.size()); i > 0; --i)
+      all.push_back({{number--}, &slots, 0});
+  }
+  return fits(demand, all) ? Chance::later : Chance::never;
+}
+
+bool EmptyCluster::fits(const Demand& demand, const std::vector<Host>& hosts) const {
+  if (demand.topology.required.empty()) return plan_gang(hosts, demand.bundles, demand.strategy).has_value();
+  return plan_in_topology(hosts, demand.bundles, demand.strategy, levels_, demand.topology).has_value();
+}
+
+}  // namespace troupe::gcs
