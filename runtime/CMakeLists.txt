@@ -21,7 +21,7 @@ if(TROUPE_HAS_CUDA)
     COMPILE_OPTIONS "-isystem;${CUDA_INCLUDE};-isystem;${NCCL_INCLUDE}" SKIP_PRECOMPILE_HEADERS ON)
 endif()
 troupe_batch(troupe_runtime calls FILES call/* lane/*)
-troupe_batch(troupe_runtime waits LIGHT FILES waits/* EXCEPT waits/thread_waits.cpp)  # Every wait passes through that.
+troupe_batch(troupe_runtime waits LIGHT FILES waits/* EXCEPT waits/thread_waits.cpp waits/program_threads.cpp)  # Job clients link those.
 troupe_batch(troupe_runtime state FILES device/* durable/* objects/transfer/* objects/shared_tensors.cpp
              EXCEPT durable/journal_file.cpp)
 troupe_batch(troupe_runtime objects FILES objects/*)

@@ -1,5 +1,7 @@
 #include "actors/jobs/environment.h"
 
+#include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <pwd.h>
 #include <unistd.h>
 
@@ -10,6 +12,7 @@
 #include "core/auth/claim.h"
 #include "core/config/find_cluster.h"
 #include "core/config/host_id.h"
+#include "core/os/ancestors.h"
 #include "core/text/strings.h"
 #include "runtime/supervisor/submitter.h"
 
@@ -34,7 +37,7 @@ std::string describe_submitter(const Variables& variables) {
   if (auto job = variables.find("TROUPE_JOB"); job != variables.end()) return "job " + job->second;
   if (auto worker = variables.find("TROUPE_PROCESS"); worker != variables.end())
     return "process " + worker->second;
-  return "pid " + std::to_string(::getpid()) + " " + host_id();
+  return fmt::format("pids {} {} {}", host_id(), ::getpid(), fmt::join(ancestors_of_this_process(), " "));
 }
 
 }  // namespace

@@ -115,7 +115,7 @@ const JobOption kJobOptions[] = {
      .help = "time for which the job, once it is next in line, waits for the placement of --prefer-topology",
      .default_text = "0s"},
     {.flags = "--queue", .key = "queue", .field = &JobRequest::queue,
-     .metavar = "NAME", .help = "queue to submit to", .default_text = "your first queue, or the queue named default"},
+     .metavar = "NAME", .help = "queue to submit to", .default_text = "that of the enclosing job, $TROUPE_QUEUE, your first queue, or the queue named default"},
     {.flags = "--priority", .key = "priority", .field = &JobRequest::priority,
      .metavar = "N", .help = "priority within the queue; higher values run first", .min = INT32_MIN},
     {.flags = "--time-limit", .key = "time_limit", .field = &JobRequest::time_limit,

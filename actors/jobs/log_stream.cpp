@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "actors/jobs/endless_wait.h"
 #include "actors/jobs/log_reader.h"
 #include "core/text/strings.h"
 

@@ -199,29 +199,15 @@ std::size_t count_waiting_jobs(HeadClient& client) {
 
 bool is_batch_job(HeadClient& client, std::uint64_t id) { return count_jobs(client, {.ids = {id}}) > 0; }
 
-namespace {
-
-auto request_end_of_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout,
-                         std::uint64_t waiting_job) {
+bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout, BlockedWork blocked,
+                std::string* warning) {
   auto request = jobs_admin(client).awaitJobsRequest();
   request.setIds(kj::arrayPtr(ids.data(), ids.size()));
   request.setTimeoutMs(static_cast<std::uint32_t>(timeout.count()));
-  request.setWaitingJob(waiting_job);
-  return call_jobs_admin(client, request);
-}
-
-}  // namespace
-
-bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout) {
-  return request_end_of_jobs(client, ids, timeout, 0).getFinished();
-}
-
-bool EndlessWait::await(HeadClient& client, std::chrono::milliseconds timeout) {
-  const char* own_job = std::getenv("TROUPE_JOB");
-  auto answer = request_end_of_jobs(client, ids_, timeout,
-                                    own_job != nullptr ? std::strtoull(own_job, nullptr, 10) : 0);
-  const std::string previous = std::exchange(warning_, answer.getDeadlock().cStr());
-  if (!warning_.empty() && warning_ != previous) fmt::print(stderr, "warning: {}\n", warning_);
+  request.setBlockedJob(blocked.job);
+  request.setBlockedWorker(blocked.worker);
+  auto answer = call_jobs_admin(client, request);
+  if (warning != nullptr) *warning = answer.getDeadlock().cStr();
   return answer.getFinished();
 }
 

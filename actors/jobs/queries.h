@@ -10,7 +10,6 @@
 #include "actors/jobs/errors.h"
 #include "actors/jobs/records.h"
 #include "core/config/head_client.h"
-#include "runtime/waits/thread_waits.h"
 
 namespace troupe::jobs {
 
@@ -95,21 +94,14 @@ std::size_t count_jobs(HeadClient& client, const JobFilter& filter);
 std::size_t count_waiting_jobs(HeadClient& client);
 bool is_batch_job(HeadClient& client, std::uint64_t id);  // It is true for an array too.
 
-// Returns whether all have finished. The timeout must be well below that of HeadClient::wait.
-bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout);
-
-// A wait that continues until the jobs have finished. It makes the calling thread, and the batch job in which
-// that runs, visible to the deadlock detector, and prints the head's warning. It must be a local variable.
-class EndlessWait {
- public:
-  explicit EndlessWait(JobIds ids) : ids_(std::move(ids)) {}
-  bool await(HeadClient& client, std::chrono::milliseconds timeout);  // As await_jobs().
-
- private:
-  JobIds ids_;
-  ThreadWait visible_{ids_};
-  std::string warning_;
+// The batch job, or the worker of the trial, that can do nothing until the awaited jobs have finished.
+struct BlockedWork {
+  std::uint64_t job = 0, worker = 0;
 };
+// Returns whether all have finished. The timeout must be well below that of HeadClient::wait. If the blocked
+// work is in a deadlock, `warning` gets its description.
+bool await_jobs(HeadClient& client, const JobIds& ids, std::chrono::milliseconds timeout,
+                BlockedWork blocked = {}, std::string* warning = nullptr);
 
 // Each returns the jobs that it has changed.
 JobIds stop_jobs(HeadClient& client, const JobFilter& filter);

@@ -5,6 +5,7 @@
 
 #include <thread>
 
+#include "actors/jobs/endless_wait.h"
 #include "core/base/backoff.h"
 
 namespace troupe::jobs {

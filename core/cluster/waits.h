@@ -5,6 +5,7 @@
 #pragma once
 
 #include <compare>
+#include <cstddef>
 #include <cstdint>
 #include <vector>
 
@@ -48,14 +49,19 @@ struct Wait {
   ActorId caller;
   std::uint64_t call = 0;
   std::vector<AwaitedRequest> requests;  // It needs all of them. Without any, it can continue.
+  bool has_long_timeout = false;         // It is worth a warning, but will end by itself.
 };
 
 struct WaitReport {
+  // A process that has more only reports that it is active.
+  static constexpr std::size_t kMaxWaits = 2'000, kMaxTargets = 20'000;
+  static WaitReport active() { return {true, true, {}, {}}; }
+
   // The process may act without any of its waits ending, for example because it has a timer.
   bool is_active = false;
   bool has_running_thread = false;  // A thread runs, sleeps or does I/O.
   std::vector<Wait> waits;
-  std::vector<ActorId> backlogged;  // These actors have calls in their mailboxes.
+  std::vector<ActorId> backlogged;  // These actors have calls in their mailboxes. The head gets them sorted.
 };
 
 }  // namespace troupe

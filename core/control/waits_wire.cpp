@@ -5,9 +5,24 @@
 namespace troupe {
 namespace {
 
+bool exceeds_limits(wire::WaitReport::Reader report) {
+  if (report.getWaits().size() > WaitReport::kMaxWaits ||
+      report.getBacklogged().size() > WaitReport::kMaxTargets)
+    return true;
+  std::size_t targets = 0;
+  for (wire::Wait::Reader wait : report.getWaits()) {
+    for (wire::AwaitedRequest::Reader request : wait.getRequests()) {
+      targets += std::max(1U, request.getTargets().size());
+      if (targets > WaitReport::kMaxTargets) return true;
+    }
+  }
+  return false;
+}
+
 Wait read_wait(wire::Wait::Reader from) {
   Wait wait{
       static_cast<Wait::Role>(from.getRole()), {from.getActor()}, {from.getCaller()}, from.getCall(), {}};
+  wait.has_long_timeout = from.getHasLongTimeout();
   for (wire::AwaitedRequest::Reader one : from.getRequests()) {
     AwaitedRequest request{one.getKey(), {}};
     for (wire::WaitTarget::Reader target : one.getTargets())
@@ -22,6 +37,7 @@ Wait read_wait(wire::Wait::Reader from) {
 void write_wait(wire::Wait::Builder to, const Wait& from) {
   to.setRole(static_cast<std::uint8_t>(from.role));
   to.setActor(from.actor.value);
+  to.setHasLongTimeout(from.has_long_timeout);
   to.setCaller(from.caller.value);
   to.setCall(from.call);
   auto requests = to.initRequests(static_cast<unsigned>(from.requests.size()));
@@ -40,9 +56,11 @@ void write_wait(wire::Wait::Builder to, const Wait& from) {
 }  // namespace
 
 WaitReport read_wait_report(wire::WaitReport::Reader from) {
+  if (exceeds_limits(from)) return WaitReport::active();
   WaitReport report{from.getIsActive(), from.getHasRunningThread(), {}, {}};
   for (wire::Wait::Reader wait : from.getWaits()) report.waits.push_back(read_wait(wait));
   for (std::uint64_t actor : from.getBacklogged()) report.backlogged.push_back({actor});
+  std::ranges::sort(report.backlogged);
   return report;
 }
 

@@ -206,9 +206,10 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
     -> (jobs :List(BatchJob), submissions :List(Submission), total :UInt32, programs :List(BatchJob), programSpecs :List(Submission));
   # Returns at most 20,000 jobs in the order of their IDs, and their submissions. `total` counts all matches whose ID is
   # greater than `afterId`. `withPrograms` adds the programs that reserve resources, which `total` does not count.
-  awaitJobs @2 (ids :List(UInt64), timeoutMs :UInt32, waitingJob :UInt64) -> (finished :Bool, deadlock :Text);  # cancellable
-  # Returns when all these jobs and arrays have finished, or after the timeout. `waitingJob` is the batch job in which the
-  # caller runs, if the caller will keep asking until they have finished. `deadlock` is a warning for that job.
+  awaitJobs @2 (ids :List(UInt64), timeoutMs :UInt32, blockedJob :UInt64, blockedWorker :UInt64)
+    -> (finished :Bool, deadlock :Text);  # cancellable
+  # Returns when all these jobs and arrays have finished, or after the timeout. The caller may name the batch job or the worker
+  # process that can do nothing until then. `deadlock` is a warning for that work.
   stopJobs @3 (filter :JobFilter, user :Text) -> (jobs :List(UInt64));
   # Each of these three returns the unfinished jobs that it has changed. `user` is the caller.
   holdJobs @4 (filter :JobFilter) -> (jobs :List(UInt64));

@@ -6,5 +6,5 @@ $Cxx.namespace("troupe::wire");
 
 struct WaitTarget { kind @0 :UInt8; id @1 :UInt64; call @2 :UInt64; }
 struct AwaitedRequest { key @0 :UInt64; targets @1 :List(WaitTarget); }
-struct Wait { role @0 :UInt8; actor @1 :UInt64; caller @2 :UInt64; call @3 :UInt64; requests @4 :List(AwaitedRequest); }
+struct Wait { role @0 :UInt8; actor @1 :UInt64; caller @2 :UInt64; call @3 :UInt64; requests @4 :List(AwaitedRequest); hasLongTimeout @5 :Bool; }
 struct WaitReport { isActive @0 :Bool; hasRunningThread @1 :Bool; waits @2 :List(Wait); backlogged @3 :List(UInt64); }

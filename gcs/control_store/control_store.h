@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <iosfwd>
 #include <optional>
 #include <set>
 #include <unordered_map>
@@ -100,7 +101,8 @@ class ControlStore {
   QueueBounds bounds_of(const std::string& queue) const;
   std::string queue_of(const ActorSpec& spec) const;
   const ActorRecord* lender_for(
-      const ActorRecord& record) const;  // See nested_reservations.h. It may be null.
+      const ActorRecord& record) const;                    // See nested_reservations.h. It may be null.
+  std::string inherited_queue(const JobSpec& spec) const;  // That of its submitter, or an empty string.
   const std::vector<NodeType>& node_types() const { return options_.types; }
   // By the ID of an actor or a gang.
   const Allocation* allocation(std::uint64_t holder) const { return allocations_.find(holder); }
@@ -214,6 +216,7 @@ class ControlStore {
   // lineage.cpp
   const ProcessRecord* enclosing_worker(const JobInfo& info, ProcessId& id) const;
   const GangRecord* gang_of_running_job(JobId id, const std::string& owner) const;
+  const JobRecord* driver_among(std::istream& pids, const std::string& host_id, JobId younger) const;
   void link_to_parent(JobRecord& program);
   JobId unit_of(const BatchJob& submitted) const;
   Lineage lineage_of(JobId program_id, ProcessId spawner, bool is_detached) const;

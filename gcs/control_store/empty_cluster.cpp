@@ -21,6 +21,12 @@ EmptyCluster::EmptyCluster(const ControlStore& core)
     types_.emplace_back(type.resources, type.max - std::min(type.max, launched[type.name]));
 }
 
+void EmptyCluster::expect(const NodeInfo& node) {
+  Resources total = node.resources;
+  total.set_units(name_label(node.name), Resources::kOne);
+  types_.emplace_back(std::move(total), 1);
+}
+
 NodeSlots* EmptyCluster::slots_of(NodeId node) {
   auto found = std::ranges::lower_bound(slots_, node, {}, &std::pair<NodeId, NodeSlots>::first);
   return found != slots_.end() && found->first == node ? &found->second : nullptr;

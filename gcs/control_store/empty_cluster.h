@@ -27,7 +27,8 @@ class EmptyCluster {
   EmptyCluster& operator=(const EmptyCluster&) = delete;
 
   Chance judge(const GangSpec& spec) const;
-  NodeSlots* slots_of(NodeId node);  // For work that is assumed to stay. It is null for an unknown node.
+  void expect(const NodeInfo& node);  // It counts like a node that can be launched.
+  NodeSlots* slots_of(NodeId node);   // For work that is assumed to stay. It is null for an unknown node.
 
  private:
   bool fits(const Demand& demand, const std::vector<Host>& hosts) const;

@@ -35,6 +35,19 @@ const GangRecord* ControlStore::gang_of_running_job(JobId id, const std::string&
                                                                                     : nullptr;
 }
 
+// Returns the first of these processes that is the driver of a running program.
+const JobRecord* ControlStore::driver_among(std::istream& pids, const std::string& host_id,
+                                            JobId younger) const {
+  constexpr int kMaxPids = 64;
+  std::int32_t pid = 0;
+  for (int count = 0; count < kMaxPids && pids >> pid; ++count) {
+    for (const auto& [id, program] : jobs_)
+      if (program.info.pid == pid && !program.ended && id < younger && program.info.host_id == host_id)
+        return &program;
+  }
+  return nullptr;
+}
+
 void ControlStore::link_to_parent(JobRecord& program) {
   program.unit = program.info.job;
   if (ProcessId id; const ProcessRecord* worker = enclosing_worker(program.info, id)) {
@@ -42,26 +55,40 @@ void ControlStore::link_to_parent(JobRecord& program) {
     program.unit = jobs_.at(worker->job).unit;
   } else if (const GangRecord* host = gang_of_running_job(program.info.batch_job, program.info.owner)) {
     program.unit = host->unit;
+  } else {
+    std::istringstream ancestors(find_variable(program.info.environment, "TROUPE_ANCESTORS").value_or(""));
+    const JobRecord* outer = driver_among(ancestors, program.info.host_id, program.info.job);
+    if (outer != nullptr && outer->info.owner == program.info.owner) program.unit = outer->unit;
   }
 }
 
-// The client has described itself as "job ID", "process ID" or "pid PID HOST".
+// The client has described itself as "job ID", "process ID" or "pids HOST PID...", with its ancestors.
 JobId ControlStore::unit_of(const BatchJob& submitted) const {
   const JobSpec& spec = batch_.spec(submitted);
   std::istringstream submitter(find_variable(spec.environment, "TROUPE_PARENT").value_or(""));
   std::string kind, host;
   std::uint64_t number = 0;
-  submitter >> kind >> number >> host;
   const JobRecord* program = nullptr;
-  if (kind == "job") {
+  if (submitter >> kind && kind == "pids" && submitter >> host) {
+    program = driver_among(submitter, host, submitted.id);
+  } else if (submitter >> number && kind == "job") {
     if (const GangRecord* parent = gang_of_running_job({number}, spec.owner)) return parent->unit;
   } else if (const ProcessRecord* worker = kind == "process" ? process({number}) : nullptr) {
     program = job(worker->job);
-  } else if (kind == "pid") {
-    for (const auto& [id, one] : jobs_)
-      if (!one.ended && std::cmp_equal(one.info.pid, number) && one.info.host_id == host) program = &one;
   }
   return program != nullptr && program->info.owner == spec.owner ? program->unit : submitted.id;
+}
+
+// As for an actor, the enclosing batch job has precedence over TROUPE_QUEUE.
+std::string ControlStore::inherited_queue(const JobSpec& spec) const {
+  if (!queues_) return {};
+  std::istringstream submitter(find_variable(spec.environment, "TROUPE_PARENT").value_or(""));
+  std::string kind;
+  std::uint64_t number = 0;
+  const GangRecord* parent =
+      submitter >> kind >> number && kind == "job" ? gang_of_running_job({number}, spec.owner) : nullptr;
+  if (parent == nullptr) return find_variable(spec.environment, "TROUPE_QUEUE").value_or("");
+  return find_queue(*queues_, parent->spec->demand.queue) != nullptr ? parent->spec->demand.queue : "";
 }
 
 // Processes get increasing IDs, so each step leads to an older one.

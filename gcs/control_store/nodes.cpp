@@ -115,6 +115,7 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out,
   drained_.erase({std::exchange(node.leave_by, 0), id});
   node.reason = reason;
   node.end_cause = cause;
+  if (!is_autoscaled(node)) node.lost_at = now_;
   node.unknown_tasks.clear();
   bool is_replaceable = is_autoscaled(node);  // No node will have its name again.
   bool has_given_notice = node.is_closed || (node.draining && !node.drain);

@@ -233,6 +233,7 @@ struct NodeRecord {
   bool draining = false;
   bool is_closed = false;  // It is shutting down or was removed, so its agent will not come back.
   Time joined = 0;
+  Time lost_at = 0;   // It is not stored.
   Time deadline = 0;  // awaited: lost then
   Time leave_by = 0;  // draining: its actors are ended then; 0: they stay
   std::string reason;

@@ -27,10 +27,14 @@ ClusterGraph::ClusterGraph(const ControlStore& core, const ClusterWaits& waits) 
   }
   for (const auto& [process, report] : waits.processes) {
     if (core.process(process) == nullptr) continue;
-    for (std::size_t i = 0; i < report.waits.size(); ++i)
-      if (!report.waits[i].requests.empty()) vertex_of({Kind::wait_ends, process.value, i});
+    for (std::size_t i = 0; i < report.waits.size(); ++i) {
+      const Wait& wait = report.waits[i];
+      if (!wait.requests.empty()) vertex_of({Kind::wait_ends, process.value, i});
+      if (wait.actor) waits_of_actors_.emplace(std::tuple(process, wait.actor, wait.call), i);
+    }
   }
-  for (const auto& [job, awaited] : waits.awaited_jobs) vertex_of({Kind::job_ends, job.value});
+  for (const auto& [waiter, awaited] : waits.awaited_jobs)
+    for (JobId job : awaited) vertex_of({Kind::job_is_awaited, waiter.job.value, job.value});
   for (Vertex vertex = 0; vertex < prospects_.size(); ++vertex)
     if (!add_needs(vertex, prospects_[vertex])) graph_.mark_free(vertex);
   settle();
@@ -63,6 +67,7 @@ bool ClusterGraph::add_needs(Vertex vertex, const Prospect& prospect) {
     case Kind::request_is_met:
       return add_targets(vertex, {prospect.id}, wait_of(prospect).requests[prospect.second]);
     case Kind::call_returns:
+    case Kind::anonymous_call_returns:
     case Kind::actor_serves:
       return add_actor_needs(vertex, prospect);
     case Kind::thread_runs:
@@ -130,36 +135,52 @@ bool ClusterGraph::add_waits(Vertex vertex, ProcessId process,
   return has_any;
 }
 
+// Like add_waits(), for the waits of one actor. With `call`, it considers only those with that number.
+bool ClusterGraph::add_waits_of(Vertex vertex, const ActorRecord& actor, std::optional<std::uint64_t> call,
+                                const std::function<bool(const Wait&)>& counts) {
+  const auto end =
+      waits_of_actors_.upper_bound({actor.process, actor.spec->actor, call.value_or(UINT64_MAX)});
+  bool has_any = false;
+  for (auto at = waits_of_actors_.lower_bound({actor.process, actor.spec->actor, call.value_or(0)});
+       at != end; ++at) {
+    const Prospect wait{Kind::wait_ends, actor.process.value, at->second};
+    if (!counts(wait_of(wait))) continue;
+    need(vertex, wait);
+    if (prospects_[vertex].kind == Kind::call_returns) return true;  // Only one method serves that call.
+    has_any = true;
+  }
+  return has_any;
+}
+
 bool ClusterGraph::add_actor_needs(Vertex vertex, const Prospect& prospect) {
-  const ActorId id{prospect.id};
-  const ActorRecord* actor = core_.actor(id);
+  const ActorRecord* actor = core_.actor({prospect.id});
   if (actor == nullptr || actor->ending || actor->eviction) return false;
   if (actor->phase == ActorPhase::alive) return add_running_calls(vertex, *actor, prospect);
+  if (prospect.kind != Kind::actor_serves) {
+    need(vertex, {Kind::actor_serves, prospect.id});
+    return true;
+  }
   if (actor->phase == ActorPhase::starting)  // Its constructor may be waiting.
-    return add_waits(vertex, actor->process, [&](const Wait& wait) { return wait.actor == id; });
-  need(vertex, {Kind::is_granted, id.value});
+    return add_waits_of(vertex, *actor, std::nullopt, [](const Wait&) { return true; });
+  need(vertex, {Kind::is_granted, prospect.id});
   return true;
 }
 
 // A call that is not running is in the mailbox, behind all those that are, or else it is on its way.
 bool ClusterGraph::add_running_calls(Vertex vertex, const ActorRecord& actor, const Prospect& prospect) {
-  auto is_running = [&](const Wait& wait) {
-    return wait.role == Wait::Role::method && wait.actor == actor.spec->actor;
-  };
-  if (prospect.kind == Kind::actor_serves) return add_waits(vertex, actor.process, is_running);
-  auto is_that_call = [&](const Wait& wait) {
-    if (!is_running(wait) || wait.call != prospect.second) return false;
+  auto is_method = [](const Wait& wait) { return wait.role == Wait::Role::method; };
+  if (prospect.kind == Kind::actor_serves) return add_waits_of(vertex, actor, std::nullopt, is_method);
+  if (prospect.kind == Kind::anonymous_call_returns) return add_waits_of(vertex, actor, 0, is_method);
+  auto has_that_caller = [&](const Wait& wait) {
     const ActorRecord* caller = core_.actor(wait.caller);
-    return (caller != nullptr ? caller->process : actor.process).value == prospect.first;
+    return is_method(wait) && (caller != nullptr ? caller->process : actor.process).value == prospect.first;
   };
-  if (add_waits(vertex, actor.process, is_that_call)) return true;
+  if (prospect.second != 0 && add_waits_of(vertex, actor, prospect.second, has_that_caller)) return true;
   const WaitReport* report = report_of(actor.process);
-  if (report != nullptr && std::ranges::count(report->backlogged, actor.spec->actor) > 0) {
-    need(vertex, {Kind::actor_serves, prospect.id});
-    return true;
-  }
-  return add_waits(vertex, actor.process,
-                   [&](const Wait& wait) { return is_running(wait) && wait.call == 0; });
+  const bool may_be_queued =
+      report != nullptr && std::ranges::binary_search(report->backlogged, actor.spec->actor);
+  need(vertex, {may_be_queued ? Kind::actor_serves : Kind::anonymous_call_returns, prospect.id});
+  return true;
 }
 
 // ---- resources ----
@@ -203,6 +224,7 @@ bool ClusterGraph::add_grant_needs(Vertex vertex, std::uint64_t id) {
 bool ClusterGraph::add_holder_needs(Vertex vertex, std::uint64_t id) {
   bool runs_program = false;
   auto add_inner_programs = [&](const ActorRecord& worker) {
+    runs_program |= add_awaited_jobs(vertex, {worker.job, worker.process});
     for (auto [at, end] = programs_in_workers_.equal_range(worker.process); at != end; ++at) {
       need(vertex, {Kind::program_ends, at->second.value});
       runs_program = true;
@@ -260,6 +282,14 @@ void ClusterGraph::add_dependencies(Vertex vertex, JobId id) {
     add_waits(vertex, process, [](const Wait& wait) { return wait.role == Wait::Role::dependency; });
 }
 
+// Returns whether there are any.
+bool ClusterGraph::add_awaited_jobs(Vertex vertex, JobWaiter waiter) {
+  auto awaited = waits_.awaited_jobs.find(waiter);
+  if (awaited == waits_.awaited_jobs.end()) return false;
+  for (JobId job : awaited->second) need(vertex, {Kind::job_is_awaited, waiter.job.value, job.value});
+  return true;
+}
+
 bool ClusterGraph::add_job_needs(Vertex vertex, JobId id) {
   auto selected = core_.batch().select({.ids = {id}});
   if (!selected) return false;
@@ -267,13 +297,15 @@ bool ClusterGraph::add_job_needs(Vertex vertex, JobId id) {
   for (const BatchJob* job : *selected) {
     if (job->id != id) {
       if (!job->is_finished() && ++unfinished <= kMaxArrayJobs) need(vertex, {Kind::job_ends, job->id.value});
-    } else if (job->state == JobState::waiting && job->gang) {
-      need(vertex, {Kind::is_granted, job->gang.value});
     } else if (job->state == JobState::running) {
       need(vertex, {Kind::any_program_ends, id.value});
-      auto awaited = waits_.awaited_jobs.find(id);
-      if (awaited == waits_.awaited_jobs.end()) continue;
-      for (JobId other : awaited->second) need(vertex, {Kind::job_is_awaited, id.value, other.value});
+      add_awaited_jobs(vertex, {id});
+    } else if (job->state == JobState::waiting && job->gang) {
+      need(vertex, {Kind::is_granted, job->gang.value});
+    } else if (job->state == JobState::waiting) {
+      const JobSpec& spec = core_.batch().spec(*job);
+      for (const std::vector<JobId>* predecessors : {&spec.after, &spec.after_any, &spec.after_failure})
+        for (JobId predecessor : *predecessors) need(vertex, {Kind::job_ends, predecessor.value});
     }
   }
   return true;
@@ -297,7 +329,7 @@ bool ClusterGraph::grant_what_fits() {
   for (const Holder& holder : *holders_)
     if (graph_.is_stuck(vertices_.at({Kind::is_released, holder.id}))) staying.push_back(&holder);
   const bool is_anything_held = !staying.empty();
-  const Leftovers leftovers(core_, std::move(staying));
+  const Leftovers leftovers(core_, std::move(staying), waits_.now);
   auto is_granted = [&](Vertex grant) {
     const std::uint64_t id = prospects_[grant].id;
     const GangRecord* gang = core_.gang({id});

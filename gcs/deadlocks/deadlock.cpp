@@ -1,6 +1,7 @@
 #include "gcs/deadlocks/deadlock.h"
 
 #include <fmt/core.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <optional>
@@ -45,7 +46,10 @@ class KnotReader {
     Deadlock deadlock;
     std::optional<Candidate> youngest;
     for (Vertex vertex : knot) {
-      if (std::optional<Deadlock::Step> step = step_of(vertex)) deadlock.jobs.insert(step->job);
+      if (auto step = step_of(vertex); step && !deadlock.jobs.contains(step->job))
+        deadlock.jobs[step->job] = name_job(step->job).subject;
+      const Prospect& prospect = cluster_.prospect(vertex);
+      deadlock.times_out |= prospect.kind == Kind::wait_ends && cluster_.wait_of(prospect).has_long_timeout;
       std::optional<Candidate> candidate = candidate_of(vertex);
       if (!candidate) continue;
       deadlock.fingerprint += std::hash<JobId>()({candidate->request.key + cluster_.prospect(vertex).id});
@@ -191,7 +195,12 @@ std::string Deadlock::describe(const std::function<bool(JobId)>& is_visible) con
   }
   if (cycle.size() > kMaxDescribedSteps)
     text += fmt::format(", and so on through {} more", cycle.size() - kMaxDescribedSteps);
-  return text;
+  std::vector<std::string> others;
+  for (const auto& [job, its_name] : jobs)
+    if (is_visible(job) && std::ranges::count(cycle, job, &Step::job) == 0 &&
+        others.size() < kMaxDescribedSteps)
+      others.push_back(its_name);
+  return others.empty() ? text : fmt::format("{} (it also involves {})", text, fmt::join(others, ", "));
 }
 
 std::vector<Deadlock> find_deadlocks(const ControlStore& core, const ClusterWaits& waits) {

@@ -13,10 +13,17 @@
 
 namespace troupe::gcs {
 
+// The command of a batch job, or with `worker`, the command that this worker of a program runs.
+struct JobWaiter {
+  JobId job;
+  ProcessId worker = {};
+  auto operator<=>(const JobWaiter&) const = default;
+};
+
 struct ClusterWaits {
+  Time now = 0;
   std::map<ProcessId, WaitReport> processes;  // A process without a report counts as active.
-  // The jobs for which the command of a running batch job is waiting.
-  std::map<JobId, std::set<JobId>> awaited_jobs;
+  std::map<JobWaiter, std::set<JobId>> awaited_jobs;
   // When each request was first reported. It ranks those for which the head has no record.
   std::map<std::pair<ProcessId, std::uint64_t>, Time> first_seen;
 };
@@ -36,8 +43,9 @@ struct Deadlock {
 
   std::vector<Step> cycle;  // It begins with whatever has made the youngest request.
   Request youngest;
-  std::set<JobId> jobs;           // All programs and batch jobs that take part.
-  std::uint64_t fingerprint = 0;  // It changes when any of their waits does.
+  std::map<JobId, std::string> jobs;  // All programs and batch jobs that take part, with their names.
+  bool times_out = false;             // One of the waits will end by itself.
+  std::uint64_t fingerprint = 0;      // It changes when any of their waits does.
 
   // The subjects of the jobs that `is_visible` rejects remain anonymous.
   std::string describe(const std::function<bool(JobId)>& is_visible) const;

@@ -13,6 +13,7 @@ DeadlockTracker::Verdicts DeadlockTracker::update(const ControlStore& core, Clus
       }
     }
   }
+  waits.now = now;
   Verdicts verdicts;
   std::map<std::uint64_t, Tracked> previous = std::exchange(tracked_, {});
   for (Deadlock& deadlock : find_deadlocks(core, waits)) {
@@ -24,7 +25,8 @@ DeadlockTracker::Verdicts DeadlockTracker::update(const ControlStore& core, Clus
       entry.reported_at = now;
       verdicts.to_report.push_back(entry.deadlock);
     }
-    if (entry.reported_at != 0 && timeout_ != 0 && now - entry.reported_at >= timeout_)
+    if (entry.reported_at != 0 && timeout_ != 0 && !entry.deadlock.times_out &&
+        now - entry.reported_at >= timeout_)
       verdicts.to_break.push_back(entry.deadlock);
   }
   first_seen_ = std::move(waits.first_seen);

@@ -26,7 +26,7 @@ class DeadlockTracker {
   // A deadlock is broken `timeout` after it has been reported, or never if that is 0.
   explicit DeadlockTracker(Time timeout) : timeout_(timeout) {}
 
-  Verdicts update(const ControlStore& core, ClusterWaits waits, Time now);  // It sets `waits.first_seen`.
+  Verdicts update(const ControlStore& core, ClusterWaits waits, Time now);  // It sets the times in `waits`.
   std::vector<const Deadlock*> reported() const;                            // Valid until the next update.
   Time timeout() const { return timeout_; }
 

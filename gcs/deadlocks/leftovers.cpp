@@ -7,6 +7,8 @@
 namespace troupe::gcs {
 namespace {
 
+constexpr Time kNodeReturnTime = 600'000;  // A node that has left may only be rebooting.
+
 bool takes_from_nodes(const Holder& holder) {
   return holder.gang != nullptr || (holder.actor->bundle == kAnyBundle && !holder.actor->lender);
 }
@@ -59,8 +61,13 @@ std::vector<Holder> holders_of(const ControlStore& core) {
   return holders;
 }
 
-Leftovers::Leftovers(const ControlStore& core, std::vector<const Holder*> staying)
+Leftovers::Leftovers(const ControlStore& core, std::vector<const Holder*> staying, Time now)
     : core_(core), staying_(std::move(staying)), cluster_(core) {
+  for (const auto& [id, node] : core.nodes()) {
+    bool may_return = node.phase == NodePhase::dead && now - node.lost_at < kNodeReturnTime &&
+                      core.latest_node(node.info.name) == id;
+    if (may_return) cluster_.expect(node.info);
+  }
   for (const Holder* holder : staying_) {
     if (holder->gang != nullptr) {
       const Demand& demand = holder->gang->spec->demand;

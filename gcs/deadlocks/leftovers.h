@@ -31,7 +31,7 @@ struct Shortage {
 
 class Leftovers {
  public:
-  Leftovers(const ControlStore& core, std::vector<const Holder*> staying);
+  Leftovers(const ControlStore& core, std::vector<const Holder*> staying, Time now);
 
   // Both return nothing if these holders do not stand in the way of the waiting request.
   std::optional<Shortage> shortage_of(const GangSpec& gang) const;

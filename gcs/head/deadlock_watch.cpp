@@ -58,7 +58,7 @@ kj::Promise<void> DeadlockWatch::ask(std::vector<ProcessId> processes,
   });
 }
 
-void DeadlockWatch::note_job_wait(JobId waiter, const std::vector<JobId>& awaited, Time duration) {
+void DeadlockWatch::note_job_wait(JobWaiter waiter, const std::vector<JobId>& awaited, Time duration) {
   for (std::size_t i = 0; i < std::min(awaited.size(), kMaxNotedJobs); ++i)
     job_waits_[{waiter, awaited[i]}] = head_.now() + duration + kJobWaitRenewalTime;
 }
@@ -79,20 +79,22 @@ std::string DeadlockWatch::describe_for(JobId reader, const Deadlock& deadlock) 
   });
 }
 
-std::string DeadlockWatch::as_warning(const std::string& cycle) const {
+std::string DeadlockWatch::as_warning(const Deadlock& deadlock, const std::string& cycle) const {
+  if (deadlock.times_out)
+    return fmt::format("deadlock: {}; it lasts until one of these waits times out", cycle);
   if (tracker_.timeout() == 0) return "deadlock: " + cycle;
   return fmt::format("deadlock: {}; the first of these waits fails after {}", cycle,
                      text::format_limit(std::chrono::milliseconds(tracker_.timeout())));
 }
 
 void DeadlockWatch::report(const Deadlock& deadlock) {
-  log(Level::warning, as_warning(deadlock.describe([](JobId) { return true; })));
-  for (JobId id : deadlock.jobs) {
+  log(Level::warning, as_warning(deadlock, deadlock.describe([](JobId) { return true; })));
+  for (const auto& [id, name] : deadlock.jobs) {
     const JobRecord* program = head_.core().job(id);
     ClientOutbox* driver = program != nullptr && !program->ended ? head_.client(program->driver) : nullptr;
     if (driver == nullptr) continue;
     auto request = driver->client().deadlockRequest();
-    request.setText(as_warning(describe_for(id, deadlock)).c_str());
+    request.setText(as_warning(deadlock, describe_for(id, deadlock)).c_str());
     head_.background(request.send().ignoreResult());
   }
 }
@@ -123,14 +125,14 @@ std::vector<std::string> DeadlockWatch::warnings(const Visibility& visibility) c
   };
   std::vector<std::string> all;
   for (const Deadlock* deadlock : tracker_.reported())
-    if (std::ranges::any_of(deadlock->jobs, is_visible))
-      all.push_back(as_warning(deadlock->describe(is_visible)));
+    if (std::ranges::any_of(deadlock->jobs, [&](const auto& entry) { return is_visible(entry.first); }))
+      all.push_back(as_warning(*deadlock, deadlock->describe(is_visible)));
   return all;
 }
 
 std::string DeadlockWatch::warning_for(JobId job) const {
   for (const Deadlock* deadlock : tracker_.reported())
-    if (deadlock->jobs.contains(job)) return as_warning(describe_for(job, *deadlock));
+    if (deadlock->jobs.contains(job)) return as_warning(*deadlock, describe_for(job, *deadlock));
   return {};
 }
 

@@ -22,8 +22,8 @@ class DeadlockWatch {
   DeadlockWatch(HeadState& head, Time timeout) : head_(head), tracker_(timeout) {}
 
   kj::Promise<void> run();  // It continues until the promise is dropped.
-  // Records that the command of a batch job waits for these jobs, for a little longer than `duration`.
-  void note_job_wait(JobId waiter, const std::vector<JobId>& awaited, Time duration);
+  // The wait counts for a little longer than `duration`.
+  void note_job_wait(JobWaiter waiter, const std::vector<JobId>& awaited, Time duration);
 
   std::vector<std::string> warnings(const Visibility& visibility) const;
   std::string warning_for(JobId job) const;  // It is empty unless that job is in a deadlock.
@@ -34,12 +34,12 @@ class DeadlockWatch {
   void report(const Deadlock& deadlock);
   void fail_youngest_request(const Deadlock& deadlock);
   std::string describe_for(JobId reader, const Deadlock& deadlock) const;
-  std::string as_warning(const std::string& cycle) const;
+  std::string as_warning(const Deadlock& deadlock, const std::string& cycle) const;
 
   HeadState& head_;
   DeadlockTracker tracker_;
-  std::map<std::pair<JobId, JobId>, Time> job_waits_;  // Until when each waiter waits for each job.
-  std::set<ProcessId> unanswered_;                     // They are not asked again meanwhile.
+  std::map<std::pair<JobWaiter, JobId>, Time> job_waits_;  // Until when each waiter waits for each job.
+  std::set<ProcessId> unanswered_;                         // They are not asked again meanwhile.
 };
 
 }  // namespace troupe::gcs

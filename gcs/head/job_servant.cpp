@@ -95,6 +95,7 @@ kj::Promise<void> AdminServant::submitJob(SubmitJobContext context) {
   SubmitJob event{0, read(params.getSpec()), {}, params.getHeld()};
   event.spec.owner = caller().user;
   if (!caller().has_cluster_token()) event.spec.user = caller().user;
+  if (event.spec.queue.empty()) event.spec.queue = head().core().inherited_queue(event.spec);
   event.spec.queue = admit_to_queue(event.spec.queue, event.spec.priority);
   for (std::uint32_t index : params.getArrayIndexes()) event.array_indexes.push_back(index);
   bool is_array = !event.array_indexes.empty();
@@ -191,10 +192,12 @@ kj::Promise<void> AdminServant::awaitJobs(AwaitJobsContext context) {
   }
   kj::TimePoint deadline = head().timer().now() + context.getParams().getTimeoutMs() * kj::MILLISECONDS;
   // A job's variables can reach a client of another cluster, so an unknown ID is no error.
-  const JobId waiter{context.getParams().getWaitingJob()};
-  if (head().core().batch().job(waiter) != nullptr && may(Access::own, waiter)) {
+  JobWaiter waiter{{context.getParams().getBlockedJob()}, {context.getParams().getBlockedWorker()}};
+  const ProcessRecord* worker = head().core().process(waiter.worker);
+  if (waiter.worker) waiter.job = worker != nullptr ? worker->job : JobId();
+  if (head().core().owner_of(waiter.job) != nullptr && may(Access::own, waiter.job)) {
     head().deadlocks().note_job_wait(waiter, ids, context.getParams().getTimeoutMs());
-    context.getResults().setDeadlock(text(head().deadlocks().warning_for(waiter)));
+    context.getResults().setDeadlock(text(head().deadlocks().warning_for(waiter.job)));
   }
   allow_cancellation(context);
   return when_finished(head_, std::move(ids), deadline, kFirstJobPoll).then([context](bool finished) mutable {

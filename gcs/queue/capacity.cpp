@@ -97,11 +97,12 @@ bool Capacity::take_if_free(const Shape& shape, const std::vector<NodeId>& nodes
   return true;
 }
 
-void Capacity::give_back(const Shape& shape, const std::vector<BundlePlace>& places) {
+void Capacity::give_back(const Shape& shape, const std::vector<BundlePlace>& places, bool has_lent_cpus) {
   for (std::size_t i = 0; i < places.size(); ++i) {
     std::size_t host = find(places[i].node);
     if (host == hosts_.size()) continue;
     own(host).give_back(shape.bundles[i], places[i].gpus);
+    if (has_lent_cpus) own(host).take_cpu_back(shape.bundles[i].units("cpu"));
     if (hosts_[host].live > 0) --hosts_[host].live;
     changed(host);
   }

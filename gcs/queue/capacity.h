@@ -25,9 +25,10 @@ class Capacity {
   std::vector<BundlePlace> take(const Shape& shape, const std::vector<NodeId>& nodes);
   // Returns false, and takes nothing, if the shape does not fit on these nodes.
   bool take_if_free(const Shape& shape, const std::vector<NodeId>& nodes);
-  void give_back(const Shape& shape, const std::vector<BundlePlace>& places);  // Skips removed nodes.
-  void hold(NodeId node, const Resources& wanted);                             // Takes the part that is free.
-  void show(NodeId node, const NodeSlots& slots);  // Overrides its slots. They must outlive this object.
+  // Skips removed nodes. CPUs that the gang has lent are free already.
+  void give_back(const Shape& shape, const std::vector<BundlePlace>& places, bool has_lent_cpus = false);
+  void hold(NodeId node, const Resources& wanted);  // Takes the part that is free.
+  void show(NodeId node, const NodeSlots& slots);   // Overrides its slots. They must outlive this object.
 
   const NodeSlots* slots(NodeId node) const;  // Returns null for a removed node.
   std::size_t find(NodeId node) const;        // Returns the node's index, or the number of hosts.

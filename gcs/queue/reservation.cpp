@@ -33,7 +33,7 @@ class Search {
       std::size_t count = batch(step);
       if (count == 0) return false;
       Capacity next(layers_.back().hosts());
-      for (std::size_t i = 0; i < count; ++i) next.give_back(*waiting_[i].shape, *waiting_[i].places);
+      for (std::size_t i = 0; i < count; ++i) give_back(next, waiting_[i]);
       if (next.plan(shape_)) {
         if (step == 1) {
           at_ = waiting_[count - 1].at;
@@ -56,6 +56,9 @@ class Search {
   const std::vector<const Gang*>& released() const { return released_; }
 
  private:
+  static void give_back(Capacity& to, const Ending& ending) {
+    to.give_back(*ending.shape, *ending.places, ending.gang != nullptr && ending.gang->end.lends);
+  }
   void release(std::size_t count) {
     for (; count > 0; --count) {
       if (waiting_.front().gang != nullptr) released_.push_back(waiting_.front().gang);
@@ -80,7 +83,7 @@ class Search {
       if (count == 0) return false;
       at_ = waiting_[0].at;
       for (std::size_t i = 0; i < count; ++i) {
-        capacity.give_back(*waiting_[i].shape, *waiting_[i].places);
+        give_back(capacity, waiting_[i]);
         for (const BundlePlace& place : *waiting_[i].places) {
           if (std::size_t host = capacity.find(place.node); host < fitting.size()) judge(host);
         }

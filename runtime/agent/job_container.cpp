@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "core/config/home.h"
 #include "core/text/strings.h"
 #include "runtime/agent/job.h"
 #include "runtime/environment/container.h"
@@ -10,15 +11,6 @@
 #include "runtime/worker/library_path.h"
 
 namespace troupe {
-namespace {
-
-bool node_has_gpu_driver() {
-  std::error_code ignored;
-  return std::filesystem::exists("/dev/nvidiactl", ignored);
-}
-
-}  // namespace
-
 // A program outside of the working directory is a part of the image.
 bool Job::has_program_in_image() const {
   auto directory = find_variable(description_.environment, kImageDirectoryVariable);
@@ -43,8 +35,13 @@ Result<void> Job::move_into_container(SpawnOptions& zygote) const {
   prepend_library_path(zygote.environment, program_.library_path);
 
   const WorkerStart worker = hooks_.parameters(*waiting_.front());
-  Container container{
-      {}, zygote.directory, {zygote.directory, worker.socket_dir, worker.journals}, node_has_gpu_driver()};
+  FileAccessAs as_owner(account());
+  // A worker would otherwise create it in the container, which is deleted.
+  if (auto made = make_private_directory(worker.journals); !made) return made;
+  Container container{{},
+                      zygote.directory,
+                      {zygote.directory, worker.socket_dir, worker.journals},
+                      Container::Gpus::if_available};
   for (const char* name : {kUploadPathVariable, kPackagesPathVariable})
     container.mounts.insert(find_variable(zygote.environment, name).value_or(""));
   if (!has_program_in_image()) container.mounts.insert(program_.executable);
@@ -54,7 +51,6 @@ Result<void> Job::move_into_container(SpawnOptions& zygote) const {
   container.podman_options = {"--pid=host", "--preserve-fds=1", fmt::format("--env={}", kRoleVariable),
                               fmt::format("--env={}", kZygoteVariable)};
   if (cgroup_) container.podman_options.emplace_back("--cgroups=disabled");
-  FileAccessAs as_owner(account());
   return enter_container(zygote, std::move(container));
 }
 

@@ -3,6 +3,8 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <algorithm>
+#include <array>
 #include <filesystem>
 #include <optional>
 
@@ -29,6 +31,18 @@ std::optional<std::string> find_in_path(const char* program, const std::string& 
   return std::nullopt;
 }
 
+bool has_cdi_specification() {
+  std::error_code ignored;
+  return std::ranges::any_of(std::array{"/etc/cdi", "/var/run/cdi"}, [&](const char* directory) {
+    return std::filesystem::directory_iterator(directory, ignored) != std::filesystem::directory_iterator();
+  });
+}
+
+bool gets_gpus(const Container& container, bool is_runtime_ready) {
+  if (container.gpus != Container::Gpus::if_available) return container.gpus == Container::Gpus::required;
+  return is_runtime_ready && ::access("/dev/nvidiactl", F_OK) == 0;
+}
+
 Words podman_command(const std::string& podman, const Container& container, const Words& variables) {
   Words words = {podman,
                  "run",
@@ -40,7 +54,7 @@ Words podman_command(const std::string& podman, const Container& container, cons
                  "--entrypoint=",
                  "--workdir=" + container.workdir};
   words.insert(words.end(), container.podman_options.begin(), container.podman_options.end());
-  if (container.has_gpus) words.emplace_back("--device=nvidia.com/gpu=all");
+  if (gets_gpus(container, has_cdi_specification())) words.emplace_back("--device=nvidia.com/gpu=all");
   for (const std::string& path : container.mounts) words.push_back(fmt::format("--volume={0}:{0}", path));
   // Podman reads the values from its environment, so other users cannot see them in its arguments.
   for (const std::string& entry : variables)
@@ -51,7 +65,7 @@ Words podman_command(const std::string& podman, const Container& container, cons
 
 Words apptainer_command(const std::string& apptainer, const Container& container, const std::string& image) {
   Words words = {apptainer, "exec", "--pwd", container.workdir};
-  if (container.has_gpus) words.emplace_back("--nv");
+  if (gets_gpus(container, true)) words.emplace_back("--nv");
   for (const std::string& path : container.mounts) words.insert(words.end(), {"--bind", path});
   words.push_back(image);
   return words;

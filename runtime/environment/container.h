@@ -3,6 +3,7 @@
 // Thread: any. The functions read only the file system.
 #pragma once
 
+#include <cstdint>
 #include <set>
 #include <string>
 #include <string_view>
@@ -14,10 +15,12 @@
 namespace troupe {
 
 struct Container {
+  enum class Gpus : std::uint8_t { none, required, if_available };
+
   std::string image;
   std::string workdir;
   std::set<std::string> mounts;  // Each has the same path inside.
-  bool has_gpus = false;
+  Gpus gpus = Gpus::none;
   std::vector<std::string> podman_options = {};
 };
 

@@ -1,5 +1,7 @@
 #include "runtime/process/job_info.h"
 
+#include <fmt/core.h>
+#include <fmt/ranges.h>
 #include <pwd.h>
 #include <unistd.h>
 
@@ -8,6 +10,7 @@
 #include <string_view>
 
 #include "core/control/release_wire.h"
+#include "core/os/ancestors.h"
 #include "core/os/process.h"
 #include "core/programs/manifest_wire.h"
 #include "core/text/strings.h"
@@ -27,7 +30,8 @@ namespace {
 bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
-         !entry.starts_with(kFallbackDirectoryVariable) && !entry.starts_with(kCalledAs);
+         !entry.starts_with(kFallbackDirectoryVariable) && !entry.starts_with(kCalledAs) &&
+         !entry.starts_with("TROUPE_ANCESTORS=");
 }
 
 // A batch job has got these from its node, and each worker must get those of its own.
@@ -74,6 +78,10 @@ void write_job_info(wire::JobInfo::Builder to, const std::string& program,
   std::string heritage = kAttributesVariable + ("=" + own_attributes()), called = kCalledAs + program;
   if (std::getenv(kAttributesVariable) == nullptr) passed.push_back(heritage.c_str());
   passed.push_back(called.c_str());
+  // A program that another one has started is a part of it (docs/design/policy.md).
+  const std::string ancestors =
+      fmt::format("TROUPE_ANCESTORS={}", fmt::join(ancestors_of_this_process(), " "));
+  passed.push_back(ancestors.c_str());
   auto environment = to.initEnvironment(static_cast<unsigned>(passed.size()));
   for (unsigned i = 0; i < environment.size(); ++i) environment.set(i, passed[i]);
   to.setDirectory((binding.worker_directory.empty() ? worker_directory() : binding.worker_directory).c_str());

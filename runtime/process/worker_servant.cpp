@@ -17,6 +17,7 @@
 #include "runtime/process/supervisor.h"
 #include "runtime/process/wire_types.h"
 #include "runtime/worker/actor_variables.h"
+#include "runtime/worker/own_actor.h"
 
 namespace troupe {
 namespace {
@@ -187,7 +188,10 @@ void WorkerServant::place(wire::Placement::Reader placement) {
     for (auto entry : given) variables.emplace_back(entry.cStr());
     set_own_variables(std::move(variables));
   }
-  if (hosted_.count(identity.id)) return;                               // a repeated request
+  if (hosted_.count(identity.id)) return;  // a repeated request
+  // With in_process(), the first lane is the program's.
+  if (start_.isolation == 0 && !lanes_.front()->drivable())
+    set_own_actor(std::make_shared<ActorIdentity>(identity));
   while (lanes_[next_lane_ % lanes_.size()]->drivable()) ++next_lane_;  // that is for threads on no lane
   std::uint16_t lane = static_cast<std::uint16_t>(next_lane_++ % lanes_.size());
   if (lanes_.front()->drivable() && hosted_.size() < lanes_.size() - 1) lane = unused_lane();

@@ -36,7 +36,7 @@ Result<Words> command_to_enter_image(const Launch& launch, const std::string& wo
   Container container{launch.image,
                       workdir,
                       std::move(mounts),
-                      launch.has_gpus,
+                      launch.has_gpus ? Container::Gpus::required : Container::Gpus::none,
                       {"--interactive", "--init", "--label=" + container_label(launch)}};
   // A cgroup of the container's own would take it out of the job's, and would reset its affinity. Only crun
   // can do without one, and only root can be sure to have the cpuset controller.

@@ -17,7 +17,9 @@ namespace troupe {
 namespace {
 
 // An inspection holds up the lane, so a larger one only reports that it is active.
-constexpr std::size_t kMaxInspectedActors = 20'000, kMaxReportedWaits = 2'000, kMaxReportedTargets = 100'000;
+constexpr std::size_t kMaxInspectedActors = 20'000;
+// A wait that times out sooner is not worth a warning.
+constexpr std::chrono::seconds kLongTimeout{30};
 // Some waits without a timeout are implemented with a very long one.
 constexpr std::chrono::years kEndlessTimeout{10};
 
@@ -43,8 +45,7 @@ class LaneInspection {
       add_threads();
       add_actors();
     }
-    if (lane.actors().size() > kMaxInspectedActors || is_too_large())
-      waits.report = {.is_active = true, .has_running_thread = true, .waits = {}, .backlogged = {}};
+    if (lane.actors().size() > kMaxInspectedActors || is_too_large()) waits.report = WaitReport::active();
   }
 
   LaneWaits waits;
@@ -52,7 +53,7 @@ class LaneInspection {
 
  private:
   bool is_too_large() const {
-    return waits.report.waits.size() > kMaxReportedWaits || target_count_ > kMaxReportedTargets;
+    return waits.report.waits.size() > WaitReport::kMaxWaits || target_count_ > WaitReport::kMaxTargets;
   }
 
   // The two numbers tell this wait from earlier and later ones.
@@ -64,7 +65,8 @@ class LaneInspection {
   }
 
   void add_requests(Wait& wait, const BlockedThread& thread) {
-    if (thread.limit != 0 && thread.limit < deadline_after(kEndlessTimeout)) return;
+    if (thread.limit != 0 && thread.limit < deadline_after(kLongTimeout)) return;
+    wait.has_long_timeout = thread.limit != 0 && thread.limit < deadline_after(kEndlessTimeout);
     for (NeededRequest& request : needs_.all_of(*thread.state))
       add_request(wait, std::move(request), static_cast<std::uint64_t>(thread.thread), thread.serial);
   }
@@ -155,7 +157,7 @@ LaneWaits inspect_job_waits() {
     waits.known_threads.push_back(thread.thread);
     waits.has_other_threads = true;
     Wait& wait = waits.report.waits.emplace_back();
-    for (std::size_t i = 0; i < std::min(thread.jobs.size(), kMaxReportedWaits); ++i) {
+    for (std::size_t i = 0; i < std::min(thread.jobs.size(), WaitReport::kMaxWaits); ++i) {
       std::vector<WaitTarget> targets{{WaitTarget::Kind::job, thread.jobs[i]}};
       wait.requests.push_back({key_of({thread.serial}, targets), std::move(targets)});
     }

@@ -40,14 +40,14 @@ bool is_eventfd(std::uint64_t descriptor) {
 }
 
 // Locks, condition variables and joins all end in futex(2).
-bool waits_for_another_thread(pid_t thread, const std::vector<pid_t>& threads) {
+bool waits_for_another_thread(pid_t thread, const std::vector<pid_t>& threads, bool awaits_jobs) {
   std::ifstream file(fmt::format("/proc/self/task/{}/syscall", thread));
   std::int64_t number = -1;
   std::array<std::uint64_t, 4> arguments{};
   file >> number >> std::hex;
   for (std::uint64_t& argument : arguments) file >> argument;
   if (!file) return false;
-  if (number == SYS_read) return is_eventfd(arguments[0]);
+  if (number == SYS_read) return awaits_jobs && is_eventfd(arguments[0]);
   const auto [address, operation, value, timeout] = arguments;
   const std::uint64_t command = operation & 0x7fU;
   if (number != SYS_futex || timeout != 0 || (command != FUTEX_WAIT && command != FUTEX_WAIT_BITSET))
@@ -58,7 +58,7 @@ bool waits_for_another_thread(pid_t thread, const std::vector<pid_t>& threads) {
 
 }  // namespace
 
-std::optional<std::uint64_t> wakeups_of_blocked_threads(const std::vector<pid_t>& known) {
+std::optional<std::uint64_t> wakeups_of_blocked_threads(const std::vector<pid_t>& known, bool awaits_jobs) {
   std::vector<pid_t> threads;
   std::error_code error;
   for (std::filesystem::directory_iterator at("/proc/self/task", error), end; !error && at != end;
@@ -73,7 +73,7 @@ std::optional<std::uint64_t> wakeups_of_blocked_threads(const std::vector<pid_t>
     if (thread == own || std::ranges::count(known, thread) > 0) continue;
     ThreadStatus status = status_of_thread(thread);
     if (status.blocks_signals) continue;
-    if (!waits_for_another_thread(thread, threads)) return std::nullopt;
+    if (!waits_for_another_thread(thread, threads, awaits_jobs)) return std::nullopt;
     wakeups += status.wakeups;
   }
   return wakeups;

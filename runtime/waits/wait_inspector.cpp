@@ -13,14 +13,20 @@ namespace {
 
 constexpr kj::Duration kAnswerPollInterval = 20 * kj::MILLISECONDS, kAnswerTimeout = 500 * kj::MILLISECONDS;
 
-WaitReport active_report() {
-  return {.is_active = true, .has_running_thread = true, .waits = {}, .backlogged = {}};
-}
-
 bool needs_threads(const Wait& wait) {
   return std::ranges::any_of(wait.requests, [](const AwaitedRequest& request) {
     return std::ranges::count(request.targets, WaitTarget::Kind::threads, &WaitTarget::kind) > 0;
   });
+}
+
+// A method that waits for a lock or a condition may be released by a later call, if its actor can take one.
+// There is such a method if more of them depend on threads than there are threads that wait for futures.
+void trust_later_calls(WaitReport& report) {
+  auto is_thread = [](const Wait& wait) { return wait.role != Wait::Role::method; };
+  if (std::ranges::count_if(report.waits, needs_threads) <= std::ranges::count_if(report.waits, is_thread))
+    return;
+  for (Wait& wait : report.waits)
+    if (needs_threads(wait) && std::ranges::count(report.backlogged, wait.actor) == 0) wait.requests.clear();
 }
 
 }  // namespace
@@ -39,7 +45,7 @@ struct WaitInspector::Answers {
 
 kj::Promise<WaitReport> WaitInspector::report() {
   if (is_declared_bookkeeper()) return WaitReport();
-  if (answers_ && !answers_->is_complete()) return active_report();
+  if (answers_ && !answers_->is_complete()) return WaitReport::active();
   answers_ = std::make_shared<Answers>();
   for (const std::unique_ptr<Lane>& lane : lanes_) {
     if (!lane->started()) continue;
@@ -56,13 +62,14 @@ kj::Promise<WaitReport> WaitInspector::report() {
 kj::Promise<WaitReport> WaitInspector::collect(kj::TimePoint deadline) {
   return timer_.afterDelay(kAnswerPollInterval).then([this, deadline]() -> kj::Promise<WaitReport> {
     if (answers_ && answers_->is_complete()) return combine(std::move(std::exchange(answers_, {})->parts));
-    if (!answers_ || timer_.now() >= deadline) return active_report();
+    if (!answers_ || timer_.now() >= deadline) return WaitReport::active();
     return collect(deadline);
   });
 }
 
 WaitReport WaitInspector::combine(std::vector<LaneWaits> parts) {
   parts.push_back(inspect_job_waits());
+  const bool awaits_jobs = !parts.back().report.waits.empty();
   WaitReport report;
   std::vector<pid_t> known_threads;
   std::uint64_t started_calls = 0;
@@ -79,9 +86,11 @@ WaitReport WaitInspector::combine(std::vector<LaneWaits> parts) {
   // A sample can miss work that is done in short bursts, which these two counters reveal.
   report.is_active |= std::exchange(started_calls_, started_calls) != started_calls || has_declared_timers();
   if (has_other_threads || std::ranges::any_of(report.waits, needs_threads)) {
-    std::optional<std::uint64_t> before = std::exchange(wakeups_, wakeups_of_blocked_threads(known_threads));
+    std::optional<std::uint64_t> before =
+        std::exchange(wakeups_, wakeups_of_blocked_threads(known_threads, awaits_jobs));
     report.has_running_thread |= !wakeups_ || wakeups_ != before;
   }
+  trust_later_calls(report);
   return report;
 }
 

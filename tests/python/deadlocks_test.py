@@ -94,6 +94,24 @@ LOOKALIKES = {
         troupe.kill(kept)
         reply.get()
     """,
+    "coordinator": """
+        @troupe.remote(max_concurrency=4)
+        class Coordinator:
+            def __init__(self): self.has_data = threading.Event()
+            def run(self, own): return Actor.remote().run.remote(lambda: own.take.remote().get()).get()
+            def take(self): return self.has_data.wait()
+            def put(self): self.has_data.set()
+        coordinator = Coordinator.remote()
+        result = coordinator.run.remote(coordinator)
+        pause()
+        coordinator.put.remote()
+        result.get()
+    """,
+    "background": """
+        script = f"troupe job submit --wait --cpus 0 --resource {KEY}=1 -- true >log 2>&1 & until [ -e go ]; do sleep 0.3; done"
+        subprocess.run(["troupe", "job", "submit", "--wait", "--cpus", "0", "--resource", f"{KEY}=1", "--", "sh", "-c", script], check=True)
+        print(open("log").read())
+    """,
     "stranger": """
         if len(sys.argv) > 2:
             sys.exit(troupe.remote(lambda: (open("held", "w").close(), pause())[0], **ONE).remote().get())
@@ -121,7 +139,7 @@ class Deadlocks(ClusterCase):
         return [line for line in json.loads(self.call("troupe", "status", "--json"))["warnings"] if line.startswith("deadlock")]
 
     def test_the_youngest_request_fails_and_other_waits_continue(self):
-        self.start_cluster(dict.fromkeys([*DEADLOCKS, *LOOKALIKES, "script"], 1) | {"pair": 2}, "--deadlock-timeout", "2s")
+        self.start_cluster(dict.fromkeys([*DEADLOCKS, *LOOKALIKES, "script", "reboot", "timed"], 1) | {"pair": 2}, "--deadlock-timeout", "2s")
         lookalikes = {name: self.start_program(name, text) for name, text in LOOKALIKES.items()}
         programs = {name: self.start_program(name, text) for name, (text, _) in DEADLOCKS.items()}
         submit = ("troupe", "job", "submit", "--wait", "--cpus", "0", "--resource", "script=1", "--")
@@ -133,6 +151,17 @@ class Deadlocks(ClusterCase):
                 time.sleep(0.1)
             call_holder()
         """
+        spare = self.start_node("--name", "spare", "--resource", "reboot=1")
+        lookalikes["reboot"] = self.start_program("reboot", """
+            kept = [holder(max_restarts=-1) for _ in range(2)]
+            print("has both", flush=True)
+            while sum(node["Alive"] for node in troupe.nodes()) > 1:
+                time.sleep(0.1)
+            troupe.get([actor.ping.options(max_task_retries=-1).remote() for actor in kept])
+        """)
+        wait_for_output(lookalikes["reboot"], "has both")
+        self.stop_process(spare)
+        timed = self.start_program("timed", "kept = holder(); Actor.options(**ONE).remote().ping.remote().get(timeout=3600)")
         older = self.start_program("pair", pair, "older", "younger")
         younger = self.start(sys.executable, "pair.py", "pair", "younger", "older_has_asked")
         wait_for_output(older, "waiting for pair")
@@ -150,7 +179,11 @@ class Deadlocks(ClusterCase):
         with self.subTest("two programs"):
             self.assertIn("DeadlockError", self.finish(younger, 1))
             self.assertIn("deadlock: ", self.finish(older))
+        with self.subTest("a wait with a long timeout is reported, and continues"):
+            wait_for_output(timed, "deadlock: .* times out")
+            self.assertIsNone(timed.poll())
         (self.work / "go").touch()
+        self.start_node("--name", "spare", "--resource", "reboot=1")
         for name, program in lookalikes.items():
             with self.subTest(name):
                 self.assertNotIn("deadlock", self.finish(program))
@@ -161,7 +194,8 @@ class Deadlocks(ClusterCase):
             def leaf(): return os.getpid()
             def branch(): return troupe.remote(leaf).remote().get()
             def root(): return os.getpid() not in troupe.get([troupe.remote(branch).remote() for _ in range(20)])
-            assert Actor.options(cpus=32).remote().run.remote(root).get()
+            for concurrency in (1, 4):
+                assert Actor.options(cpus=32, max_concurrency=concurrency).remote().run.remote(root).get()
         """))
 
     def test_without_a_timeout_the_status_shows_the_cycle_until_it_ends(self):

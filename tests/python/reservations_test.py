@@ -1,11 +1,13 @@
 """Which node is reserved for a batch job that needs a whole node, while function workers hold GPUs."""
 
 import signal
+import json
 import sys
 import textwrap
 import unittest
 
 from python_case import PACKAGES
+from support.cluster import ClusterCase
 from support.job_cluster import UNTIL_GO, JobsCase
 from support.processes import wait_for_output
 from support.waiting import wait_until
@@ -142,6 +144,57 @@ class NestedPrograms(JobsCase):
         self.cluster.go()
         for number in (parent, wide):
             self.cluster.wait_for_state(number, "succeeded")
+
+
+class WholeNode(ClusterCase):
+    """Programs and jobs share one node of two CPUs."""
+
+    def setUp(self):
+        super().setUp()
+        self.start_head()
+        self.start_node("--cpus", "2")
+
+    def start_program(self, text):
+        (self.work / "program.py").write_text("import os, subprocess, sys, time, troupe\n" + textwrap.dedent(text))
+        program = self.start(sys.executable, "-u", "program.py")
+        wait_for_output(program, "started")
+        return program, self.start("troupe", "job", "submit", "--wait", "--cpus", "2", "--", "true")
+
+    def test_an_endless_map_of_nested_functions_lets_a_whole_node_job_start(self):
+        program, job = self.start_program("""
+            leaf = troupe.remote(lambda: time.sleep(0.3))
+            branch = troupe.remote(lambda: troupe.get([leaf.remote(), leaf.remote()]))
+            results = [branch.remote() for _ in range(10_000)]
+            troupe.wait(results, num_returns=8)
+            print("started")
+            troupe.get(results)
+        """)
+        self.finish(job)
+        self.call("troupe", "job", "stop", "--all", "--force")
+        program.wait(self.timeout)
+        self.assertNotIn("SIGSEGV", program.output())
+
+    def test_the_commands_that_a_program_runs_overtake_a_whole_node_job(self):
+        program, job = self.start_program("""
+            @troupe.remote(cpus=1)
+            class Holder:
+                def ping(self): pass
+            holder = Holder.remote()
+            holder.ping.remote().get()
+            print("started")
+            while "waiting" not in subprocess.check_output(["troupe", "job", "list"], text=True):
+                time.sleep(0.1)
+            subprocess.run("troupe job submit --wait -- true; :", shell=True, check=True)
+            subprocess.run([sys.executable, "-c", "import troupe; troupe.remote(print).remote().get()"], check=True)
+        """)
+        self.finish(program)
+        self.finish(job)
+
+    def test_a_job_submits_to_its_own_queue(self):
+        (self.work / "queues.yaml").write_text("queues: {lab: {}}")
+        self.call("troupe", "queue", "set", "queues.yaml")
+        self.call("troupe", "job", "submit", "--wait", "--queue", "lab", "--", "troupe", "job", "submit", "--wait", "--", "true")
+        self.assertEqual([job["queue"] for job in json.loads(self.call("troupe", "job", "list", "--json"))], ["lab", "lab"])
 
 
 if __name__ == "__main__":

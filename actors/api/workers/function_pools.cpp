@@ -6,6 +6,7 @@
 #include "actors/api/workers/function_worker.h"
 #include "core/base/clock.h"
 #include "runtime/worker/actor_variables.h"
+#include "runtime/worker/own_actor.h"
 #include "troupe/runtime.h"
 
 namespace troupe::detail {
@@ -82,13 +83,16 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
       return worker_->runs_inline(piece, resources);
     };
     trade.spawn_stand_in = [this, resources] { return worker_->spawn_stand_in(resources); };
-  } else if (worker_ == nullptr && owner && fits_on_cpus_of(current().cell->identity(), options)) {
+  } else if (auto actor = own_actor();
+             actor && !FunctionWorker::is_in_this_process() && fits_on_cpus_of(*actor, options)) {
     fits_locally = true;
     trade.runs_inline = [](const Piece&) { return false; };
     trade.stand_in_delay = kActorStandInDelayNs;
-    trade.spawn_stand_in = [actor = current().cell->identity(), resources] {
-      return FunctionWorker::spawn_stand_in_for(actor, resources);
+    trade.spawn_stand_in = [actor, resources] {
+      return FunctionWorker::spawn_stand_in_for(*actor, resources);
     };
+    // The waits of threads and of Python's coroutines are not visible here, so these count as always waiting.
+    if (lane_.drivable()) set_local_slots(1);
   }
   auto pool = std::make_shared<WorkerPool>(lane_, rules, std::move(trade));
   entries_.push_back({resources, options.node(), options.seat(), pool, fits_locally, options.env()});

@@ -167,6 +167,8 @@ ActorId FunctionWorker::spawn_stand_in_for(const ActorIdentity& actor, const Res
   return spawn_worker(resources, actor.node_name, {}, actor.id, 1, {});
 }
 
+bool FunctionWorker::is_in_this_process() { return static_cast<bool>(process_worker.load()); }
+
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
   bool runs_functions = cell != nullptr && &cell->table() == &function_table();
   return runs_functions ? static_cast<FunctionWorker*>(cell->object()) : nullptr;

@@ -38,6 +38,7 @@ class FunctionWorker final : private CallGate {
                        ActorId owner, const std::vector<std::string>& variables);
   // Spawns a worker that runs on the CPUs of an actor that is not a function worker.
   static ActorId spawn_stand_in_for(const ActorIdentity& actor, const Resources& resources);
+  static bool is_in_this_process();  // It is false with in_process().
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 

@@ -277,6 +277,7 @@ void WorkerPool::ended(Piece& piece) {
     recompute_arguments(piece, steady_ns() + kLossPropagationNs);
   } else if (may_retry && again) {
     // This piece may have killed the member, so it is retried alone and cannot take others with it.
+    piece.result().follow(nullptr);
     --piece.retries;
     piece.alone |= lost;
     if (lost) piece.node = 0;

@@ -218,7 +218,7 @@ class ProgressHistory {
       JobSpec spec = spec_of(1, stage.gpus);
       spec.queue = program.queue;
       spec.environment = {program.is_batch_job ? fmt::format("TROUPE_PARENT=job {}", program.batch_job.value)
-                                               : fmt::format("TROUPE_PARENT=pid {} login",
+                                               : fmt::format("TROUPE_PARENT=pids login 0 {}",
                                                              core().job(program.opened.job)->info.pid)};
       program.child_job = cluster_.submit(spec);
       durations_[program.child_job] = stage.duration;
