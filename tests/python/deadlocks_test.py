@@ -140,7 +140,17 @@ class Deadlocks(ClusterCase):
 
     def test_the_youngest_request_fails_and_other_waits_continue(self):
         self.start_cluster(dict.fromkeys([*DEADLOCKS, *LOOKALIKES, "script", "reboot", "timed"], 1) | {"pair": 2}, "--deadlock-timeout", "2s")
-        lookalikes = {name: self.start_program(name, text) for name, text in LOOKALIKES.items()}
+        spare = self.start_node("--name", "spare", "--resource", "reboot=1")
+        rebooted = self.start_program("reboot", """
+            kept = [holder(max_restarts=-1) for _ in range(2)]
+            print("has both", flush=True)
+            while sum(node["Alive"] for node in troupe.nodes()) > 1:
+                time.sleep(0.1)
+            troupe.get([actor.ping.options(max_task_retries=-1).remote() for actor in kept])
+        """)
+        wait_for_output(rebooted, "has both")
+        self.stop_process(spare)
+        lookalikes = {name: self.start_program(name, text) for name, text in LOOKALIKES.items()} | {"reboot": rebooted}
         programs = {name: self.start_program(name, text) for name, (text, _) in DEADLOCKS.items()}
         submit = ("troupe", "job", "submit", "--wait", "--cpus", "0", "--resource", "script=1", "--")
         script = self.start(*submit, *submit, "true")
@@ -151,16 +161,6 @@ class Deadlocks(ClusterCase):
                 time.sleep(0.1)
             call_holder()
         """
-        spare = self.start_node("--name", "spare", "--resource", "reboot=1")
-        lookalikes["reboot"] = self.start_program("reboot", """
-            kept = [holder(max_restarts=-1) for _ in range(2)]
-            print("has both", flush=True)
-            while sum(node["Alive"] for node in troupe.nodes()) > 1:
-                time.sleep(0.1)
-            troupe.get([actor.ping.options(max_task_retries=-1).remote() for actor in kept])
-        """)
-        wait_for_output(lookalikes["reboot"], "has both")
-        self.stop_process(spare)
         timed = self.start_program("timed", "kept = holder(); Actor.options(**ONE).remote().ping.remote().get(timeout=3600)")
         older = self.start_program("pair", pair, "older", "younger")
         younger = self.start(sys.executable, "pair.py", "pair", "younger", "older_has_asked")

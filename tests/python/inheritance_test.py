@@ -191,19 +191,19 @@ class TwoHosts(ClusterCase):
         parked = self.directory / "parked"
         wait_until(lambda: parked.exists() and len(parked.read_text().split()) == len(roots), lambda: "".join(one.output() for one in roots))
 
-        listed = json.loads(self.call("troupe", "job", "list", "--active", "--json"))
+        listed = [json.loads(line) for line in self.call("troupe", "job", "list", "--active", "--json").splitlines()]
         self.assertGreaterEqual(len(listed), len(roots))
         self.assertEqual({(job["user"], job["queue"]) for job in listed}, {("ada", "lab")})
         queues.write_text("queues: {lab: {max_time_limit: 1s, max_grace_period: 1s}, other: {}}")
         self.call("troupe", "queue", "set", queues)
         for job in listed:
             if job["kind"] != "program":
-                self.call("troupe", "job", "update", job["id"], "--time-limit", "1s")
+                self.call("troupe", "job", "update", job["job"], "--time-limit", "1s")
         for pid in parked.read_text().split():
             wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
         self.call("troupe", "job", "stop", "--user", "ada", "--force")
         wait_until(lambda: all(actor["state"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
-        usage = json.loads(self.call("troupe", "job", "usage", "--json"))
+        usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
         self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
 
     def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):

@@ -194,7 +194,7 @@ class WholeNode(ClusterCase):
         (self.work / "queues.yaml").write_text("queues: {lab: {}}")
         self.call("troupe", "queue", "set", "queues.yaml")
         self.call("troupe", "job", "submit", "--wait", "--queue", "lab", "--", "troupe", "job", "submit", "--wait", "--", "true")
-        self.assertEqual([job["queue"] for job in json.loads(self.call("troupe", "job", "list", "--json"))], ["lab", "lab"])
+        self.assertEqual([json.loads(line)["queue"] for line in self.call("troupe", "job", "list", "--json").splitlines()], ["lab", "lab"])
 
 
 if __name__ == "__main__":
