@@ -18,7 +18,7 @@ struct CrowdedCluster {
     Resources one_gpu, two_gpus;
     (void)one_gpu.set("gpu", 1);
     (void)two_gpus.set("gpu", 2);
-    core.restore({}, 1, out);
+    core.restore(gcs::Snapshot(), 1, out);
     core.apply(gcs::NodeJoin{1, {"a", "a", 1, "a", two_gpus}, {}, {}}, 1, out);
     for (int program = 0; program < 2; ++program) core.apply(gcs::JobOpen{1, {}}, 1, out);
     for (std::uint64_t serial : {1, 2}) {

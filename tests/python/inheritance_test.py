@@ -202,7 +202,7 @@ class TwoHosts(ClusterCase):
         for pid in parked.read_text().split():
             wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
         self.call("troupe", "job", "stop", "--user", "ada", "--force")
-        wait_until(lambda: all(actor["state"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
+        wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
         usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
         self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
 
