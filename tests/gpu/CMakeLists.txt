@@ -8,7 +8,7 @@ if(TROUPE_HAS_CUDA)
   if(NVCC)
     # CUDA is no language of the project: the one kernel is compiled by hand.
     add_custom_command(OUTPUT ${troupe_BINARY_DIR}/bin/libgpu_kernel.so
-      COMMAND ${NVCC} -shared -Xcompiler -fPIC -O2 -arch=${TROUPE_GPU_ARCH} -o ${troupe_BINARY_DIR}/bin/libgpu_kernel.so
+      COMMAND ${NVCC} -shared -Xcompiler -fPIC -O2 -arch=all-major -o ${troupe_BINARY_DIR}/bin/libgpu_kernel.so
               ${CMAKE_CURRENT_SOURCE_DIR}/kernel.cu
       DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/kernel.cu COMMENT "nvcc kernel.cu")
     add_custom_target(gpu_kernel DEPENDS ${troupe_BINARY_DIR}/bin/libgpu_kernel.so)

@@ -44,21 +44,7 @@ if(NOT EXISTS "${CHART_JS}")
 endif()
 include(${CMAKE_CURRENT_LIST_DIR}/troupe_chart_library.cmake)
 
-# CUDA and NCCL, for groups on GPUs: AUTO takes them where they are.
-troupe_optional_part(TROUPE_CUDA)
-set(TROUPE_HAS_CUDA OFF)
-if(TROUPE_CUDA)
-  find_path(CUDA_INCLUDE cuda_runtime_api.h HINTS $ENV{CUDA_HOME}/include /usr/local/cuda/include)
-  find_path(NCCL_INCLUDE nccl.h HINTS $ENV{NCCL_HOME}/include $ENV{CUDA_HOME}/include /usr/local/cuda/include)
-  if(CUDA_INCLUDE AND NCCL_INCLUDE)
-    set(TROUPE_HAS_CUDA ON)
-  else()
-    troupe_part_is_missing(TROUPE_CUDA "cuda_runtime_api.h (${CUDA_INCLUDE}) or nccl.h (${NCCL_INCLUDE}) was not found: "
-                           "install the CUDA toolkit and NCCL, set CUDA_HOME and NCCL_HOME")
-  endif()
-endif()
-message(STATUS "CUDA: ${TROUPE_HAS_CUDA}")
-set(TROUPE_GPU_ARCH sm_90 CACHE STRING "what nvcc compiles the kernel of tests/gpu for")
+include(${CMAKE_CURRENT_LIST_DIR}/troupe_cuda.cmake)
 
 # libtorch, for <troupe/torch.h> and examples/conv. Everything else builds without it.
 troupe_optional_part(TROUPE_TORCH)

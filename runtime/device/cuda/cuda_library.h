@@ -32,7 +32,7 @@ struct CudaLibrary {
   decltype(&::cudaEventDestroy) event_destroy;
   decltype(&::cudaEventRecord) event_record;
   decltype(&::cudaEventQuery) event_query;
-  decltype(&::cudaMemcpyAsync) copy;
+  cudaError_t (*copy)(void*, const void*, std::size_t, cudaMemcpyKind, cudaStream_t);
   decltype(&::cudaMemcpy2DAsync) copy_2d;
   decltype(&::cudaIpcGetMemHandle) ipc_handle;
   decltype(&::cudaIpcOpenMemHandle) ipc_open;
