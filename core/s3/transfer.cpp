@@ -56,7 +56,8 @@ void set_method(const Curl& curl, CURL* handle, const char* name, std::string_vi
 
 Result<std::unique_ptr<Transfer>> Transfer::create() {
   if (Curl::load() == nullptr)
-    return Error(ErrorKind::unavailable, "S3 needs libcurl.so.4: install the package libcurl4");
+    return Error(ErrorKind::unavailable,
+                 "S3 needs libcurl.so.4: install your distribution's libcurl package");
   CURL* handle = Curl::load()->init();
   if (handle == nullptr)
     return Error(ErrorKind::resource_exhausted, "cannot initialize libcurl: out of memory");

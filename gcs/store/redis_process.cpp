@@ -15,19 +15,16 @@
 #include <ctime>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <vector>
 
 #include "core/base/log.h"
 #include "gcs/store/redis_condition.h"
+#include "gcs/store/redis_program.h"
 
 namespace troupe::gcs {
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-constexpr const char* kInstall =
-    "install it (apt-get install redis-server), or use a running server with --redis redis://host:port";
 
 std::string random_password() {
   unsigned char bytes[24];
@@ -42,20 +39,6 @@ std::string random_password() {
 
 constexpr std::chrono::seconds kTellAgain{5};
 constexpr unsigned long kLeastSpace = 1 << 20;
-
-Result<std::string> find_binary(const std::string& name) {
-  if (name.find('/') != std::string::npos) {
-    if (access(name.c_str(), X_OK) == 0) return name;
-    return Error(ErrorKind::not_found, name + " cannot be executed; " + kInstall);
-  }
-  const char* path = std::getenv("PATH");
-  std::istringstream folders(std::string(path != nullptr ? path : "") + ":/usr/bin:/usr/local/bin");
-  for (std::string folder; std::getline(folders, folder, ':');) {
-    std::string full = folder + "/" + name;
-    if (!folder.empty() && access(full.c_str(), X_OK) == 0) return full;
-  }
-  return Error(ErrorKind::not_found, name + " is not installed; " + kInstall);
-}
 
 // The configuration holds the password, so it is private from its first byte on.
 Result<void> write_private(const std::string& path, const std::string& text) {
@@ -83,7 +66,7 @@ std::string last_lines(const std::string& path) {
   return all;
 }
 
-std::string why_it_ended(const std::string& directory) {
+std::string why_it_ended(const std::string& directory, const std::string& checker) {
   std::ifstream in(directory + "/redis.log");
   for (std::string line; std::getline(in, line);) {
     std::size_t mark = line.find(" # ");  // of a warning
@@ -92,9 +75,9 @@ std::string why_it_ended(const std::string& directory) {
       continue;
     return fmt::format(
         "it cannot read the head's records (see {}/redis.log). Run `troupe restore --force`; or copy "
-        "that directory and truncate the log at the corruption with `redis-check-aof --fix "
+        "that directory and truncate the log at the corruption with `{} --fix "
         "{}/appendonlydir/appendonly.aof.manifest`; or remove it to start an empty cluster",
-        directory, directory);
+        directory, checker, directory);
   }
   return fmt::format(
       "{}; set TROUPE_REDIS_SERVER to another executable, or use a running server with --redis "
@@ -114,8 +97,9 @@ Result<std::unique_ptr<RedisProcess>> RedisProcess::start(Options options) {
 }
 
 Result<void> RedisProcess::launch() {
-  auto binary = find_binary(options_.binary);
-  if (!binary) return binary.error();
+  auto program = find_redis_program(options_.binary);
+  if (!program) return program.error();
+  checker_ = program->checker;
   std::string directory = std::filesystem::absolute(options_.directory).string();
   std::error_code bad;
   std::filesystem::create_directories(directory, bad);
@@ -145,12 +129,12 @@ Result<void> RedisProcess::launch() {
       config, "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " + quoted(directory) +
                   "\nrequirepass " + address_.password +
                   "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nlogfile " +
-                  quoted(log) + "\nstop-writes-on-bgsave-error no\n");
+                  quoted(log) + "\nstop-writes-on-bgsave-error no\n" + program->settings);
   if (!ok) return ok;
   UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
   SpawnOptions spawn;  // It has its own group: Ctrl-C is for the head, which stops the server last.
-  spawn.executable = *binary;
-  spawn.arguments = {*binary, config};
+  spawn.executable = program->path;
+  spawn.arguments = {program->path, config};
   // Newer servers end when the locale of the head's user is not installed.
   spawn.environment = overlay_environment({"LC_ALL=C"}, {});
   spawn.fds = {{null.get(), 0}, {null.get(), 1}, {null.get(), 2}, {lock_.get(), 3}};
@@ -196,8 +180,8 @@ Result<void> RedisProcess::wait_until_it_answers() {
         return Error(ErrorKind::resource_exhausted,
                      fmt::format("redis-server exited immediately: {}, or use another --state", disk));
       }
-      return Error(ErrorKind::unavailable,
-                   fmt::format("redis-server exited immediately: {}", why_it_ended(options_.directory)));
+      return Error(ErrorKind::unavailable, fmt::format("redis-server exited immediately: {}",
+                                                       why_it_ended(options_.directory, checker_)));
     }
     timeval limit{1, 0};
     redisContext* context = redisConnectUnixWithTimeout(address_.unix_path.c_str(), limit);

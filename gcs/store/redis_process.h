@@ -22,7 +22,7 @@ class RedisProcess {
  public:
   struct Options {
     std::string directory;                       // state directory, made private (0700) if it is missing
-    std::string binary = "redis-server";         // looked for in PATH
+    std::string binary = "redis-server";         // see find_redis_program()
     std::chrono::milliseconds patience{15'000};  // anew whenever it has read more of its data
   };
 
@@ -49,6 +49,7 @@ class RedisProcess {
 
   Options options_;
   RedisAddress address_;
+  std::string checker_;
   UniqueFd lock_;    // shared with the server
   UniqueFd folder_;  // where its path is too long for a socket's, this is the way there
   std::optional<ChildProcess> server_;

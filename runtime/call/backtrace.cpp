@@ -1,10 +1,10 @@
 #include "runtime/call/backtrace.h"
 
-#define BACKWARD_HAS_DW 1
-#include <backward.hpp>
 #include <map>
-#include <memory>
 #include <mutex>
+#include <optional>
+
+#include "runtime/call/symbolizer.h"
 
 namespace troupe {
 namespace {
@@ -29,6 +29,11 @@ bool is_calling_function(const std::string& function) {
 }
 const std::string kEnd = "\n";
 
+std::string frame_text(const SourceFrame& frame, const std::string& object) {
+  std::string text = frame.function.empty() ? object : frame.function;
+  return frame.file.empty() ? text : text + " at " + frame.file + ":" + std::to_string(frame.line);
+}
+
 std::mutex resolver_mutex;
 
 }  // namespace
@@ -38,27 +43,21 @@ std::vector<std::string> describe_frames(std::span<void* const> frames) {
   std::lock_guard lock(resolver_mutex);
   if (known.size() > kMostCached) known.clear();
   std::vector<std::string> lines;
-  std::unique_ptr<backward::TraceResolver> resolver;
+  std::optional<Symbolizer> resolver;
   for (void* frame : frames) {
     if (lines.size() == kMostLines) break;
     auto at = known.find(frame);
     if (at == known.end()) {
-      if (!resolver) {
-        resolver = std::make_unique<backward::TraceResolver>();
-        resolver->load_addresses(frames.data(), static_cast<int>(frames.size()));
-      }
+      if (!resolver) resolver.emplace();
       // A return address points behind its call.
-      backward::ResolvedTrace trace =
-          resolver->resolve(backward::ResolvedTrace(backward::Trace(static_cast<char*>(frame) - 1, 0)));
-      std::string function = trace.source.function.empty() ? trace.object_function : trace.source.function;
+      Symbol symbol = resolver->find(static_cast<char*>(frame) - 1);
+      SourceFrame source = symbol.frames.front();
+      source.function = symbol.frames.back().function;
       std::string line;
-      if (is_calling(trace.source.filename) || is_calling_function(function)) {
+      if (is_calling(source.file) || is_calling_function(source.function)) {
         line = kEnd;
-      } else if (!is_throwing(function)) {
-        line = function.empty() ? trace.object_filename : function;
-        if (!trace.source.filename.empty()) {
-          line += " at " + trace.source.filename + ":" + std::to_string(trace.source.line);
-        }
+      } else if (!is_throwing(source.function)) {
+        line = frame_text(source, symbol.object);
       }
       at = known.emplace(frame, std::move(line)).first;
     }
@@ -70,26 +69,11 @@ std::vector<std::string> describe_frames(std::span<void* const> frames) {
 
 std::vector<std::string> describe_all_frames(std::span<void* const> frames) {
   std::lock_guard lock(resolver_mutex);
-  backward::TraceResolver resolver;
-  resolver.load_addresses(frames.data(), static_cast<int>(frames.size()));
+  Symbolizer resolver;
   std::vector<std::string> lines;
   for (void* frame : frames) {
-    backward::ResolvedTrace trace =
-        resolver.resolve(backward::ResolvedTrace(backward::Trace(static_cast<char*>(frame) - 1, 0)));
-    // The inlined functions come innermost first, each with the location from which it was called.
-    const backward::ResolvedTrace::SourceLoc* location = &trace.source;
-    auto add = [&](const std::string& function) {
-      lines.push_back(function);
-      if (!location->filename.empty())
-        lines.back() += " at " + location->filename + ":" + std::to_string(location->line);
-    };
-    for (const auto& inlined : trace.inliners) {
-      add(inlined.function);
-      location = &inlined;
-    }
-    add(!trace.object_function.empty()   ? trace.object_function
-        : !trace.source.function.empty() ? trace.source.function
-                                         : trace.object_filename);
+    Symbol symbol = resolver.find(static_cast<char*>(frame) - 1);
+    for (const SourceFrame& source : symbol.frames) lines.push_back(frame_text(source, symbol.object));
   }
   return lines;
 }

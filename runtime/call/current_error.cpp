@@ -74,8 +74,9 @@ Error current_error() {
 
 extern "C" {
 
-__attribute__((noreturn, visibility("default"))) void __cxa_throw(void* thrown, void* type,
-                                                                  void (*destroy)(void*)) {
+// It is weak, so that a static C++ runtime, such as that of the Python extension, replaces it.
+__attribute__((noreturn, weak, visibility("default"))) void __cxa_throw(void* thrown, void* type,
+                                                                        void (*destroy)(void*)) {
   using Throw = void (*)(void*, void*, void (*)(void*));
   static const Throw next = reinterpret_cast<Throw>(::dlsym(RTLD_NEXT, "__cxa_throw"));
   if (troupe::current().cell != nullptr) {

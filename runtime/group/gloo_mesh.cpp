@@ -267,6 +267,8 @@ void GlooMesh::close() {
 
 }  // namespace
 
+bool has_gloo() { return true; }
+
 std::unique_ptr<Mesh> make_gloo_mesh(int rank, int size, std::string host) {
   return std::make_unique<GlooMesh>(rank, size, std::move(host));
 }

@@ -1,4 +1,5 @@
 #include "runtime/process/group_member.h"
+#include "runtime/group/gloo_mesh.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -186,6 +187,13 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
   if (at == formed.ranks.end()) {
     finish_join();
     return done(Error(ErrorKind::internal, "the head formed the group without this rank"));
+  }
+  if (transport() == Transport::gloo && !has_gloo()) {
+    finish_join();
+    return done(
+        Error(ErrorKind::invalid_argument,
+              "TROUPE_GROUP_TRANSPORT=gloo needs a build with Gloo, and this one has none; unset it, or "
+              "build Troupe with -DTROUPE_GLOO=ON"));
   }
   if (transport() == Transport::gloo && (is_tls_required() || !Process::get().token().claim().empty())) {
     finish_join();

@@ -63,7 +63,7 @@ class Redis(ClusterCase):
             file.write(b"*1\r\nrubbish\r\n" * 10)
         output = self.call("troupe", "head", status=1)
         self.assertNotIn("install", output)
-        self.call("sh", "-c", "echo y | " + re.search("`(redis-check-aof .*)`", output)[1])
+        self.call("sh", "-c", "echo y | " + re.search("`([^`]*-check-aof [^`]*)`", output)[1])
         self.start_head()
 
 

@@ -1,5 +1,10 @@
 // Collectives between processes of this machine, against a program that uses Gloo alone: the same
 // connections, the same sizes, Gloo's own all-reduce.
+#include "tools/bench/harness.h"
+
+#ifdef TROUPE_WITHOUT_GLOO
+std::vector<troupe::bench::Case> troupe::bench::group_cases() { return {}; }
+#else
 #include <fcntl.h>
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
@@ -19,7 +24,6 @@
 #include "core/base/clock.h"
 #include "core/os/fd.h"
 #include "runtime/group/communicator.h"
-#include "tools/bench/harness.h"
 
 namespace troupe::bench {
 namespace {
@@ -183,3 +187,4 @@ std::vector<Case> group_cases() {
 }
 
 }  // namespace troupe::bench
+#endif

@@ -8,6 +8,15 @@ install(TARGETS troupe RUNTIME COMPONENT command)
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/chart.js.LICENSE DESTINATION share/doc/troupe COMPONENT command)
 install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_settings troupe_sweep troupe_serve troupe_train troupe_data troupe_finetune
         troupe_jobs troupe_workflow EXPORT TroupeTargets ARCHIVE)
+if(TROUPE_TOOLCHAIN)
+  # tools/portable/assemble.py adds the libraries that these targets name.
+  get_property(bundled GLOBAL PROPERTY TROUPE_BUNDLED_TARGETS)
+  install(TARGETS ${bundled} EXPORT TroupeTargets ARCHIVE)
+  foreach(directory asio capnp cereal dlpack kj nlohmann)
+    install(DIRECTORY ${TROUPE_TOOLCHAIN}/include/${directory} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
+  endforeach()
+  install(FILES ${ASIO_INCLUDE}/asio.hpp ${XXHASH_INCLUDE}/xxhash.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
+endif()
 install(EXPORT TroupeTargets NAMESPACE troupe:: DESTINATION ${folder})
 foreach(layer core runtime)
   install(DIRECTORY ${troupe_SOURCE_DIR}/${layer} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe FILES_MATCHING
@@ -21,6 +30,10 @@ install(DIRECTORY ${PFR_INCLUDE}/boost/pfr DESTINATION ${CMAKE_INSTALL_INCLUDEDI
 install(DIRECTORY ${troupe_SOURCE_DIR}/actors/torch/troupe DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/TroupeTorch.cmake DESTINATION ${folder})
 
+set(TROUPE_IS_SELF_CONTAINED OFF)
+if(TROUPE_TOOLCHAIN)
+  set(TROUPE_IS_SELF_CONTAINED ON)
+endif()
 configure_package_config_file(${CMAKE_CURRENT_LIST_DIR}/TroupeConfig.cmake.in ${troupe_BINARY_DIR}/TroupeConfig.cmake
                               INSTALL_DESTINATION ${folder})
 # A project that asks for an earlier release, such as 0.1, accepts this one.

@@ -63,7 +63,7 @@ elseif(NOT TROUPE_SANITIZE STREQUAL "")
 endif()
 # A change of the library links some sixty programs again.
 find_program(TROUPE_MOLD mold)
-if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE)
+if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE AND NOT TROUPE_TOOLCHAIN)
   add_link_options(-fuse-ld=mold)
 endif()
 find_program(TROUPE_CCACHE ccache)

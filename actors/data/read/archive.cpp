@@ -20,9 +20,10 @@ struct Libarchive {
   Function* find(const char* name) const {
     void* symbol = handle == nullptr ? nullptr : ::dlsym(handle, name);
     if (symbol == nullptr)
-      throw_failure(Error(
-          ErrorKind::not_found,
-          fmt::format("reading tar, xz, bzip2 and lz4 files requires {}; install libarchive13", kName)));
+      throw_failure(
+          Error(ErrorKind::not_found, fmt::format("reading tar, xz, bzip2 and lz4 files requires {}; install "
+                                                  "your distribution's libarchive package",
+                                                  kName)));
     return reinterpret_cast<Function*>(symbol);
   }
 

@@ -35,6 +35,14 @@ void check_for_interruption() {
   expect_session(session_of_wait);
 }
 
+bool holds_gil() {
+#ifdef Py_LIMITED_API
+  return PyThreadState_GetDict() != nullptr;  // From Python 3.12 on, each thread has its own current state.
+#else
+  return PyGILState_Check() != 0;
+#endif
+}
+
 }  // namespace
 
 WithoutGil::WithoutGil() : interruptible_(is_worker() ? nullptr : check_for_interruption) {
@@ -60,7 +68,7 @@ WithGil::WithGil() {
 std::shared_ptr<const void> release_with_gil(std::shared_ptr<const void> value) {
   const void* address = value.get();
   return {address, [value = std::move(value)](const void*) mutable {
-            if (PyGILState_Check() != 0 && Py_IsInitialized() != 0) return value.reset();
+            if (Py_IsInitialized() != 0 && holds_gil()) return value.reset();
             std::lock_guard lock(release_queue().mutex);
             release_queue().values.push_back(std::move(value));
             has_releases = true;

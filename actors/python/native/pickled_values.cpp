@@ -73,9 +73,11 @@ bool is_built_in(PyObject* object, int& budget) {
       PyUnicode_CheckExact(object) || PyBytes_CheckExact(object))
     return true;
   if (PyTuple_CheckExact(object) || PyList_CheckExact(object)) {
-    std::span items(PySequence_Fast_ITEMS(object),
-                    static_cast<std::size_t>(PySequence_Fast_GET_SIZE(object)));
-    return std::ranges::all_of(items, [&](PyObject* item) { return is_built_in(item, budget); });
+    auto* item_at = PyTuple_CheckExact(object) ? PyTuple_GetItem : PyList_GetItem;
+    for (Py_ssize_t index = 0, size = PySequence_Size(object); index < size; ++index) {
+      if (!is_built_in(item_at(object, index), budget)) return false;
+    }
+    return true;
   }
   if (!PyDict_CheckExact(object)) return false;
   PyObject *key = nullptr, *item = nullptr;
@@ -114,10 +116,21 @@ Tensor tensor_of_buffer(nb::handle buffer, std::span<const std::byte> bytes) {
   return byte_tensor(bytes);
 }
 
+std::optional<std::string_view> short_ascii(PyObject* text, std::size_t max_bytes) {
+  Py_ssize_t length = PyUnicode_GetLength(text), size = 0;
+  if (static_cast<std::size_t>(length) > max_bytes) return std::nullopt;
+  const char* bytes = PyUnicode_AsUTF8AndSize(text, &size);
+  if (bytes == nullptr) PyErr_Clear();  // It has a lone surrogate.
+  if (bytes == nullptr || size != length) return std::nullopt;
+  return std::string_view(bytes, static_cast<std::size_t>(size));
+}
+
 BufferPlace add_buffer(Value& value, nb::handle buffer) {
   nb::object raw = buffer.attr("raw")();
-  const Py_buffer* view = PyMemoryView_GET_BUFFER(raw.ptr());
-  std::span bytes(static_cast<const std::byte*>(view->buf), static_cast<std::size_t>(view->len));
+  Py_buffer view;
+  if (PyObject_GetBuffer(raw.ptr(), &view, PyBUF_SIMPLE) != 0) throw nb::python_error();
+  std::span bytes(static_cast<const std::byte*>(view.buf), static_cast<std::size_t>(view.len));
+  PyBuffer_Release(&view);  // `raw` keeps the memory.
   BufferPlace place{.size = bytes.size()};
   if (is_worth_storing(bytes.size())) {
     const ObjectMemory* memory = ObjectMemory::containing(bytes);
@@ -234,18 +247,17 @@ Value to_value(nb::handle object, std::size_t max_inline_bytes) {
   PyObject* raw = object.ptr();
   if (raw == Py_None) return {};
   if (PyBool_Check(raw)) return plain_value(Tag::boolean, raw == Py_True);
-  if (PyFloat_CheckExact(raw)) return plain_value(Tag::real, PyFloat_AS_DOUBLE(raw));
+  if (PyFloat_CheckExact(raw)) return plain_value(Tag::real, PyFloat_AsDouble(raw));
   if (PyLong_CheckExact(raw)) {
     int overflow = 0;
     std::int64_t number = PyLong_AsLongLongAndOverflow(raw, &overflow);
     if (overflow == 0) return plain_value(Tag::integer, number);
-  } else if (PyUnicode_CheckExact(raw) && PyUnicode_IS_ASCII(raw)) {
-    auto size = static_cast<std::size_t>(PyUnicode_GET_LENGTH(raw));
-    if (size <= max_inline_bytes)
-      return {.tag = Tag::text, .bytes = {static_cast<const char*>(PyUnicode_DATA(raw)), size}};
+  } else if (PyUnicode_CheckExact(raw)) {
+    if (auto text = short_ascii(raw, max_inline_bytes))
+      return {.tag = Tag::text, .bytes = std::string(*text)};
   } else if (PyBytes_CheckExact(raw)) {
-    auto size = static_cast<std::size_t>(PyBytes_GET_SIZE(raw));
-    if (size <= max_inline_bytes) return {.tag = Tag::bytes, .bytes = {PyBytes_AS_STRING(raw), size}};
+    auto size = static_cast<std::size_t>(PyBytes_Size(raw));
+    if (size <= max_inline_bytes) return {.tag = Tag::bytes, .bytes = {PyBytes_AsString(raw), size}};
   }
   return pickle(object, max_inline_bytes);
 }

@@ -188,9 +188,9 @@ class CppWriter {
     if (PyUnicode_Check(text.ptr()))
       text = nb::steal(PyUnicode_AsEncodedString(text.ptr(), encoding.name, encoding.errors));
     require(text.is_valid(), "text without lone surrogates", object);
-    auto size = static_cast<std::uint64_t>(PyBytes_GET_SIZE(text.ptr()));
+    auto size = static_cast<std::uint64_t>(PyBytes_Size(text.ptr()));
     append(size / unit);
-    value_.bytes.append(PyBytes_AS_STRING(text.ptr()), size);
+    value_.bytes.append(PyBytes_AsString(text.ptr()), size);
   }
 
   void write_count(const ValueType& type, std::uint64_t count, nb::handle object) {

@@ -15,8 +15,8 @@ The first call connects to the current cluster, or starts one on this machine. A
 try:
     from . import _native
 except ImportError as error:
-    raise ImportError(f"cannot load Troupe's extension: {error}; it needs the Python version for which it was built, and the "
-                      "shared libraries of the Debian package troupe") from error
+    raise ImportError(f"cannot load Troupe's extension: {error}; it needs the Python version for which it was built. A package "
+                      "that pip has compiled from source also needs the libraries of the machine that compiled it") from error
 
 from . import exceptions, jobs
 from ._actors import ActorClass, ActorHandle, exit_actor, find, kill, make_group, method

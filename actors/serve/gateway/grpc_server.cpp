@@ -26,16 +26,17 @@ std::unique_ptr<GrpcServer> start_grpc_server(const GrpcOptions& options, const 
   std::string path = find_grpc_module();
   if (path.empty()) {
     failure =
-        "--grpc-port: Troupe was built without gRPC; install libgrpc++-dev and protobuf-compiler-grpc, and "
-        "build it again";
+        "--grpc-port: this Troupe is without gRPC; for a wheel, run `pip install 'troupe-cluster[grpc]'`; "
+        "for a "
+        "build from source, install the development packages of gRPC and Protobuf, and build it again";
     return nullptr;
   }
   // It is never unloaded, because gRPC keeps threads after its last server.
   void* module = ::dlopen(path.c_str(), RTLD_NOW | RTLD_LOCAL);
   void* start = module == nullptr ? nullptr : ::dlsym(module, kStartGrpcName);
   if (start == nullptr) {
-    failure = fmt::format("--grpc-port: cannot load gRPC ({}); install Debian's package libgrpc++1.51",
-                          ::dlerror());
+    failure =
+        fmt::format("--grpc-port: cannot load gRPC ({}); install the library that it names", ::dlerror());
     return nullptr;
   }
   std::unique_ptr<GrpcServer> server(reinterpret_cast<StartGrpc*>(start)(options, on_exchange));

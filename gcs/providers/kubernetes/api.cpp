@@ -27,7 +27,8 @@ Result<Answer> Api::ask(const Request& request) {
   if (std::chrono::steady_clock::now() < silent_until_) return Error(ErrorKind::internal, silence_);
   if (handle_ == nullptr && Curl::load() != nullptr) handle_ = Curl::load()->init();
   if (handle_ == nullptr)
-    return Error(ErrorKind::not_found, "Kubernetes needs libcurl.so.4: install the package libcurl4");
+    return Error(ErrorKind::not_found,
+                 "Kubernetes needs libcurl.so.4: install your distribution's libcurl package");
   std::string token;
   if (!(std::ifstream(access_.token_file) >> token))
     return Error(ErrorKind::not_found,

@@ -100,7 +100,7 @@ def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str
     # The standard input and output belong to the command that runs afterward.
     streams: dict[str, Any] = {"stdin": subprocess.DEVNULL, "stdout": sys.stderr}
     if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
-        sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install python3-pip")
+        sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install pip for it, such as the package python3-pip")
     command = [python, "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-user", "--quiet"]
     if subprocess.call([*command, *extras, "--requirement", str(requirements)], **streams) != 0:
         raise InstallationFailed

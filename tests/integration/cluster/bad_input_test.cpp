@@ -61,7 +61,7 @@ TEST(BadInput, PortInUse) {
 TEST(BadInput, RedisMissing) {
   Scene scene;
   scene.set("TROUPE_REDIS_SERVER", scene.folder() + "/redis-server");
-  expect_refused(scene, scene.run({bin("troupe"), "head"}), 1, "apt-get install redis-server");
+  expect_refused(scene, scene.run({bin("troupe"), "head"}), 1, "package of Redis or Valkey");
 }
 
 TEST(BadInput, RedisRefusing) {

@@ -423,7 +423,7 @@ TEST(RedisProcess, HasALocaleThatExists) {
 TEST(RedisProcess, SaysWhatToDoWhenTheServerIsMissing) {
   auto server = RedisProcess::start({"/tmp/troupe-never-made", "redis-server-that-is-not-there", {}});
   ASSERT_FALSE(server);
-  EXPECT_NE(server.error().message.find("apt-get install redis-server"), std::string::npos);
+  EXPECT_NE(server.error().message.find("package of Redis or Valkey"), std::string::npos);
 }
 
 TEST(RedisProcess, SaysWhatHappenedWhenItEndsAtOnce) {

@@ -1,0 +1,27 @@
+# Builds with the conda-forge environment that tools/portable/environment.sh installs, and with no library of the system.
+# The programs then run on any Linux with glibc 2.28 or later.
+if(NOT TROUPE_TOOLCHAIN)
+  set(cache "$ENV{XDG_CACHE_HOME}")
+  if(NOT cache)
+    set(cache "$ENV{HOME}/.cache")
+  endif()
+  set(TROUPE_TOOLCHAIN "${cache}/troupe/toolchain" CACHE PATH "The conda-forge environment with the compiler and the libraries")
+endif()
+list(APPEND CMAKE_TRY_COMPILE_PLATFORM_VARIABLES TROUPE_TOOLCHAIN)
+if(NOT EXISTS "${TROUPE_TOOLCHAIN}/bin/g++")
+  message(FATAL_ERROR "${TROUPE_TOOLCHAIN} has no compiler: run `TROUPE_DEPENDENCIES=conda tools/quickstart` or tools/package to install it")
+endif()
+
+set(CMAKE_C_COMPILER ${TROUPE_TOOLCHAIN}/bin/gcc)
+set(CMAKE_CXX_COMPILER ${TROUPE_TOOLCHAIN}/bin/g++)
+if(NOT TROUPE_TOOLCHAIN IN_LIST CMAKE_PREFIX_PATH)
+  list(PREPEND CMAKE_PREFIX_PATH ${TROUPE_TOOLCHAIN})
+endif()
+set(CMAKE_INSTALL_LIBDIR lib CACHE PATH "")
+set(TROUPE_GLOO OFF CACHE STRING "AUTO, ON or OFF")
+set(TROUPE_TORCH OFF CACHE STRING "AUTO, ON or OFF")
+set(CMAKE_FIND_USE_CMAKE_SYSTEM_PATH OFF)
+set(CMAKE_IGNORE_PREFIX_PATH / /usr /usr/local)
+# The script pkg-config beside this program would add the system's directories.
+set(PKG_CONFIG_EXECUTABLE ${TROUPE_TOOLCHAIN}/bin/pkg-config.bin CACHE FILEPATH "")
+set(ENV{PKG_CONFIG_LIBDIR} ${TROUPE_TOOLCHAIN}/lib/pkgconfig:${TROUPE_TOOLCHAIN}/share/pkgconfig)
