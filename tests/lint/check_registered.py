@@ -15,6 +15,7 @@ from checks.suites import read_ctest_tests
 USED_ELSEWHERE = (
     "runtime/device/cuda/absent.cpp",  # builds without CUDA
     "runtime/group/cuda/absent.cpp",
+    "runtime/group/gloo_absent.cpp",  # builds without Gloo
     "tests/autoscaler/kubernetes_test.py",  # tools/test --kubernetes
     "tests/compatibility/mixed_test.py",  # tools/test --compatibility
     "tests/ecosystem/",  # tools/test --ecosystem
@@ -23,6 +24,7 @@ USED_ELSEWHERE = (
     "tools/backends/onnx.cpp",  # builds with ONNX Runtime
     "tools/bench/torch_training/main.cpp",  # builds with PyTorch's wheel
     "tools/lib/lint_plugin.cpp",  # tools/lint
+    "tools/portable/launcher.cpp",  # tools/package
     "tools/trainer/",  # tools/install-trainer
 )
 

@@ -63,7 +63,7 @@ function(troupe_schemas name)
     set(header ${troupe_BINARY_DIR}/core/protocol/${file}.h)
     add_custom_command(
       OUTPUT ${cpp} ${header}
-      COMMAND ${CAPNP_COMPILER} compile --src-prefix=${troupe_BINARY_DIR}/core/protocol
+      COMMAND ${CAPNP_COMPILER} compile -I${CAPNP_INCLUDEDIR} --src-prefix=${troupe_BINARY_DIR}/core/protocol
               -oc++:${troupe_BINARY_DIR}/core/protocol ${troupe_BINARY_DIR}/core/protocol/${file}
       DEPENDS ${schemas}
       COMMENT "capnp ${file}")

@@ -5,9 +5,14 @@ cd "$top"
 jobs=${TROUPE_JOBS:-$(nproc)}
 # This holds a few checkouts and their precompiled headers. With ccache's default of 5 GB, each build would evict the last.
 export CCACHE_MAXSIZE=${CCACHE_MAXSIZE:-15G}
+cache=${XDG_CACHE_HOME:-$HOME/.cache}/troupe
+dependencies=""  # debian or conda, once choose_dependencies has run
+python=/usr/bin/python3
 
 say() { printf '%s\n' "== $*"; }
 fail() { printf '%s\n' "$(basename "$0"): $*" >&2; exit 1; }
+
+. tools/portable/environment.sh
 
 is_installed() { dpkg-query -W -f '${Status}' "$1" 2>/dev/null | grep -q '^install ok installed$'; }
 
@@ -30,9 +35,39 @@ missing_packages() {
   done < <(cat "${@/#/tools/lib/}")
 }
 
-# install_packages [LIST…]
+can_install_debian_packages() {
+  local answer
+  grep -sqx 'ID=debian' /etc/os-release && ! grep -qE '^VERSION_ID="([0-9]|1[01])"' /etc/os-release || return 1
+  [ "$(id -u)" != 0 ] || return 0
+  # Without asking for it, sudo demands a password only from a user who may use it.
+  answer=$(LC_ALL=C sudo -n -v 2>&1) || [[ $answer == *"password is required"* ]]
+}
+
+is_built_with_toolchain() { grep -sq '^TROUPE_TOOLCHAIN:' "build/$1/CMakeCache.txt"; }
+
+# choose_dependencies LIST…: decides where the compiler and the libraries come from. A build with conda-forge's stays with them.
+choose_dependencies() {
+  [ -z "$dependencies" ] || return 0
+  dependencies=${TROUPE_DEPENDENCIES:-}
+  case $dependencies in
+    debian|conda) ;;
+    "")
+      dependencies=conda
+      if ! is_built_with_toolchain release && { [ -z "$(missing_packages "$@")" ] || can_install_debian_packages; }; then
+        dependencies=debian
+      fi ;;
+    *) fail "TROUPE_DEPENDENCIES must be debian or conda, got $dependencies" ;;
+  esac
+}
+
+# install_packages [LIST…]: the conda-forge environment replaces all lists.
 install_packages() {
   [ $# -gt 0 ] || set -- packages
+  choose_dependencies "$@"
+  if [ "$dependencies" = conda ]; then
+    [ "$python" != /usr/bin/python3 ] || use_toolchain
+    return
+  fi
   local missing line name names
   mapfile -t missing < <(missing_packages "$@")
   [ ${#missing[@]} -gt 0 ] || { install_boost; return 0; }
@@ -62,7 +97,7 @@ apt_install() {
 # Debian 12 has Boost with PFR only in a package that conflicts with the packages built for its default Boost, such as
 # SciPy. The headers are therefore extracted from that package.
 install_boost() {
-  local own="${XDG_CACHE_HOME:-$HOME/.cache}/troupe/boost" usual fetched
+  local own=$cache/boost usual fetched
   [ ! -f /usr/include/boost/pfr.hpp ] && [ ! -f "$own/usr/include/boost/pfr.hpp" ] || return 0
   say "installing Boost"
   [[ $(apt-cache policy libboost-dev 2>/dev/null) =~ Candidate:\ ([0-9.]+) ]] || as_root apt-get update -qq
@@ -81,27 +116,43 @@ install_boost() {
 
 # The Python package needs nanobind, which Debian 12 lacks. Without PyPI, the build leaves the package out.
 install_nanobind() {
-  local own="${XDG_CACHE_HOME:-$HOME/.cache}/troupe/nanobind" requirement
+  local own=$cache/nanobind requirement
   requirement=$(grep -o 'nanobind==[0-9.]*' pyproject.toml)
   [ ! -d "$own/${requirement/==/-}.dist-info" ] || return 0
   say "installing nanobind"
   rm -rf "$own.new"
-  /usr/bin/python3 -m pip install --quiet --disable-pip-version-check --target "$own.new" "$requirement" || return 0
+  "$python" -m pip install --quiet --disable-pip-version-check --target "$own.new" "$requirement" || return 0
   rm -rf "$own"
   mv "$own.new" "$own"
 }
 
-# configure PRESET
+# Without a CUDA toolkit, GPU support needs NVIDIA's header wheels. The script says why if it cannot install them.
+install_gpu_headers() {
+  local interpreter=$python
+  "$interpreter" -m pip --version >/dev/null 2>&1 || interpreter=python3
+  PYTHON=$interpreter tools/lib/gpu_headers >/dev/null || true
+}
+
+# Returns whether the build directory of a preset has the chosen compiler.
+is_configured() {
+  [ -f "build/$1/build.ninja" ] || return 1
+  if is_built_with_toolchain "$1"; then [ "$dependencies" != debian ]; else [ "$dependencies" != conda ]; fi
+}
+
+# configure PRESET [CMAKE_OPTION…]
 configure() {
+  local output options=("${@:2}")
   say "configuring $1"
-  cmake --preset "$1" >"/tmp/troupe-configure.$$" 2>&1 || { cat "/tmp/troupe-configure.$$" >&2; fail "CMake configuration failed"; }
-  rm -f "/tmp/troupe-configure.$$"
+  [ "$dependencies" != conda ] || options+=(--toolchain "$top/tools/portable/toolchain.cmake")
+  [ ! -f "build/$1/build.ninja" ] || is_configured "$1" || options+=(--fresh)
+  output=$(cmake --preset "$1" "${options[@]}" 2>&1) || { echo "$output" >&2; fail "CMake configuration failed"; }
+  sed -n 's/^-- \(TROUPE_CUDA is left out\)/\1/p' <<<"$output"
 }
 
 # build PRESET TARGET…
 build() {
   local preset=$1; shift
-  [ -f "build/$preset/build.ninja" ] || configure "$preset"
+  is_configured "$preset" || configure "$preset"
   say "building $preset ($*)"
   cmake --build "build/$preset" -j "$jobs" --target "$@"
 }

@@ -53,3 +53,6 @@ target_compile_definitions(troupe_bundled_spdlog INTERFACE SPDLOG_FMT_EXTERNAL)
 # The command finds its server here, in the build directory as in the packages.
 file(MAKE_DIRECTORY ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR})
 file(CREATE_LINK ${TROUPE_TOOLCHAIN}/bin/valkey-server ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR}/valkey-server SYMBOLIC)
+
+add_executable(troupe-launcher EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/launcher.cpp)
+target_compile_definitions(troupe-launcher PRIVATE TROUPE_VERSION="${troupe_VERSION}")

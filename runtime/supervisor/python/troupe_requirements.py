@@ -91,7 +91,31 @@ def inherited_directories() -> list[str]:
     return [site.getusersitepackages()] * bool(site.ENABLE_USER_SITE) + site.getsitepackages()
 
 
-def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str]) -> None:
+def installed_version(distribution: str) -> str | None:
+    found = (path for inherited in inherited_directories() for path in pathlib.Path(inherited).glob(f"{distribution}-*.dist-info"))
+    return next((path.stem.partition("-")[2] for path in found), None)
+
+
+def guard_former_name(files: set[pathlib.Path], packages: pathlib.Path) -> list[str]:
+    """Keeps pip from downloading `troupe`, an unrelated project, for a requirement that has the name of release 0.4. Returns options for pip."""
+    lines = (line for file in files for line in read_requirements(file))
+    line = next((line for line in lines if re.match(r"troupe\s*($|[=<>!~;\[(])", line, re.IGNORECASE)), None)
+    if line is None:
+        return []
+    advice = f"`{line}` names an unrelated project on PyPI; Troupe's distribution is troupe-cluster"
+    version = installed_version("troupe_cluster") or installed_version("troupe")
+    if version is None:
+        sys.exit(f"{advice}, so change or remove that requirement")
+    print(f"{advice}, so only the installed Troupe {version} can satisfy it", file=sys.stderr, flush=True)
+    metadata = packages / f"troupe-{version}.dist-info"
+    metadata.mkdir()
+    (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: troupe\nVersion: {version}\n")
+    (metadata / "constraint.txt").write_text(f"troupe=={version}\n")
+    return ["--constraint", str(metadata / "constraint.txt")]
+
+
+def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str], files: set[pathlib.Path]) -> None:
+    """`files` are `requirements` and the files that it includes."""
     shutil.rmtree(directory, ignore_errors=True)
     venv.create(directory, symlinks=True)
     python = str(directory / "bin" / "python")
@@ -102,6 +126,7 @@ def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str
     if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
         sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install pip for it, such as the package python3-pip")
     command = [python, "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-user", "--quiet"]
+    command += guard_former_name(files, packages)
     if subprocess.call([*command, *extras, "--requirement", str(requirements)], **streams) != 0:
         raise InstallationFailed
 
@@ -114,7 +139,8 @@ def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extra
     # pip skips a requirement that an inherited package satisfies, so the environment depends on their versions.
     for inherited in inherited_directories():
         digest.update(repr(sorted(path.name for path in pathlib.Path(inherited).glob("*-info"))).encode())
-    add_requirements(digest, requirements, set())
+    files: set[pathlib.Path] = set()
+    add_requirements(digest, requirements, files)
     directory = cache / digest.hexdigest()[:16]
     complete = directory / "complete"
     if complete.exists():
@@ -130,7 +156,7 @@ def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extra
             return directory
         print(f"installing {requirements} in {directory}", file=sys.stderr, flush=True)
         try:
-            create(directory, requirements, extras)
+            create(directory, requirements, extras, files)
             complete.touch()
         finally:
             if not complete.exists():
