@@ -28,6 +28,9 @@ constexpr std::uint64_t kStep = 4 << 20;
 #ifndef SYS_close_range
 #define SYS_close_range 436
 #endif
+#ifndef CLONE_PIDFD
+#define CLONE_PIDFD 0x1000
+#endif
 #ifndef P_PIDFD
 #define P_PIDFD 3
 #endif

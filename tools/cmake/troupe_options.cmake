@@ -34,6 +34,8 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
      AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # -O2 implies these. Without them, the files at -O1 could not use the precompiled headers of the files at -O2.
     add_compile_options(-munroll-only-small-loops -mvzeroupper)
+  elseif(TROUPE_TOOLCHAIN AND NOT TROUPE_SANITIZE)
+    list(APPEND TROUPE_LIGHT_OPTIONS -mvzeroupper)  # The same for GCC 12.4.
   endif()
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
