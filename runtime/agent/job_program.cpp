@@ -9,6 +9,7 @@
 #include "core/cluster/release.h"
 #include "core/control/kj_error.h"
 #include "core/os/process.h"
+#include "core/programs/python_interpreters.h"
 #include "runtime/agent/job.h"
 #include "runtime/environment/description.h"
 #include "runtime/worker/fallback_directory.h"
@@ -50,6 +51,8 @@ std::vector<std::string> Job::environment() const {
              std::ranges::count(description_.environment, entry) == 0;
     });
   }
+  static const std::vector<std::string> interpreters = python_interpreters();
+  replace_variable(environment, kNodePythonVariable, interpreters.empty() ? "" : interpreters.front());
   inherit_machine_variables(environment);
   set_tls_variables(environment);
   return environment;

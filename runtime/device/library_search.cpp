@@ -9,6 +9,7 @@
 
 #include "core/os/process.h"
 #include "core/programs/library_parts.h"
+#include "core/programs/python_interpreters.h"
 #include "core/text/strings.h"
 
 namespace troupe {
@@ -36,11 +37,7 @@ std::vector<fs::path> sorted_children(const fs::path& directory) {
 std::vector<fs::path> python_prefixes() {
   std::vector<fs::path> prefixes = paths_in_variable("VIRTUAL_ENV");
   for (fs::path& prefix : paths_in_variable("CONDA_PREFIX")) prefixes.push_back(std::move(prefix));
-  for (const fs::path& directory : paths_in_variable("PATH")) {
-    if (::access((directory / "python3").c_str(), X_OK) != 0) continue;
-    prefixes.push_back((directory / "..").lexically_normal());
-    break;
-  }
+  for (const fs::path python : python_interpreters()) prefixes.push_back(python.parent_path().parent_path());
   for (const fs::path& home : paths_in_variable("HOME")) prefixes.push_back(home / ".local");
   prefixes.emplace_back("/usr/local");
   return prefixes;
@@ -48,6 +45,11 @@ std::vector<fs::path> python_prefixes() {
 
 std::vector<fs::path> python_package_directories() {
   std::vector<fs::path> directories = paths_in_variable("PYTHONPATH");
+  // This code is in the command or in the extension module, whose environment need not be activated.
+  for (const std::string& own : {own_executable(), library_of(reinterpret_cast<void*>(&library_of))}) {
+    if (fs::path packages = package_directory_of(own); packages.is_absolute())
+      directories.push_back(packages);
+  }
   for (const fs::path& prefix : python_prefixes()) {
     for (const fs::path& python : sorted_children(prefix / "lib")) {
       if (!python.filename().string().starts_with("python3")) continue;
@@ -66,6 +68,22 @@ void add_if_present(std::vector<std::string>& candidates, const fs::path& path) 
 void add_wheels(std::vector<std::string>& candidates, const fs::path& packages, const std::string& file) {
   for (const fs::path& component : sorted_children(packages / "nvidia"))
     add_if_present(candidates, component / "lib" / file);
+}
+
+bool is_in_library_path(const std::string& file) {
+  return std::ranges::any_of(
+      text::split(environment_value("LD_LIBRARY_PATH"), ':'),
+      [&](const fs::path& directory) { return ::access((directory / file).c_str(), R_OK) == 0; });
+}
+
+// PyTorch for another major version of CUDA than the loaded runtime's is of no use to this process.
+bool has_usable_torch(const fs::path& packages) {
+  if (::access((packages / "torch/lib/libtorch_cuda.so").c_str(), R_OK) != 0) return false;
+  return std::ranges::all_of(loaded_copies("libcudart"), [&](const fs::path& runtime) {
+    std::vector<std::string> same_version;
+    add_wheels(same_version, packages, runtime.filename());
+    return !same_version.empty();
+  });
 }
 
 }  // namespace
@@ -110,6 +128,13 @@ std::vector<std::string> library_candidates(const std::string& file) {
     add_wheels(candidates, (torch / "../../..").lexically_normal(), file);
   for (const fs::path runtime : loaded_copies("libcudart"))  // <packages>/nvidia/<component>/lib/libcudart.so
     add_wheels(candidates, (runtime / "../../../..").lexically_normal(), file);
+  std::vector<fs::path> package_directories = python_package_directories();
+  // A later `import torch` would bind to the system's copy, which is often too old for it.
+  if (!is_in_library_path(file)) {
+    for (const fs::path& packages : package_directories) {
+      if (has_usable_torch(packages)) add_wheels(candidates, packages, file);
+    }
+  }
   candidates.push_back(file);
   for (const char* variable : {"NCCL_HOME", "CUDA_HOME"}) {
     for (const fs::path& home : paths_in_variable(variable)) {
@@ -118,7 +143,7 @@ std::vector<std::string> library_candidates(const std::string& file) {
     }
   }
   add_if_present(candidates, fs::path("/usr/local/cuda/lib64") / file);
-  for (const fs::path& packages : python_package_directories()) add_wheels(candidates, packages, file);
+  for (const fs::path& packages : package_directories) add_wheels(candidates, packages, file);
   return candidates;
 }
 

@@ -17,9 +17,10 @@ std::string library_of(const void* address);
 
 // Returns the arguments for dlopen() to try, in this order:
 // 1. the wheels that are installed next to a loaded libtorch or CUDA runtime;
-// 2. `file` itself, which searches LD_LIBRARY_PATH and the system's directories;
-// 3. NCCL_HOME, CUDA_HOME and /usr/local/cuda;
-// 4. the wheels of the current Python environment.
+// 2. unless LD_LIBRARY_PATH has the file, the wheels of the PyTorch in the current Python environment;
+// 3. `file` itself, which searches LD_LIBRARY_PATH and the system's directories;
+// 4. NCCL_HOME, CUDA_HOME and /usr/local/cuda;
+// 5. the other wheels of the current Python environment.
 std::vector<std::string> library_candidates(const std::string& file);
 
 // Some releases of NVRTC do not search their own directory for their builtins. Python's `import torch` loads

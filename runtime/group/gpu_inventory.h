@@ -23,6 +23,9 @@ struct GpuInventory {
   std::vector<std::pair<int, int>> pairs_without_peer_access;
 };
 
+// Without it, why_no_device_driver() says what to do.
+bool is_built_with_gpu_support();
+
 // Loads the libraries, but creates no CUDA context, so it uses no memory on busy GPUs. Thread-safe.
 GpuInventory take_gpu_inventory();
 

@@ -8,7 +8,7 @@ import unittest
 from pathlib import Path
 
 from chaos.network import Namespaces, ip_in
-from support import TOP, skip_script
+from support import skip_script
 from support.cluster import ClusterCase
 from support.namespaces import can_create_namespace
 from support.processes import wait_for_output
@@ -32,6 +32,25 @@ class Emulated(ClusterCase):
 
     def scenario(self, name, status=0, options=(), **variables):
         return self.call("troupe", "run", "--local", "--object-memory", "256MiB", *options, "gpu_cases", name, status=status, **variables)
+
+    def install(self, directory, *names):
+        directory.mkdir(parents=True, exist_ok=True)
+        for name in names:
+            shutil.copy(EMULATOR / name, directory)
+        return directory
+
+    def install_torch(self, cuda="13.2", needs=None):
+        """Makes a stand-in for PyTorch's wheel visible to Python, and returns its site-packages. Its libtorch needs a library by name."""
+        packages = self.directory / "site-packages"
+        libraries = packages / "torch/lib"
+        libraries.mkdir(parents=True, exist_ok=True)
+        (packages / "torch/__init__.py").write_text("raise ImportError('it must not be imported')")
+        (packages / "torch/version.py").write_text(f"__version__ = '2.16.0+test'\ncuda = {cuda!r}\n")
+        (libraries / "libtorch_cuda.so").touch()
+        content = (EMULATOR / "libnvidia-ml.so.1").read_bytes()
+        (libraries / "libtorch.so").write_bytes(content.replace(b"libcuda.so.1", needs or b"libcuda.so.1"))
+        self.env["PYTHONPATH"] = str(packages)
+        return packages
 
     def doctor(self, *arguments, status=0, **variables):
         rows = json.loads(self.call(*arguments, "--json", status=status, **variables))
@@ -126,10 +145,12 @@ class Actors(Emulated):
 
 class Check(Emulated):
     def check(self, gpus, kills):
-        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", str(gpus), "--kills", str(kills), "--bin", BIN, "--report", self.directory / "report")
-        self.assertEqual((self.directory / "report").read_text(), output)
-        self.assertRegex(output, r"a job on all nodes +ok")
-        self.assertIn(f"collectives on {gpus} ranks", output)
+        del self.env["LD_LIBRARY_PATH"]
+        output = self.call("troupe", "gpu-check", "--emulate", *([] if gpus == 4 else [str(gpus)]), "--kills", str(kills))
+        self.assertEqual((self.work / "gpu-check.txt").read_text(), output)
+        for check in ("a job on all nodes", "copies between host and device", f"collectives on {gpus} ranks", r"GPU shares and CUDA IPC on \S+"):
+            self.assertRegex(output, check + " +ok")
+        self.assertRegex(output, r"abort of waiting NCCL kernels +ok" if gpus > 1 else r"a second node +skipped")
         self.assertRegex(output, r"all_reduce .* busbw")
         self.assertIn("gpu-check: ok on the emulator", output)
 
@@ -146,17 +167,28 @@ class Check(Emulated):
         self.check(8, 2)
 
     def test_no_gpu_is_not_a_success(self):
-        output = self.call(TOP / "tools/lib/gpu_table", "--bin", BIN, "--report", self.directory / "report", status=3, TROUPE_EMULATOR_GPUS="0")
+        output = self.call("troupe", "gpu-check", status=3, TROUPE_EMULATOR_GPUS="0")
         self.assertIn("no GPU was found", output)
+
+    def test_the_last_lines_name_a_driver_that_is_too_old_for_pytorch(self):
+        self.install_torch()
+        output = self.call("troupe", "gpu-check", "--emulate", "1", status=1, TROUPE_EMULATOR_DRIVER="12040")
+        self.assertRegex(output, r"error: PyTorch: the NVIDIA driver is too old for PyTorch 2.16.0.* driver 580 .*\ngpu-check: failed\n$")
+
+    def test_gpus_that_are_in_use_are_left_out(self):
+        self.start_head()
+        self.start_node("--name", "shared", TROUPE_EMULATOR_GPUS="3")
+        wait_for_output(self.start("troupe", "job", "submit", "--wait", "--gpus", "1", "--", "sh", "-c", "echo is $((6 * 7)); sleep 600"), "is 42")
+        output = self.call("troupe", "gpu-check", "--cluster", "--kills", "0", TROUPE_EMULATOR_GPUS="3")
+        self.assertRegex(output, r"(?s)1 GPUs +skipped: they are in use.*collectives on 2 ranks +ok.*gpu-check: ok, but some checks were skipped")
+
+    def test_wrong_options_and_a_missing_cluster(self):
+        for option, value in (("--emulate", "0"), ("--emulate", "16"), ("--kills", "many"), ("--report", "missing/report")):
+            self.assertIn(option, self.call("troupe", "gpu-check", option, value, status=2))
+        self.assertIn("gpu-check: failed", self.call("troupe", "gpu-check", "--cluster", status=1))
 
 
 class Libraries(Emulated):
-    def install(self, directory, *names):
-        directory.mkdir(parents=True, exist_ok=True)
-        for name in names:
-            shutil.copy(EMULATOR / name, directory)
-        return directory
-
     def only_the_driver(self):
         self.env["LD_LIBRARY_PATH"] = str(self.install(self.directory / "driver", "libcuda.so.1", "libnvidia-ml.so.1"))
 
@@ -175,6 +207,21 @@ class Libraries(Emulated):
         self.assertIn(str(wheels), found["CUDA runtime"]["detail"])
         self.assertIn(str(wheels), found["NCCL"]["detail"])
         self.scenario("sum")
+
+    def test_the_libraries_of_pytorch_come_before_the_systems_but_after_the_library_path(self):
+        wheels = self.install_torch() / "nvidia"
+        self.install(wheels / "cu13/lib", "libcudart.so.13")
+        self.install(wheels / "nccl/lib", "libnccl.so.2")
+        found = self.doctor("troupe", "doctor")
+        self.assertIn(str(EMULATOR), found["NCCL"]["detail"])
+        self.assertIn("before it imports PyTorch", found["PyTorch"]["detail"])
+        # The runtime is not PyTorch's here, as with a toolkit in LD_LIBRARY_PATH.
+        self.only_the_driver()
+        self.install(self.directory / "driver", "libcudart.so.13")
+        other = self.install(self.directory / "system/lib", "libnccl.so.2")
+        found = self.doctor("troupe", "doctor", NCCL_HOME=str(other.parent))
+        self.assertIn(str(wheels), found["NCCL"]["detail"])
+        self.assertEqual(found["PyTorch"]["status"], "ok")
 
     def test_the_real_reason_is_reported_to_an_actor_that_has_a_gpu(self):
         output = self.scenario("use_a_gpu", 1, TROUPE_EMULATOR_DRIVER="11080")
@@ -207,6 +254,16 @@ class Doctor(Emulated):
         self.assertIn("unset NCCL_SOCKET_IFNAME", self.doctor("troupe", "doctor", status=1, NCCL_SOCKET_IFNAME="=l")["network"]["fix"])
         self.assertIn('CUDA_VISIBLE_DEVICES is "7"', self.doctor("troupe", "doctor", status=1, CUDA_VISIBLE_DEVICES="7")["CUDA"]["detail"])
         self.assertIn("upgrade the driver", self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="11080")["CUDA"]["detail"])
+
+    def test_a_pytorch_that_cannot_use_the_gpus(self):
+        self.install_torch()
+        self.assertIn("2.16.0+test", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
+        found = self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="12080")["PyTorch"]
+        self.assertIn("uses CUDA 13.2, which needs driver 580 or later, but this driver supports only CUDA 12.8", found["detail"])
+        self.install_torch(needs=b"libgone.so.9")
+        self.assertIn("libgone.so.9: cannot open", self.doctor("troupe", "doctor", status=1)["PyTorch"]["detail"])
+        self.install_torch(cuda=None)
+        self.assertIn("built without CUDA", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
 
     def test_a_cluster_with_missing_gpus_and_mixed_versions(self):
         self.start_head()
@@ -282,7 +339,9 @@ class TwoHosts(Emulated):
 
     def test_gpu_check_with_killed_ranks(self):
         self.add_nodes(2)
-        self.assertIn("re-forming: 12", self.call(*self.on(0, "gpu_check", "12", "1000")))
+        del self.env["LD_LIBRARY_PATH"]
+        output = self.call(*self.on(0, "troupe", "gpu-check", "--cluster", "--emulate", "5", "--kills", "12", "--seed", "1000"))
+        self.assertRegex(output, r"(?s)4 on host0, host1.*kernels +ok.*re-forming: 12 +ok.*IPC on host1 +ok.*gpu-check: ok on the emulator\n$")
 
     def test_the_doctor_finds_nodes_that_cannot_reach_each_other(self):
         self.add_nodes(1, hosts=(0, 1, 2))

@@ -12,7 +12,7 @@
 #include <thread>
 
 #include "core/tensor/tensor.h"
-#include "tests/gpu/emulator/control.h"
+#include "tools/gpu_emulator/control.h"
 
 namespace troupe::test {
 

@@ -8,7 +8,7 @@
 #include <atomic>
 #include <thread>
 
-#include "tests/gpu/emulator/control.h"
+#include "tools/gpu_emulator/control.h"
 
 extern "C" {
 int nvmlInit_v2();

@@ -3,7 +3,7 @@
 // GPU.
 #include <string>
 
-#include "tests/gpu/emulator/control.h"
+#include "tools/gpu_emulator/control.h"
 
 int main(int argc, char** argv) {
   gpu_emulator::Control* control = gpu_emulator::find_control();

@@ -35,7 +35,7 @@ def scripts_of_ctest(build):
 def main():
     build = Path(sys.argv[1]).resolve()
     units = read_units(TOP, build)
-    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "gpu_check"} <= {unit.target for unit in units}:
+    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "emulated_cuda"} <= {unit.target for unit in units}:
         return 77
     repository = Repository(TOP)
     files = sorted(name for name in repository.files(repository.snapshot()) if not name.startswith(USED_ELSEWHERE))

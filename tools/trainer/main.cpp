@@ -9,16 +9,19 @@
 #include <string>
 #include <vector>
 
+#include "libtorch.h"
 #include "rank_model.h"
 
 int main(int argc, char** argv) {
   ::setenv("TROUPE_DATA_WITHOUT_TORCH", "1", 1);  // The Python workers run no code of the user.
   try {
+    troupe::trainer::select_python();
     troupe::Runtime runtime(argc, argv);
     if (argc < 2) {
       std::fputs("usage: troupe-train FILE [--overwrite] [KEY=VALUE...]\n", stderr);
       return 2;
     }
+    troupe::trainer::require_torch();
     std::vector<std::string> overrides(argv + 2, argv + argc);
     bool overwrites = std::erase(overrides, "--overwrite") > 0;
     bool has_gpus = std::ranges::any_of(troupe::schedulable_nodes(),
@@ -28,7 +31,8 @@ int main(int argc, char** argv) {
     auto train = [](const troupe::train::Trainer& trainer, const troupe::finetune::detail::ModelSpec& spec) {
       return trainer.run<troupe::trainer::RankModel>(spec);
     };
-    troupe::finetune::detail::run(config, {TORCH_VERSION, TROUPE_HAS_CUDA != 0, train}, options);
+    // Each rank checks whether the libtorch of its node has CUDA.
+    troupe::finetune::detail::run(config, {TORCH_VERSION, true, train}, options);
     return 0;
   } catch (const troupe::Failure& failure) {
     std::fprintf(stderr, "troupe train: %s\n", failure.error().message.c_str());

@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <string>
 
+#include "libtorch.h"
+
 asm(".pushsection .rodata\n"
     "troupe_module_begin: .incbin \"" TROUPE_MODEL_MODULE
     "\"\n"
@@ -19,6 +21,7 @@ namespace {
 
 // The file stays open, because its name identifies the module.
 const ModelModule* load_module() {
+  load_libtorch();
   int file = ::memfd_create("troupe-model", MFD_CLOEXEC);
   if (file < 0) throw_failure(system_error(errno, "cannot create a file for the model"));
   for (const char* next = troupe_module_begin; next != +troupe_module_end;) {
@@ -29,14 +32,17 @@ const ModelModule* load_module() {
   void* library = ::dlopen(("/proc/self/fd/" + std::to_string(file)).c_str(), RTLD_NOW | RTLD_GLOBAL);
   void* module = library == nullptr ? nullptr : ::dlsym(library, "troupe_model_module");
   if (module == nullptr)
-    throw_failure(Error(
-        ErrorKind::not_found,
-        std::string("cannot load libtorch, which each node needs at the path of the trainer's build: ") +
-            ::dlerror()));
+    throw_failure(Error(ErrorKind::not_found, "the trainer does not fit the PyTorch in " +
+                                                  require_torch().directory + ": " + ::dlerror()));
   return static_cast<const ModelModule*>(module);
 }
 
 }  // namespace
+
+RankModel::RankModel(const finetune::detail::ModelSpec& spec) {
+  if (spec.uses_gpu) require_torch_for_gpus();
+  model_ = module().make(spec);
+}
 
 const ModelModule& RankModel::module() {
   static const ModelModule* const loaded = load_module();

@@ -19,7 +19,7 @@ struct ModelModule {
 
 class RankModel : public train::Model, public train::detail::Sampler {
  public:
-  explicit RankModel(const finetune::detail::ModelSpec& spec) : model_(module().make(spec)) {}
+  explicit RankModel(const finetune::detail::ModelSpec& spec);
 
   static void seed_construction(std::uint64_t seed) { module().seed(seed); }
   template <class M>

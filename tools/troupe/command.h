@@ -77,6 +77,7 @@ Run add_user(App& app);
 Run add_audit(App& app);
 Run add_drain(App& app);
 Run add_doctor(App& app);
+Run add_gpu_check(App& app);
 Run add_simulate(App& app);
 
 // A command that has commands of its own, as in `troupe job submit`.

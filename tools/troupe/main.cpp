@@ -28,6 +28,7 @@
 #include "tools/troupe/cli/parse.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/doctor/cluster_checks.h"
+#include "tools/troupe/gpu_check/actor_checks.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/slurm/commands.h"
 #include "troupe/runtime.h"
@@ -75,6 +76,7 @@ const Command kAdministrationCommands[] = {
     {"backup", "write the state of a running cluster to a file", add_backup},
     {"restore", "restore the head's state from a backup", add_restore},
     {"doctor", "check the GPU, system and network setup of a machine or cluster", add_doctor},
+    {"gpu-check", "test the GPUs of a machine or cluster, and measure their bandwidth", add_gpu_check},
     {"simulate", "replay a job trace under different scheduling policies", add_simulate},
 };
 const Command kOtherCommands[] = {
@@ -208,6 +210,7 @@ int main(int argc, char** argv) {
   if (is_worker && (command == "sweep" || command == "serve" || command == "job" || command == "data"))
     troupe::Runtime(argc, argv);
   if (is_worker && command == "doctor") troupe::tools::host_doctor_actors(argc, argv);
+  if (is_worker && command == "gpu-check") troupe::gpu_check::host_actors(argc, argv);
   // The node agent starts workers of programs that cannot be forked through this executable.
   if (troupe::enter_worker_role()) return troupe::tools::kUsage;
   if (command != "run") troupe::allow_many_open_files();  // whose program may be anything

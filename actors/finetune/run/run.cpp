@@ -21,6 +21,8 @@
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
 #include "core/os/process.h"
+#include "runtime/device/device_driver.h"
+#include "runtime/group/gpu_inventory.h"
 #include "troupe/nodes.h"
 #include "troupe/version.h"
 
@@ -36,6 +38,8 @@ ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::
   for (const NodeDescription& node : schedulable_nodes())
     capacities.push_back({node.total.amount("cpu"), node.free.amount("cpu"), node.total.amount("gpu")});
   ParallelConfig chosen = choose_rank_resources(wanted, capacities);
+  if (chosen.gpus > 0 && !is_built_with_gpu_support())
+    throw_invalid("the ranks would use GPUs, but {}, or set parallel.gpus to 0", why_no_device_driver());
   if (chosen.gpus > 0 && !backend.has_cuda)
     throw_invalid(
         "the ranks would use GPUs, but libtorch {} was built without CUDA; install a build with "

@@ -4,7 +4,9 @@
 namespace troupe {
 
 DeviceDriver* cuda_device_driver(std::string& why) {
-  why = "this build has no CUDA; configure with -DTROUPE_CUDA=ON";
+  why =
+      "this build of Troupe has no GPU support, because the headers of CUDA and NCCL were missing or "
+      "TROUPE_CUDA was OFF; install the wheel troupe-cluster, or run tools/lib/gpu_headers and build again";
   return nullptr;
 }
 

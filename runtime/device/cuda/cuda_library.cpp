@@ -7,6 +7,7 @@
 
 #include "core/base/log.h"
 #include "runtime/device/library_search.h"
+#include "runtime/device/torch_installation.h"
 
 namespace troupe {
 namespace {
@@ -59,6 +60,16 @@ Result<void*> open_runtime(int driver_version) {
   }
   LibraryLoader load;
   if (void* runtime = load.open(candidates)) return runtime;
+  for (int major = newest + 1; major <= kNewestRuntime; ++major) {
+    for (const std::string& path : library_candidates(fmt::format("libcudart.so.{}", major))) {
+      if (!path.starts_with('/')) continue;
+      return cuda_unusable(fmt::format(
+          "the NVIDIA driver is too old for the installed CUDA runtime: {} needs {}, but this driver "
+          "supports "
+          "only CUDA {}; upgrade the driver, or install the runtime or a build of PyTorch for CUDA {}",
+          path, driver_for_cuda(major), cuda_version_text(driver_version), newest));
+    }
+  }
   return cuda_unusable(fmt::format(
       "no CUDA runtime for a driver that supports CUDA {} was found: {} is not in {}; install the CUDA {} "
       "runtime or PyTorch, or add the library's directory to LD_LIBRARY_PATH",

@@ -6,12 +6,12 @@
 namespace troupe {
 
 Result<std::unique_ptr<StreamPath>> make_nccl_path(int, int, const std::string&) {
-  return Error(ErrorKind::infeasible,
-               "a GPU group requires a build with CUDA and NCCL: install both and configure with "
-               "-DTROUPE_CUDA=ON, or use CPU tensors");
+  return Error(ErrorKind::infeasible, "cannot form a GPU group: " + why_no_device_driver());
 }
 
 bool gpu_groups_are_closing() { return false; }
+
+bool is_built_with_gpu_support() { return false; }
 
 GpuInventory take_gpu_inventory() { return {.cuda_problem = why_no_device_driver()}; }
 

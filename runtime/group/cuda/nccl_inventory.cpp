@@ -32,6 +32,8 @@ void add_gpus(const CudaLibrary& cuda, int count, GpuInventory& inventory) {
 
 }  // namespace
 
+bool is_built_with_gpu_support() { return true; }
+
 GpuInventory take_gpu_inventory() {
   GpuInventory inventory;
   if (auto cuda = CudaLibrary::get()) {

@@ -11,7 +11,6 @@ import torch
 import transformers
 from safetensors.torch import load_file
 
-from support import TOP
 from support.ecosystem import needs_model, read_lines, slow
 from support.waiting import wait_until
 
@@ -23,9 +22,9 @@ class GpuCheck(FineTuningCase):
     @slow
     def test_all_checks_pass_on_the_emulator(self):
         programs = Path(shutil.which("troupe")).parent
-        if not (programs / "gpu_check").exists():
+        if not (programs / "gpu_emulator").exists():
             self.skipTest("the GPU emulator needs the CUDA headers")
-        output = self.call(TOP / "tools/lib/gpu_table", "--emulate", "2", "--bin", programs, "--report", self.work / "report")
+        output = self.call("troupe", "gpu-check", "--emulate", "2")
         self.assertEqual(output.splitlines()[-1], "gpu-check: ok on the emulator")
 
 

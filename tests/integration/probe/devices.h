@@ -1,4 +1,4 @@
-// The probe's cases of tensors on GPUs. They run on the emulator (tests/gpu/emulator).
+// The probe's cases of tensors on GPUs. They run on the emulator (tools/gpu_emulator).
 #pragma once
 
 #include <troupe/troupe.h>

@@ -7,7 +7,7 @@
 
 #include <cstdint>
 
-#include "tests/gpu/emulator/control.h"
+#include "tools/gpu_emulator/control.h"
 
 namespace troupe::test::emulated_device {
 

@@ -152,9 +152,9 @@ class CppLint:
         return path
 
     def can_compile_alone(self, header: str) -> bool:
-        has_cuda = any(unit.target == "gpu_check" for unit in self.units)
+        has_cuda = any(unit.target == "emulated_cuda" for unit in self.units)
         used = self.dependencies.with_dependencies([header])
-        needs_cuda = any("/cuda/" in name or name.startswith("tests/gpu/") for name in used)
+        needs_cuda = any("/cuda/" in name or name.startswith(("tests/gpu/", "tools/gpu_emulator/")) for name in used)
         if header.startswith("actors/python/") and not any(unit.target == "troupe_python" for unit in self.units):
             return False
         return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)

@@ -23,7 +23,8 @@ std::string size_text(std::uint64_t bytes) {
 }
 
 bool expects_gpus(const MachineInfo& info) {
-  return info.offered_gpus > 0 || info.has_gpu_device_files || info.gpu.has_driver;
+  return info.offered_gpus > 0 || info.has_gpu_device_files || info.gpu.has_driver ||
+         info.driver_cuda_version > 0;
 }
 
 CheckResult check_gpu_count(const MachineInfo& info) {
@@ -65,7 +66,7 @@ CheckResult check_nccl_version(const GpuInventory& gpu) {
 std::vector<CheckResult> check_gpus(const MachineInfo& info) {
   const GpuInventory& gpu = info.gpu;
   if (!expects_gpus(info) || (!info.node_host.empty() && info.offered_gpus == 0 && !gpu.cuda_problem.empty()))
-    return {{"CUDA", Status::skipped, "no GPU was found: " + gpu.cuda_problem}};
+    return {{"CUDA", Status::skipped, (info.has_gpu_support ? "no GPU was found: " : "") + gpu.cuda_problem}};
   std::vector<CheckResult> results;
   if (!gpu.driver_version.empty()) {
     results.push_back({"driver", Status::ok, "supports CUDA " + gpu.driver_version});
@@ -85,6 +86,32 @@ std::vector<CheckResult> check_gpus(const MachineInfo& info) {
         {"NCCL", Status::error, gpu.nccl_problem, "follow the advice above, if any, or reinstall NCCL"});
   if (!gpu.nccl_version.empty()) results.push_back(check_nccl_version(gpu));
   return results;
+}
+
+CheckResult check_torch(const MachineInfo& info) {
+  const TorchInstallation& torch = info.torch;
+  if (!torch.problem.empty()) return {"PyTorch", Status::skipped, torch.problem};
+  std::string detail = fmt::format("{} ({})", torch.version, torch.directory);
+  if (!info.torch_load_error.empty())
+    return {"PyTorch", Status::error, fmt::format("{} cannot be loaded: {}", detail, info.torch_load_error),
+            fmt::format("reinstall it with its dependencies: {} -m pip install --force-reinstall torch=={}",
+                        torch.python, torch.release())};
+  if (!expects_gpus(info) || (!info.node_host.empty() && info.offered_gpus == 0))
+    return {"PyTorch", Status::ok, detail};
+  if (torch.cuda_version.empty())
+    return {"PyTorch", Status::warning, detail + " was built without CUDA",
+            "install a build with CUDA to train on the GPUs"};
+  if (std::string mismatch = driver_mismatch(torch, info.driver_cuda_version); !mismatch.empty())
+    return {"PyTorch", Status::error, mismatch,
+            fmt::format("upgrade the driver, or install a build of PyTorch for CUDA {} with {} -m pip",
+                        info.driver_cuda_version / 1000, torch.python)};
+  if (!info.torch_nccl.empty())
+    return {"PyTorch", Status::warning,
+            fmt::format("{} comes with {}, but a process that joins a GPU group before it imports PyTorch "
+                        "makes it use {}",
+                        detail, info.torch_nccl, info.gpu.nccl_path),
+            "remove the other copy's directory from LD_LIBRARY_PATH, or import PyTorch first"};
+  return {"PyTorch", Status::ok, detail};
 }
 
 CheckResult check_shm(const MachineInfo& info) {
@@ -141,6 +168,14 @@ CheckResult check_interfaces(const MachineInfo& info) {
   return {"network", Status::ok, detail};
 }
 
+std::string describe_versions(const std::map<std::string, std::vector<std::string>>& nodes_by_version) {
+  std::vector<std::string> entries;
+  entries.reserve(nodes_by_version.size());
+  for (const auto& [version, names] : nodes_by_version)
+    entries.push_back(fmt::format("{} on {}", version, fmt::join(names, ", ")));
+  return fmt::format("{}", fmt::join(entries, "; "));
+}
+
 }  // namespace
 
 const char* name_of(Status status) {
@@ -159,9 +194,22 @@ const char* name_of(Status status) {
 
 std::vector<CheckResult> check_machine(const MachineInfo& info) {
   std::vector<CheckResult> results = check_gpus(info);
-  results.insert(results.end(), {check_shm(info), check_open_files(info), check_locked_memory(info),
-                                 check_interfaces(info)});
+  results.insert(results.end(), {check_torch(info), check_shm(info), check_open_files(info),
+                                 check_locked_memory(info), check_interfaces(info)});
   return results;
+}
+
+CheckResult check_torch_versions(const std::map<std::string, MachineInfo>& nodes) {
+  std::map<std::string, std::vector<std::string>> nodes_by_release;
+  for (const auto& [name, info] : nodes)
+    nodes_by_release[info.torch.problem.empty() ? info.torch.release() : "none"].push_back(name);
+  if (nodes_by_release.size() == nodes_by_release.count("none"))
+    return {"PyTorch versions", Status::skipped, "no node has PyTorch"};
+  if (nodes_by_release.size() == 1)
+    return {"PyTorch versions", Status::ok, nodes_by_release.begin()->first + " on all nodes"};
+  return {"PyTorch versions", Status::warning, describe_versions(nodes_by_release),
+          "`troupe train` needs the trainer's version on each node that runs a rank; install "
+          "'troupe-cluster[train]' there"};
 }
 
 CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes) {
@@ -173,11 +221,7 @@ CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes)
   if (nodes_by_version.empty()) return {"NCCL versions", Status::skipped, "no node has GPUs and NCCL"};
   if (nodes_by_version.size() == 1)
     return {"NCCL versions", Status::ok, nodes_by_version.begin()->first + " on all GPU nodes"};
-  std::vector<std::string> entries;
-  entries.reserve(nodes_by_version.size());
-  for (const auto& [version, names] : nodes_by_version)
-    entries.push_back(fmt::format("{} on {}", version, fmt::join(names, ", ")));
-  return {"NCCL versions", Status::error, fmt::format("{}", fmt::join(entries, "; ")),
+  return {"NCCL versions", Status::error, describe_versions(nodes_by_version),
           "install the same version of NCCL on all nodes"};
 }
 

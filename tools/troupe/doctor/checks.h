@@ -22,5 +22,6 @@ const char* name_of(CheckResult::Status status);
 std::vector<CheckResult> check_machine(const MachineInfo& info);
 // `nodes` is keyed by the node's name.
 CheckResult check_nccl_versions(const std::map<std::string, MachineInfo>& nodes);
+CheckResult check_torch_versions(const std::map<std::string, MachineInfo>& nodes);
 
 }  // namespace troupe::tools

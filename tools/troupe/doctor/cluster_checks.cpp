@@ -218,6 +218,7 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
                   RuntimeOptions().head(head.value_or("")).own_cluster(false));
   std::vector<ExaminedNode> all;
   std::vector<CheckedPlace> places;
+  CallOptions inspection = CallOptions().timeout(2 * kExaminerTimeout);  // It loads libtorch.
   std::vector<NodeDescription> schedulable = schedulable_nodes();
   for (const NodeDescription& description : nodes()) {
     if (!description.alive) continue;
@@ -232,8 +233,8 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
     auto examiner =
         spawn<NodeExaminer>(ActorOptions().node(description.name).on_failure([](const ActorFailure&) {}));
     all.push_back({description, examiner,
-                   examiner.with(examiner_call()).call<&NodeExaminer::info>(description.pid),
-                   examiner.with(examiner_call()).call<&NodeExaminer::listen>()});
+                   examiner.with(inspection).call<&NodeExaminer::info>(description.pid),
+                   examiner.with(inspection).call<&NodeExaminer::listen>()});
   }
   if (all.empty() && places.empty())
     return {{"",
@@ -251,7 +252,7 @@ std::vector<CheckedPlace> check_cluster(const std::optional<std::string>& head, 
     }
     places.push_back({node.description.name, node.results});
   }
-  places.push_back({"", {check_nccl_versions(info_by_node)}});
+  places.push_back({"", {check_nccl_versions(info_by_node), check_torch_versions(info_by_node)}});
   if (tests_bandwidth) std::ranges::copy(check_bandwidth(all), std::back_inserter(places.back().results));
   return places;
 }

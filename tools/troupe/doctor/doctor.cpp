@@ -37,9 +37,9 @@ void print_results(const std::vector<CheckedPlace>& places, bool is_cluster) {
     std::string title = is_cluster ? "cluster" : "this machine";
     fmt::print("{}:\n", place.node.empty() ? title : "node " + one_line(place.node));
     for (const CheckResult& result : place.results) {
-      fmt::print("  {:<8} {:<14} {}\n", name_of(result.status), result.check,
+      fmt::print("  {:<8} {:<16} {}\n", name_of(result.status), result.check,
                  one_line(result.detail, kMaxLine));
-      if (!result.fix.empty()) fmt::print("  {:<8} {:<14} fix: {}\n", "", "", result.fix);
+      if (!result.fix.empty()) fmt::print("  {:<8} {:<16} fix: {}\n", "", "", result.fix);
     }
   }
   fmt::print("{}, {}\n", count_of(count_results(places, CheckResult::Status::error), "error", "errors"),

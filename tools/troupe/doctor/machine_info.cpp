@@ -37,11 +37,25 @@ std::vector<NetworkAddress> network_addresses() {
   return addresses;
 }
 
+void add_torch(MachineInfo& info) {
+  info.torch = find_torch();
+  if (info.torch.cuda_version.empty()) return;
+  info.torch_load_error = try_loading_libtorch(info.torch);
+  auto nccl = std::filesystem::path(info.torch.directory).parent_path() / "nvidia/nccl/lib/libnccl.so.2";
+  std::error_code missing;
+  if (std::filesystem::exists(nccl, missing) && !info.gpu.nccl_path.empty() &&
+      !std::filesystem::equivalent(nccl, info.gpu.nccl_path, missing))
+    info.torch_nccl = nccl;
+}
+
 }  // namespace
 
 MachineInfo gather_machine_info() {
   MachineInfo info;
   info.gpu = take_gpu_inventory();
+  info.has_gpu_support = is_built_with_gpu_support();
+  info.driver_cuda_version = cuda_version_of_driver();
+  add_torch(info);
   info.has_mig = has_mig();
   std::error_code missing;
   info.has_gpu_device_files = std::filesystem::exists("/dev/nvidiactl", missing);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "runtime/device/torch_installation.h"
 #include "runtime/group/gpu_inventory.h"
 
 namespace troupe::tools {
@@ -16,6 +17,11 @@ struct NetworkAddress {
 
 struct MachineInfo {
   GpuInventory gpu;
+  bool has_gpu_support = true;  // Of this build.
+  int driver_cuda_version = 0;
+  TorchInstallation torch;
+  std::string torch_load_error;
+  std::string torch_nccl;  // The path of the NCCL that PyTorch needs, if Troupe loads another copy.
   bool has_gpu_device_files = false;
   bool has_mig = false;
   bool has_infiniband = false;
