@@ -40,6 +40,12 @@ def programs_of(release: str) -> Path:
     return source_of(release, current.parent) / "build" / "release" / "bin"
 
 
+def bundled_server() -> Path | None:
+    """The Valkey server of a portable build, or the one that TROUPE_TEST_VALKEY names."""
+    server = Path(os.environ.get("TROUPE_TEST_VALKEY", programs_of(CURRENT).parent / "lib/troupe/valkey-server"))
+    return server if server.exists() else None
+
+
 def try_bind(unbound: socket.socket, address: str) -> bool:
     try:
         unbound.bind(address)
@@ -73,6 +79,10 @@ class Upgrading(ClusterCase):
             if (programs_of(release) / built).exists():
                 shutil.copy(programs_of(release) / built, ROOT / "partial")
                 (ROOT / "partial").replace(ROOT / "bin" / name)
+        if valkey := bundled_server():
+            (ROOT / "lib/troupe").mkdir(parents=True, exist_ok=True)
+            if not (ROOT / "lib/troupe/valkey-server").exists():
+                (ROOT / "lib/troupe/valkey-server").symlink_to(valkey)
 
     def result(self, *words: object, **variables: str) -> str:
         said = self.call(*words, **variables)

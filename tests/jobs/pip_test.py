@@ -52,6 +52,10 @@ class Pip(SharedClusterCase):
         (self.cluster.work / "requirements.txt").write_text(f"--no-index\n--find-links file://{wheels}\nsample\n")
         self.assertEqual(self.run_job("--", *PRINT_VALUE).stdout, b"replaced\n")
 
+    def test_the_former_name_of_the_distribution_never_reaches_an_index(self):
+        (self.cluster.work / "requirements.txt").write_text("--no-index\nTroupe>=0.4\n")
+        self.assertRegex(self.run_job("--", "true", status=1).stderr, b"unrelated project.*troupe-cluster")
+
     def test_a_running_job_keeps_its_environment(self):
         self.write_package("first")
         number = self.cluster.submit_script(f"echo >> started; {UNTIL_GO}", "--pip", "requirements.txt")

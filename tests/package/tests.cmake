@@ -14,7 +14,11 @@ else()
     troupe_test(Package.${name} LABELS package slow TIMEOUT 3000 PROPERTIES PROCESSORS 2 RESOURCE_LOCK compiler
                 COMMAND ${check} ${way} ${troupe_BINARY_DIR})
   endforeach()
-  if(TROUPE_INSTALL)
+  troupe_test(Package.Portable LABELS package slow NEEDS troupe hello compatibility_programs TIMEOUT 5400
+              PROPERTIES PROCESSORS 2 RESOURCE_LOCK compiler
+              COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/package/portable_test.py)
+  troupe_test(Package.Dependencies LABELS package COMMAND ${python_with_programs} ${CMAKE_CURRENT_SOURCE_DIR}/package/dependencies_test.py)
+  if(TROUPE_INSTALL AND NOT TROUPE_TOOLCHAIN)
     troupe_test(Package.Contents LABELS package NEEDS packaged
                 COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/package/contents ${troupe_BINARY_DIR})
   endif()

@@ -93,6 +93,10 @@ std::vector<std::string> command_line(const Plan& plan, const MacroValues& value
     }
     out.push_back(text + part.substr(from));
   }
+  // A minimal image may lack env. Without options or variables, it only searches PATH, as Troupe does too.
+  bool is_plain_env = out.size() > 1 && plan.command.front() == "${env}" && !out[1].starts_with('-') &&
+                      out[1].find('=') == std::string::npos;
+  if (is_plain_env && ::access(out.front().c_str(), X_OK) != 0) out.erase(out.begin());
   return out;
 }
 

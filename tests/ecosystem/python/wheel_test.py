@@ -29,6 +29,7 @@ class Wheel(EcosystemCase):
         # With CMake's default compiler, ccache has the objects of the release build.
         self.env.setdefault("CXX", "c++")
         self.call(programs / "pip", "install", wheel or f"git+file://{TOP}")
+        self.assertIn("Name: troupe-cluster", self.call(programs / "pip", "show", "troupe-cluster"))
         self.env["PATH"] = "/usr/bin:/bin"
         self.assertRegex(self.call(programs / "python", "-c", PROGRAM), f"42 {self.work}/venv/")
         self.assertRegex(self.call(programs / "troupe", "run", "--local", programs / "python", "-c", PROGRAM), "^42 ")

@@ -75,6 +75,8 @@ RULES = {
     "tools/lib/mypy.ini": "",
     "tools/lib/verified_commit": "",
     "tools/lint": "scripts",
+    "tools/package": "package",
+    "tools/portable/": "package",
     "tools/test": "scripts",
     "tools/troupe/bench/": "cli integration",
     "tools/troupe/checkpoint/": "cli train",
