@@ -155,7 +155,7 @@ troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi Wo
 troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
 # The measured shares follow the weights only while both sweeps submit their trials promptly.
 troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTIES RUN_SERIAL ON
-            COMMAND ${with_programs} troupe run --local --nodes 2 --cpus 4 /usr/bin/python3
+            COMMAND ${with_programs} troupe run --local --nodes 2 --cpus 4 ${test_python}
                     ${troupe_SOURCE_DIR}/examples/queue/share.py)
 
 # Autoscaling.

@@ -23,9 +23,13 @@ math(EXPR chaos_limit "600 * ${slowdown}")
 
 # Every test finds Debian's Python first, which has the packages that tools/test installs. The wrapper of a version
 # manager such as pyenv would also cost more than most of the scripts that the tests start.
+set(test_python /usr/bin/python3)
+if(TROUPE_TOOLCHAIN)
+  set(test_python ${TROUPE_TOOLCHAIN}/bin/python3)
+endif()
 file(MAKE_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/python)
 foreach(name python python3)
-  file(CREATE_LINK /usr/bin/python3 ${CMAKE_CURRENT_BINARY_DIR}/python/${name} SYMBOLIC)
+  file(CREATE_LINK ${test_python} ${CMAKE_CURRENT_BINARY_DIR}/python/${name} SYMBOLIC)
 endforeach()
 set(with_python ENVIRONMENT_MODIFICATION PATH=path_list_prepend:${CMAKE_CURRENT_BINARY_DIR}/python)
 
@@ -79,7 +83,7 @@ function(troupe_script_tests suite directory)
   endforeach()
 endfunction()
 set(with_programs ${CMAKE_COMMAND} -E env --modify PATH=path_list_prepend:${troupe_BINARY_DIR}/bin)
-set(python_with_programs ${troupe_SOURCE_DIR}/tests/run --bin ${troupe_BINARY_DIR}/bin)
+set(python_with_programs ${test_python} -B ${troupe_SOURCE_DIR}/tests/run --bin ${troupe_BINARY_DIR}/bin)
 set(python_on_cluster ${python_with_programs} --cluster)
 
 # troupe_gtest_program(TARGET FILES GLOB… [DEPENDS LIBRARY…])

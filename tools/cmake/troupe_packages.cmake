@@ -51,8 +51,11 @@ set(CPACK_DEBIAN_LIBRARY_PACKAGE_SECTION libdevel)
 set(CPACK_DEBIAN_LIBRARY_DESCRIPTION "Headers and static libraries, for find_package(Troupe) of CMake.")
 # What the headers include, TroupeConfig.cmake looks for, and the static libraries are linked with.
 string(JOIN ", " CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS "troupe (= ${troupe_VERSION}-${CPACK_DEBIAN_PACKAGE_RELEASE})" pkgconf
-       libasio-dev libcapnp-dev libcereal-dev libdw-dev libelf-dev libfmt-dev libgloo-dev libpcre2-dev libsimdjson-dev libspdlog-dev libssl-dev
+       libasio-dev libcapnp-dev libcereal-dev libdw-dev libelf-dev libfmt-dev libpcre2-dev libsimdjson-dev libspdlog-dev libssl-dev
        libtbb-dev libutf8proc-dev libxxhash-dev libyaml-dev libzstd-dev nlohmann-json3-dev zlib1g-dev)
+if(TROUPE_HAS_GLOO)
+  string(APPEND CPACK_DEBIAN_LIBRARY_PACKAGE_DEPENDS ", libgloo-dev")
+endif()
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_RECOMMENDS "g++, cmake, make")
 set(CPACK_DEBIAN_LIBRARY_PACKAGE_SUGGESTS "libdlpack-dev, libtorch-dev")
 include(CPack)

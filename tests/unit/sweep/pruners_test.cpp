@@ -67,7 +67,7 @@ std::string ask_optuna(const std::string& pruner, const std::string& options,
   }
   file.close();
   std::filesystem::path script = TROUPE_PRUNERS;  // __FILE__ is not absolute in every build
-  int status = std::system(("/usr/bin/python3 " + script.string() + " <" + in + " >" + out).c_str());
+  int status = std::system(("python3 " + script.string() + " <" + in + " >" + out).c_str());
   EXPECT_EQ(status, 0);
   std::ifstream answer(out);
   std::string decisions, word;

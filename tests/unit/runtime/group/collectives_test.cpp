@@ -8,6 +8,7 @@
 #include <numeric>
 #include <random>
 
+#include "runtime/group/gloo_mesh.h"
 #include "tests/unit/runtime/group/world.h"
 
 namespace troupe::test {
@@ -427,6 +428,7 @@ TEST_P(Collectives, MessagesAndBarriers) {
 
 // The other transport does the same.
 TEST_P(Collectives, OverGloo) {
+  if (!has_gloo()) GTEST_SKIP() << "this build has no Gloo";
   CommunicatorOptions options;
   options.transport = Transport::gloo;
   run_ranks(

@@ -8,6 +8,7 @@
 #include <random>
 
 #include "core/base/clock.h"
+#include "runtime/group/gloo_mesh.h"
 #include "tests/unit/runtime/group/world.h"
 
 namespace troupe::test {
@@ -230,6 +231,7 @@ void send_recv(const CommunicatorOptions& options) {
 
 TEST(SendRecv, TransfersInBothDirectionsAtOnce) { send_recv({}); }
 TEST(SendRecv, WorksOverGloo) {
+  if (!has_gloo()) GTEST_SKIP() << "this build has no Gloo";
   CommunicatorOptions options;
   options.transport = Transport::gloo;
   send_recv(options);
