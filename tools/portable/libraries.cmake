@@ -26,7 +26,7 @@ endfunction()
 troupe_bundled_library(capnp ALIAS PkgConfig::CAPNP FILES libcapnp-rpc.a libcapnp.a libkj-async.a libkj.a DEPENDS Threads::Threads rt)
 pkg_check_modules(CAPNP REQUIRED capnp-rpc)
 troupe_bundled_library(crypto ALIAS OpenSSL::Crypto FILES libcrypto.a DEPENDS Threads::Threads dl)
-troupe_bundled_library(ssl ALIAS OpenSSL::SSL FILES libssl.a DEPENDS troupe_bundled_crypto)
+troupe_bundled_library(ssl ALIAS OpenSSL::SSL FILES libssl.a libcrypto.a DEPENDS troupe_bundled_crypto)
 # The system's libcurl must keep using the system's OpenSSL.
 target_link_options(troupe_bundled_crypto INTERFACE LINKER:--exclude-libs,libssl.a:libcrypto.a)
 troupe_bundled_library(zlib ALIAS ZLIB::ZLIB FILES libz.a)
