@@ -27,7 +27,7 @@ def tag_of_extension(name: str) -> str:
 
 
 def without_owner(entry: tarfile.TarInfo) -> tarfile.TarInfo:
-    return entry.replace(uid=0, gid=0, uname="root", gname="root")
+    return entry.replace(uid=0, gid=0, uname="root", gname="root", deep=False)
 
 
 class Assembly:
