@@ -128,14 +128,14 @@ class InBareRoot(PortableCase):
         self.call("python3", "-m", "pip", "install", "--no-index", "--find-links", "/wheels", requirement)
 
     def check_the_first_steps(self, name):
-        self.assertEqual(self.call("python3", "-c", ACTOR), "100000 größe\nraised\n")
+        self.assertRegex(self.call("python3", "-c", ACTOR), "starting a local cluster.*\n100000 größe\nraised\n$")
         head, node = self.start_head(), self.start_node()
         self.assertIn("100000 größe", self.call("troupe", "job", "submit", "--wait", "--", "python3", "-c", ACTOR))
         self.call("troupe", "sweep", "run", "sweep.yaml", "--out", name)
         self.assertRegex(self.call("troupe", "sweep", "best", name), r"(?s)lr.*momentum")
         self.call("troupe", "model", "push", name, "mymodel")
         address = json.loads(self.call("troupe", "serve", "deploy", name, "--port", "0", "--json").splitlines()[-1])["address"]
-        with urllib.request.urlopen(f"http://{address.removeprefix('http://')}/v2/models/{name}/infer", json.dumps(REQUEST).encode(), 60) as response:
+        with urllib.request.urlopen(f"{address}/infer", json.dumps(REQUEST).encode(), 60) as response:
             self.assertEqual(json.load(response)["outputs"][0]["data"], [7])
         self.call("troupe", "down")
         self.finish(head)
@@ -168,9 +168,9 @@ class InBareRoot(PortableCase):
         self.assertIn("needs a build with Gloo", self.call("python3", "-c", GLOO, TROUPE_GROUP_TRANSPORT="gloo", status=1))
 
         (self.home / "in.jsonl.xz").write_bytes(lzma.compress(b'{"text": "unpacked"}\n'))
-        (self.home / "data.yaml").write_text("input: in.jsonl.xz\noutput: out.jsonl\n")
+        (self.home / "data.yaml").write_text("input: in.jsonl.xz\noutput: {directory: out, format: jsonl}\n")
         self.call("troupe", "data", "prepare", "data.yaml")
-        self.assertEqual(json.loads((self.home / "out.jsonl").read_text()), {"text": "unpacked"})
+        self.assertEqual(json.loads(next(self.home.glob("out/**/*.jsonl")).read_text()), {"text": "unpacked"})
 
         dashboard = self.start("troupe", "dashboard", "--port", "0")
         address = wait_for_output(dashboard, r"http://[^/\s]+")[0]
@@ -259,7 +259,7 @@ class OnThisSystem(PortableCase):
             head = self.start_head(**server)
             self.assertTrue(server or "valkey_version" in self.store_command("info", "server"))
             self.call("troupe", "job", "submit", "--", "true")
-            self.assertEqual(len(json.loads(self.call("troupe", "job", "list", "--json"))), count)
+            self.assertEqual(len(self.call("troupe", "job", "list", "--json").splitlines()), count)
             self.store_command("bgrewriteaof")  # The server does this by itself when the log has grown.
             wait_until(lambda: re.search(r"(?s)aof_rewrite_in_progress:0.*aof_rewrites:[1-9]", self.store_command("info", "persistence")))
             self.stop_head(head)
