@@ -16,7 +16,7 @@ from pathlib import Path
 
 from support import TOP, python_command, skip_script
 from support.cluster import ClusterCase
-from support.processes import run, wait_for_output
+from support.processes import run
 from support.waiting import wait_until
 
 from bare_root import HOME, BareRoot, conda_environment
@@ -172,9 +172,10 @@ class InBareRoot(PortableCase):
         self.call("troupe", "data", "prepare", "data.yaml")
         self.assertEqual(json.loads(next(self.home.glob("out/**/*.jsonl")).read_text()), {"text": "unpacked"})
 
-        dashboard = self.start("troupe", "dashboard", "--port", "0")
-        address = wait_for_output(dashboard, r"http://[^/\s]+")[0]
-        with urllib.request.urlopen(f"{address}/chart.min.js", timeout=60) as response:
+        link = re.search(r"(http://[^/\s]+)\S*", self.call("troupe", "dashboard"))
+        browser = urllib.request.build_opener(urllib.request.HTTPCookieProcessor())
+        browser.open(link[0], timeout=60).close()
+        with browser.open(f"{link[1]}/chart.min.js", timeout=60) as response:
             self.assertIn(b"Chart", response.read())
 
         (self.home / "requirements.txt").write_text("--no-index\ntroupe\n")
@@ -221,8 +222,10 @@ class OnThisSystem(PortableCase):
         headers = [path.name for path in archive.glob("include/troupe/troupe/*.h") if "torch" not in path.name]
         (self.work / "rest.cpp").write_text("".join(f"#include <troupe/{name}>\n" for name in headers) + "int main() {}\n")
         with (self.work / "CMakeLists.txt").open("a") as file:
-            libraries = ",".join(f"troupe::{name}" for name in ("data", "finetune", "jobs", "serve", "sweep", "train", "workflow"))
-            file.write(f'add_executable(rest rest.cpp)\ntarget_link_libraries(rest PRIVATE "$<LINK_LIBRARY:WHOLE_ARCHIVE,{libraries}>")\n')
+            libraries = [f"troupe::{name}" for name in ("data", "finetune", "jobs", "serve", "sweep", "train", "workflow")]
+            files = ",".join(f"$<TARGET_FILE:{name}>" for name in libraries)
+            file.write(f"add_executable(rest rest.cpp)\ntarget_link_libraries(rest PRIVATE {' '.join(libraries)})\n")
+            file.write(f"target_link_options(rest PRIVATE -Wl,--whole-archive,{files},--no-whole-archive)\n")
         self.call("cmake", "-B", "build", f"-DCMAKE_PREFIX_PATH={archive}")
         self.call("cmake", "--build", "build", "-j2")
         self.call("build/rest")
