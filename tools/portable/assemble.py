@@ -16,6 +16,7 @@ from pathlib import Path
 
 from bundle import OPENED_BY_NAME, PRIVATE, Bundle, output_of
 from notices import TOP, Notices
+from old_linkers import unmark_pushes
 
 PLATFORM = "manylinux_2_28_x86_64"
 MAX_WHEEL_BYTES = 40_000_000
@@ -81,8 +82,9 @@ class Assembly:
         targets = (self.prefix / "lib/cmake/Troupe/TroupeTargets.cmake").read_text()
         for name in sorted(set(re.findall(rf"{PRIVATE}/(lib[\w.+-]+)", targets))):
             self.bundle.add_for_linker(name)
-        for library in self.prefix.glob("lib/*.a"):
+        for library in self.prefix.rglob("*.a"):
             self.bundle.remove_build_paths(library)
+            unmark_pushes(library)
         self.notices.write(self.prefix / "share/doc/troupe/licenses", self.bundle.sources.values(), has_troupe=True)
         name = f"troupe-{self.version}-linux-x86_64"
         with tarfile.open(self.output / f"{name}.tar.gz", "w:gz", compresslevel=6) as archive:

@@ -69,7 +69,6 @@ class Bundle:
         source, target = self.toolchain / "lib" / name, self.prefix / PRIVATE / name
         if name.endswith(".a"):
             self.copy(source, target)
-            self.remove_build_paths(target)
             return
         library = self.add_library(output_of("patchelf", "--print-soname", source).strip())
         for family, limit in MAX_FOR_LINKED_LIBRARIES.items():
