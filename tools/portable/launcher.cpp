@@ -1,6 +1,6 @@
-// The `troupe` that a wheel installs in an environment's bin directory. It runs the command inside the Python package. Unlike
-// the script that pip would write, it starts no interpreter, and works after the environment has moved. It uses only the C
-// library.
+// The `troupe` that a wheel installs in an environment's bin directory. It runs the command inside the Python
+// package. Unlike the script that pip would write, it starts no interpreter, and works after the environment
+// has moved. It uses only the C library.
 #include <glob.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -13,7 +13,8 @@
 
 namespace {
 
-// Relative to this program: an environment or a user's directory, `pip install --target`, and a link into uv's cache.
+// Relative to this program: an environment or a user's directory, `pip install --target`, and a link into
+// uv's cache.
 constexpr const char* kMetadataPattern =
     "{../lib*/python3*/*-packages,..,../..}/troupe_cluster-" TROUPE_VERSION ".dist-info";
 constexpr int kCannotRun = 127;
@@ -50,7 +51,8 @@ int main(int, char** argv) {
   std::snprintf(end, PATH_MAX, "/%s", kMetadataPattern);
   glob_t found{};
   if (::glob(path.data(), GLOB_BRACE, nullptr, &found) != 0) {
-    std::fprintf(stderr, "troupe: troupe-cluster %s is not installed beside %s; run `python3 -m troupe` instead\n",
+    std::fprintf(stderr,
+                 "troupe: troupe-cluster %s is not installed beside %s; run `python3 -m troupe` instead\n",
                  TROUPE_VERSION, own.data());
     return kCannotRun;
   }

@@ -34,8 +34,6 @@ using std::chrono::minutes;
 using tools::kFailed;
 using tools::kOk;
 
-constexpr int kDefaultEmulatedGpus = 4;
-
 struct GpuCheckOptions {
   ActorCheckOptions actors;
   std::optional<std::string> head;
@@ -235,11 +233,10 @@ Run add_gpu_check(App& app) {
   auto options = std::make_shared<gpu_check::GpuCheckOptions>();
   app.add_flag("--cluster", options->cluster,
                "check the free GPUs of all nodes together, instead of this machine; --head implies it");
-  Option* emulate = add_integer(app, options->emulated_gpus,
-                                {"--emulate", "[GPUS]", "number of emulated GPUs to use instead of real ones",
-                                 "4, if the option has no value"},
-                                0, 15)
-                        ->expected(0, 1);
+  add_integer(app, options->emulated_gpus,
+              {"--emulate", "[GPUS]", "emulated GPUs instead of real ones, and optionally their number", "4"},
+              1, 15)
+      ->expected(0, 1);
   add_integer(app, options->actors.kills,
               {"--kills", "N", "number of times that a rank is killed and its group re-forms"}, 0, 999'999);
   add_integer(app, options->actors.first_seed,
@@ -256,12 +253,8 @@ Run add_gpu_check(App& app) {
                       "and serves a model.",
                       "The exit status is 0 if the checks pass, 1 if one fails, and 3 if there is no GPU."},
             .examples = {"troupe gpu-check", "troupe gpu-check --cluster", "troupe gpu-check --emulate 2"}});
-  return [options, emulate, &app] {
+  return [options] {
     if (options->only_actors) return gpu_check::run_actor_checks(options->actors);
-    if (emulate->count() > 0 && options->emulated_gpus == 0) {
-      if (app.results("--emulate").back() == "0") throw UsageError("--emulate takes 1 to 15 GPUs, got 0");
-      options->emulated_gpus = gpu_check::kDefaultEmulatedGpus;
-    }
     if (options->head) ::setenv("TROUPE_HEAD", options->head->c_str(), 1);
     options->cluster = options->cluster || options->head.has_value();
     return gpu_check::GpuCheck(*options).run();
