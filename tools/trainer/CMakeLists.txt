@@ -39,5 +39,6 @@ set_target_properties(troupe-train PROPERTIES ENABLE_EXPORTS ON LINK_DEPENDS ${n
 set_source_files_properties(rank_model.cpp PROPERTIES OBJECT_DEPENDS ${needed})
 set_source_files_properties(rank_model.cpp PROPERTIES COMPILE_DEFINITIONS TROUPE_MODEL_MODULE="$<TARGET_FILE:model>")
 target_include_directories(troupe-train SYSTEM PRIVATE ${TORCH_INCLUDE} ${TORCH_INCLUDE}/torch/csrc/api/include)
+target_compile_options(troupe-train PRIVATE -Wno-missing-field-initializers)
 target_link_options(troupe-train PRIVATE -Wl,@${needed})
 target_link_libraries(troupe-train PRIVATE troupe::finetune ${CMAKE_DL_LIBS})
