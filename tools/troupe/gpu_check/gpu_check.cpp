@@ -234,8 +234,8 @@ Run add_gpu_check(App& app) {
   app.add_flag("--cluster", options->cluster,
                "check the free GPUs of all nodes together, instead of this machine; --head implies it");
   add_integer(app, options->emulated_gpus,
-              {"--emulate", "[GPUS]", "emulated GPUs instead of real ones, and optionally their number", "4"},
-              1, 15)
+              {"--emulate", "GPUS", "emulated GPUs instead of real ones; the number may be omitted", "4"}, 1,
+              15)
       ->expected(0, 1);
   add_integer(app, options->actors.kills,
               {"--kills", "N", "number of times that a rank is killed and its group re-forms"}, 0, 999'999);
