@@ -127,6 +127,11 @@ class InBareRoot(PortableCase):
     def pip_install(self, requirement):
         self.call("python3", "-m", "pip", "install", "--no-index", "--find-links", "/wheels", requirement)
 
+    def check_model(self, deployed):
+        address = json.loads(deployed.splitlines()[-1])["address"]
+        with urllib.request.urlopen(f"{address}/infer", json.dumps(REQUEST).encode(), 60) as response:
+            self.assertEqual(json.load(response)["outputs"][0]["data"], [7])
+
     def check_the_first_steps(self, name):
         self.assertRegex(self.call("python3", "-c", ACTOR), "starting a local cluster.*\n100000 größe\nraised\n$")
         head, node = self.start_head(), self.start_node()
@@ -134,9 +139,7 @@ class InBareRoot(PortableCase):
         self.call("troupe", "sweep", "run", "sweep.yaml", "--out", name)
         self.assertRegex(self.call("troupe", "sweep", "best", name), r"(?s)lr.*momentum")
         self.call("troupe", "model", "push", name, "mymodel")
-        address = json.loads(self.call("troupe", "serve", "deploy", name, "--port", "0", "--json").splitlines()[-1])["address"]
-        with urllib.request.urlopen(f"{address}/infer", json.dumps(REQUEST).encode(), 60) as response:
-            self.assertEqual(json.load(response)["outputs"][0]["data"], [7])
+        self.check_model(self.call("troupe", "serve", "deploy", name, "--port", "0", "--json"))
         self.call("troupe", "down")
         self.finish(head)
         self.finish(node)
@@ -187,6 +190,16 @@ class InBareRoot(PortableCase):
         self.assertIn("troupe-cluster[grpc]", self.call(*deploy, status=1))
         self.pip_install("troupe-cluster[grpc]")
         self.assertIn("gRPC", self.call(*deploy))
+
+    def test_a_node_downloads_the_command_and_its_libraries_from_another_installation(self):
+        self.install("3.14")
+        self.start_head()
+        self.start_node()
+        # Only processes that start from now on see the archive.
+        self.root.mount_read_only(self.unpack_archive(self.directory / "archive"), "/opt/troupe")
+        write_files_of("serving.md", self.home)
+        self.call("/opt/troupe/bin/troupe", "model", "push", "demo", "mymodel")
+        self.check_model(self.call("/opt/troupe/bin/troupe", "serve", "deploy", "demo", "--port", "0", "--json"))
 
     def check_compiler(self, version):
         self.install("3.14")
