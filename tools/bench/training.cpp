@@ -1,9 +1,11 @@
 // Measures the cost of checkpoints, of failures and of the training library itself.
+#ifndef TROUPE_WITHOUT_GLOO
 #include <gloo/allreduce.h>
 #include <gloo/math.h>
 #include <gloo/rendezvous/context.h>
 #include <gloo/rendezvous/file_store.h>
 #include <gloo/transport/tcp/device.h>
+#endif
 #include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -76,6 +78,9 @@ double step_us() {
   return (end - begin) * 1e6 / static_cast<double>(last - first);
 }
 
+#ifdef TROUPE_WITHOUT_GLOO
+constexpr double (*by_hand_us)() = nullptr;
+#else
 // The same loop, written directly with Gloo.
 double loop_by_hand(const std::string& directory, int rank) {
   std::shared_ptr<gloo::transport::Device> device = gloo::transport::tcp::CreateDevice("127.0.0.1");
@@ -128,6 +133,7 @@ double by_hand_us() {
   fs::remove_all(directory);
   return good ? value : 0;
 }
+#endif
 
 // Returns the time from the SIGKILL of one of four ranks to the next step that all complete.
 double recovery_seconds() {
