@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from package.bare_root import HOME, BareRoot, conda_environment
 from support import TOP
 from support.ecosystem import read_lines, slow
 from support.namespaces import bind_mount, can_create_namespace, in_namespace
@@ -65,6 +66,30 @@ class Installed(ModelCase):
 
     def test_the_gpu_check_passes_on_the_emulator(self):
         output = self.call(self.troupe, "gpu-check", "--emulate", "2")
+        self.assertEqual(output.splitlines()[-1], "gpu-check: ok on the emulator", output)
+
+    def test_both_work_for_an_unprivileged_user_on_glibc_2_28(self):
+        if os.geteuid() != 0 or not can_create_namespace("mount"):
+            self.skipTest("a root file system needs root and mount namespaces")
+        version = f"{sys.version_info.major}.{sys.version_info.minor}"
+        packages = f"lib/python{version}/site-packages"
+        root = BareRoot(self.directory / "root")
+        root.add_for_user(conda_environment(f"python-{version}", f"python={version}", "pip"), f"{HOME}/python")
+        # The wheels of NumPy and PyTorch need the libraries that manylinux guarantees.
+        old = conda_environment("libstdcxx-8", "libstdcxx-ng=8", "libgcc-ng=8")
+        for library in (old / "lib/libstdc++.so.6", old / "lib/libgcc_s.so.1", root.path(f"{HOME}/python/lib/libz.so.1")):
+            shutil.copy(library, root.path("lib64"))
+        root.add_for_user(f"{self.work}/.", HOME)
+        # pip would have created this script, which starts the engine.
+        script = root.path(f"{HOME}/python/bin/transformers")
+        shutil.copy(self.venv / "bin/transformers", script)
+        script.write_text(script.read_text().replace(f"{self.venv}/bin/python", f"{HOME}/python/bin/python"))
+        root.mount_read_only(self.venv / packages, f"{HOME}/python/{packages}")
+        self.env = {"HOME": HOME, "PATH": f"{HOME}/python/bin", "OMP_NUM_THREADS": "1"}
+        self.work = root.path(HOME)
+        self.call(*root.command("python3", "-m", "troupe", "train", "finetune.yaml", "parallel.ranks=2"))
+        self.assert_tuned()
+        output = self.call(*root.command("python3", "-m", "troupe", "gpu-check", "--emulate", "2"))
         self.assertEqual(output.splitlines()[-1], "gpu-check: ok on the emulator", output)
 
     def test_a_node_uses_its_own_environment_at_another_path(self):

@@ -233,9 +233,9 @@ Run add_gpu_check(App& app) {
   auto options = std::make_shared<gpu_check::GpuCheckOptions>();
   app.add_flag("--cluster", options->cluster,
                "check the free GPUs of all nodes together, instead of this machine; --head implies it");
-  add_integer(app, options->emulated_gpus,
-              {"--emulate", "GPUS", "emulated GPUs instead of real ones; the number may be omitted", "4"}, 1,
-              15)
+  add_integer(
+      app, options->emulated_gpus,
+      {"--emulate", "GPUS", "number of emulated GPUs, or 4 without a value (default: real GPUs)", "4"}, 1, 15)
       ->expected(0, 1);
   add_integer(app, options->actors.kills,
               {"--kills", "N", "number of times that a rank is killed and its group re-forms"}, 0, 999'999);
