@@ -1,5 +1,6 @@
 """The styles in which users write Python models, and the requests that client libraries send to them."""
 
+import importlib.util
 import json
 import socket
 import subprocess
@@ -105,6 +106,7 @@ class PythonModels(unittest.TestCase):
         status, response = serving.fetch(serving.deploy(serving.python_config("silent")) + "/infer", ONE)
         self.assertEqual((status, "None" in response), (500, True))
 
+    @unittest.skipUnless(importlib.util.find_spec("sklearn"), "it needs scikit-learn")
     def test_a_pipeline_of_scikit_learn_reads_text(self) -> None:
         file = serving.temporary_directory() / "texts.joblib"
         subprocess.run([sys.executable, "-c", TEXTS, file], check=True)

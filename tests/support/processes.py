@@ -45,8 +45,8 @@ def troupe(*arguments, **settings):
 
 def wait_for_exit(process, timeout):
     """Like `process.wait(timeout)`, which polls and so notices an exit up to 50 ms late."""
-    if process.poll() is None:
-        with contextlib.suppress(OSError), open(os.pidfd_open(process.pid), "rb", buffering=0) as handle:
+    if process.poll() is None:  # A Python that was built for an old glibc lacks pidfd_open.
+        with contextlib.suppress(OSError, AttributeError), open(os.pidfd_open(process.pid), "rb", buffering=0) as handle:
             exits = select.poll()
             exits.register(handle, select.POLLIN)
             if not exits.poll(1000 * timeout):

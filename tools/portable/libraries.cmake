@@ -8,6 +8,16 @@ string(APPEND CMAKE_CXX_STANDARD_LIBRARIES " -ldl -lpthread -lrt -lutil")
 # As in the distributions' compilers. Nodes identify a program by its build ID.
 add_link_options(LINKER:--build-id LINKER:--as-needed)
 
+# The build directory and a plain installation have links where the packages have copies.
+file(MAKE_DIRECTORY ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR})
+if(TROUPE_INSTALL)
+  install(DIRECTORY ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR} DESTINATION lib COMPONENT toolchain)
+endif()
+function(troupe_link_to_toolchain file)
+  cmake_path(GET file FILENAME name)
+  file(CREATE_LINK ${TROUPE_TOOLCHAIN}/${file} ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR}/${name} SYMBOLIC)
+endfunction()
+
 # troupe_bundled_library(NAME [ALIAS NAME] FILES FILE… [DEPENDS LIBRARY…]): the target troupe_bundled_NAME.
 function(troupe_bundled_library name)
   cmake_parse_arguments(ARG "" ALIAS "FILES;DEPENDS" ${ARGN})
@@ -17,6 +27,7 @@ function(troupe_bundled_library name)
   foreach(file ${ARG_FILES})
     target_link_libraries(${target} INTERFACE $<BUILD_INTERFACE:${TROUPE_TOOLCHAIN}/lib/${file}>
                           $<INSTALL_INTERFACE:$<INSTALL_PREFIX>/${TROUPE_PRIVATE_LIBDIR}/${file}>)
+    troupe_link_to_toolchain(lib/${file})
   endforeach()
   target_link_libraries(${target} INTERFACE ${ARG_DEPENDS})
   set_property(GLOBAL APPEND PROPERTY TROUPE_BUNDLED_TARGETS ${target})
@@ -52,9 +63,7 @@ set_property(GLOBAL APPEND PROPERTY TROUPE_BUNDLED_TARGETS troupe_bundled_fmt)
 troupe_bundled_library(spdlog ALIAS spdlog::spdlog DEPENDS troupe_bundled_fmt)  # Its headers contain all of it.
 target_compile_definitions(troupe_bundled_spdlog INTERFACE SPDLOG_FMT_EXTERNAL)
 
-# The command finds its server here, in the build directory as in the packages.
-file(MAKE_DIRECTORY ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR})
-file(CREATE_LINK ${TROUPE_TOOLCHAIN}/bin/valkey-server ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR}/valkey-server SYMBOLIC)
+troupe_link_to_toolchain(bin/valkey-server)
 
 add_executable(troupe-launcher EXCLUDE_FROM_ALL ${CMAKE_CURRENT_LIST_DIR}/launcher.cpp)
 target_compile_definitions(troupe-launcher PRIVATE TROUPE_VERSION="${troupe_VERSION}")
