@@ -87,8 +87,8 @@ class GpuCheck {
  private:
   int run_steps() {
     if (!is_built_with_gpu_support()) {
-      report_.print("gpu-check: failed, because " + why_no_device_driver());
-      return kFailed;
+      problems_.push_back(why_no_device_driver());
+      return finish(kFailed);
     }
     if (options_.emulated_gpus > 0) use_emulator();
     describe_machine();
