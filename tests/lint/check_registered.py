@@ -15,6 +15,7 @@ from checks.suites import read_ctest_tests
 USED_ELSEWHERE = (
     "runtime/device/cuda/absent.cpp",  # builds without CUDA
     "runtime/group/cuda/absent.cpp",
+    "runtime/group/gloo_absent.cpp",  # builds without Gloo
     "tests/autoscaler/kubernetes_test.py",  # tools/test --kubernetes
     "tests/compatibility/mixed_test.py",  # tools/test --compatibility
     "tests/ecosystem/",  # tools/test --ecosystem
@@ -23,6 +24,7 @@ USED_ELSEWHERE = (
     "tools/backends/onnx.cpp",  # builds with ONNX Runtime
     "tools/bench/torch_training/main.cpp",  # builds with PyTorch's wheel
     "tools/lib/lint_plugin.cpp",  # tools/lint
+    "tools/portable/launcher.cpp",  # tools/package
     "tools/trainer/",  # tools/install-trainer
 )
 
@@ -35,7 +37,7 @@ def scripts_of_ctest(build):
 def main():
     build = Path(sys.argv[1]).resolve()
     units = read_units(TOP, build)
-    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "gpu_check"} <= {unit.target for unit in units}:
+    if os.environ.get("TROUPE_SANITIZE") or not {"test_torch", "emulated_cuda"} <= {unit.target for unit in units}:
         return 77
     repository = Repository(TOP)
     files = sorted(name for name in repository.files(repository.snapshot()) if not name.startswith(USED_ELSEWHERE))

@@ -34,6 +34,8 @@ if(CMAKE_BUILD_TYPE MATCHES "Rel")
      AND CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
     # -O2 implies these. Without them, the files at -O1 could not use the precompiled headers of the files at -O2.
     add_compile_options(-munroll-only-small-loops -mvzeroupper)
+  elseif(TROUPE_TOOLCHAIN AND NOT TROUPE_SANITIZE)
+    list(APPEND TROUPE_LIGHT_OPTIONS -mvzeroupper)  # The same for GCC 12.4.
   endif()
 endif()
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -63,7 +65,7 @@ elseif(NOT TROUPE_SANITIZE STREQUAL "")
 endif()
 # A change of the library links some sixty programs again.
 find_program(TROUPE_MOLD mold)
-if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE)
+if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE AND NOT TROUPE_TOOLCHAIN)
   add_link_options(-fuse-ld=mold)
 endif()
 find_program(TROUPE_CCACHE ccache)
