@@ -26,7 +26,7 @@ struct WaitTarget {
   std::uint64_t id = 0;
   std::uint64_t call = 0;  // It is unique within the calling process.
 
-  auto operator<=>(const WaitTarget&) const = default;
+  auto operator<=>(const WaitTarget&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 // The unit that can be failed to break a deadlock. Any one of its targets satisfies it.

@@ -36,7 +36,7 @@ struct Prospect {
   Kind kind = Kind::wait_ends;
   std::uint64_t id = 0, first = 0, second = 0;
 
-  auto operator<=>(const Prospect&) const = default;
+  auto operator<=>(const Prospect&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 class ClusterGraph {

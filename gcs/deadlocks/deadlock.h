@@ -17,7 +17,7 @@ namespace troupe::gcs {
 struct JobWaiter {
   JobId job;
   ProcessId worker = {};
-  auto operator<=>(const JobWaiter&) const = default;
+  auto operator<=>(const JobWaiter&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 struct ClusterWaits {
