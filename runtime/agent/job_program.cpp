@@ -55,6 +55,9 @@ std::vector<std::string> Job::environment() const {
   }
   static const std::vector<std::string> interpreters = python_interpreters();
   replace_variable(environment, kNodePythonVariable, interpreters.empty() ? "" : interpreters.front());
+  static const std::string libraries =
+      std::filesystem::path(own_executable()).parent_path() / "../lib/troupe";
+  replace_variable(environment, "TROUPE_NODE_LIBRARIES", libraries);
   inherit_machine_variables(environment);
   set_tls_variables(environment);
   return environment;

@@ -6,9 +6,11 @@
 #include <cstdlib>
 #include <cstring>
 #include <map>
+#include <mutex>
 #include <thread>
 
 #include "core/auth/tls_settings.h"
+#include "core/base/log.h"
 #include "core/base/program_id.h"
 #include "core/os/signals.h"
 #include "runtime/process/head_exchange.h"
@@ -66,7 +68,14 @@ constexpr std::chrono::seconds kCpuGrace{1};
 // For comparison, where nobody else reaches the machine.
 Transport transport() {
   const char* name = std::getenv("TROUPE_GROUP_TRANSPORT");
-  return name != nullptr && std::strcmp(name, "gloo") == 0 ? Transport::gloo : Transport::sockets;
+  if (name == nullptr || std::strcmp(name, "gloo") != 0) return Transport::sockets;
+  if (has_gloo()) return Transport::gloo;
+  static std::once_flag warned;
+  std::call_once(warned, [] {
+    log(Level::warning,
+        "TROUPE_GROUP_TRANSPORT=gloo needs a build with Gloo, and this one has none, so groups use sockets");
+  });
+  return Transport::sockets;
 }
 
 Registry& registry() {
@@ -187,13 +196,6 @@ void GroupMember::formed(GroupFormed formed, const Done& done) {
   if (at == formed.ranks.end()) {
     finish_join();
     return done(Error(ErrorKind::internal, "the head formed the group without this rank"));
-  }
-  if (transport() == Transport::gloo && !has_gloo()) {
-    finish_join();
-    return done(
-        Error(ErrorKind::invalid_argument,
-              "TROUPE_GROUP_TRANSPORT=gloo needs a build with Gloo, and this one has none; unset it, or "
-              "build Troupe with -DTROUPE_GLOO=ON"));
   }
   if (transport() == Transport::gloo && (is_tls_required() || !Process::get().token().claim().empty())) {
     finish_join();

@@ -50,6 +50,7 @@ class Rank:
 ranks = [Rank.remote(), Rank.remote()]
 group = troupe.make_group(ranks)
 troupe.get([rank.join.remote(group) for rank in ranks])
+print("joined")
 """
 CALLER = "import sys, troupe; print(troupe.find(sys.argv[1]).add.remote('troupe').get())"
 REQUEST = {"inputs": [{"name": "input", "datatype": "FP32", "shape": [1, 2], "data": [2, 3]}]}
@@ -168,7 +169,7 @@ class InBareRoot(PortableCase):
         self.install("3.11")
         self.start_head()
         self.start_node()
-        self.assertIn("needs a build with Gloo", self.call("python3", "-c", GLOO, TROUPE_GROUP_TRANSPORT="gloo", status=1))
+        self.assertIn("joined", self.call("python3", "-c", GLOO, TROUPE_GROUP_TRANSPORT="gloo"))
 
         (self.home / "in.jsonl.xz").write_bytes(lzma.compress(b'{"text": "unpacked"}\n'))
         (self.home / "data.yaml").write_text("input: in.jsonl.xz\noutput: {directory: out, format: jsonl}\n")

@@ -13,7 +13,7 @@ find_conda() {
 require_conda() {
   find_conda >/dev/null || fail "install micromamba, mamba or conda, which need no root, and run this command again; see" \
     "https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html. On Debian 12 or 13, root can instead" \
-    "install the packages that tools/lib/packages lists."
+    "install the packages that tools/lib/packages lists, and for tools/test also those in tools/lib/packages.tests."
 }
 
 # conda_create DIRECTORY FILE: FILE lists the packages.

@@ -20,12 +20,17 @@ constexpr const char* kMetadataPattern =
 constexpr int kCannotRun = 127;
 
 // Several Python versions can share a bin directory. The latest installation has written this program.
-const char* newest_path(const glob_t& paths) {
-  const char* newest = paths.gl_pathv[0];
+// The directories above an environment may be shared, so only the owner of this program is trusted there.
+const char* newest_own_path(const glob_t& paths) {
+  struct stat own {};
+  if (::stat("/proc/self/exe", &own) != 0) return nullptr;
+  const char* newest = nullptr;
   time_t latest = 0;
   for (size_t index = 0; index < paths.gl_pathc; ++index) {
     struct stat status {};
-    if (::stat(paths.gl_pathv[index], &status) != 0 || status.st_mtime < latest) continue;
+    if (::lstat(paths.gl_pathv[index], &status) != 0 || status.st_uid != own.st_uid ||
+        status.st_mtime < latest)
+      continue;
     newest = paths.gl_pathv[index];
     latest = status.st_mtime;
   }
@@ -50,13 +55,14 @@ int main(int, char** argv) {
   }
   std::snprintf(end, PATH_MAX, "/%s", kMetadataPattern);
   glob_t found{};
-  if (::glob(path.data(), GLOB_BRACE, nullptr, &found) != 0) {
+  const char* metadata =
+      ::glob(path.data(), GLOB_BRACE, nullptr, &found) == 0 ? newest_own_path(found) : nullptr;
+  if (metadata == nullptr) {
     std::fprintf(stderr,
                  "troupe: troupe-cluster %s is not installed beside %s; run `python3 -m troupe` instead\n",
                  TROUPE_VERSION, own.data());
     return kCannotRun;
   }
-  const char* metadata = newest_path(found);
   std::snprintf(path.data(), path.size(), "%.*s/troupe/bin/troupe",
                 static_cast<int>(std::strrchr(metadata, '/') - metadata), metadata);
   argv[0] = path.data();

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import shutil
 from collections.abc import Iterable
 from pathlib import Path
@@ -49,11 +50,12 @@ class Notices:
     def _license_files(self, name: str) -> list[Path]:
         record = self._records[name]
         files = [path for path in Path(record["extracted_package_dir"], "info/licenses").rglob("*") if path.is_file()]
-        return files + [self.toolchain / file for file in record["files"] if file.startswith("share/licenses/")]
+        return files + [self.toolchain / file for file in record["files"] if re.match(r"share/(licenses/|doc/[^/]+/LICEN[CS]E)", file)]
 
     def _others(self) -> list[tuple[str, str, list[Path]]]:
         cache = self.toolchain.parent
         others = [("chart.js", "MIT, not from conda-forge", [TOP / "tools/cmake/chart.js.LICENSE"]),
+                  ("valkey-server-parts", "BSD, MIT and Boost, parts of valkey-server", [TOP / "tools/portable/valkey.NOTICES"]),
                   ("nanobind", "BSD-3-Clause, from PyPI", list(cache.glob("nanobind/*.dist-info/licenses/*"))),
                   ("robin-map", "MIT, part of nanobind", [cache / "nanobind/nanobind/ext/robin_map/include/tsl/robin_map.h"])]
         for metadata in sorted(cache.glob("cuda/*.dist-info")):

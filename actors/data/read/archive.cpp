@@ -8,6 +8,7 @@
 #include <new>
 #include <utility>
 
+#include "core/os/process.h"
 #include "troupe/errors.h"
 
 namespace troupe::data {
@@ -27,7 +28,14 @@ struct Libarchive {
     return reinterpret_cast<Function*>(symbol);
   }
 
-  void* handle = ::dlopen(kName, RTLD_NOW | RTLD_LOCAL);
+  // A shipped program cannot find the copy in its own package, so it tries that of the node's.
+  static void* open() {
+    if (void* own = ::dlopen(kName, RTLD_NOW | RTLD_LOCAL)) return own;
+    const std::string bundled = environment_value("TROUPE_NODE_LIBRARIES");
+    return bundled.empty() ? nullptr : ::dlopen((bundled + "/" + kName).c_str(), RTLD_NOW | RTLD_LOCAL);
+  }
+
+  void* handle = open();
   // NOLINTBEGIN(bugprone-macro-parentheses): the macro declares a member.
 #define TROUPE_ARCHIVE_FUNCTION(name) \
   decltype(::archive_##name)* name = find<decltype(::archive_##name)>("archive_" #name)

@@ -24,6 +24,7 @@ import subprocess
 import sys
 import sysconfig
 import venv
+from collections.abc import Iterator
 from typing import Any, NoReturn
 
 # It is part of the cache key, so a change of the layout does not reuse old environments.
@@ -97,22 +98,28 @@ def installed_version(distribution: str) -> str | None:
     return next((path.stem.partition("-")[2] for path in found), None)
 
 
-def guard_former_name(files: set[pathlib.Path], packages: pathlib.Path) -> list[str]:
-    """Keeps pip from downloading `troupe`, an unrelated project, for a requirement that has the name of release 0.4. Returns options for pip."""
+@contextlib.contextmanager
+def guard_former_name(files: set[pathlib.Path], packages: pathlib.Path) -> Iterator[list[str]]:
+    """Keeps pip from downloading `troupe`, an unrelated project, for a requirement that has the name of release 0.4. Yields options for pip.
+
+    Another package may require that name too, so the installed Troupe always stands in for it during the installation."""
     lines = (line for file in files for line in read_requirements(file))
     line = next((line for line in lines if re.match(r"troupe\s*($|[=<>!~;\[(])", line, re.IGNORECASE)), None)
-    if line is None:
-        return []
     advice = f"`{line}` names an unrelated project on PyPI; Troupe's distribution is troupe-cluster"
     version = installed_version("troupe_cluster") or installed_version("troupe")
     if version is None:
-        sys.exit(f"{advice}, so change or remove that requirement")
-    print(f"{advice}, so only the installed Troupe {version} can satisfy it", file=sys.stderr, flush=True)
+        if line is not None:
+            sys.exit(f"{advice}, so change or remove that requirement")
+        yield []
+        return
+    if line is not None:
+        print(f"{advice}, so only the installed Troupe {version} can satisfy it", file=sys.stderr, flush=True)
     metadata = packages / f"troupe-{version}.dist-info"
     metadata.mkdir()
     (metadata / "METADATA").write_text(f"Metadata-Version: 2.1\nName: troupe\nVersion: {version}\n")
     (metadata / "constraint.txt").write_text(f"troupe=={version}\n")
-    return ["--constraint", str(metadata / "constraint.txt")]
+    yield ["--constraint", str(metadata / "constraint.txt")]
+    shutil.rmtree(metadata)  # `pip freeze` would list it.
 
 
 def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str], files: set[pathlib.Path]) -> None:
@@ -127,9 +134,9 @@ def create(directory: pathlib.Path, requirements: pathlib.Path, extras: list[str
     if importlib.util.find_spec("pip") is None and subprocess.call([python, "-m", "ensurepip"], **streams) != 0:
         sys.exit(f"cannot install {requirements}, because {sys.executable} has no pip; install pip for it, such as the package python3-pip")
     command = [python, "-m", "pip", "install", "--disable-pip-version-check", "--no-input", "--no-user", "--quiet"]
-    command += guard_former_name(files, packages)
-    if subprocess.call([*command, *extras, "--requirement", str(requirements)], **streams) != 0:
-        raise InstallationFailed
+    with guard_former_name(files, packages) as guard:
+        if subprocess.call([*command, *guard, *extras, "--requirement", str(requirements)], **streams) != 0:
+            raise InstallationFailed
 
 
 def prepare(requirements: pathlib.Path, cache: pathlib.Path, variant: str, extras: list[str]) -> pathlib.Path:
