@@ -78,7 +78,7 @@ def write_first_actor(directory):
     options = '(argc > 2 ? troupe::ActorOptions().node(argv[2]) : troupe::ActorOptions()).name(argv[1]).detached()'
     (directory / "named.cpp").write_text((directory / "main.cpp").read_text().replace("troupe::ActorOptions()", options))
     with (directory / "CMakeLists.txt").open("a") as file:
-        file.write("add_executable(named named.cpp)\ntarget_link_libraries(named PRIVATE troupe::troupe)\n")
+        file.write("add_executable(named named.cpp)\ntarget_link_libraries(named PRIVATE troupe::troupe)\ninstall(TARGETS app)\n")
 
 
 def python_environment(version):
@@ -213,7 +213,8 @@ class InBareRoot(PortableCase):
         write_first_actor(self.home)
         self.call("cmake", "-B", "build", "-G", "Ninja")
         self.call("cmake", "--build", "build")
-        self.assertIn("101 102\n", self.call("troupe", "run", "--nodes", "2", "build/app"))
+        self.call("cmake", "--install", "build", "--prefix", "installed")
+        self.assertIn("101 102\n", self.call("troupe", "run", "--nodes", "2", "installed/bin/app"))
         self.start_head()
         self.start_node()
         self.call("build/named", "tally")

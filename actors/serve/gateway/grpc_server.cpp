@@ -26,8 +26,8 @@ std::unique_ptr<GrpcServer> start_grpc_server(const GrpcOptions& options, const 
   std::string path = find_grpc_module();
   if (path.empty()) {
     failure =
-        "--grpc-port: this Troupe is without gRPC; for a wheel, run `pip install 'troupe-cluster[grpc]'`; "
-        "for a "
+        "--grpc-port: the Troupe on the gateway's node is without gRPC; for a wheel, run `pip install "
+        "--find-links DIRECTORY 'troupe-cluster[grpc]'` there, with the directory of Troupe's wheels; for a "
         "build from source, install the development packages of gRPC and Protobuf, and build it again";
     return nullptr;
   }

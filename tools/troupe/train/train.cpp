@@ -31,8 +31,10 @@ std::string find_trainer() {
   if (std::filesystem::exists(beside)) return beside;
   if (auto found = find_program("troupe-train")) return *found;
   throw Failed(
-      "the program troupe-train is not installed; run `pip install 'troupe-cluster[train]'`, or "
-      "tools/install-trainer in Troupe's source directory, or set TROUPE_TRAINER to the program's path");
+      "the program troupe-train is not installed; run `pip install --find-links DIRECTORY "
+      "'troupe-cluster[train]'` with the directory of Troupe's wheels and use the troupe command of that "
+      "environment, or run tools/install-trainer in Troupe's source directory, or set TROUPE_TRAINER to the "
+      "program's path");
 }
 
 // Returns the resources of the trial or job in which the command runs, or nothing.

@@ -64,7 +64,7 @@ class Workloads:
     def training(self) -> str:
         trainer = os.environ.get("TROUPE_TRAINER") or shutil.which("troupe-train", path=self._cluster.environment["PATH"])
         if trainer is None:
-            raise SkippedError("troupe-train is missing; run `pip install 'troupe-cluster[train]'`")
+            raise SkippedError("troupe-train is missing; install Troupe's wheel with its extra, troupe-cluster[train]")
         try:
             print("  " + ", ".join(f"{name} {importlib.metadata.version(name)}" for name in ("torch", "transformers")))
         except importlib.metadata.PackageNotFoundError as error:
