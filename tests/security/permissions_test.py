@@ -172,7 +172,7 @@ PRIVATE = {
     "TaskAgent": "runTask stopTask readTaskLog execInTask changeTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",
-    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState",
+    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState waits deadlock",
     "StateSource": "read",
     "ObjectClient": "lost giveBack gone",
     "RemoteStore": "write open",
