@@ -194,6 +194,8 @@ class TwoHosts(ClusterCase):
         listed = [json.loads(line) for line in self.call("troupe", "job", "list", "--active", "--json").splitlines()]
         self.assertGreaterEqual(len(listed), len(roots))
         self.assertEqual({(job["user"], job["queue"]) for job in listed}, {("ada", "lab")})
+        usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
+        self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
         queues.write_text("queues: {lab: {max_time_limit: 1s, max_grace_period: 1s}, other: {}}")
         self.call("troupe", "queue", "set", queues)
         for job in listed:
@@ -203,8 +205,6 @@ class TwoHosts(ClusterCase):
             wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
         self.call("troupe", "job", "stop", "--user", "ada", "--force")
         wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
-        usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
-        self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
 
     def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):
         output = self.call(*self.script("""
