@@ -103,6 +103,7 @@ class ControlStore {
   const ActorRecord* lender_for(
       const ActorRecord& record) const;                    // See nested_reservations.h. It may be null.
   std::string inherited_queue(const JobSpec& spec) const;  // That of its submitter, or an empty string.
+  std::string inherited_queue(const JobInfo& info) const;  // The same for the requests of a program.
   const std::vector<NodeType>& node_types() const { return options_.types; }
   // By the ID of an actor or a gang.
   const Allocation* allocation(std::uint64_t holder) const { return allocations_.find(holder); }
@@ -216,6 +217,8 @@ class ControlStore {
   // lineage.cpp
   const ProcessRecord* enclosing_worker(const JobInfo& info, ProcessId& id) const;
   const GangRecord* gang_of_running_job(JobId id, const std::string& owner) const;
+  std::string queue_within(JobId host, const std::string& owner,
+                           const std::vector<std::string>& environment) const;
   const JobRecord* driver_among(std::istream& pids, const std::string& host_id, JobId younger) const;
   void link_to_parent(JobRecord& program);
   JobId unit_of(const BatchJob& submitted) const;

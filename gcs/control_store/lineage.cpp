@@ -79,16 +79,28 @@ JobId ControlStore::unit_of(const BatchJob& submitted) const {
   return program != nullptr && program->info.owner == spec.owner ? program->unit : submitted.id;
 }
 
-// As for an actor, the enclosing batch job has precedence over TROUPE_QUEUE.
-std::string ControlStore::inherited_queue(const JobSpec& spec) const {
+// The enclosing batch job has precedence over TROUPE_QUEUE. That holds after its end too, because its
+// processes can still make requests until they have been stopped.
+std::string ControlStore::queue_within(JobId host, const std::string& owner,
+                                       const std::vector<std::string>& environment) const {
   if (!queues_) return {};
+  const BatchJob* parent = batch_.job(host);
+  if (parent == nullptr || batch_.spec(*parent).owner != owner)
+    return find_variable(environment, "TROUPE_QUEUE").value_or("");
+  const std::string& queue = batch_.spec(*parent).queue;
+  return find_queue(*queues_, queue) != nullptr ? queue : "";
+}
+
+std::string ControlStore::inherited_queue(const JobSpec& spec) const {
   std::istringstream submitter(find_variable(spec.environment, "TROUPE_PARENT").value_or(""));
   std::string kind;
   std::uint64_t number = 0;
-  const GangRecord* parent =
-      submitter >> kind >> number && kind == "job" ? gang_of_running_job({number}, spec.owner) : nullptr;
-  if (parent == nullptr) return find_variable(spec.environment, "TROUPE_QUEUE").value_or("");
-  return find_queue(*queues_, parent->spec->demand.queue) != nullptr ? parent->spec->demand.queue : "";
+  bool is_within_job = submitter >> kind >> number && kind == "job";
+  return queue_within(is_within_job ? JobId{number} : JobId(), spec.owner, spec.environment);
+}
+
+std::string ControlStore::inherited_queue(const JobInfo& info) const {
+  return queue_within(info.batch_job, info.owner, info.environment);
 }
 
 // Processes get increasing IDs, so each step leads to an older one.

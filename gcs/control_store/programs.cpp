@@ -32,6 +32,7 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     view.spec.queue = record->queue;
     if (const ActorRecord* any = record->actors.first(); any != nullptr && record->queue.empty())
       view.spec.queue = queue_of(*any->spec);
+    if (view.spec.queue.empty()) view.spec.queue = inherited_queue(record->info);
     view.job.submitted = record->started_at;
     return &view;
   };

@@ -107,7 +107,7 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   kj::Promise<void> output_told(JobId id, const std::vector<NodeId>& nodes);
   // session_access.cpp
   std::string queue_for_time_limit() const;
-  std::string queue_of_program() const;      // Returns its TROUPE_QUEUE, or an empty string.
+  std::string queue_of_program() const;      // Returns the queue that it inherits, or an empty string.
   Cause admit_actor(ActorSpec& spec) const;  // Sets the owner and the queue, or returns a refusal.
   void write_state(wire::ActorState::Builder to, const ActorState& state) const;
   void require_own_id(std::uint64_t id, const char* kind) const;

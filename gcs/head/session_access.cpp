@@ -11,8 +11,7 @@ namespace troupe::gcs {
 
 std::string SessionServant::queue_of_program() const {
   const JobRecord* job = head().core().job(job_);
-  if (job == nullptr || !head().core().queues()) return {};
-  return find_variable(job->info.environment, "TROUPE_QUEUE").value_or("");
+  return job != nullptr ? head().core().inherited_queue(job->info) : "";
 }
 
 // An actor without resources is never refused, but it cannot choose the time limit of a queue that its user

@@ -194,8 +194,7 @@ class TwoHosts(ClusterCase):
         listed = [json.loads(line) for line in self.call("troupe", "job", "list", "--active", "--json").splitlines()]
         self.assertGreaterEqual(len(listed), len(roots))
         self.assertEqual({(job["user"], job["queue"]) for job in listed}, {("ada", "lab")})
-        usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
-        self.assertEqual([(row["user"], row["queue"]) for row in usage], [("ada", "lab")])
+        self.assertEqual(self.accounted(), [("ada", "lab")])
         queues.write_text("queues: {lab: {max_time_limit: 1s, max_grace_period: 1s}, other: {}}")
         self.call("troupe", "queue", "set", queues)
         for job in listed:
@@ -205,6 +204,22 @@ class TwoHosts(ClusterCase):
             wait_until(lambda pid=pid: not Path("/proc", pid).exists(), f"the last descendant {pid} to reach the time limit")
         self.call("troupe", "job", "stop", "--user", "ada", "--force")
         wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")), lambda: str(self.listed("actors")))
+        self.assertEqual(self.accounted(), [("ada", "lab")])
+
+    def test_a_program_stays_in_the_queue_of_its_job_after_the_job_has_ended(self):
+        queues = self.directory / "queues.yaml"
+        queues.write_text("queues: {lab: {}, other: {}}")
+        self.call("troupe", "queue", "set", queues)
+        self.env |= {"TROUPE_USER": "ada"}
+        self.call("troupe", "job", "submit", "--queue", "lab", "--wait", "--", "true")
+        (ended,) = [json.loads(line) for line in self.call("troupe", "job", "list", "--json").splitlines()]
+        self.env |= {"TROUPE_JOB": str(ended["job"])}
+        self.call(*self.script("troupe.remote(os.getpid, num_cpus=1).remote().get()"))
+        self.assertEqual(self.accounted(), [("ada", "lab")])
+
+    def accounted(self):
+        usage = [json.loads(line) for line in self.call("troupe", "job", "usage", "--json").splitlines()]
+        return [(row["user"], row["queue"]) for row in usage]
 
     def test_variables_apply_from_the_start_of_a_worker_and_are_not_listed(self):
         output = self.call(*self.script("""
