@@ -17,7 +17,7 @@ set(quick_tests
     Jobs.Commands Jobs.Heads Jobs.Submit
     Operations.Heads
     Package.VendoredProgram
-    Python.Cpp Python.Library
+    Python.Cpp Python.Library Python.Utilities
     Security.Users
     Serve.Completions Serve.PythonModels Serve.Routes
     Shipping.Programs

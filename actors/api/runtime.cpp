@@ -18,6 +18,7 @@
 #include "runtime/objects/object_client.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/actor_variables.h"
+#include "runtime/worker/interpreter.h"
 #include "runtime/worker/worker_start.h"
 #include "troupe/detail/function_list.h"
 #include "troupe/nodes.h"
@@ -192,7 +193,9 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
     throw_failure(Error(ErrorKind::invalid_argument,
                         "env cannot be combined with light: light actors share a process and its variables"));
   }
-  if (options.ends_with_handles() && (options.detached() || !options.name().empty())) {
+  // In Python, a named actor ends with its handles too. get_or_create may return an actor of another spawner.
+  bool name_keeps_it = !options.name().empty() && (interpreter() == nullptr || options.get_or_create());
+  if (options.ends_with_handles() && (options.detached() || name_keeps_it)) {
     throw_failure(Error(ErrorKind::invalid_argument,
                         "ends_with_handles cannot be combined with name or detached: a named or detached "
                         "actor can outlive its handles"));

@@ -45,14 +45,17 @@ endif()
 set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPUT_DIRECTORY ${package})
 troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp
              native/uploaded_directory.cpp)
+troupe_batch(troupe_python cluster LIGHT FILES native/bind_cluster.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
 add_library(troupe_python_headers INTERFACE)  # For tools/lint.
 target_include_directories(troupe_python_headers SYSTEM INTERFACE ${Python_INCLUDE_DIRS} ${NB_DIR}/include ${DLPACK_INCLUDE})
 
 file(MAKE_DIRECTORY ${package})
-file(GLOB scripts CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/troupe troupe/*.py troupe/*.pyi troupe/py.typed)
+file(GLOB_RECURSE scripts CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/troupe troupe/*.py troupe/*.pyi troupe/py.typed)
 foreach(script ${scripts})
+  cmake_path(GET script PARENT_PATH directory)
+  file(MAKE_DIRECTORY ${package}/${directory})
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/troupe/${script} ${package}/${script} SYMBOLIC)
 endforeach()
 file(CREATE_LINK ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${package}/bin SYMBOLIC)

@@ -71,7 +71,7 @@ void AgentState::confine_job(std::uint64_t id) {
     gpus.insert(gpus.end(), worker->gpus.begin(), worker->gpus.end());
     for (const auto& [actor, hosted] : worker->actors) {
       limits.memory += hosted.memory;
-      reserves_memory = reserves_memory && hosted.memory > 0;
+      reserves_memory = reserves_memory && worker->limits_memory && hosted.memory > 0;
     }
   }
   if (!reserves_memory) limits.memory = 0;

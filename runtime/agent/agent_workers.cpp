@@ -11,6 +11,7 @@
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
 #include "core/os/affinity.h"
+#include "core/os/process.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/machine.h"
 
@@ -128,6 +129,7 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
       [this](WorkerProcess& gone, const Error& how) { worker_ended(gone, how); });
   worker->limit = LineLimit(options_.lines_per_second);
   worker->shared = shared;
+  worker->limits_memory = find_variable(job.description().environment, "TROUPE_LIMIT_MEMORY") != "0";
   worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();
   if (!light) {

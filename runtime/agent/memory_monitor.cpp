@@ -20,7 +20,7 @@ MemoryReading MemoryMonitor::read() const {
   bool scarce = out.machine.available < 2 * MemoryPolicy::reserve(out.machine.total);
   for (const auto& [process, worker] : workers_) {
     if (worker->pid() <= 0 || worker->dying() || worker->over() || worker->actors.empty()) continue;
-    MemoryReading::Worker one{process, 0, 0, true};
+    MemoryReading::Worker one{process, 0, 0, worker->limits_memory};
     for (const auto& [actor, hosted] : worker->actors) {
       one.asked += hosted.memory;
       one.limited &= hosted.memory > 0;

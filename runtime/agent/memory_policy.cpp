@@ -16,17 +16,19 @@ std::uint64_t excess(const MemoryReading::Worker& worker) {
 }
 
 Error above_limit(const MemoryReading::Worker& worker) {
-  return Error(ErrorKind::resource_exhausted,
-               fmt::format("worker process {} used {} of memory, but its actors requested {}: request more "
-                           "with ActorOptions().memory(bytes) or the key `memory` of its file, or use less",
-                           worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
+  return Error(
+      ErrorKind::resource_exhausted,
+      fmt::format(
+          "worker process {} used {} of memory, but its actors requested {}: request more "
+          "with the option `memory` of the actor or function, or the key `memory` of its file, or use less",
+          worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
 }
 
 Error machine_full(const MemoryReading::Worker& worker, const MemoryReading::Machine& machine) {
   return Error(ErrorKind::resource_exhausted,
                fmt::format("the node is running out of memory ({} available of {}); worker process {}, which "
                            "used {} and requested {}, was killed: request the memory that actors need with "
-                           "ActorOptions().memory(bytes), or run fewer actors on this node",
+                           "the option `memory`, or run fewer actors on this node",
                            text::format_size(machine.available), text::format_size(machine.total),
                            worker.process, text::format_size(worker.used), text::format_size(worker.asked)));
 }

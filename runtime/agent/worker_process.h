@@ -56,6 +56,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   bool is_durable = false;             // One of its actors is.
   bool shared = true;                  // the classes of all its actors are: it may be of another build
   bool is_refused = false;             // It was not started, because this node cannot run the job's program.
+  bool limits_memory = true;           // Otherwise, the memory that its actors request only places them.
   LineLimit limit{200};
   bool wanted = false;  // its start was asked for: once, though all its actors may leave before it comes
   struct Hosted {

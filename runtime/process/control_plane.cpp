@@ -397,22 +397,23 @@ void ControlPlane::take_over(ActorId actor, Consent consent, std::chrono::millis
 void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {
   session_.request(
       [answer](wire::Session::Client& session) {
-        return session.nodesRequest().send().then([answer](
-                                                      capnp::Response<wire::Session::NodesResults> response) {
-          std::vector<NodeSummary> out;
-          for (auto node : response.getNodes()) {
-            out.push_back({{node.getNode()},
-                           node.getName().cStr(),
-                           node.getHostId().cStr(),
-                           node.getAlive(),
-                           node.getLost(),
-                           node.getPid(),
-                           read_resources(node.getTotal()),
-                           read_resources(node.getFree()),
-                           node.getClosed() || (!node.getSetsClosed() && node.getReason() == "draining")});
-          }
-          answer(std::move(out));
-        });
+        return session.nodesRequest().send().then(
+            [answer](capnp::Response<wire::Session::NodesResults> response) {
+              std::vector<NodeSummary> out;
+              for (auto node : response.getNodes()) {
+                out.push_back({{node.getNode()},
+                               node.getName().cStr(),
+                               node.getHostId().cStr(),
+                               node.getAlive(),
+                               node.getLost(),
+                               node.getPid(),
+                               read_resources(node.getTotal()),
+                               read_resources(node.getFree()),
+                               node.getClosed() || (!node.getSetsClosed() && node.getReason() == "draining"),
+                               node.getAddress().cStr()});
+              }
+              answer(std::move(out));
+            });
       },
       answer);
 }

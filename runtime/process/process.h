@@ -56,6 +56,7 @@ struct NodeSummary {
   int pid = 0;                       // of its agent, on its host
   Resources total, free;
   bool draining = false;
+  std::string address = {};  // Where other machines reach its workers.
 };
 
 // The workers whose reservations other work should get.

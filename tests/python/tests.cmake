@@ -4,8 +4,8 @@ if(NOT TROUPE_HAS_PYTHON OR TROUPE_SANITIZE STREQUAL "thread")  # The interprete
 endif()
 troupe_test_program(python_peer SOURCES python/peer.cpp DEPENDS troupe_actors)
 troupe_test_program(python_table_peer SOURCES python/table_peer.cpp DEPENDS troupe_actors)
-troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python TESTS Cpp Generated Library Table)
-troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Deadlocks Programs RemoteDriver Reservations Stalls WorkerPools)
+troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python TESTS Cpp Generated Library Table Utilities)
+troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Deadlocks Programs Ray RemoteDriver Reservations Stalls WorkerPools)
 if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sanitizer.
   troupe_script_tests(Python python LABELS python jobs shipping sweep NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Inheritance)
 endif()
@@ -20,6 +20,7 @@ if(TROUPE_SANITIZE)
   endforeach()
   set_property(TEST Python.Cpp Python.Deadlocks Python.Generated Python.Library Python.Programs Python.RemoteDriver
                     Python.Reservations Python.Stalls Python.Table Python.WorkerPools
+                    Python.Ray Python.Utilities
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)
 else()
   troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON

@@ -1,6 +1,7 @@
 """Imports from outside the tests: packages of PyPI, and Python files of the repository."""
 
 import contextlib
+import hashlib
 import importlib.util
 import os
 import subprocess
@@ -13,20 +14,31 @@ from support import TOP, skip_script
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache")) / "troupe" / "pypi"
 
 
-def require_packages(*packages, dependencies=True):
-    """Installs the packages once for this version of Python, makes them importable, and returns their directory."""
-    directory = CACHE / f"{sys.version_info.major}.{sys.version_info.minor}" / "_".join(packages).replace("[", "-").replace("]", "")
+def install(name, arguments):
+    """Runs pip once for this version of Python, and returns the directory of the packages."""
+    directory = CACHE / f"{sys.version_info.major}.{sys.version_info.minor}" / name
     if not directory.exists():
         directory.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=directory.parent) as staging:
             pip = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--target", staging + "/all"]
-            pip += [] if dependencies else ["--no-deps"]
-            if subprocess.run([*pip, *packages], check=False).returncode != 0:
-                skip_script(f"cannot install {' '.join(packages)} from PyPI")
+            if subprocess.run([*pip, *arguments], check=False).returncode != 0:
+                skip_script(f"cannot install {' '.join(arguments)} from PyPI")
             with contextlib.suppress(OSError):  # Another test may have installed them in the meantime.
                 Path(staging, "all").rename(directory)
-    sys.path.insert(0, str(directory))
     return str(directory)
+
+
+def install_requirements(path):
+    """Installs exactly the packages of a requirements file, and returns their directory, which this process does not import from."""
+    lines = "".join(line for line in path.read_text().splitlines(keepends=True) if not line.startswith("#"))
+    return install(f"requirements-{hashlib.sha256(lines.encode()).hexdigest()[:16]}", ["--no-deps", "--no-compile", "--requirement", str(path)])
+
+
+def require_packages(*packages, dependencies=True):
+    """Installs the packages, makes them importable, and returns their directory."""
+    directory = install("_".join(packages).replace("[", "-").replace("]", ""), [*([] if dependencies else ["--no-deps"]), *packages])
+    sys.path.insert(0, directory)
+    return directory
 
 
 def import_file(path):

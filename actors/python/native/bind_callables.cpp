@@ -58,8 +58,7 @@ class Settings {
     options.name(get<std::string>("name"))
         .detached(get<bool>("is_detached"))
         .get_or_create(get<bool>("get_if_exists"));
-    options.max_restarts(get<int>("max_restarts"))
-        .ends_with_handles(options.name().empty() && !get<bool>("is_detached"));
+    options.max_restarts(get<int>("max_restarts")).ends_with_handles(get<bool>("ends_with_handles"));
     // Python's programs learn of a death from their calls, and do not exit because of it.
     if (!get<bool>("is_detached")) options.on_failure(warn_of_death);
     return with_resources(options);

@@ -163,6 +163,7 @@ void bind_groups(nb::module_& module) {
   gang.def("__init__", &create_gang)
       .def_prop_ro("id", [](const PyGang& self) { return to_string(self.unchecked().id()); })
       .def("when_placed", &when_placed)
+      .def("nodes", [](PyGang& self) { return without_gil([&] { return self.get().placed().get(); }); })
       .def("remove", [](PyGang& self) { without_gil([&] { self.get().remove(); }); });
   bind_pickling(gang);
   nb::class_<PyGroup> group(module, "Group",

@@ -73,19 +73,6 @@ void check_worker_variable(const nb::bytes& name, const nb::bytes& value) {
     throw nb::value_error(("env_vars: " + checked.error().message).c_str());
 }
 
-nb::dict amounts_of(const Resources& resources) {
-  nb::dict amounts;
-  for (const auto& entry : resources.all()) amounts[entry.first.c_str()] = resources.amount(entry.first);
-  return amounts;
-}
-
-nb::list list_nodes() {
-  nb::list all;
-  for (const NodeDescription& node : without_gil([] { return nodes(); }))
-    all.append(nb::make_tuple(node.name, node.alive, amounts_of(node.total), amounts_of(node.free)));
-  return all;
-}
-
 nb::list environment_entries() {
   nb::list entries;
   for (char** entry = environ; *entry != nullptr; ++entry) entries.append(nb::bytes(*entry));
@@ -120,7 +107,6 @@ NB_MODULE(_native, module) {
   module.def("is_worker", &is_worker);
   module.def("environment", &environment_entries);
   module.def("check_variable", &check_worker_variable);
-  module.def("nodes", &list_nodes);
   module.def("identity", &identity);
   module.def("is_canceled", [] {
     return troupe::current().cell != nullptr && without_gil([] { return troupe::context().cancelled(); });
@@ -133,4 +119,5 @@ NB_MODULE(_native, module) {
   bind_groups(module);
   bind_callables(module);
   bind_jobs(module);
+  bind_cluster(module);
 }

@@ -32,7 +32,8 @@ class Connection {
       upload_.emplace(options.working_directory);
       replace_variable(python.worker_variables, kUploadVariable, upload_->tree());
       replace_variable(python.worker_variables, kUploadNameVariable, upload_->name());
-      python.worker_directory = find_variable(python.worker_variables, kUploadPathVariable).value_or("");
+      auto path = find_variable(python.worker_variables, kUploadPathVariable);
+      if (path && path == find_variable(python.worker_variables, "PWD")) python.worker_directory = *path;
     }
     install_interpreter(std::move(python));
     if (!options.local_cluster.empty()) {

@@ -21,7 +21,8 @@ struct StartOptions {
   std::string head;  // With "auto", a cluster must be running. If it is empty, one is started otherwise.
   std::vector<std::string> local_cluster;  // If there are options of `troupe local`, it is started with them.
   std::vector<std::string> worker_variables;  // NAME=value.
-  // The directory to upload, if any. Workers start in its copy, whose path kUploadPathVariable stands for.
+  // The directory to upload, if any. kUploadPathVariable stands for the path of its copy, in which workers
+  // start if their PWD is that path.
   std::string working_directory;
 };
 

@@ -4,6 +4,7 @@
 
 #include <array>
 #include <cstdint>
+#include <filesystem>
 #include <utility>
 
 #include "core/auth/random.h"
@@ -21,6 +22,12 @@ std::string new_upload_name() {
   return fmt::format("{}{:02x}", kUploadNamePrefix, fmt::join(random, ""));
 }
 
+// troupe/_environment.py has already chosen the files of a directory that it has assembled.
+directories::Tree pack_upload(Blobs& blobs, const std::string& path) {
+  return std::filesystem::exists(path + "/.troupe_modules") ? directories::pack_all(blobs, path)
+                                                            : directories::pack(blobs, path);
+}
+
 Result<BlobDirectory> open_local_blobs() {
   auto path = blobs_path();
   if (!path) return path.error();
@@ -30,7 +37,7 @@ Result<BlobDirectory> open_local_blobs() {
 }  // namespace
 
 UploadedDirectory::UploadedDirectory(const std::string& path)
-    : tree_(directories::pack(blobs_, path)), name_(new_upload_name()) {
+    : tree_(pack_upload(blobs_, path)), name_(new_upload_name()) {
   if (tree_.outside_links.empty()) return;
   log(Level::warning,
       fmt::format("working_dir has symbolic links that point outside it, such as {}; their targets are not "

@@ -3,19 +3,32 @@
 from __future__ import annotations
 
 import atexit
+import contextlib
+import contextvars
 import dataclasses
+import functools
 import inspect
 import json
+import os
+import time
+import types
+import weakref
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, NoReturn, TypeVar
 
 from . import _native
-from ._options import Given, Options, merged
-from ._runtime import PYTHON_VERSION, connect, get_runtime_context
-from .exceptions import PermissionDeniedError, TroupeError
+from ._hosting import BUILT_IN_METHODS, construct
+from ._options import GROUP_KEYWORD, Given, Options, merged
+from ._runtime import PYTHON_VERSION, Id, connect, full_name, get_runtime_context, init, is_initialized, kept_until_shutdown, named_head
+from .exceptions import ActorDiedError, AlreadyExistsError, NotFoundError, PermissionDeniedError, TroupeError
 
 T = TypeVar("T")
 _BUILD = f"Troupe {_native.version} on Python {PYTHON_VERSION}"
+_UNLIMITED = 1 << 20
+_NAME_RELEASE_SECONDS = 10
+
+_pickles_by_id = contextvars.ContextVar("pickles_by_id", default=False)
+_named_here: dict[str, weakref.ref[ActorHandle]] = {}  # The last handle that this process has created with each name.
 
 
 def is_generator(function: object) -> bool:
@@ -30,6 +43,8 @@ class Description:
     methods: dict[str, Any]  # For Python, whether each streams, and its options. For C++, the signatures of its overloads.
     is_ordered: bool = True  # A concurrent actor may start a caller's calls in any order.
     build: str | None = _BUILD  # It is None for C++.
+    groups: dict[str, int] = dataclasses.field(default_factory=dict)  # The limit of each concurrency group. The default one has no name.
+    nonce: str = ""  # It tells the actor from one with the same ID in another cluster.
 
     @staticmethod
     def ask(actor: _native.Actor) -> Description:
@@ -52,12 +67,15 @@ class ActorMethod:
     def __init__(self, actor: _native.Actor, description: Description, name: str, given: Given) -> None:
         self._arguments = actor, description, name
         self._given = given
-        method = description.methods[name]
+        method = description.methods.get(name) or {"streams": False, "options": {}}
         self.remote: Callable[..., Any]
         if description.build is None:
             self.remote = _native.CppMethod(actor, f"{description.class_name}.{name}", method, Options.of(given)).remote
         else:
             self.remote = _native.PythonMethod(actor, name, description.is_ordered, Options.of(method["options"] | given, method["streams"])).remote
+        if "concurrency_group" in given:
+            _check_group(given["concurrency_group"], description.groups)
+            self.remote = functools.partial(self.remote, **{GROUP_KEYWORD: given["concurrency_group"]})
 
     def options(self, **options: Any) -> ActorMethod:
         subject = "a C++ method" if self._arguments[1].build is None else "a method"
@@ -68,26 +86,50 @@ class ActorMethod:
         raise TypeError(f"an actor's method cannot be called directly; use {name}.remote() instead of {name}()")
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return ActorMethod, (*self._arguments, self._given)
+        actor, description, name = self._arguments
+        return _method_of, (ActorHandle(actor, description), name, self._given)
+
+
+def _method_of(handle: ActorHandle, name: str, given: Given) -> ActorMethod:
+    return ActorMethod(handle._troupe_actor, handle._troupe_describe(), name, given)
+
+
+def _check_group(name: str, groups: dict[str, int]) -> None:
+    if name not in groups:
+        raise ValueError(f"concurrency_group must be one of the actor's concurrency_groups ({', '.join(filter(None, groups)) or 'it has none'}), got {name!r}")
 
 
 class ActorHandle:
-    """Has an attribute for each method of the actor. An actor without a name ends when its last handle is dropped.
+    """Has an attribute for each method of the actor. Unless it has a `lifetime`, an actor ends when its last handle is dropped.
+    The handles from find() do not count, and one that the program pickles by itself counts until its process ends.
 
     The first use of a handle from find() or from C++ waits until the actor has been constructed."""
 
-    def __init__(self, actor: _native.Actor, description: Description | None = None) -> None:
+    __class_getitem__ = classmethod(types.GenericAlias)  # type: ignore[var-annotated]
+
+    def __init__(self, actor: _native.Actor, description: Description | None = None, nonce: str = "") -> None:
         self._troupe_actor = actor
         self._troupe_description = description
+        self._troupe_nonce = nonce  # The description must have it.
+
+    @property
+    def _actor_id(self) -> Id:
+        return Id(self._troupe_actor.id)
+
+    def _troupe_describe(self) -> Description:
+        if self._troupe_description is None:
+            description = Description.ask(self._troupe_actor)
+            if self._troupe_nonce not in ("", description.nonce):
+                raise NotFoundError("this actor handle was pickled in another cluster")
+            self._troupe_description = description
+        return self._troupe_description
 
     def __getattr__(self, name: str) -> ActorMethod:
-        description = self._troupe_description
-        if description is None:
-            # Libraries and notebooks probe objects for such names.
-            if name.startswith(("__", "_ipython_", "_repr_")) and name != "__call__":
-                raise AttributeError(name)
-            description = self._troupe_description = Description.ask(self._troupe_actor)
-        if name not in description.methods:
+        # Libraries and notebooks probe objects for such names.
+        if self._troupe_description is None and name.startswith(("__", "_ipython_", "_repr_")) and name not in ("__call__", *BUILT_IN_METHODS):
+            raise AttributeError(name)
+        description = self._troupe_describe()
+        if name not in description.methods and not (description.build and name in BUILT_IN_METHODS):
             raise AttributeError(f"the actor class {description.class_name} has no method {name!r}; it has {', '.join(description.methods)}")
         method = self.__dict__[name] = ActorMethod(self._troupe_actor, description, name, {})
         return method
@@ -96,7 +138,14 @@ class ActorHandle:
         return list(self._troupe_description.methods) if self._troupe_description else []
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return ActorHandle, (self._troupe_actor, self._troupe_description)
+        if _native.is_pickling() and not _pickles_by_id.get():
+            return ActorHandle, (self._troupe_actor, self._troupe_description, self._troupe_nonce)
+        kept_until_shutdown[f"actor {id(self._troupe_actor)}"] = self._troupe_actor
+        nonce = self._troupe_description.nonce if self._troupe_description else self._troupe_nonce
+        return _handle_with_id, (self._troupe_actor.id, nonce, _native.head_address(named_head()))
+
+    def __copy__(self) -> ActorHandle:
+        return self
 
     def __deepcopy__(self, memo: object) -> ActorHandle:
         return self
@@ -111,11 +160,34 @@ class ActorHandle:
         return f"ActorHandle({self._troupe_description.class_name + ', ' if self._troupe_description else ''}{self._troupe_actor.id})"
 
 
+def _handle_with_id(actor: str, nonce: str, head: str) -> ActorHandle:
+    """A process without a connection, such as a spawned worker of a DataLoader, connects to the actor's cluster."""
+    if not is_initialized():
+        init(head, ignore_reinit_error=True)
+    return ActorHandle(_native.actor_with_id(actor), None, nonce)
+
+
+def _spawn(class_name: str, options: Options, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _native.Actor:
+    """An actor ends some time after its last handle, so its name may be about to become free."""
+    earlier = _named_here.get(options.name)
+    limit = time.monotonic() + (_NAME_RELEASE_SECONDS if earlier and earlier() is None else 0)
+    # The head keeps the arguments of a detached actor, and cannot count the handles in them.
+    token = _pickles_by_id.set(options.is_detached)
+    try:
+        while time.monotonic() < limit:
+            with contextlib.suppress(AlreadyExistsError):
+                return _native.spawn(class_name, options, args, kwargs)
+            time.sleep(0.02)
+        return _native.spawn(class_name, options, args, kwargs)
+    finally:
+        _pickles_by_id.reset(token)
+
+
 class ActorClass(Generic[T]):
     """The result of @troupe.remote on a class."""
 
     def __init__(self, cls: type[T], given: Given, class_name: str | None = None) -> None:
-        self.__wrapped__ = cls
+        self.__wrapped__ = self.__ray_actor_class__ = cls
         self.__name__ = class_name or cls.__name__
         self.__doc__ = cls.__doc__
         self._given = given
@@ -132,15 +204,29 @@ class ActorClass(Generic[T]):
         methods = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
         is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values())
         concurrency = given.get("max_concurrency", 1000 if is_async else 1)
-        description = Description(self.__name__, methods, concurrency == 1)
+        groups = {"": concurrency, **given["concurrency_groups"]} if given.get("concurrency_groups") else {}
+        for one in methods.values():
+            if "concurrency_group" in one["options"]:
+                _check_group(one["options"]["concurrency_group"], groups)
+        description = Description(self.__name__, methods, concurrency == 1, groups=groups, nonce=os.urandom(8).hex())
         connect()
-        actor = _native.spawn(self.__name__, Options.of(given), (cls, json.dumps(vars(description)), is_async, concurrency, *args), kwargs)
-        return ActorHandle(actor, None if given.get("get_if_exists") else description)
+        options = Options.of(given)
+        hosted = functools.partial(construct, options.assignment, cls), json.dumps(vars(description)), is_async, _UNLIMITED if groups else concurrency
+        handle = ActorHandle(_spawn(self.__name__, options, (*hosted, *args), kwargs), None if options.get_if_exists else description)
+        if options.name and options.ends_with_handles:
+            _named_here[options.name] = weakref.ref(handle)
+        return handle
+
+    def _remote(self, args: Sequence[Any] | None = None, kwargs: dict[str, Any] | None = None, **options: Any) -> ActorHandle:
+        return self.options(**options).remote(*args or (), **kwargs or {})
 
     def __getattr__(self, name: str) -> Any:
-        if name.startswith("_"):
+        if name.startswith("__"):
             raise AttributeError(name)
         return getattr(self.__wrapped__, name)
+
+    def __dir__(self) -> list[str]:
+        return [*super().__dir__(), *(name for name in dir(self.__wrapped__) if not name.startswith("__"))]
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         raise TypeError(f"an actor class cannot be instantiated directly; use {self.__name__}.remote() instead of {self.__name__}()")
@@ -161,15 +247,20 @@ def method(**options: Any) -> Callable[[T], T]:
     return decorate
 
 
-def find(name: str) -> ActorHandle:
-    """Returns the live Python or C++ actor with this name. Raises NotFoundError, a ValueError, if there is none."""
+def find(name: str, namespace: str | None = None) -> ActorHandle:
+    """Returns the live Python or C++ actor with this name. Raises NotFoundError, a ValueError, if there is none.
+
+    The default namespace is the program's. That of C++ programs is the empty string."""
     connect()
-    return ActorHandle(_native.find(name))
+    return ActorHandle(_native.find(full_name(name, namespace)))
 
 
 def _actor_of(handle: ActorHandle, caller: str) -> _native.Actor:
     if not isinstance(handle, ActorHandle):
         raise ValueError(f"{caller}() takes an actor handle, got {type(handle).__name__}")
+    if handle._troupe_nonce:
+        with contextlib.suppress(ActorDiedError):
+            handle._troupe_describe()
     return handle._troupe_actor
 
 

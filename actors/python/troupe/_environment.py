@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import json
 import os
 import re
+import shutil
 import site
 import sys
 import sysconfig
-from collections.abc import Mapping
+import tempfile
+import types
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -22,16 +26,39 @@ _REQUIREMENTS_VARIABLE = "TROUPE_REQUIREMENTS_V1"
 _MAX_REQUIREMENTS_BYTES = 32 << 10
 # A worker has the driver's sys.path, so this variable tells it of a PYTHONPATH in env_vars.
 PATH_VARIABLE = "TROUPE_PYTHONPATH"
+NAMESPACE_VARIABLE = "TROUPE_NAMESPACE"
+# These tell a worker its runtime_env, as JSON: the names in env_vars, and the other keys.
+_NAMES_VARIABLE, _KEYS_VARIABLE = "TROUPE_ENV_VARS_V1", "TROUPE_RUNTIME_ENV_V1"
+_MODULES = ".troupe_modules"  # The directory of py_modules in the upload. See native/uploaded_directory.cpp.
+_PROGRAM_KEYS = "excludes", "pip", "py_modules", "working_dir"
 
 _session_variables: dict[str, str] = {}  # What the workers of this driver have in addition to its own variables.
 
 
-def _check_keys(runtime_env: object, allowed: tuple[str, ...], hint: str = "") -> dict[str, Any]:
+def session_variable(name: str) -> str:
+    return _session_variables.get(name, os.environ.get(name, ""))
+
+
+def _variable_names() -> list[str]:
+    return list(json.loads(session_variable(_NAMES_VARIABLE) or "[]"))
+
+
+def current_runtime_env() -> dict[str, Any]:
+    variables = {name: session_variable(name) for name in _variable_names()}
+    return dict(json.loads(session_variable(_KEYS_VARIABLE) or "{}")) | ({"env_vars": variables} if variables else {})
+
+
+def _as_json(value: object) -> str:
+    return json.dumps(value, default=lambda one: getattr(one, "__name__", None) or os.fspath(one))
+
+
+def _check_keys(runtime_env: object) -> dict[str, Any]:
     if not isinstance(runtime_env, Mapping):
         raise TypeError(f"runtime_env must be a dict, got {type(runtime_env).__name__}")
-    given = {key: value for key, value in runtime_env.items() if value is not None}
-    for key in given.keys() - allowed:
-        raise ValueError(f"runtime_env does not support the key {key!r} here; the keys are {', '.join(allowed)}{hint}")
+    # Ray's `config` has only its timeouts and logs of the installation.
+    given = {key: value for key, value in runtime_env.items() if value not in (None, [], {}) and key != "config"}
+    for key in given.keys() - {"env_vars", *_PROGRAM_KEYS}:
+        raise ValueError(f"runtime_env does not support the key {key!r}; the keys are env_vars, {', '.join(_PROGRAM_KEYS)}")
     return given
 
 
@@ -53,12 +80,18 @@ def _expand(variables: Mapping[str, str], inherited: Mapping[str, str]) -> dict[
     expanded = {name: re.sub(r"\$\{(\w+)\}", value_of, value) for name, value in variables.items()}
     if "PYTHONPATH" in expanded:
         expanded[PATH_VARIABLE] = expanded["PYTHONPATH"]
+    if variables:
+        expanded[_NAMES_VARIABLE] = json.dumps(sorted({*variables, *json.loads(inherited.get(_NAMES_VARIABLE, os.environ.get(_NAMES_VARIABLE, "[]")))}))
     return expanded
 
 
 def checked_option(runtime_env: object) -> dict[str, dict[str, str]]:
     """Returns a copy of the runtime_env of an actor or a function. Raises TypeError and ValueError."""
-    given = _check_keys(runtime_env, ("env_vars",), ", and troupe.init() also takes working_dir and pip")
+    given = _check_keys(runtime_env)
+    for key in given.keys() & _PROGRAM_KEYS:
+        if _as_json(given[key]) != _as_json(current_runtime_env().get(key)):
+            raise ValueError(f"runtime_env does not support the key {key!r} here, unless it has the value that troupe.init() was given; "
+                             "an actor or a function can add only env_vars")
     return {"env_vars": _check_variables(given.get("env_vars", {}))}
 
 
@@ -86,6 +119,26 @@ def _read_pip(pip: object) -> tuple[str, list[str]]:
     return file, [line for line in lines if line]
 
 
+def _path_of_module(module: object) -> Path:
+    if isinstance(module, types.ModuleType):
+        paths = list(getattr(module, "__path__", None) or filter(None, [getattr(module, "__file__", None)]))
+        if len(paths) != 1 or "." in module.__name__:
+            raise ValueError(f"a module in py_modules must be a top-level module in one file or directory, got {module.__name__}")
+        module = paths[0]
+    if not isinstance(module, str | os.PathLike):
+        raise TypeError(f"py_modules must be a list of modules and paths, got an element of type {type(module).__name__}")
+    path = Path(os.path.abspath(module))
+    if not (path.is_dir() or (path.is_file() and path.suffix in (".py", ".whl"))):
+        raise ValueError(f"a path in py_modules must be a local directory, .py file or wheel, got {os.fspath(module)!r}")
+    return path
+
+
+def _check_list(key: str, value: object) -> list[Any]:
+    if not isinstance(value, list | tuple):
+        raise TypeError(f"{key} must be a list, got {type(value).__name__}")
+    return list(value)
+
+
 @dataclasses.dataclass
 class Workers:
     """How the workers of a driver start."""
@@ -94,18 +147,27 @@ class Workers:
     paths: list[str]
     variables: dict[str, str] = dataclasses.field(default_factory=dict)
     working_dir: str = ""
+    modules: list[Path] = dataclasses.field(default_factory=list)
+    excludes: list[str] = dataclasses.field(default_factory=list)
 
     @staticmethod
     def of(runtime_env: object) -> Workers:
         """Raises TypeError and ValueError."""
-        given = _check_keys({} if runtime_env is None else runtime_env, ("env_vars", "pip", "working_dir"))
+        given = _check_keys({} if runtime_env is None else runtime_env)
         env_vars = _check_variables(given.get("env_vars", {}))
         workers = Workers(sys.executable, [os.path.abspath(path) for path in sys.path])
         workers.variables = _expand(env_vars, {})
-        if "working_dir" in given:
-            workers._add_directory(given["working_dir"])
+        workers.excludes = [os.fspath(pattern) for pattern in _check_list("excludes", given.get("excludes", []))]
+        workers.modules = [_path_of_module(module) for module in _check_list("py_modules", given.get("py_modules", []))]
+        # There is one upload, so the modules join that of a batch job.
+        if (directory := given.get("working_dir", os.environ.get("TROUPE_UPLOAD_PATH_V1") if workers.modules else None)) is not None:
+            workers._add_directory(directory)
+        if workers.modules:
+            workers._add_modules()
         if "pip" in given:
             workers._add_packages(*_read_pip(given["pip"]))
+        if keys := {key: given[key] for key in _PROGRAM_KEYS if key in given}:
+            workers.variables[_KEYS_VARIABLE] = _as_json(keys)
         return workers
 
     @property
@@ -117,6 +179,40 @@ class Workers:
         _session_variables.clear()
         _session_variables.update(self.variables)
         return [os.fsencode(f"{name}={value}") for name, value in self.variables.items()]
+
+    @contextlib.contextmanager
+    def directory_to_upload(self, receive: Callable[[_native.Mailbox], object]) -> Iterator[str]:
+        """Yields "" if there is none."""
+        if not self.modules and not (self.working_dir and self.excludes):
+            yield self.working_dir
+            return
+
+        def copy(source: str | Path, target: Path) -> None:
+            receive(_native.copy_directory(os.fsencode(source), os.fsencode(target), self.excludes))
+
+        with tempfile.TemporaryDirectory(prefix="troupe-upload-") as temporary:
+            upload = Path(temporary, "upload")
+            if self.working_dir:
+                copy(self.working_dir, upload)
+            (upload / _MODULES).mkdir(parents=True, exist_ok=True)
+            for path in self.modules:
+                if path.is_dir():
+                    shutil.rmtree(upload / _MODULES / path.name, ignore_errors=True)
+                    copy(path.resolve(), upload / _MODULES / path.name)
+                elif path.suffix == ".whl":
+                    shutil.unpack_archive(path, upload / _MODULES, "zip")
+                else:
+                    shutil.copy(path, upload / _MODULES)
+            yield str(upload)
+
+    def _add_modules(self) -> None:
+        names = [path.name for path in self.modules]
+        if len(set(names)) != len(names):
+            raise ValueError(f"the modules in py_modules must have different names, got {', '.join(names)}")
+        directory = f"{_UPLOAD}/{_MODULES}"
+        self.paths.insert(0, directory)
+        inherited = self.variables.get("PYTHONPATH", os.environ.get("PYTHONPATH"))
+        self.variables |= {"TROUPE_UPLOAD_PATH_V1": _UPLOAD, "PYTHONPATH": os.pathsep.join(filter(None, (directory, inherited)))}
 
     def _in_upload(self, path: str) -> str | None:
         real = Path(path).resolve()

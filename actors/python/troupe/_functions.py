@@ -10,6 +10,7 @@ from typing import Any, Generic, NoReturn, Protocol, TypeVar, overload
 
 from . import _native
 from ._actors import ActorClass, is_generator
+from ._hosting import run_assigned
 from ._options import ALLOWED, Given, Options, merged
 from ._runtime import connect
 from .exceptions import _pack, _raise_packed, _Reduced
@@ -64,7 +65,7 @@ class RemoteFunction(Generic[T]):
     """The result of @troupe.remote on a function."""
 
     def __init__(self, definition: _Definition, given: Given) -> None:
-        function = self.__wrapped__ = definition.function
+        function = self.__wrapped__ = self._function = definition.function
         self.__name__ = getattr(function, "__name__", type(function).__name__)
         self.__doc__ = function.__doc__
         self._definition = definition
@@ -84,6 +85,9 @@ class RemoteFunction(Generic[T]):
             self._session = _native.session()
         return self._submit(*args, **kwargs)
 
+    def _remote(self, args: Any = None, kwargs: dict[str, Any] | None = None, **options: Any) -> Any:
+        return self.options(**options).remote(*args or (), **kwargs or {})
+
     def _prepare(self) -> Callable[..., Any]:
         function = self.__wrapped__
         given: Given = {"max_retries": 3, **self._given}
@@ -94,6 +98,8 @@ class RemoteFunction(Generic[T]):
         definition = self._definition
         if isinstance(classes := given.get("retry_exceptions"), list | tuple):
             definition = _Definition(functools.partial(_retrying_only, tuple(classes), options.num_returns, function))
+        if options.assignment:
+            definition = _Definition(functools.partial(run_assigned, options.assignment, definition.function))
         return _native.Function(definition.export(), name, options).remote
 
     def _prepare_generator(self, name: str, given: Given) -> Callable[..., Any]:

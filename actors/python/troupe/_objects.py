@@ -15,6 +15,7 @@ from ._runtime import connect, hosted_actor, receive
 from .exceptions import _Reduced
 
 if TYPE_CHECKING:
+    import asyncio
     import concurrent.futures
 
 T = TypeVar("T")
@@ -128,6 +129,17 @@ def future_of(ref: ObjectRef[T]) -> concurrent.futures.Future[T]:
     if notifier.awaited:
         notifier.awaited.put(ref)
     return future
+
+
+def _as_future(ref: ObjectRef[T]) -> asyncio.Future[T]:
+    """Returns a future of the value on this thread's event loop."""
+    import asyncio
+
+    return asyncio.wrap_future(future_of(ref))
+
+
+ObjectRef.as_future = _as_future  # type: ignore[assignment]
+ObjectRef.binary = lambda self: bytes.fromhex(self.hex())  # type: ignore[assignment]
 
 
 async def await_reference(ref: ObjectRef[T]) -> T:

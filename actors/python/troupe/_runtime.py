@@ -7,12 +7,12 @@ import dataclasses
 import os
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from . import _native
-from ._environment import Workers
+from ._environment import NAMESPACE_VARIABLE, Workers, current_runtime_env, session_variable
 
 if TYPE_CHECKING:
     from ._actors import ActorHandle
@@ -29,6 +29,48 @@ _lock = threading.RLock()
 _exiting = threading.Event()
 kept_until_shutdown: dict[str, object] = {}
 hosted_actor: dict[str, Any] = {}  # The identity of this process's actor, for all of its threads.
+assignment: dict[str, Any] = {}  # The `resources` other than CPUs and the `group` of this worker, and whether that `captures` its children.
+_session: dict[str, str] = {}
+_SEPARATOR = "::"
+
+
+class Id(str):
+    """An identifier, with the methods of Ray's."""
+
+    def hex(self) -> str:
+        return str(self)
+
+    def binary(self) -> bytes:
+        return self.encode()
+
+    def is_nil(self) -> bool:
+        return not self
+
+
+def current_namespace() -> str:
+    return session_variable(NAMESPACE_VARIABLE)
+
+
+def check_namespace(namespace: object) -> str:
+    if not isinstance(namespace, str) or _SEPARATOR in namespace:
+        raise ValueError(f"namespace must be a string without {_SEPARATOR!r}, got {namespace!r}")
+    return namespace
+
+
+def full_name(name: str, namespace: str | None = None) -> str:
+    """Returns the name that the head, the commands and C++ use."""
+    namespace = current_namespace() if namespace is None else check_namespace(namespace)
+    return f"{namespace}{_SEPARATOR}{name}" if namespace and name else name
+
+
+def split_name(name: str) -> tuple[str, str]:
+    namespace, found, rest = name.partition(_SEPARATOR)
+    return (namespace, rest) if found else ("", name)
+
+
+def named_head() -> str:
+    """Returns the address that init() was given, or "" if the environment names the cluster."""
+    return _session.get("head", "")
 
 
 def receive(mailbox: _native.Mailbox) -> Any:
@@ -42,19 +84,32 @@ def is_initialized() -> bool:
 
 def connect() -> None:
     if not _native.session():
-        init(ignore_reinit_error=True)
+        implicit_init[0](ignore_reinit_error=True)
 
 
 def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
-         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None) -> None:
+         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None,
+         namespace: str | None = None) -> None:
     """Connects to a cluster. The first call of any other function does so too.
 
     `address` is the head's HOST:PORT, "auto" for the current cluster, or "local" for a new cluster on this machine. Without
     it, a new cluster is started if none is running, or if one of the other arguments describes its node.
 
     `runtime_env` applies to all actors and functions, but not to this process. `working_dir` is a directory in whose copy they
-    start, `env_vars` is a dict of variables, and `pip` is a list of requirements or a requirements file."""
-    sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory}
+    start, `py_modules` is a list of modules or their paths, `env_vars` is a dict of variables, and `pip` is a list of
+    requirements or a requirements file.
+
+    The names of actors and placement groups are visible only in their `namespace` (default: the one without a name)."""
+    start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, {})
+
+
+implicit_init: list[Callable[..., object]] = [init]  # troupe.ray replaces it with one that has Ray's defaults.
+
+
+def start_session(address: str | None, num_cpus: float | None, num_gpus: int | None, resources: Mapping[str, float] | None, object_store_memory: int | None,
+                  ignore_reinit_error: bool, runtime_env: Mapping[str, Any] | None, namespace: str | None, variables: Mapping[str, str]) -> None:
+    """The workers get the `variables`, unless the runtime_env or this process has them."""
+    sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory and int(object_store_memory)}
     local = [f"{flag}={amount}" for flag, amount in sizes.items() if amount is not None]
     local += [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
     named = address or os.environ.get("TROUPE_HEAD")
@@ -69,12 +124,19 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
         if _exiting.is_set():
             raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
         workers = Workers.of(runtime_env)
+        # A worker has no terminal.
+        defaults = {"PYTHONBREAKPOINT": "troupe.debugger.set_trace", **variables}
+        workers.variables = {name: value for name, value in defaults.items() if name not in os.environ} | workers.variables
+        if namespace is not None:
+            workers.variables[NAMESPACE_VARIABLE] = check_namespace(namespace)
         code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE
         command = [workers.executable, "-u", "-c", code, PYTHON_VERSION, *workers.paths]
         job_name = getattr(sys.modules.get("__main__"), "__file__", None) or sys.executable
         if address == "local":
             address, local = None, ["--nodes=1", *local]
-        receive(_native.start(command, job_name, COMMAND, address or "", local, workers.begin_session(), os.fsencode(workers.working_dir)))
+        _session["head"] = "" if address in (None, "auto") else str(address)
+        with workers.directory_to_upload(receive) as upload:
+            receive(_native.start(command, job_name, COMMAND, address or "", local, workers.begin_session(), os.fsencode(upload)))
 
 
 def shutdown() -> None:
@@ -96,34 +158,6 @@ def _at_exit() -> None:
     with _lock:
         _exiting.set()
     shutdown()
-
-
-def _with_names_of_ray(amounts: dict[str, float]) -> dict[str, float]:
-    names = {ours: theirs for theirs, ours in RESOURCE_NAMES.items()}
-    return {names.get(name, name): amount for name, amount in amounts.items()}
-
-
-def nodes() -> list[dict[str, Any]]:
-    """Returns the NodeName, NodeID (the same), Alive, Resources and Available of each node."""
-    connect()
-    return [{"NodeID": name, "NodeName": name, "Alive": is_alive, "Resources": _with_names_of_ray(total), "Available": _with_names_of_ray(free)}
-            for name, is_alive, total, free in _native.nodes()]
-
-
-def _sum_over_nodes(key: str) -> dict[str, float]:
-    sums: dict[str, float] = {}
-    for node in nodes():
-        for name, amount in node[key].items() if node["Alive"] else ():
-            sums[name] = sums.get(name, 0) + amount
-    return sums
-
-
-def cluster_resources() -> dict[str, float]:
-    return _sum_over_nodes("Resources")
-
-
-def available_resources() -> dict[str, float]:
-    return _sum_over_nodes("Available")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -150,6 +184,30 @@ class RuntimeContext:
     def get_actor_name(self) -> str | None:
         return self.actor_name
 
+    @property
+    def namespace(self) -> str:
+        return current_namespace()
+
+    @property
+    def runtime_env(self) -> dict[str, Any]:
+        """That of init(), with the variables of this actor or function."""
+        return current_runtime_env()
+
+    def get_assigned_resources(self) -> dict[str, float]:
+        """Returns what this actor or function has reserved."""
+        cpus = _native.own_cpus()
+        return ({"CPU": cpus} if cpus else {}) | dict(assignment.get("resources", {}))
+
+    def get_accelerator_ids(self) -> dict[str, list[str]]:
+        return {"GPU": [str(slot) for slot in self.gpus]}
+
+    def get_placement_group_id(self) -> str | None:
+        return assignment["group"].id if assignment.get("group") else None
+
+    @property
+    def should_capture_child_tasks_in_placement_group(self) -> bool:
+        return bool(assignment.get("captures"))
+
     def is_canceled(self) -> bool:
         """Returns whether the caller of the running function or method has given up. Coroutines get CancelledError instead."""
         return _native.is_canceled()
@@ -168,7 +226,10 @@ class RuntimeContext:
 
 def get_runtime_context() -> RuntimeContext:
     connect()
-    return RuntimeContext(**(hosted_actor or _native.identity()))
+    known = dict(hosted_actor or _native.identity())
+    if known.get("actor_name"):
+        known["actor_name"] = split_name(known["actor_name"])[1]
+    return RuntimeContext(**known)
 
 
 def get_gpu_ids() -> list[int]:

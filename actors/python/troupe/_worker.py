@@ -51,7 +51,11 @@ class Host:
         self.description = description
         self.concurrency = concurrency
         self.runner: Runner | None = None
-        if is_async or concurrency > 1:
+        if own.groups:
+            from ._groups import GroupRunner
+
+            self.runner = GroupRunner(own.groups, is_async)
+        elif is_async or concurrency > 1:
             from ._runners import LoopRunner, ThreadRunner
 
             self.runner = LoopRunner() if is_async else ThreadRunner(concurrency)

@@ -30,6 +30,14 @@ class TaskError(TroupeError):
     type_name = remote_traceback = _troupe_text = ""
     _troupe_packed: tuple[str, str, list[str], bytes] | None = None
 
+    @property
+    def traceback_str(self) -> str:
+        return self.remote_traceback
+
+    def as_instanceof_cause(self) -> TaskError:
+        """Returns this exception, which already is such an instance if it can be."""
+        return self
+
     def __str__(self) -> str:
         return self._troupe_text or super().__str__()
 

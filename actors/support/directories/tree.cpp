@@ -42,26 +42,31 @@ std::optional<std::string> run_git(const std::string& directory, const std::vect
   return git.wait_status == 0 ? std::optional(git.output) : std::nullopt;
 }
 
-// Returns the paths that a .gitignore excludes, even if the directory is not a repository.
-std::set<std::string> ignored_in(const std::string& directory) {
-  const std::vector<std::string> query = {"ls-files", "-o", "-i", "--exclude-standard", "--directory", "-z"};
-  auto output = run_git(directory, query);
-  if (!output) {
-    TemporaryDirectory repository;
-    const std::string& empty = repository.path();
-    if (run_git(empty, {"init", "-q", "--bare"})) {
-      std::vector<std::string> arguments = {"--git-dir=" + empty, "--work-tree=."};
-      arguments.insert(arguments.end(), query.begin(), query.end());
-      output = run_git(directory, arguments);
-    }
-  }
+// Runs `git` as if the directory were an empty repository.
+std::optional<std::string> run_git_untracked(const std::string& directory,
+                                             std::vector<std::string> arguments) {
+  TemporaryDirectory repository;
+  if (!run_git(repository.path(), {"init", "-q", "--bare"})) return std::nullopt;
+  arguments.insert(arguments.begin(), {"--git-dir=" + repository.path(), "--work-tree=."});
+  return run_git(directory, arguments);
+}
+
+std::set<std::string> listed_paths(const std::string& output) {
   std::set<std::string> out;
-  std::istringstream in(output.value_or(""));
+  std::istringstream in(output);
   for (std::string one; std::getline(in, one, '\0');) {
     if (!one.empty() && one.back() == '/') one.pop_back();
     out.insert(one);
   }
   return out;
+}
+
+// Returns the paths that a .gitignore excludes, even if the directory is not a repository.
+std::set<std::string> ignored_in(const std::string& directory) {
+  const std::vector<std::string> query = {"ls-files", "-o", "-i", "--exclude-standard", "--directory", "-z"};
+  auto output = run_git(directory, query);
+  if (!output) output = run_git_untracked(directory, query);
+  return listed_paths(output.value_or(""));
 }
 
 std::vector<std::string> files_of(const std::string& directory, const std::set<std::string>& left_out) {
@@ -118,6 +123,18 @@ Tree pack_files(Blobs& blobs, const std::string& directory, const std::vector<st
 Tree pack(Blobs& blobs, const std::string& directory, const std::string& left_out) {
   std::set<std::string> ignored = ignored_in(directory);
   ignored.insert(left_out);
+  return pack_files(blobs, directory, files_of(directory, ignored), kMaxBytes);
+}
+
+Tree pack_without(Blobs& blobs, const std::string& directory, const std::vector<std::string>& patterns) {
+  std::set<std::string> ignored = ignored_in(directory);
+  if (!patterns.empty()) {
+    std::vector<std::string> query = {"ls-files", "-o", "-i", "--directory", "-z"};
+    for (const std::string& pattern : patterns) query.push_back("--exclude=" + pattern);
+    auto output = run_git_untracked(directory, query);
+    if (!output) throw_invalid(fmt::format("cannot exclude files of {} without Git; install git", directory));
+    ignored.merge(listed_paths(*output));
+  }
   return pack_files(blobs, directory, files_of(directory, ignored), kMaxBytes);
 }
 

@@ -24,6 +24,8 @@ inline constexpr std::size_t kMaxFiles = 20'000;
 // Stores a program's directory without the files that Git ignores, Git's own files, and `left_out`, which is
 // a path inside it. Throws InvalidArgument if it exceeds the size limits.
 Tree pack(Blobs& blobs, const std::string& directory, const std::string& left_out = "");
+// Like pack(), but it also leaves out what matches a pattern in the syntax of .gitignore, which requires Git.
+Tree pack_without(Blobs& blobs, const std::string& directory, const std::vector<std::string>& patterns);
 // Stores all files of a program's output, regardless of size. Throws InvalidArgument if there are too many.
 Tree pack_all(Blobs& blobs, const std::string& directory);
 void unpack(Blobs& blobs, const std::string& tree, const std::string& directory);
