@@ -70,8 +70,8 @@ class Imports(RayCase):
         self.assertIn("Usage", self.call(sys.executable, "-m", "troupe.ray", status=2))
 
     def test_each_module_loads_and_the_others_are_refused_by_name(self):
-        self.write("libraries/data/__init__.py", "")
-        self.write("libraries/data/context.py", "class Context: pass")
+        self.write("libraries/later/__init__.py", "")
+        self.write("libraries/later/context.py", "class Context: pass")
         self.run_program("""
             import importlib.util, pickle, ray, troupe
             from troupe.ray._modules import CONTENTS
@@ -83,8 +83,11 @@ class Imports(RayCase):
                 check.assertRaisesRegex(ImportError, r"does not provide ray\\.(rllib|util.dask);", exec, statement)
             check.assertFalse(hasattr(ray, "rllib"))
             troupe.__path__.append("libraries")
-            from ray.data.context import Context
-            check.assertEqual((Context.__module__, ray.data), ("troupe.data.context", sys.modules["troupe.data"]))
+            from ray.later.context import Context
+            check.assertEqual((Context.__module__, ray.later), ("troupe.later.context", sys.modules["troupe.later"]))
+            from ray.data.dataset import Dataset
+            check.assertNotIsInstance([], Dataset)
+            check.assertRaisesRegex(NotImplementedError, "does not provide ray.data.range;", ray.data.range, 1)
         """)
 
 

@@ -67,10 +67,12 @@ class _Finder:
                 loader = modules.LOADER if is_own else loader
             elif library := _library(relative):
                 loader = _Alias(library)
-            elif sys._getframe(2).f_code.co_name == "_find_and_load_unlocked":
-                raise ModuleNotFoundError(missing(f"ray{relative}"), name=f"ray{relative}")
-            else:
+            elif sys._getframe(2).f_code.co_name != "_find_and_load_unlocked":
                 return None  # importlib.util.find_spec() only asks whether it exists.
+            elif relative.split(".")[1] == "data" and not _library(".data"):
+                loader = importlib.import_module(f"{PACKAGE}._absent").LOADER if is_own else loader
+            else:
+                raise ModuleNotFoundError(missing(f"ray{relative}"), name=f"ray{relative}")
         return importlib.machinery.ModuleSpec(name, loader, is_package=True)
 
     def find_distributions(self, context: Any = None) -> Iterator[Any]:

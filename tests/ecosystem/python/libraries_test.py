@@ -11,6 +11,11 @@ from support.packages import install_requirements
 
 HERE = Path(__file__).parent
 HOSTS = ("first", "second")  # The head and the program run on the first.
+RECORD_HOST = """
+import os
+if "TROUPE_CALLED_AS" in os.environ:  # A node has started this process.
+    open(os.path.join(os.path.dirname(__file__), os.readlink("/proc/self/ns/net")), "w").close()
+"""
 
 
 class Libraries(EcosystemCase):
@@ -23,12 +28,12 @@ class Libraries(EcosystemCase):
                     print("a library of Ray on two hosts", file=file)
             self.skipTest("cannot create network namespaces, which requires root and the ip command")
         super().setUp()
-        package = os.environ.get("TROUPE_TEST_PACKAGE") or Path(shutil.which("troupe")).parents[1] / "python"
+        self.package = Path(os.environ.get("TROUPE_TEST_PACKAGE") or Path(shutil.which("troupe")).parents[1] / "python").resolve()
         libraries = install_requirements(HERE / "requirements.txt")
         self.network = network.Namespaces(len(HOSTS), f"troupe-ray-{os.getpid()}")
         self.addCleanup(self.network.remove)
         self.env |= {
-            "PYTHONPATH": f"{Path(package).resolve()}:{libraries}", "HOME": str(self.directory), "TMPDIR": str(self.directory),
+            "PYTHONPATH": f"{self.package}:{libraries}", "HOME": str(self.directory), "TMPDIR": str(self.directory),
             "TROUPE_TOKEN": "5a" * 32, "TROUPE_HEAD": f"{self.network.address(0)}:7000", "GLOO_SOCKET_IFNAME": "eth",
             "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1", "HAMILTON_TELEMETRY_ENABLED": "false", "HF_HUB_OFFLINE": "1",
         }
@@ -39,13 +44,13 @@ class Libraries(EcosystemCase):
     def on(self, index):
         return {"prefix": self.network.command(index, []), "TROUPE_HOME": str(self.directory / HOSTS[index])}
 
-    def check(self, program):
-        def on_first_host(*command):
-            return self.call(*self.network.command(0, list(command)), TROUPE_HOME=self.on(0)["TROUPE_HOME"])
-
-        self.assertIn("\nequal\n", "\n" + on_first_host(sys.executable, "-m", "troupe.ray", shutil.copy(HERE / "programs" / program, self.work)))
-        nodes = on_first_host(sys.executable, "-c", "import troupe.ray as ray; print(*{one.node_id for one in ray.util.state.list_actors()})")
-        self.assertLessEqual(set(HOSTS), set(nodes.split()))
+    def check(self, program, python=sys.executable):
+        (self.work / "hosts").mkdir()
+        (self.work / "hosts" / "sitecustomize.py").write_text(RECORD_HOST)
+        self.env["PYTHONPATH"] += f":{self.work / 'hosts'}"
+        command = self.network.command(0, [python, "-m", "troupe.ray", shutil.copy(HERE / "programs" / program, self.work)])
+        self.assertIn("equal", self.call(*command, TROUPE_HOME=self.on(0)["TROUPE_HOME"]).splitlines())
+        self.assertEqual(len(list(self.work.glob("hosts/net:*"))), len(HOSTS))
 
     def test_modin(self):
         self.check("modin_frames.py")
@@ -64,7 +69,9 @@ class Libraries(EcosystemCase):
 
     @slow
     def test_evotorch(self):
-        self.check("evotorch_search.py")
+        """It needs torch.jit.script, so it runs with Debian's PyTorch."""
+        self.env["PYTHONPATH"] = f"{self.package}:{install_requirements(HERE / 'requirements-evotorch.txt')}"
+        self.check("evotorch_search.py", "/usr/bin/python3")
 
     @slow
     def test_verl(self):

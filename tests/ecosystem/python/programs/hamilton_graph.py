@@ -4,8 +4,9 @@ import sys
 
 import pandas
 import ray
-from hamilton import ad_hoc_utils, base, driver
+from hamilton import base, driver
 from hamilton.execution.executors import SynchronousLocalTaskExecutor
+from hamilton.function_modifiers.metadata import ray_remote_options
 from hamilton.htypes import Collect, Parallelizable
 from hamilton.plugins import h_ray
 
@@ -14,12 +15,12 @@ def spend(days: int) -> pandas.Series:
     return pandas.Series(range(days)) * 2.5
 
 
-@h_ray.ray_remote_options(resources={"first": 1})
+@ray_remote_options(resources={"first": 1})
 def average(spend: pandas.Series) -> pandas.Series:
     return spend.rolling(3).mean()
 
 
-@h_ray.ray_remote_options(resources={"second": 1})
+@ray_remote_options(resources={"second": 1})
 def deviation(spend: pandas.Series, average: pandas.Series) -> pandas.Series:
     return spend - average
 
@@ -38,11 +39,11 @@ def squares(square: Collect[int]) -> list:
 
 ray.init()
 inputs, outputs = {"days": 30_000}, ["average", "deviation"]
-static = ad_hoc_utils.create_temporary_module(spend, average, deviation)
-distributed = driver.Driver({}, static, adapter=h_ray.RayGraphAdapter(base.PandasDataFrameResult()))
-pandas.testing.assert_frame_equal(distributed.execute(outputs, inputs=inputs), driver.Driver({}, static).execute(outputs, inputs=inputs))
+module = sys.modules[__name__]
+distributed = driver.Driver({}, module, adapter=h_ray.RayGraphAdapter(base.PandasDataFrameResult()))
+pandas.testing.assert_frame_equal(distributed.execute(outputs, inputs=inputs), driver.Driver({}, module).execute(outputs, inputs=inputs))
 ray.shutdown()  # The task executor connects by itself.
-builder = driver.Builder().enable_dynamic_execution(allow_experimental_mode=True).with_modules(sys.modules[__name__])
+builder = driver.Builder().enable_dynamic_execution(allow_experimental_mode=True).with_modules(module)
 results = [builder.copy().with_remote_executor(executor).build().execute(["squares"], inputs=inputs) for executor in (h_ray.RayTaskExecutor(), SynchronousLocalTaskExecutor())]
 assert results == [{"squares": [0, 1, 4, 9, 16, 25]}] * 2, results
 print("equal")
