@@ -29,6 +29,20 @@ namespace {
   }
 }
 
+// The check may run user code, so the thread leaves its lane for it.
+bool wait_in_actor(CallState& state, std::int64_t limit) {
+  Interruptible::Check check = Interruptible::check();
+  if (check == nullptr) return state.lane().wait(state, limit);
+  for (;;) {
+    std::int64_t until = steady_ns() + Interruptible::kIntervalNs;
+    if (limit != 0 && limit <= until) return state.lane().wait(state, limit);
+    if (state.lane().wait(state, until)) return true;
+    if (state.lane().stopping()) return false;
+    Outside outside;
+    check();
+  }
+}
+
 }  // namespace
 
 bool wait(CallState& state, std::int64_t limit_ns) {
@@ -44,8 +58,10 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   const Current& code = current();
   ThreadWait visible(state, code, limit_ns);
   ActorCell* cell = code.cell;
-  if (Interruptible::Check check = Interruptible::check()) return wait_with_checks(state, limit_ns, check);
-  if (cell == nullptr) return wait_outside_actors(state, limit_ns);
+  if (cell == nullptr) {
+    Interruptible::Check check = Interruptible::check();
+    return check != nullptr ? wait_with_checks(state, limit_ns, check) : wait_outside_actors(state, limit_ns);
+  }
   if (CallState* result = current().result) {
     struct Beside {
       Current here = current();
@@ -76,7 +92,7 @@ bool wait(CallState& state, std::int64_t limit_ns) {
   cell->waits_for(&state, limit_ns == 0);
   cell->call_waits_for(current().call, &state);
   FunctionWait lending(*cell, limit_ns != 0);
-  return state.lane().wait(state, limit_ns);
+  return wait_in_actor(state, limit_ns);
 }
 
 // Code on a lane is what would read of the end, and others there may have to run first. A light actor lends

@@ -132,6 +132,8 @@ ObjectSpace ObjectFormat<Tensor>::write(const Tensor& value, std::uint64_t& size
   size = round_up(bytes) + sizeof trailer;
   auto space = object_space(size, patience);
   if (bytes != 0) space.write(0, {static_cast<const std::byte*>(packed.data()), bytes});
+  constexpr std::byte kZeros[8] = {};  // Equal tensors must have equal fingerprints.
+  space.write(bytes, std::span(kZeros).first(round_up(bytes) - bytes));
   space.write(round_up(bytes), std::as_bytes(std::span(&trailer, 1)));
   return space;
 }

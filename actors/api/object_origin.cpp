@@ -26,9 +26,10 @@ ResultObjects objects_in_encoded(const std::function<void(Writer&)>& encode) {
   ObjectCollector surveyed;
   Writer survey = Writer::survey();
   encode(survey);
-  if (surveyed.objects.size() < 2 && surveyed.slice_bytes.empty()) return {std::move(surveyed.objects)};
+  if (surveyed.objects.empty()) return {};
+  bool has_several_parts = surveyed.objects.size() > 1 || !surveyed.slice_bytes.empty();
   EncodedArguments result(encode);
-  return {std::move(result.objects), true, checksum(result.bytes.bytes()),
+  return {std::move(result.objects), has_several_parts, checksum(result.bytes.bytes()),
           checksum_in_any_order(result.bytes.bytes())};
 }
 

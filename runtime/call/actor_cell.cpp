@@ -8,6 +8,7 @@
 #include "runtime/call/call_state.h"
 #include "runtime/call/concurrency_groups.h"
 #include "runtime/call/constructor_arguments.h"
+#include "runtime/call/dynamic_classes.h"
 #include "runtime/call/invocation.h"
 #include "runtime/call/meter.h"
 #include "runtime/call/route.h"
@@ -287,6 +288,7 @@ void ActorCell::cancel(Invocation& call) {
   // A stream that waits for credit: it goes on, to its end, in a turn of its own.
   if (call.pausable() && !call.running) return call.grant(1);
   call.interrupted = true;
+  if (const DynamicClasses* classes = dynamic_classes()) classes->on_cancel(call);
   call_waits_for(&call, call.awaits);
 }
 

@@ -11,6 +11,7 @@
 
 namespace troupe {
 
+class Invocation;
 struct ClassTable;
 
 // The method of each dynamic class that C++ calls. Its arguments follow the caller's signature as a string.
@@ -21,6 +22,8 @@ inline constexpr const char* kDynamicInterface = "*";
 struct DynamicClasses {
   const ClassTable& (*table_for)(const std::string& name);  // The table lives as long as the process.
   std::string (*describe)();                                // Describes the actor of this process to callers.
+  // The caller has given up a call that has started. It runs under the lane's lock, also during that call.
+  void (*on_cancel)(const Invocation& call);
 };
 
 void install_dynamic_classes(const DynamicClasses& classes);  // It must live as long as the process.

@@ -101,6 +101,15 @@ void Lane::start() {
   started_.store(true, std::memory_order_release);
 }
 
+void Lane::run_here() {
+  {
+    std::lock_guard lock(baton_);
+    runners_ = 1;
+    started_.store(true, std::memory_order_release);
+  }
+  loop();
+}
+
 void Lane::request_stop(const std::string& why) {
   post_function([this, why] {
     is_disconnected_ = true;

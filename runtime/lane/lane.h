@@ -77,6 +77,8 @@ class Lane {
   Lane(const Lane&) = delete;
 
   void start();  // once
+  // Instead of start(): the calling thread becomes the lane's thread until the lane stops.
+  void run_here();
   bool started() const { return stepped_ || started_.load(std::memory_order_acquire); }
   // Ends the loop, joins its threads, discards what waits; calls in flight fail with `why`. Not from the
   // lane.

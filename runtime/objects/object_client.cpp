@@ -9,13 +9,11 @@
 #include <future>
 
 #include "core/base/thread_sanitizer.h"
+#include "runtime/objects/fingerprint.h"
 #include "runtime/objects/lending.h"
 #include "runtime/objects/losses.h"
 #include "runtime/objects/object_session.h"
 #include "runtime/objects/remote_store.h"
-
-#define XXH_INLINE_ALL
-#include <xxhash.h>
 
 namespace troupe {
 namespace {
@@ -278,15 +276,6 @@ Ref<ObjectHandle> ObjectSpace::seal(std::uint64_t size, std::shared_ptr<const vo
   return made;
 }
 
-// Reading all of a large object would take as long as writing it.
-static std::uint32_t sample_bytes(const std::byte* bytes, std::uint64_t size) {
-  constexpr std::uint64_t kSamples = 8, kSampleSize = 32;
-  std::uint64_t length = std::min(size, kSampleSize), hash = size;
-  for (std::uint64_t i = 0; i < kSamples && bytes != nullptr; ++i)
-    hash = XXH3_64bits_withSeed(bytes + (size - length) * i / (kSamples - 1), length, hash);
-  return static_cast<std::uint32_t>(hash) | 1;
-}
-
 void ObjectClient::seal(ObjectHandle& object, std::shared_ptr<const void> keep) {
   ObjectSession& session = *object.session_;
   object.holding_ = ObjectHandle::Holding::counted;
@@ -301,9 +290,10 @@ void ObjectClient::seal(ObjectHandle& object, std::shared_ptr<const void> keep) 
                                                                to_string(object.id_), sent.error().message)));
     return push(session, {Op::discard, {}, {}, object.slot_});
   }
-  std::uint32_t fingerprint = sample_bytes(session.remote ? session.remote->buffer(object.slot_)
-                                                          : session.table->writable_at(object.blank_.offset),
-                                           object.size_);
+  std::uint32_t fingerprint =
+      fingerprint_bytes(session.remote ? session.remote->buffer(object.slot_)
+                                       : session.table->writable_at(object.blank_.offset),
+                        object.size_);
   {
     std::lock_guard lock(mutex_);
     objects_[object.id_] = {&object, fingerprint};

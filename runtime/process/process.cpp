@@ -76,6 +76,11 @@ constexpr int kMostLanes = 64;  // handles keep a bit for each
   ::_exit(why.kind == ErrorKind::resource_exhausted ? kNoRoomStatus : 1);
 }
 
+// An interpreter runs signal handlers only there, and its libraries expect that thread.
+bool runs_actor_on_main_thread(const WorkerStart& start) {
+  return interpreter() != nullptr && start.isolation == 0;
+}
+
 // In a handler.
 Error start_error() {
   try {
@@ -112,7 +117,7 @@ class Process::Impl {
   std::unique_ptr<WorkerServant> host;
   kj::Own<RpcConnection> agent;
   std::once_flag first_outside;
-  std::thread control;                          // a driver's; a worker's control thread is its main thread
+  std::thread control;                          // a driver's; a worker's is its main thread, or is detached
   std::atomic<bool> failed{false};              // the driver ends for a failure of its actors
   std::atomic<bool> leaving{false};             // how its actors end is of no interest any more
   std::atomic<bool> has_abandoned_lane{false};  // Its threads may still use this object and the loop.
@@ -402,14 +407,31 @@ void Process::run_worker(const WorkerStart& start, const ProcessOptions& options
   tsan::LibraryScope hidden;
   if (interpreter() != nullptr) interpreter()->on_worker_start();
   begin_worker_exit_handlers();
+  log_to("worker " + std::to_string(start.process));
+  if (!start.cpus.empty() && !run_on_cpus(parse_cpu_list(start.cpus)))
+    log(Level::warning, fmt::format("CPUs {} are not available, so this worker is not pinned", start.cpus));
+  std::promise<void> started;
+  auto control = [&] {
+    try {
+      start_worker(start, options);
+    } catch (...) {
+      could_not_start(start_error());
+    }
+    started.set_value();
+    SignalsBlocked for_the_actors;
+    get().impl_->loop->run();
+    ::_exit(0);  // not reached: the agent's end kills the process group
+  };
+  if (!runs_actor_on_main_thread(start)) control();
+  std::future<void> has_started = started.get_future();
   try {
-    start_worker(start, options);
+    thread_without_signals(control).detach();
   } catch (...) {
     could_not_start(start_error());
   }
-  SignalsBlocked for_the_actors;
-  get().impl_->loop->run();
-  ::_exit(0);  // not reached: the agent's end kills the process group
+  has_started.wait();
+  get().lane_at(0)->run_here();
+  for (;;) ::pause();  // The control thread ends the process.
 }
 
 void Process::start_worker(const WorkerStart& start, const ProcessOptions& options) {
@@ -425,9 +447,6 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
   i.node = {start.node};
   i.node_name = start.node_name;
   i.tcp_host = start.tcp_host.empty() ? "127.0.0.1" : start.tcp_host;
-  log_to("worker " + std::to_string(start.process));
-  if (!start.cpus.empty() && !run_on_cpus(parse_cpu_list(start.cpus)))
-    log(Level::warning, fmt::format("CPUs {} are not available, so this worker is not pinned", start.cpus));
   if (start.set_devices)
     Devices::set_share(static_cast<double>(start.gpu_units) / static_cast<double>(Resources::kOne));
   new Process(std::move(impl));  // to the end of the program
@@ -443,7 +462,7 @@ void Process::start_worker(const WorkerStart& start, const ProcessOptions& optio
     lane.hand_off = start.isolation != 0 && !lane.drivable;
     lane.poll = options.poll;
     lanes.push_back(std::make_unique<Lane>(lane, i.participant));
-    if (!lane.drivable) lanes.back()->start();
+    if (!lane.drivable && !(n == 0 && runs_actor_on_main_thread(start))) lanes.back()->start();
   }
   if (!token) {
     log(Level::error, fmt::format("the agent passed an invalid token: {}", token.error().message));

@@ -8,6 +8,7 @@
 
 #include "core/control/kj_error.h"
 #include "core/control/recovery_wire.h"
+#include "core/os/process.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
@@ -176,7 +177,10 @@ void WorkerServant::place(wire::Placement::Reader placement) {
                                                  spec.getClassName().cStr() + "; it has " + class_names()));
     return;
   }
-  if (auto given = spec.getOptions().getEnvironment(); given.size() > 0) {
+  std::vector<std::string> variables;
+  for (auto entry : spec.getOptions().getEnvironment()) variables.emplace_back(entry.cStr());
+  erase_variable(variables, kPreloadVariable);  // A node that ignores it is only slower.
+  if (!variables.empty()) {
     if (start_.variables.empty()) {
       report_failed(identity.id, identity.incarnation,
                     Error(ErrorKind::invalid_argument,
@@ -184,8 +188,6 @@ void WorkerServant::place(wire::Placement::Reader placement) {
                           "does not work with in_process() or on an older node"));
       return;
     }
-    std::vector<std::string> variables;
-    for (auto entry : given) variables.emplace_back(entry.cStr());
     set_own_variables(std::move(variables));
   }
   if (hosted_.count(identity.id)) return;  // a repeated request

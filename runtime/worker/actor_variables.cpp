@@ -61,7 +61,7 @@ Result<void> check_variable(std::string_view name, std::string_view value) {
   }
   if (value.find('\0') != value.npos)
     return refuse(fmt::format("the value of the variable {} must not contain NUL", name));
-  if (name == "CUDA_VISIBLE_DEVICES")
+  if (name == kDevicesVariable)
     return refuse("the variable CUDA_VISIBLE_DEVICES is set by the node; reserve GPUs with the option gpus");
   if (is_set_by_node(name)) return refuse(fmt::format("the variable {} is set by the node; remove it", name));
   return {};
@@ -74,6 +74,7 @@ Result<void> set_actor_variable(std::vector<std::string>& variables, std::string
 }
 
 void set_own_variables(std::vector<std::string> variables) {
+  for (const char* name : {kDevicesVariable, kPreloadVariable}) erase_variable(variables, name);
   std::lock_guard lock(own_variables().mutex);
   own_variables().entries = std::move(variables);
 }

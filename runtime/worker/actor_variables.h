@@ -10,6 +10,10 @@
 
 namespace troupe {
 
+// These two concern only the start of a worker, so its children do not inherit them.
+inline constexpr const char* kDevicesVariable = "CUDA_VISIBLE_DEVICES";
+inline constexpr const char* kPreloadVariable = "TROUPE_PRELOAD";  // See templates.h.
+
 // Fails with invalid_argument for a malformed variable, and for one that the node sets. No error of this file
 // contains a value, which may be a secret.
 Result<void> check_variable(std::string_view name, std::string_view value);

@@ -1,5 +1,6 @@
 #include "runtime/worker/interpreter.h"
 
+#include <mutex>
 #include <utility>
 
 namespace troupe {
@@ -7,6 +8,13 @@ namespace {
 
 constinit Interpreter* installed_interpreter =
     nullptr;  // Threads may outlive main, so it is never destroyed.
+
+std::mutex function_modules_mutex;
+
+std::string& function_modules() {
+  static auto* const modules = new std::string;
+  return *modules;
+}
 
 }  // namespace
 
@@ -16,5 +24,16 @@ void install_interpreter(Interpreter interpreter) {
 }
 
 const Interpreter* interpreter() { return installed_interpreter; }
+
+void preload_for_functions(std::string modules) {
+  std::lock_guard lock(function_modules_mutex);
+  function_modules() = std::move(modules);
+}
+
+std::string preloaded_for_functions() {
+  if (interpreter() == nullptr) return {};
+  std::lock_guard lock(function_modules_mutex);
+  return function_modules();
+}
 
 }  // namespace troupe

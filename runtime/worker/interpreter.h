@@ -19,9 +19,15 @@ struct Interpreter {
   std::string (*describe_stacks)() = nullptr;      // For `troupe stack`. It must return within a second.
   std::vector<std::string> worker_variables = {};  // NAME=value. They replace the driver's in its workers.
   std::string worker_directory = {};               // If it is empty, workers start in the driver's.
+  // Imports the comma-separated modules into a template (templates.h). Returns why it must not fork, or "".
+  std::string (*preload)(const std::string& modules) = nullptr;
 };
 
 void install_interpreter(Interpreter interpreter);
 const Interpreter* interpreter();  // Returns null in a C++ program.
+
+// The modules for the templates of the function workers that this process requests, separated by commas.
+void preload_for_functions(std::string modules);
+std::string preloaded_for_functions();
 
 }  // namespace troupe

@@ -15,6 +15,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <map>
 #include <memory>
 #include <vector>
 
@@ -25,8 +26,11 @@
 #include "core/os/process_tree.h"
 #include "core/os/socket_message.h"
 #include "runtime/environment/description.h"
+#include "runtime/worker/actor_variables.h"
 #include "runtime/worker/entropy.h"
 #include "runtime/worker/interpreter.h"
+#include "runtime/worker/strays.h"
+#include "runtime/worker/templates.h"
 #include "runtime/worker/thread_libraries.h"
 
 namespace troupe {
@@ -57,7 +61,14 @@ class Zygote {
     become_subreaper();  // what workers leave behind comes to us
     // If the system itself runs out of memory: workers before agents, heads and stores.
     std::ofstream("/proc/self/oom_score_adj") << 500;
-    if (program_.empty()) {
+    if (auto refusal = zygote::prepare_template()) {
+      is_template_ = true;
+      if (!refusal->empty()) {
+        say({.what = Notice::threads}, *refusal);
+        ::_exit(0);
+      }
+      prepare_proofs();
+    } else if (program_.empty()) {
       bool drew_entropy = interpreter() == nullptr && entropy::was_drawn();  // before OpenSSL may draw some
       prepare_proofs();
       int threads = threads_of_this_process();
@@ -80,10 +91,17 @@ class Zygote {
     ended_ = ::signalfd(-1, &child, SFD_NONBLOCK | SFD_CLOEXEC);
     say({});
     for (;;) {
-      pollfd waits[2] = {{socket_, POLLIN, 0}, {ended_, POLLIN, 0}};
+      std::vector<pollfd> waits = {{socket_, POLLIN, 0}, {ended_, POLLIN, 0}};
+      templates_.add_waits(waits);
       // Another thread may take SIGCHLD.
-      if (::poll(waits, 2, cannot_fork_ ? kReapIntervalMs : -1) < 0 && errno != EINTR) ::_exit(2);
+      bool polls = cannot_fork_ || templates_.is_any_loading();
+      if (::poll(waits.data(), waits.size(), polls ? kReapIntervalMs : -1) < 0 && errno != EINTR) ::_exit(2);
+      templates_.serve();
       if (waits[1].revents != 0 || cannot_fork_) reap();
+      while (auto request = templates_.take_returned()) {
+        start(request->token, request->text, request->fds);
+        if (start_) return std::move(start_);
+      }
       while (waits[0].revents != 0 && receive()) {
         if (start_) return std::move(start_);
       }
@@ -104,7 +122,7 @@ class Zygote {
       std::string_view text(buffer_ + sizeof request, static_cast<std::size_t>(n) - sizeof request);
       if (request.what == Request::kill)
         kill_group(request.pid);
-      else if (request.what == Request::start)
+      else if (request.what == Request::start && (is_template_ || !templates_.take(request.token, text, fds)))
         start(request.token, text, fds);
     }
     return true;
@@ -122,7 +140,7 @@ class Zygote {
     options.death_signal = SIGKILL;
     auto pid = fork_process(options, "cannot fork a worker");
     if (!pid) return failed(token, pid.error(), pid.error().error_number);
-    if (*pid != 0) return started(token, *pid);
+    if (*pid != 0) return started(token, *pid, text);
     if (starves) leave_no_descriptors();
     become_worker(text, fds);
   }
@@ -130,7 +148,9 @@ class Zygote {
   // Only a new process reads again the variables that libraries read when they load, such as OMP_NUM_THREADS.
   bool needs_new_process(std::string_view text) const {
     auto start = WorkerStart::decode(text);
-    return start && (!start->variables.empty() || (threads_are_fixed_ && start->threads > 0));
+    if (start) erase_variable(start->variables, kPreloadVariable);
+    return start && !is_template_ &&
+           (!start->variables.empty() || (threads_are_fixed_ && start->threads > 0));
   }
 
   static void leave_no_descriptors() {
@@ -151,13 +171,15 @@ class Zygote {
     ::setenv("TROUPE_PROCESS", std::to_string(start->process).c_str(), 1);
     if (start->set_devices) ::setenv("CUDA_VISIBLE_DEVICES", start->devices.c_str(), 1);
     if (start->threads > 0) ::setenv(kThreads, std::to_string(start->threads).c_str(), 0);
+    for (const std::string& entry : start->variables) {
+      std::size_t equals = entry.find('=');
+      ::setenv(entry.substr(0, equals).c_str(), entry.substr(equals + 1).c_str(), 1);
+    }
+    ::unsetenv(kPreloadVariable);
     start_ = std::move(*start);
   }
 
-  void execute(std::uint64_t token, std::string_view text, const std::vector<UniqueFd>& fds) {
-    auto start = WorkerStart::decode(text);
-    if (!start) return failed(token, start.error(), EINVAL);
-    start->channel_fd = STDERR_FILENO + 1;
+  SpawnOptions new_process() const {
     SpawnOptions options;
     options.executable = program_;
     options.arguments = arguments_;
@@ -167,6 +189,15 @@ class Zygote {
       options.arguments.insert(options.arguments.begin(), program_arg0_);
       options.directory = initial_directory;
     }
+    options.death_signal = SIGKILL;
+    return options;
+  }
+
+  void execute(std::uint64_t token, std::string_view text, const std::vector<UniqueFd>& fds) {
+    auto start = WorkerStart::decode(text);
+    if (!start) return failed(token, start.error(), EINVAL);
+    start->channel_fd = STDERR_FILENO + 1;
+    SpawnOptions options = new_process();
     std::vector<std::string> more = {std::string(kRoleVariable) + "=worker",
                                      std::string(kWorkerVariable) + "=" + start->encode()};
     more.push_back("TROUPE_PROCESS=" + std::to_string(start->process));
@@ -174,17 +205,19 @@ class Zygote {
     if (start->threads > 0 && std::getenv(kThreads) == nullptr)
       more.push_back(std::string(kThreads) + "=" + std::to_string(start->threads));
     more.insert(more.end(), start->variables.begin(), start->variables.end());
-    options.environment = overlay_environment(more, {});
+    options.environment = overlay_environment(more, {kPreloadVariable});
     options.fds = {
         {fds[1].get(), STDOUT_FILENO}, {fds[2].get(), STDERR_FILENO}, {fds[0].get(), start->channel_fd}};
-    options.death_signal = SIGKILL;
     auto pid = spawn_process(options);
     if (!pid) return failed(token, pid.error(), 0);
-    started(token, *pid);
+    started(token, *pid, text);
   }
 
-  void started(std::uint64_t token, pid_t pid) {
+  void started(std::uint64_t token, pid_t pid, std::string_view text) {
     children_.push_back(pid);
+    if (interpreter() != nullptr) {
+      if (auto start = WorkerStart::decode(text)) process_ids_[pid] = start->process;
+    }
     Notice notice;
     notice.what = Notice::started;
     notice.pid = pid;
@@ -211,7 +244,8 @@ class Zygote {
   }
 
   void kill_group(pid_t pid) {
-    if (std::find(children_.begin(), children_.end(), pid) == children_.end()) return;
+    if (std::find(children_.begin(), children_.end(), pid) == children_.end()) return templates_.kill(pid);
+    if (interpreter() != nullptr) zygote::kill_descendants(pid);
     ::kill(-pid, SIGKILL);
     ::kill(pid, SIGKILL);  // it may not have made its group yet
   }
@@ -230,9 +264,13 @@ class Zygote {
       if (at != children_.end()) ::kill(-child.si_pid, SIGKILL);
       int status = 0;
       ::waitpid(child.si_pid, &status, 0);
-      if (at == children_.end()) continue;
+      if (at == children_.end()) {
+        templates_.on_reaped(child.si_pid, status);
+        continue;
+      }
       *at = children_.back();
       children_.pop_back();
+      if (auto id = process_ids_.extract(child.si_pid)) zygote::kill_strays(id.mapped(), children_);
       Notice notice;
       notice.what = Notice::ended;
       notice.pid = child.si_pid;
@@ -261,9 +299,13 @@ class Zygote {
   std::vector<std::string> arguments_;
   bool threads_are_fixed_ = false;  // a library has already chosen its number of threads
   bool cannot_fork_ = false;
+  bool is_template_ = false;
   int ended_ = -1;
   sigset_t mask_;
   std::vector<pid_t> children_;
+  std::map<pid_t, std::uint64_t> process_ids_;  // Of the children, if they run an interpreter.
+  zygote::Templates templates_{[this] { return new_process(); },
+                               [this](const Notice& notice, std::string_view text) { say(notice, text); }};
   std::optional<WorkerStart> start_;
   alignas(8) char buffer_[zygote::kLongest];
 };

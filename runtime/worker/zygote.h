@@ -2,7 +2,7 @@
 // demand; or, as a launcher, the agent's executable that executes a program for each worker. Either is the
 // parent of its workers and outlives its agent just long enough to kill them. A program that has started
 // threads or drawn entropy (entropy.h) is not forked, and neither is a worker that needs its own OpenMP
-// thread count or has variables of its own.
+// thread count or has variables of its own. The zygote of an interpreter also has templates (templates.h).
 //
 // Messages on a SOCK_SEQPACKET socket. Agent to zygote: Request + WorkerStart::encode, with the descriptors
 // channel, stdout, stderr. Zygote to agent: Notice (+ text of a failure). End of the socket means: kill all

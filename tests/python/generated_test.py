@@ -6,6 +6,9 @@ import copy
 import hashlib
 import os
 import random
+import signal
+import sys
+import threading
 import unittest
 
 import numpy
@@ -15,6 +18,8 @@ import troupe
 
 SEED = os.environ.get("TROUPE_TEST_SEED", "1")
 PROGRAMS, STEPS = 6, 60
+TREES, DEPTH = 8, 3
+HABITS = ["random", "numpy", "global", "signal", "loop", "thread", "large"]
 Pair = collections.namedtuple("Pair", "first second")
 
 
@@ -158,7 +163,78 @@ def run_program(seed, system):
     return [digest(reference) for reference in references]
 
 
+def use_process(habit, seed):
+    """Changes the state of this process, and returns a function that reads it back."""
+    if habit == "random":
+        random.seed(seed)
+        return random.random
+    if habit == "numpy":
+        numpy.random.seed(seed % 2**32)
+        return numpy.random.random
+    if habit == "global":
+        sys.generated_seed = seed
+        return lambda: sys.generated_seed
+    if habit == "signal":
+        received = []
+        signal.signal(signal.SIGUSR1, lambda *_: received.append(seed))
+        return lambda: signal.raise_signal(signal.SIGUSR1) or received
+    if habit == "loop":
+        asyncio.set_event_loop(loop := asyncio.new_event_loop())
+        return lambda: (asyncio.get_event_loop() is loop, loop.run_until_complete(asyncio.sleep(0, seed)), loop.close())
+    if habit == "thread":
+        return lambda: threading.current_thread() is threading.main_thread()
+    large = random.Random(seed).choice([b"b", "s", bytearray(b"a")]) * 150_000
+    return lambda: large
+
+
+def children_of(seed, depth):
+    """Returns the kind and the seed of each child."""
+    generator = random.Random(seed)
+    kinds = generator.choices(["function"] * 4 + ["generator", "method", "constructor"], k=generator.randint(1, 2) if depth else 0)
+    return [(kind, generator.getrandbits(48)) for kind in kinds]
+
+
+def grow(habits, seed, depth):
+    """Waits for its children between changing its process and looking at it."""
+    readers = [use_process(habit, seed) for habit in habits]
+    results = troupe.get([start_call(kind, habits, child, depth - 1) for kind, child in children_of(seed, depth)])
+    return [[read() for read in readers], *results]
+
+
+def grow_serially(habits, seed, depth):
+    return [[use_process(habit, seed)() for habit in habits], *(grow_serially(habits, child, depth - 1) for _, child in children_of(seed, depth))]
+
+
+def grow_as_item(*arguments):
+    yield grow(*arguments)
+
+
+class Grower:
+    def __init__(self, *arguments):
+        self.grown = arguments and grow(*arguments)
+
+    def result(self, *arguments):
+        return self.grown or grow(*arguments)
+
+
+def start_call(kind, *arguments):
+    if kind == "function":
+        return troupe.remote(grow).remote(*arguments)
+    if kind == "generator":
+        (item,) = troupe.remote(grow_as_item, cpus=0).remote(*arguments)
+        return item
+    actors = troupe.remote(Grower)
+    return actors.remote().result.remote(*arguments) if kind == "method" else actors.remote(*arguments).result.remote()
+
+
 class Generated(unittest.TestCase):
+    def test_each_call_has_a_process_to_itself(self):
+        for index in range(TREES):
+            generator = random.Random(f"{SEED} {index}")
+            tree = sorted({HABITS[index % len(HABITS)], generator.choice(HABITS)}), generator.getrandbits(48), DEPTH
+            with self.subTest(tree):
+                self.assertEqual(digest(start_call("function", *tree).get(TIMEOUT)), digest(grow_serially(*tree)))
+
     def test_programs_match_a_serial_run(self):
         for index in range(PROGRAMS):
             seed = f"{SEED} {index}"

@@ -199,8 +199,6 @@ class Library(unittest.TestCase):
         pending = gate.wait.remote()
         (returned,) = gate.keep.remote(troupe.put([pending])).get(TIMEOUT)
         self.assertEqual((returned, troupe.wait([returned], timeout=0)[0], gate.own_items.remote().get(TIMEOUT)), (pending, [], [1]))
-        with self.assertRaisesRegex(ValueError, "only the process that has made a call"):
-            troupe.cancel(returned)
         gate.open.remote()
         with self.assertRaisesRegex(KeyError, "late"):
             returned.get(TIMEOUT)

@@ -1,4 +1,4 @@
-// Lets a language binding interrupt the waits of a driver's thread, for example on Ctrl-C.
+// Lets a language binding interrupt the waits of a thread, for example on Ctrl-C.
 //
 // It lives on the stack of that thread.
 #pragma once

@@ -292,43 +292,41 @@ void Lineage::call(const std::shared_ptr<Attempt>& attempt) {
   }
 }
 
-// Results of different runs may be combined, which is right only if the call is deterministic.
+bool Lineage::is_unchanged(std::size_t index, const ObjectHandle& repeated) const {
+  const Output& output = outputs_[index];
+  return repeated.id() == output.id || (repeated.size() == output.size &&
+                                        ObjectClient::get().fingerprint_of(repeated) == output.fingerprint);
+}
+
+// The program still has the rest of the first run's result. New objects fit it if they equal the lost ones,
+// which restores the first run, or if they replace all that differs, which gives the second run. The latter
+// excludes several parts, because some of them may already have been used.
 Result<void> Lineage::check_results(const ResultObjects& repeated) const {
   const ObjectList& results = repeated.objects;
   const ObjectId& id = outputs_.front().id;
-  // Other differences are allowed, because a result may also have a time or the name of a node.
-  if (repeated.checksum != checksum_ && repeated.checksum_in_any_order == checksum_in_any_order_)
+  if (repeated.has_several_parts && repeated.checksum != checksum_ &&
+      repeated.checksum_in_any_order == checksum_in_any_order_)
     return not_recomputed(id, kOtherOrder);
   if (results.size() != outputs_.size()) {
     return not_recomputed(
-        id, fmt::format(": its call returned {} references instead of {}", results.size(), outputs_.size()));
+        id, fmt::format(": its call is not deterministic, because it returned {} objects instead of {}",
+                        results.size(), outputs_.size()));
   }
-  if (!repeated.has_several_parts) return {};
+  bool is_replaceable = !repeated.has_several_parts && repeated.checksum == checksum_;
   for (std::size_t i = 0; i < results.size(); ++i) {
-    if (results[i]->size() == outputs_[i].size) continue;
-    return not_recomputed(
-        id, fmt::format(": its call is not deterministic, because result {} has {} bytes instead of {}", i,
-                        results[i]->size(), outputs_[i].size));
+    if (is_unchanged(i, *results[i]) || (is_replaceable && !available(i))) continue;
+    if (results[i]->size() != outputs_[i].size) {
+      return not_recomputed(
+          id, fmt::format(": its call is not deterministic, because result {} has {} bytes instead of {}", i,
+                          results[i]->size(), outputs_[i].size));
+    }
+    auto is_moved_here = [&](const Ref<ObjectHandle>& other) { return is_unchanged(i, *other); };
+    if (std::ranges::any_of(results, is_moved_here)) return not_recomputed(id, kOtherOrder);
+    return not_recomputed(id,
+                          fmt::format(": its call is not deterministic, because the contents of result {} "
+                                      "have changed, so they would not fit the rest of its first run",
+                                      i));
   }
-  return check_contents(results);
-}
-
-// Other contents are no proof of another result, because they may differ only in padding or in a time.
-Result<void> Lineage::check_contents(const ObjectList& results) const {
-  std::vector<std::uint32_t> before, now;
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    before.push_back(outputs_[i].fingerprint);
-    now.push_back(ObjectClient::get().fingerprint_of(*results[i]));
-    if (before.back() == 0 || now.back() == 0) return {};
-  }
-  if (before == now) return {};
-  std::ranges::sort(before);
-  std::ranges::sort(now);
-  if (before == now) return not_recomputed(outputs_.front().id, kOtherOrder);
-  log(Level::warning,
-      fmt::format("the call that had returned object {} was repeated, and the contents of its results have "
-                  "changed; unless it is deterministic, results of its two runs do not fit together",
-                  to_string(outputs_.front().id)));
   return {};
 }
 

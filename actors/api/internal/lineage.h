@@ -59,7 +59,7 @@ class Lineage : public std::enable_shared_from_this<Lineage> {
   void call(const std::shared_ptr<Attempt>& attempt);
   void called(const Attempt& attempt, Result<ResultObjects> repeated);
   Result<void> check_results(const ResultObjects& repeated) const;
-  Result<void> check_contents(const ObjectList& results) const;
+  bool is_unchanged(std::size_t index, const ObjectHandle& repeated) const;
   void finish(const Result<ObjectList>& results);
 
   const LineageRequest request_;

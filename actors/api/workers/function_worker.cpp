@@ -1,10 +1,12 @@
 #include "actors/api/workers/function_worker.h"
 
+#include <fmt/format.h>
 #include <malloc.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
+#include <mutex>
 
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/one_shot_timer.h"
@@ -15,9 +17,13 @@
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/pool_trim.h"
+#include "core/os/process.h"
+#include "core/text/strings.h"
 #include "runtime/call/route.h"
+#include "runtime/objects/fingerprint.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/actor_variables.h"
+#include "runtime/worker/interpreter.h"
 #include "troupe/detail/keep_resources.h"
 
 namespace troupe::detail {
@@ -41,6 +47,28 @@ std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
 std::atomic<int> in_process_workers;
 
+struct Gpus {
+  std::vector<std::uint16_t> slots;
+  std::string devices;  // CUDA_VISIBLE_DEVICES before any function has run.
+};
+std::mutex process_gpus_mutex;
+
+Gpus& process_gpus() {
+  static auto* const gpus = new Gpus;  // Threads may outlive main.
+  return *gpus;
+}
+
+// Returns as many of this worker's GPUs as a stand-in with these resources needs.
+Gpus gpus_to_lend(const Resources& resources) {
+  std::lock_guard lock(process_gpus_mutex);
+  auto count = static_cast<std::size_t>((resources.units("gpu") + Resources::kOne - 1) / Resources::kOne);
+  std::vector<std::uint16_t> slots = process_gpus().slots;
+  auto devices = text::split(process_gpus().devices, ',');
+  slots.resize(std::min(count, slots.size()));
+  devices.resize(std::min(count, devices.size()));
+  return {std::move(slots), fmt::format("{}", fmt::join(devices, ","))};
+}
+
 // With a depth, the worker is a stand-in. It tells its `parent`, if any, when it waits.
 ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
                      int depth, ActorId parent, const std::vector<std::string>& variables = {}) {
@@ -48,6 +76,10 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
   auto all_variables = variables_of_child(variables);
   if (!all_variables) throw_failure(all_variables.error());
   request.variables = std::move(*all_variables);
+  Gpus lent = parent ? gpus_to_lend(resources) : Gpus();
+  if (!lent.slots.empty()) replace_variable(request.variables, kDevicesVariable, lent.devices);
+  if (std::string modules = preloaded_for_functions(); !modules.empty())
+    replace_variable(request.variables, kPreloadVariable, modules);
   request.class_name = function_table().name;
   Writer args;
   encode(args, resources.all());
@@ -55,6 +87,7 @@ ActorId spawn_worker(const Resources& resources, const std::string& node, const 
   encode(args, depth);
   encode(args, owner || Process::get().program());
   encode(args, std::pair(seat.gang.value, seat.bundle));
+  encode(args, lent.slots);
   request.args.assign(args.bytes().begin(), args.bytes().end());
   if (depth == 0) {
     request.resources = resources;
@@ -147,6 +180,12 @@ class FunctionWorker::StandInReport final : public VoidInvocation {
 void* FunctionWorker::construct(Reader& args) {
   auto [amounts, parent, depth, is_owned] = decode_tuple<std::tuple<Amounts, std::uint64_t, int, bool>>(args);
   auto [gang, bundle] = decode_one<std::pair<std::uint64_t, std::uint32_t>>(args);
+  auto lent_gpus = decode_one<std::vector<std::uint16_t>>(args);
+  if (!Process::get().program()) {
+    std::lock_guard lock(process_gpus_mutex);
+    process_gpus() = {parent != 0 ? lent_gpus : current().cell->identity().gpus,
+                      environment_value(kDevicesVariable)};
+  }
   Resources resources;
   for (const auto& [name, units] : amounts) resources.set_units(name, units);
   Inside inside;
@@ -169,6 +208,11 @@ ActorId FunctionWorker::spawn_stand_in_for(const ActorIdentity& actor, const Res
 
 bool FunctionWorker::is_in_this_process() { return static_cast<bool>(process_worker.load()); }
 
+std::vector<std::uint16_t> FunctionWorker::gpus_of_this_process() {
+  std::lock_guard lock(process_gpus_mutex);
+  return process_gpus().slots;
+}
+
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
   bool runs_functions = cell != nullptr && &cell->table() == &function_table();
   return runs_functions ? static_cast<FunctionWorker*>(cell->object()) : nullptr;
@@ -190,14 +234,16 @@ FunctionWorker::FunctionWorker(Resources resources, GangSeat seat, ActorId paren
       depth_(depth),
       is_owned_(is_owned),
       is_in_process_(static_cast<bool>(Process::get().program())),
+      is_exclusive_(interpreter() != nullptr),
       pools_(std::make_shared<FunctionPools>(cell_.lane(), this)) {
-  cell_.lane().lend_when_blocked();
+  if (!is_exclusive_) cell_.lane().lend_when_blocked();
   cell_.set_cpus(resources_.amount("cpu"));
   if (is_in_process_) {
     ++in_process_workers;
   } else {
     process_parent = parent_;
     process_worker = id();
+    fingerprint_whole_objects();
   }
   cell_.set_gate(this);
   if (!parent_) check_orphaned(~std::uint32_t{0});  // A stand-in exits with its parent.
@@ -229,7 +275,9 @@ bool FunctionWorker::holds_only_cpus() const {
 // A waiting function may hold a lock. Also, killing a stuck function must not kill the work that earlier
 // functions have left running.
 std::optional<Error> FunctionWorker::refusal_of(const Invocation& call) {
-  if (parent_ || !is_submitted_function(call)) return std::nullopt;
+  if (!is_submitted_function(call)) return std::nullopt;
+  if (is_spent_ || (is_exclusive_ && call.running && !submitted_.empty())) return WorkerPool::refusal();
+  if (parent_) return std::nullopt;
   bool has_leftovers =
       submitted_.empty() && (pools_->has_functions() || (live_actors_ > 0 && holds_only_cpus()));
   bool is_about_to_start = call.running;
@@ -301,6 +349,7 @@ void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
 }
 
 bool FunctionWorker::runs_inline(const Piece& piece, const Resources& resources) const {
+  if (is_exclusive_) return false;
   if (depth_ >= kMaxStandInDepth || resources.units("gpu") > 0) return true;
   // Its parent must be able to see it time out, or crash on its only try.
   if (!submitted_.empty() && (piece.deadline != 0 || piece.retries == 0)) return false;
@@ -323,6 +372,8 @@ void FunctionWorker::on_wait(bool begins, bool has_timeout) {
   if (has_timeout) timed_waits_ += change;
   has_new_waits_ = true;
   update_local_slots();
+  // The functions that were sent ahead must be returned, because this one may be waiting for them.
+  if (begins && is_exclusive_ && cell_.mailbox_size() > 0) cell_.wake();
   if (begins)
     ArgumentLoader::release_while_waiting();
   else
@@ -371,7 +422,7 @@ void FunctionWorker::keep_while_alive(ActorId actor) {
 
 bool FunctionWorker::has_obligations() {
   pools_->release_idle_workers(kSlowPollInterval);
-  bool is_busy = live_actors_ > 0 || pools_->is_busy();
+  bool is_busy = live_actors_ > 0 || pools_->is_busy() || (is_exclusive_ && runs_function());
   if (is_in_process_) return is_busy;  // The lanes and their calls outlive this worker.
   // Threads that functions start use the next lane, and its state arrives by the next check.
   Lane* thread_lane = Process::get().lane_at(static_cast<std::uint16_t>(cell_.lane().index() + 1));

@@ -42,6 +42,9 @@ class FunctionWorker final : private CallGate {
   // Returns null if the cell is null or runs no functions.
   static FunctionWorker* of(const ActorCell* cell);
 
+  // Returns the GPU slots of this process's worker. Those of a stand-in are its parent's. Thread-safe.
+  static std::vector<std::uint16_t> gpus_of_this_process();
+
   FunctionWorker(Resources resources, GangSeat seat, ActorId parent, int depth, bool is_owned);
   ~FunctionWorker();
   FunctionWorker(const FunctionWorker&) = delete;
@@ -61,6 +64,9 @@ class FunctionWorker final : private CallGate {
   ArgumentLoader& argument_loader() { return argument_loader_; }
   void on_wait(bool begins, bool has_timeout);
   void keep_while_alive(ActorId actor);
+  void take_no_more_functions() {
+    is_spent_ = true;
+  }  // They are returned unstarted, which retires the worker.
 
  private:
   class Retire;
@@ -92,6 +98,9 @@ class FunctionWorker final : private CallGate {
   const int depth_;       // The number of stand-ins from the worker with the reservation to this one.
   const bool is_owned_;   // The worker is terminated when its submitter exits.
   const bool is_in_process_;
+  // The functions of an interpreter run one at a time on the main thread, and never share their process.
+  const bool is_exclusive_;
+  bool is_spent_ = false;
   std::shared_ptr<FunctionPools> pools_;
 
   std::vector<const Invocation*>

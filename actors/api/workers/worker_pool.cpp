@@ -17,6 +17,7 @@ namespace {
 
 constexpr std::int64_t kCheckIntervalNs = 250'000'000;
 constexpr const char* kRefusalType = "troupe::detail::Crew";
+constexpr const char* kForcedType = "troupe::detail::Forced";
 constexpr std::int64_t kLossPropagationNs = 2'000'000'000;
 
 // Returns whether the member has died or is unreachable.
@@ -36,6 +37,12 @@ Error disconnected() { return {ErrorKind::cancelled, "the process is disconnecti
 Error WorkerPool::refusal() {
   Error error(ErrorKind::overloaded, "the worker is occupied");
   error.type = kRefusalType;
+  return error;
+}
+
+Error WorkerPool::forced_cancellation() {
+  Error error(ErrorKind::cancelled, "the caller canceled the call with force");
+  error.type = kForcedType;
   return error;
 }
 
@@ -257,6 +264,8 @@ void WorkerPool::ended(Piece& piece) {
   } else if (lost) {
     release(member);
     retire_idle_members_on(member.node);
+  } else if (why != nullptr && why->type == kForcedType && member.pieces == 0) {
+    release(member);
   } else if (why != nullptr && is_given_up(*why)) {
     // The method may still be running. A pool's actors have state, so only a timeout replaces them.
     bool is_overdue = !rules_.fixed || why->kind == ErrorKind::deadline_exceeded;

@@ -89,9 +89,14 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void close(const Error& why);  // Kills all members and fails all pieces.
   bool lacks_members() const { return plan_.waiting() > 0 && plan_.has_requests_for_any_node(); }
   bool is_stalled() const { return plan_.waiting() > 0 && plan_.members() == 0; }
-  bool has_busy_stand_in() const { return stand_in_ && stand_in_->pieces > 0; }
+  // One that is starting counts too. Otherwise, each level of a recursion would lend its CPUs meanwhile.
+  bool has_busy_stand_in() const {
+    return stand_in_ && (stand_in_->pieces > 0 || (stand_in_->asked != 0 && plan_.waiting() > 0));
+  }
   // A member fails a call with this error to return the piece unstarted. The piece does not lose a retry.
   static Error refusal();
+  // Canceling a piece with this error kills its member at once, unless the member has other pieces.
+  static Error forced_cancellation();
   bool has_pieces() const { return plan_.waiting() > 0 || under_way_ > 0; }
   bool is_busy() const { return has_pieces() || retiring_ > 0 || !members_.empty(); }
   void lend(int change);  // Changes the number of local slots.

@@ -61,8 +61,10 @@ nb::object export_array(const Tensor& tensor, nb::handle owner) {
 
 nb::object ObjectMemory::open(const AnyObject& object, std::chrono::milliseconds timeout) {
   if (!object) detail::no_object();
-  ObjectBytes bytes = without_gil([&] { return detail::open_object_now(object.handle(), timeout); });
-  return nb::cast(new ObjectMemory(object, std::move(bytes)), nb::rv_policy::take_ownership);
+  expect_session(current_session());
+  std::optional<ObjectBytes> bytes = ObjectClient::get().try_open(*object.handle());
+  if (!bytes) bytes = without_gil([&] { return detail::open_object_now(object.handle(), timeout); });
+  return nb::cast(new ObjectMemory(object, std::move(*bytes)), nb::rv_policy::take_ownership);
 }
 
 const ObjectMemory* ObjectMemory::containing(std::span<const std::byte> bytes) {
@@ -80,7 +82,9 @@ void ObjectMemory::bind(nb::module_& module) {
 }
 
 ObjectMemory::ObjectMemory(const AnyObject& object, ObjectBytes bytes)
-    : object_(object.handle()), bytes_(std::move(bytes)) {
+    : object_(object.handle()),
+      bytes_(std::move(bytes)),
+      fingerprint_(ObjectClient::get().fingerprint_of(*object_.handle())) {
   open_objects().emplace(bytes_.bytes.data(), this);
 }
 

@@ -30,6 +30,7 @@ class ObjectMemory {
 
   const AnyObject& object() const { return object_; }
   std::span<const std::byte> bytes() const { return bytes_.bytes; }
+  std::uint32_t fingerprint() const { return fingerprint_; }  // Of these bytes, or 0 if it is unknown.
   Tensor tensor() const;  // Throws DecodeError if the object has another format.
   // Returns the same elements, but writes to them affect no other reader.
   Tensor private_tensor() const;
@@ -37,6 +38,7 @@ class ObjectMemory {
  private:
   AnyObject object_;
   ObjectBytes bytes_;
+  std::uint32_t fingerprint_;
 };
 
 // Returns a view of anything with DLPack or the buffer protocol, or nothing. Throws for an unsupported dtype.

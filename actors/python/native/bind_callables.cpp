@@ -9,8 +9,11 @@
 #include <xxhash.h>
 
 #include "actors/python/native/bindings.h"
+#include "actors/python/native/constructor.h"
 #include "actors/python/native/host.h"
 #include "core/base/log.h"
+#include "runtime/worker/actor_variables.h"
+#include "runtime/worker/interpreter.h"
 #include "troupe/runtime.h"
 
 namespace troupe::python {
@@ -184,7 +187,9 @@ struct CppMethod {
 // Equal definitions have the same ID, so a worker loads a function once, also if other workers submit it.
 PyObjectRef export_function(nb::handle function) {
   constexpr std::size_t kMaxInlineDefinition = 4 << 10;
+  Survey survey;
   Value value = to_value(function);
+  preload_for_functions(survey.libraries("for_functions"));
   XXH128_hash_t hash = XXH3_128bits(value.bytes.data(), value.bytes.size());
   Outcome::Id id = value.parts.empty() ? Outcome::Id(hash.high64, hash.low64) : Outcome::next_id();
   store_if_large(value, kMaxInlineDefinition);
@@ -196,6 +201,9 @@ struct Function {
       : definition{.tag = Value::Tag::reference, .parts = {{exported.outcome}}},
         name(its_name),
         returns(Settings(settings).get<std::uint16_t>("num_returns")),
+        streams(Settings(settings).get<bool>("streams")),
+        has_backpressure(Settings(settings).get<bool>("backpressure")),
+        max_calls(Settings(settings).get<std::uint32_t>("max_calls")),
         options(Settings(settings).function_options()),
         kind(kind_of(its_name)) {}
 
@@ -211,6 +219,11 @@ struct Function {
     call.arguments.insert(call.arguments.begin(), definition);
     call.name = name;
     call.returns = returns;
+    call.streams = streams;
+    call.has_backpressure = has_backpressure;
+    call.max_calls = max_calls;
+    if (streams)
+      return to_generator(without_gil([&] { return stream_from_function(std::move(call), options, kind); }));
     return to_references(send_value(is_quick, [&] { return call_function(std::move(call), options, kind); }),
                          returns);
   }
@@ -218,6 +231,8 @@ struct Function {
   Value definition;
   std::string name;
   std::uint16_t returns;
+  bool streams, has_backpressure;
+  std::uint32_t max_calls;
   FunctionOptions options;
   detail::WorkKind& kind;
   std::uint32_t session = current_session();
@@ -225,15 +240,16 @@ struct Function {
 
 PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb::tuple& args,
                     const nb::dict& kwargs) {
-  const ActorOptions options = Settings(settings).actor_options();
+  ActorOptions options = Settings(settings).actor_options();
+  Survey survey;
   // The head keeps the arguments of a detached actor longer than any object lives.
   Call call = to_call(nb::borrow<nb::args>(args), nb::borrow<nb::kwargs>(kwargs),
-                      options.detached() ? kNeverStored : kMaxInlineBytes);
+                      std::as_const(options).detached() ? kNeverStored : kMaxInlineBytes);
+  if (std::string libraries = survey.libraries("for_actor"); !libraries.empty())
+    options.env(kPreloadVariable, libraries);
   WithoutGil released;
   if (Outcomes pending = call.pending(); !pending.empty()) wait_for_some(pending, pending.size(), 0);
-  Writer arguments;
-  call.write(arguments);
-  return {spawn_counted(python_class(class_name), options, arguments)};
+  return {spawn_with(python_class(class_name), options, call)};
 }
 
 PyActor actor_with_id(ActorId id) {

@@ -37,10 +37,10 @@ PyObjectRef borrow_reference(const PyActor& promise, const Outcome::Id& id) {
   return {outcome};
 }
 
-void cancel_reference(const PyObjectRef& ref) {
-  if (ref.outcome->is_borrowed && !ref.outcome->is_done())
-    throw nb::value_error("only the process that has made a call can cancel it");
-  ref.outcome->cancel();
+void cancel_reference(const PyObjectRef& ref, bool with_force) {
+  if (!ref.outcome->is_borrowed) return ref.outcome->cancel(with_force);
+  if (std::shared_ptr<Actor> promise = ref.outcome->promise.lock(); promise && !ref.outcome->is_done())
+    cancel_published(promise, with_force);
 }
 
 Outcomes outcomes_of(const nb::tuple& refs, const char* caller) {
@@ -120,8 +120,10 @@ class PyStream {
       if (!next->is_done()) without_gil([&] { next->wait(0); });
       if (next != next_) continue;  // Another thread has taken it.
       next_ = nullptr;
-      if (next->error() == nullptr && *item_)
+      if (next->error() == nullptr && *item_) {
+        if (items_->function) items_->function->get().grant_item();
         return to_reference(std::make_shared<Outcome>(std::move(**item_)));
+      }
       items_ = nullptr;
       if (next->error() != nullptr) return to_reference(std::move(next));
     }
@@ -129,8 +131,9 @@ class PyStream {
   }
 
   bool has_ended() const { return !items_; }
-  void cancel() {
+  void cancel(bool with_force) {
     if (!items_) return;
+    if (items_->function) items_->function->get().cancel(with_force);
     Stream<StreamItem> dropped = std::move(items_->stream.get());
     items_->actor = nullptr;
     next_ = std::make_shared<Outcome>(Error(ErrorKind::cancelled, "the caller canceled the call"));

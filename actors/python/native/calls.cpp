@@ -105,12 +105,34 @@ ValueState send_when(Ready ready, Options options, Send send) {
       .release();
 }
 
+using ItemQueue = Ref<detail::StreamState<StreamItem>>;
+
+// One attempt of a generator function. It is not retried after an item, which the reader would get twice.
+class ItemRelay final : public Outcome::State {
+ public:
+  ItemRelay(Lane& lane, detail::Piece& piece, ItemQueue items)
+      : FutureState(lane), piece_(piece), items_(std::move(items)) {}
+  void take_item(Reader& item) override {
+    if (done()) return;
+    piece_.retries = 0;
+    items_->take_item(item);
+  }
+
+ private:
+  void decode_value(Reader& /*reply*/) override { value.emplace(); }
+
+  detail::Piece& piece_;  // It exists until this state is done.
+  ItemQueue items_;
+};
+
 class FunctionPiece final : public detail::Piece {
  public:
   static Future<Value> submit(Call call, const FunctionOptions& options, detail::WorkKind& kind,
-                              bool has_lineage = true) {
+                              bool has_lineage, ItemQueue items = nullptr) {
     Lane& lane = detail::calling_lane();
     auto* piece = new FunctionPiece(lane, std::move(call), kind);
+    piece->alone = static_cast<bool>(items);
+    piece->items_ = std::move(items);
     if (has_lineage) piece->lineage = detail::function_lineage(options, &repeat);
     Future<Value> future(ValueState::share(piece->result_.get()));
     detail::submit_function(lane, options, piece);
@@ -120,7 +142,8 @@ class FunctionPiece final : public detail::Piece {
   void encode(Writer& to) override { call_.write(to); }
   Invocation* make_local() override { return make_function_invocation(call_); }
   Ref<CallState> begin(Lane& lane) override {
-    auto state = Ref<CallState>::adopt(new PickledReplyState(lane));
+    auto state = items_ ? Ref<CallState>::adopt(new ItemRelay(lane, *this, items_))
+                        : Ref<CallState>::adopt(new PickledReplyState(lane));
     result_->follow(state.get());
     return state;
   }
@@ -137,9 +160,6 @@ class FunctionPiece final : public detail::Piece {
     return objects_of(static_cast<Outcome::State&>(succeeded).value.value());
   }
   std::string_view dynamic_name() const override { return call_.name; }
-  bool calls_same_function_as(const Invocation& other) const override {
-    return other.dynamic_name() == call_.name;
-  }
 
  private:
   FunctionPiece(Lane& lane, Call call, detail::WorkKind& its_kind)
@@ -156,7 +176,11 @@ class FunctionPiece final : public detail::Piece {
   }
 
   static detail::ResultObjects objects_of(const Value& value) {
-    return value.parts.empty() ? detail::ResultObjects() : detail::objects_in(value);
+    if (value.parts.empty()) return {};
+    detail::ResultObjects objects = detail::objects_in(value);
+    // Each of several results may be used without the others, even if only one of them has an object.
+    objects.has_several_parts = !value.is_all_stored();
+    return objects;
   }
   static Future<detail::ResultObjects> repeat(const FunctionOptions& options, Reader& arguments) {
     static detail::WorkKind repeated;
@@ -167,7 +191,19 @@ class FunctionPiece final : public detail::Piece {
 
   Call call_;
   Ref<detail::LaterState<Value>> result_;
+  ItemQueue items_;  // It is null unless the function is a generator.
 };
+
+ValueState submit_when_ready(Call call, const FunctionOptions& options, detail::WorkKind& kind,
+                             ItemQueue items) {
+  Outcomes pending = call.pending();
+  auto submit = [call = std::move(call), &kind,
+                 items = std::move(items)](const FunctionOptions& left) mutable {
+    return FunctionPiece::submit(std::move(call), left, kind, !items, items);
+  };
+  return pending.empty() ? submit(options).release()
+                         : send_when(when_all_are_done(pending), options, std::move(submit));
+}
 
 ItemStream open_stream(const std::shared_ptr<Actor>& actor, CallSource& source, const CallOptions& options,
                        const std::shared_ptr<const TypedMethod>& method, std::uint32_t credit) {
@@ -248,13 +284,35 @@ std::shared_ptr<Outcome> call_python_actor(const std::shared_ptr<Actor>& actor, 
 }
 
 std::shared_ptr<Outcome> call_function(Call call, const FunctionOptions& options, detail::WorkKind& kind) {
-  Outcomes pending = call.pending();
-  auto submit = [call = std::move(call), &kind](const FunctionOptions& left) mutable {
-    return FunctionPiece::submit(std::move(call), left, kind);
-  };
-  ValueState state = pending.empty() ? submit(options).release()
-                                     : send_when(when_all_are_done(pending), options, std::move(submit));
-  return std::make_shared<Outcome>(std::move(state), Origin::python_function);
+  return std::make_shared<Outcome>(submit_when_ready(std::move(call), options, kind, nullptr),
+                                   Origin::python_function);
+}
+
+void StreamingFunction::cancel(bool with_force) {
+  if (call_ && !call_->done()) cancel_call(*call_, with_force);
+}
+
+void StreamingFunction::grant_item() {
+  if (!has_backpressure_ || call_->done()) return;
+  Inside inside;
+  detail::run_on(call_->lane(), [call = call_] {
+    std::vector<CallState*> attempts;
+    if (!call->done()) call->add_needed(attempts);
+    for (CallState* attempt : attempts) detail::grant_credit(*attempt, 1);
+  });
+}
+
+ItemStream stream_from_function(Call call, const FunctionOptions& options, detail::WorkKind& kind) {
+  bool has_backpressure = call.has_backpressure;
+  DuringMethods during_methods(true);
+  auto queue = ItemQueue::adopt(new detail::StreamState<StreamItem>(detail::calling_lane()));
+  ItemStream items{InSession(Stream<StreamItem>(queue))};
+  ValueState state = submit_when_ready(std::move(call), options, kind, queue);
+  items.function.emplace(StreamingFunction(Ref<CallState>::share(state.get()), has_backpressure));
+  detail::when_done(state, [queue](const CallState& done) {
+    done.status() == CallState::kFailed ? queue->fail(done.error()) : queue->finish_value();
+  });
+  return items;
 }
 
 std::shared_ptr<Outcome> call_cpp_actor(const std::shared_ptr<Actor>& actor, const Value& arguments,

@@ -25,14 +25,33 @@ struct StreamItem {
   Value to_value(const std::shared_ptr<const TypedMethod>& method) const;  // It is null for a Python actor.
 };
 
+// The call of a generator function. Dropping it cancels the call.
+class StreamingFunction {
+ public:
+  StreamingFunction(Ref<CallState> call, bool has_backpressure)
+      : call_(std::move(call)), has_backpressure_(has_backpressure) {}
+  StreamingFunction(StreamingFunction&&) noexcept = default;
+  ~StreamingFunction() { cancel(false); }
+
+  void cancel(bool with_force);
+  void grant_item();  // The reader has taken one.
+
+ private:
+  Ref<CallState> call_;
+  bool has_backpressure_;
+};
+
 struct ItemStream {
   InSession<Stream<StreamItem>> stream;
   std::shared_ptr<Actor> actor;
-  std::shared_ptr<const TypedMethod> method;  // It is null for a Python actor.
+  std::shared_ptr<const TypedMethod> method;  // It is null unless the callee is C++.
+  std::optional<InSession<StreamingFunction>> function = {};
 
   // It has no value at the end. Only one may be pending at a time.
   Future<std::optional<StreamItem>> next() { return stream.get().next_async(); }
-  Origin origin() const { return method ? Origin::runtime : Origin::python_actor; }
+  Origin origin() const {
+    return method ? Origin::runtime : function ? Origin::python_function : Origin::python_actor;
+  }
 };
 
 // A call with pending references as arguments is sent when those are done. If the actor is ordered, the
@@ -43,6 +62,7 @@ std::shared_ptr<Outcome> call_function(Call call, const FunctionOptions& options
 std::shared_ptr<Outcome> call_cpp_actor(const std::shared_ptr<Actor>& actor, const Value& arguments,
                                         const CallOptions& options);
 
+ItemStream stream_from_function(Call call, const FunctionOptions& options, detail::WorkKind& kind);
 // The arguments must have no pending references.
 ItemStream stream_from_python_actor(const std::shared_ptr<Actor>& actor, Call call,
                                     const CallOptions& options, bool has_backpressure);

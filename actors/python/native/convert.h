@@ -28,6 +28,8 @@ inline constexpr std::size_t kNeverStored = ~std::size_t{0};
 Value to_value(nb::handle object, std::size_t max_inline_bytes = kMaxInlineBytes);
 // Moves the bytes of a pickled value to the object store if they exceed the limit and there is a store.
 void store_if_large(Value& value, std::size_t max_inline_bytes);
+// Moves them there too if the value has other objects, so that a lost result is recomputed as a whole.
+void store_as_a_whole(Value& value);
 // An ObjectRef among the arguments stands for its value.
 Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inline_bytes = kMaxInlineBytes);
 
@@ -36,6 +38,20 @@ nb::object to_python(const Value& value, FetchTimeout timeout = kDefaultFetchTim
 nb::object to_python(const Outcome& outcome, FetchTimeout timeout = kDefaultFetchTimeout);
 [[noreturn]] void raise_error(const Error& error, Origin origin);
 nb::object wait_and_read(Outcome& outcome, std::int64_t limit = 0);  // See Outcome::wait().
+
+// Collects the modules, classes, functions and code that this thread pickles while it exists.
+class Survey {
+ public:
+  Survey();
+  ~Survey();
+  Survey(const Survey&) = delete;
+  // Returns what this function of troupe._preload makes of them.
+  std::string libraries(const char* function) const;
+
+ private:
+  nb::dict seen_;
+  PyObject* outer_;
+};
 
 // For __reduce__() during to_value(). Returns a callable and its arguments.
 nb::tuple reduce_part(Part part, const char* class_name);

@@ -4,6 +4,8 @@
 #include <mutex>
 #include <vector>
 
+#include "runtime/call/current.h"
+
 namespace troupe::python {
 namespace {
 
@@ -45,7 +47,8 @@ bool holds_gil() {
 
 }  // namespace
 
-WithoutGil::WithoutGil() : interruptible_(is_worker() ? nullptr : check_for_interruption) {
+WithoutGil::WithoutGil()
+    : interruptible_(is_worker() && current().cell == nullptr ? nullptr : check_for_interruption) {
   session_of_wait = current_session();
   state_ = PyEval_SaveThread();
 }

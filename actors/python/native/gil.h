@@ -14,8 +14,8 @@ namespace troupe::python {
 
 namespace nb = nanobind;
 
-// Releases the GIL around a use of the runtime. In a driver, its waits throw what a signal handler raises,
-// and InvalidArgument after troupe.shutdown().
+// Releases the GIL around a use of the runtime. In a driver and on the main thread of a worker, its waits
+// throw what a signal handler raises, and InvalidArgument after troupe.shutdown().
 class WithoutGil {
  public:
   WithoutGil();

@@ -10,6 +10,9 @@
 
 #include "actors/api/internal/finish_on_lane.h"
 #include "actors/api/internal/target_state.h"
+#include "actors/api/workers/function_worker.h"
+#include "actors/python/native/constructor.h"
+#include "actors/python/native/interrupts.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/dynamic_classes.h"
 #include "troupe/detail/function_list.h"
@@ -33,6 +36,7 @@ Error error_of_exception(nb::handle exception, bool is_for_python) {
 template <class F>
 auto run_python(bool is_for_python, F code) {
   WithGil gil;
+  std::shared_ptr<const Error> loss;  // It makes the caller recompute the arguments of a function.
   try {
     try {
       return code();
@@ -41,10 +45,13 @@ auto run_python(bool is_for_python, F code) {
                       e.what());
       throw nb::python_error();
     } catch (const ThrowsError& failure) {
+      if (failure.error().kind == ErrorKind::object_lost) loss = std::make_shared<Error>(failure.error());
       raise_error(failure.error(), Origin::runtime);
     }
   } catch (const nb::python_error& e) {
-    throw ForeignException(error_of_exception(e.value(), is_for_python));
+    Error error = error_of_exception(e.value(), is_for_python);
+    error.cause = std::move(loss);
+    throw ForeignException(std::move(error));
   }
 }
 
@@ -54,11 +61,20 @@ std::pair<nb::tuple, nb::dict> arguments_of(const Call& call, std::size_t first 
     return {all.is_none() ? nb::tuple() : nb::borrow<nb::tuple>(all), nb::dict()};
   }
   std::size_t end = call.arguments.size() - call.keywords.size();
+  nb::object joined;
+  std::size_t taken = 0;
+  auto argument = [&](std::size_t index) -> nb::object {
+    if (index + call.joined == call.arguments.size())
+      joined = to_python(call.arguments[index]);
+    else if (call.arguments[index].tag != Value::Tag::joined || !joined.is_valid())
+      return to_python(call.arguments[index]);
+    return joined[taken++];
+  };
   nb::list positional;
-  for (std::size_t i = first; i < end; ++i) positional.append(to_python(call.arguments[i]));
+  for (std::size_t i = first; i < end; ++i) positional.append(argument(i));
   nb::dict named;
   for (std::size_t i = 0; i < call.keywords.size(); ++i)
-    named[call.keywords[i].c_str()] = to_python(call.arguments[end + i]);
+    named[nb::str(call.keywords[i].data(), call.keywords[i].size())] = argument(end + i);
   return {nb::tuple(positional), std::move(named)};
 }
 
@@ -87,6 +103,14 @@ struct ResultFormat {
     return several;
   }
 };
+
+// Returns nothing at the end.
+std::optional<Value> next_item(nb::handle iterator, const Call& call) {
+  nb::object next = nb::steal(PyIter_Next(iterator.ptr()));
+  if (next.is_valid()) return ResultFormat{call.method}.convert(next);
+  if (PyErr_Occurred() != nullptr) throw nb::python_error();
+  return std::nullopt;
+}
 
 // Lets the thread or the event loop of a concurrent actor answer a call. It has no value at the end of a
 // stream.
@@ -175,20 +199,20 @@ Generator<Value> HostedActor::stream(Call call) const {
         throw ForeignException(failure.error());
       }
     } else {
-      run_python(is_for_python, [&] {
-        nb::object next = nb::steal(PyIter_Next(items.get().ptr()));
-        if (next.is_valid()) item = ResultFormat{call.method}.convert(next);
-        if (PyErr_Occurred() != nullptr) throw nb::python_error();
-      });
+      item = run_python(is_for_python, [&] { return next_item(items.get(), call); });
     }
     if (!item) co_return;
     co_yield *item;
   }
 }
 
+const Outcome& definition_of(const Call& call) {
+  return *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(0).what);
+}
+
 nb::object function_of(const Call& call) {
   static auto* const known = new std::map<Outcome::Id, nb::object>;  // The GIL guards it.
-  const Outcome& definition = *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(0).what);
+  const Outcome& definition = definition_of(call);
   if (auto found = known->find(definition.id()); found != known->end()) return found->second;
   nb::object function = to_python(definition);
   // The actors and references that a function captures must not outlive its calls.
@@ -198,6 +222,36 @@ nb::object function_of(const Call& call) {
   if (!std::ranges::all_of(definition.value().parts, is_data)) return function;
   if (known->size() >= kMaxCachedFunctions) std::exchange(*known, {});
   return (*known)[definition.id()] = function;
+}
+
+void count_toward_max_calls(const Call& call) {
+  static auto* const counts = new std::map<Outcome::Id, std::uint32_t>;  // Only the main thread uses it.
+  if (call.max_calls == 0) return;
+  Inside inside;
+  if (++(*counts)[definition_of(call).id()] >= call.max_calls)
+    detail::FunctionWorker::of(current().cell)->take_no_more_functions();
+}
+
+Generator<Value> items_of_function(Call call) {
+  auto step = [](auto code) {
+    Cancelable cancelable(*current().call);
+    return run_python(true, code);
+  };
+  Closing items = step([&] { return Closing(nb::iter(invoke(function_of(call), call, 1))); });
+  while (std::optional<Value> item = step([&] { return next_item(items.get(), call); })) co_yield *item;
+}
+
+// The pool that has sent the call knows nothing of streams, so the credit is in the arguments.
+Generator<Value> stream_function(Call call) {
+  {
+    Inside inside;
+    Invocation& running = *current().call;
+    expect_own_user(running);
+    running.credit = call.has_backpressure ? kStreamWindow : kUnlimitedCredit;
+    running.counts_bytes = call.has_backpressure;
+  }
+  count_toward_max_calls(call);
+  return items_of_function(std::move(call));
 }
 
 // A call with one reply.
@@ -212,14 +266,8 @@ class PythonInvocation final : public Invocation {
       if (!call_.method) expect_own_user(*this);
       const auto* actor = is_function_ ? nullptr : static_cast<const HostedActor*>(object);
       if (actor != nullptr && actor->runner) return delegate(*actor);
-      if (has_object_arguments) {
-        Outside outside;
-        detail::await_object_arguments(*this);
-      }
-      result_ = run_python(!call_.method, [&] {
-        nb::object result =
-            actor != nullptr ? invoke(actor->method_of(call_), call_) : invoke(function_of(call_), call_, 1);
-        return ResultFormat{call_.method, call_.returns}.convert(result);
+      result_ = actor == nullptr ? run_function() : run_python(!call_.method, [&] {
+        return ResultFormat{call_.method, call_.returns}.convert(invoke(actor->method_of(call_), call_));
       });
     } catch (...) {
       return failed(current_error());
@@ -236,6 +284,19 @@ class PythonInvocation final : public Invocation {
   std::string_view dynamic_name() const override { return call_.name; }
 
  private:
+  Value run_function() {
+    Cancelable cancelable(*this);
+    count_toward_max_calls(call_);
+    if (has_object_arguments) {
+      Outside outside;
+      detail::await_object_arguments(*this);
+    }
+    return run_python(true, [&] {
+      Value result = ResultFormat{nullptr, call_.returns}.convert(invoke(function_of(call_), call_, 1));
+      store_as_a_whole(result);
+      return result;
+    });
+  }
   void delegate(const HostedActor& actor) {
     Reply reply = make_reply(call_);
     auto work = std::make_shared<Closing>(actor.delegate("call", call_, reply));
@@ -280,7 +341,7 @@ Classes& python_classes() {
 }
 
 void* construct_actor(Reader& args) {
-  Call call = Call::read(args);
+  Call call = read_constructor_arguments(args);
   return run_python(true, [&] {
     nb::object host = invoke(package_attribute("_worker", "Host"), call);
     nb::object instance = host.attr("instance"), runner = host.attr("runner");
@@ -314,7 +375,7 @@ const ClassTable& table_for(const std::string& name) {
   return entry->second;
 }
 
-constexpr DynamicClasses kPythonClasses{&table_for, &describe_hosted_actor};
+constexpr DynamicClasses kPythonClasses{&table_for, &describe_hosted_actor, &interrupt};
 
 }  // namespace
 
@@ -324,6 +385,8 @@ void bind_host(nb::module_& module) {
       .def("resolve", &Reply::resolve, nb::arg("result").none())
       .def("reject", &Reply::reject)
       .def("end_stream", [](const Reply& reply) { reply.finish(std::optional<Value>()); });
+  module.attr("interrupt_signal") = interrupt_signal();
+  module.def("take_interrupt", &take_interrupt);
   module.def("run_worker", [] { run_worker([] { package_attribute("_worker", "on_start")(); }); });
 }
 
@@ -342,7 +405,10 @@ std::string describe_hosted_actor() {
 
 std::uint16_t function_method() { return function_entry.number(); }
 
-Invocation* make_function_invocation(Call call) { return new PythonInvocation(std::move(call), true); }
+Invocation* make_function_invocation(Call call) {
+  if (!call.streams) return new PythonInvocation(std::move(call), true);
+  return new detail::InvocationOf<detail::Functions, &stream_function>(std::tuple(std::move(call)));
+}
 
 Invocation* make_method_invocation(Call call) {
   if (!call.streams) return new PythonInvocation(std::move(call), false);

@@ -3,6 +3,7 @@
 #include <nanobind/stl/vector.h>
 #include <unistd.h>
 
+#include "actors/api/workers/function_worker.h"
 #include "actors/python/native/arrays.h"
 #include "actors/python/native/bindings.h"
 #include "actors/python/native/host.h"
@@ -12,7 +13,6 @@
 #include "runtime/process/process.h"
 #include "runtime/worker/actor_variables.h"
 #include "troupe/context.h"
-#include "troupe/detail/function_list.h"
 #include "troupe/runtime.h"
 
 namespace troupe::python {
@@ -98,9 +98,12 @@ nb::dict identity() {
   known["job_id"] = to_string(Process::get().job());
   known["node"] = Process::get().node_name();
   const ActorCell* cell = current().cell;
+  if (detail::FunctionWorker::is_in_this_process()) {
+    known["gpus"] = detail::FunctionWorker::gpus_of_this_process();
+    return known;
+  }
   if (cell == nullptr) return known;
   known["gpus"] = cell->identity().gpus;
-  if (&cell->table() == &detail::function_table()) return known;
   known["actor_id"] = to_string(cell->identity().id);
   known["actor_name"] = cell->identity().name;
   known["incarnation"] = cell->identity().incarnation;

@@ -6,6 +6,7 @@
 #include <random>
 
 #include "actors/api/internal/finish_on_lane.h"
+#include "actors/api/workers/worker_pool.h"
 #include "runtime/waits/declared_waits.h"
 
 namespace troupe::python {
@@ -133,10 +134,16 @@ bool Outcome::wait(std::int64_t limit) {
   return false;
 }
 
-void Outcome::cancel() {
+void cancel_call(CallState& call, bool with_force) {
+  if (!with_force) return detail::cancel(call);
+  Inside inside;
+  call.cancel(detail::WorkerPool::forced_cancellation());
+}
+
+void Outcome::cancel(bool with_force) {
   if (is_done()) return;
   expect_session(session_);
-  detail::cancel(*state_);
+  cancel_call(*state_, with_force);
 }
 
 void Outcome::keep_alive(std::shared_ptr<Actor> actor) {

@@ -45,7 +45,7 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
   // `limit` is in steady nanoseconds, or 0 for none. Returns is_done(). Throws Failure if the session has
   // ended.
   bool wait(std::int64_t limit);
-  void cancel();
+  void cancel(bool with_force = false);
   // Keeps an actor that ends with its handles alive until the call is done. Call it before subscribe().
   void keep_alive(std::shared_ptr<Actor> actor);
 
@@ -69,6 +69,9 @@ class Outcome : public std::enable_shared_from_this<Outcome> {
   bool observes_state_ = false;
   std::vector<std::shared_ptr<Listener>> listeners_;
 };
+
+// With force, the worker of a function is killed at once.
+void cancel_call(CallState& call, bool with_force);
 
 using Outcomes = std::vector<std::shared_ptr<Outcome>>;
 

@@ -1,5 +1,6 @@
 // Values for Python callees. The bytes of a pickled value are the pickle, its small buffers, a BufferPlace
-// for each buffer, and their count.
+// for each buffer, their count, and the fingerprint of each part. The fingerprints keep a reader from
+// combining the pickle with objects of another run of its call.
 #include <nanobind/stl/string.h>
 
 #include <cstring>
@@ -8,6 +9,7 @@
 #include "actors/python/native/convert.h"
 #include "core/base/clock.h"
 #include "core/tensor/tensor_error.h"
+#include "runtime/objects/object_client.h"
 
 namespace troupe::python {
 namespace {
@@ -18,6 +20,8 @@ constexpr int kPickleProtocol = 5;
 constexpr std::size_t kBufferAlignment = 16;
 // A smaller share of an object is copied, because another node would have to fetch all of the object.
 constexpr std::size_t kMaxObjectPerView = 16;
+// Further arrays stay in the bytes, because the objects of a message and of a node are limited.
+constexpr std::size_t kMaxStoredParts = 4096;
 
 struct BufferPlace {
   static constexpr std::uint64_t kInBytes = ~std::uint64_t{0};
@@ -29,9 +33,10 @@ struct Pickling {
   Value* written = nullptr;
   std::size_t max_inline_bytes = 0;
   const Value* read = nullptr;
-  FetchTimeout timeout{};
+  const std::vector<nb::object>* opened = nullptr;  // The ObjectMemory of each part that is an object.
 };
 constinit thread_local Pickling pickling;
+constinit thread_local PyObject* surveyed = nullptr;
 
 class PicklingScope {
  public:
@@ -103,13 +108,16 @@ AnyObject try_to_store(const Tensor& tensor) {
 }
 
 bool is_worth_storing(std::size_t bytes) {
-  return bytes >= kMinStoredBytes && pickling.max_inline_bytes != kNeverStored;
+  return bytes >= kMinStoredBytes && pickling.max_inline_bytes != kNeverStored &&
+         pickling.written->parts.size() < kMaxStoredParts;
 }
 
 // An object with the array's dtype and shape can also be passed to C++ as it is.
 Tensor tensor_of_buffer(nb::handle buffer, std::span<const std::byte> bytes) {
   try {
-    if (std::optional<Tensor> tensor = view_as_tensor(buffer); tensor && tensor->is_contiguous())
+    if (std::optional<Tensor> tensor = view_as_tensor(buffer); tensor && tensor->is_contiguous() &&
+                                                               tensor->data() == bytes.data() &&
+                                                               tensor->nbytes() == bytes.size())
       return *tensor;
   } catch (const ThrowsError&) {  // A tensor cannot have this dtype or rank.
   }
@@ -148,6 +156,12 @@ BufferPlace add_buffer(Value& value, nb::handle buffer) {
   return place;
 }
 
+// Returns 0 if the part is no object, or if its fingerprint is unknown.
+std::uint32_t fingerprint_of(const Part& part) {
+  const auto* object = std::get_if<AnyObject>(&part.what);
+  return object != nullptr ? ObjectClient::get().fingerprint_of(*object->handle()) : 0;
+}
+
 Value pickle(nb::handle object, std::size_t max_inline_bytes) {
   nb::handle standard_dumps =
       cached([] { return nb::object(nb::module_::import_("pickle").attr("dumps")).release(); });
@@ -157,13 +171,16 @@ Value pickle(nb::handle object, std::size_t max_inline_bytes) {
   PicklingScope scope({.written = &value, .max_inline_bytes = max_inline_bytes});
   int budget = kMaxBuiltInValues;
   nb::list buffers;
-  auto data = nb::cast<nb::bytes>(is_built_in(object.ptr(), budget) ? standard_dumps(object, kPickleProtocol)
-                                                                    : dumps(object, buffers));
+  auto data =
+      nb::cast<nb::bytes>(is_built_in(object.ptr(), budget)
+                              ? standard_dumps(object, kPickleProtocol)
+                              : dumps(object, buffers, nb::handle(surveyed != nullptr ? surveyed : Py_None)));
   value.bytes.assign(data.c_str(), data.size());
   std::vector<BufferPlace> places;
   for (nb::handle buffer : buffers) places.push_back(add_buffer(value, buffer));
   for (const BufferPlace& place : places) append_plain(value.bytes, place);
   append_plain(value.bytes, std::uint64_t{places.size()});
+  for (const Part& part : value.parts) append_plain(value.bytes, fingerprint_of(part));
   store_if_large(value, max_inline_bytes);
   return value;
 }
@@ -173,34 +190,52 @@ nb::object slice_of(nb::handle memory, const BufferPlace& place) {
       static_cast<Py_ssize_t>(place.offset), static_cast<Py_ssize_t>(place.offset + place.size))];
 }
 
-nb::object unpickle(const Value& value, FetchTimeout timeout) {
+// Returns an invalid object if the parts come from different runs.
+nb::object unpickle_one_run(const Value& value, FetchTimeout timeout) {
   nb::handle loads =
       cached([] { return nb::object(nb::module_::import_("pickle").attr("loads")).release(); });
+  std::vector<nb::object> opened(value.parts.size());
+  for (std::size_t i = opened.size(); i-- > 0;) {
+    if (const auto* object = std::get_if<AnyObject>(&value.parts[i].what))
+      opened[i] = ObjectMemory::open(*object, timeout);
+  }
   nb::object memory;
   std::span<const std::byte> bytes = std::as_bytes(std::span(value.bytes));
   if (value.tag == Tag::stored) {
-    memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(value.parts.size() - 1).what), timeout);
-    const ObjectMemory& opened = *nb::inst_ptr<ObjectMemory>(memory);
-    bytes = opened.bytes().first(opened.tensor().nbytes());
+    memory = opened.at(opened.size() - 1);
+    const ObjectMemory& stored = *nb::inst_ptr<ObjectMemory>(memory);
+    bytes = stored.bytes().first(stored.tensor().nbytes());
   } else {
     memory = nb::bytes(value.bytes.data(), value.bytes.size());
   }
-  PicklingScope scope({.read = &value, .timeout = timeout});
   Reader from(bytes);
+  for (std::size_t i = opened.size() - (value.tag == Tag::stored ? 1 : 0); i-- > 0;) {
+    std::uint32_t expected = 0;
+    from.read_back(&expected, sizeof expected);
+    std::uint32_t found = opened[i].is_valid() ? nb::inst_ptr<ObjectMemory>(opened[i])->fingerprint() : 0;
+    if (found != expected && found != 0 && expected != 0) return {};
+  }
+  PicklingScope scope({.read = &value, .opened = &opened});
   std::uint64_t count = 0;
   from.read_back(&count, sizeof count);
   if (count == 0) return loads(memory);
   nb::list buffers;
   for (BufferPlace place; count > 0; --count) {
     from.read_back(&place, sizeof place);
-    bool is_in_bytes = place.part == BufferPlace::kInBytes;
-    buffers.append(slice_of(
-        is_in_bytes ? memory
-                    : ObjectMemory::open(std::get<AnyObject>(value.parts.at(place.part).what), timeout),
-        place));
+    buffers.append(slice_of(place.part == BufferPlace::kInBytes ? memory : opened.at(place.part), place));
   }
   buffers.reverse();
   return loads(memory, nb::arg("buffers") = buffers);
+}
+
+nb::object unpickle(const Value& value, FetchTimeout timeout) {
+  // The value may be lost and recomputed while its parts are being opened.
+  for (int tries = 0; tries < 2; ++tries) {
+    if (nb::object result = unpickle_one_run(value, timeout); result.is_valid()) return result;
+  }
+  throw_failure(Error(ErrorKind::object_lost,
+                      "an array of this value is lost and could not be reconstructed: its call is not "
+                      "deterministic, so the new array would not fit the rest of the value"));
 }
 
 nb::object restore_part(std::size_t index) {
@@ -210,26 +245,38 @@ nb::object restore_part(std::size_t index) {
     return nb::cast(PyObjectRef{*outcome});
   if (const auto* actor = std::get_if<std::shared_ptr<Actor>>(&part)) return nb::cast(PyActor{*actor});
   // PyTorch has no read-only tensors.
-  if (const auto* tensor = std::get_if<Tensor>(&part)) return to_torch(tensor->clone());
-  nb::object memory = ObjectMemory::open(std::get<AnyObject>(part), pickling.timeout);
-  return to_torch(nb::inst_ptr<ObjectMemory>(memory)->private_tensor());
+  return to_torch(nb::cast<const ObjectMemory&>(pickling.opened->at(index)).private_tensor());
 }
 
-// Returns None for a tensor that PyTorch has to pickle.
+// Returns None unless the tensor becomes an object.
 nb::object reduce_torch_tensor(nb::handle source) {
   std::optional<Tensor> tensor;
   try {
-    tensor = view_as_tensor(source);
+    if (is_pickling()) tensor = view_as_tensor(source);
   } catch (const ThrowsError&) {  // A tensor cannot have this dtype or rank.
   }
-  if (!tensor) return nb::none();
-  AnyObject object = is_worth_storing(tensor->nbytes()) ? try_to_store(*tensor) : AnyObject();
-  return reduce_part(object ? Part{std::move(object)} : Part{tensor->clone()}, "a tensor");
+  AnyObject object = tensor && is_worth_storing(tensor->nbytes()) ? try_to_store(*tensor) : AnyObject();
+  if (!object) return nb::none();
+  return reduce_part(Part{std::move(object)}, "a tensor");
 }
 
-Value to_argument(nb::handle object, std::size_t max_inline_bytes) {
-  if (!nb::isinstance<PyObjectRef>(object)) return to_value(object, max_inline_bytes);
-  return {.tag = Tag::reference, .parts = {{nb::cast<const PyObjectRef&>(object).outcome}}};
+// Returns nothing for a value that needs a pickle.
+std::optional<Value> without_pickle(PyObject* raw, std::size_t max_inline_bytes) {
+  if (raw == Py_None) return Value();
+  if (PyBool_Check(raw)) return plain_value(Tag::boolean, raw == Py_True);
+  if (PyFloat_CheckExact(raw)) return plain_value(Tag::real, PyFloat_AsDouble(raw));
+  if (PyLong_CheckExact(raw)) {
+    int overflow = 0;
+    std::int64_t number = PyLong_AsLongLongAndOverflow(raw, &overflow);
+    if (overflow == 0) return plain_value(Tag::integer, number);
+  } else if (PyUnicode_CheckExact(raw)) {
+    if (auto text = short_ascii(raw, max_inline_bytes))
+      return Value{.tag = Tag::text, .bytes = std::string(*text)};
+  } else if (PyBytes_CheckExact(raw)) {
+    auto size = static_cast<std::size_t>(PyBytes_Size(raw));
+    if (size <= max_inline_bytes) return Value{.tag = Tag::bytes, .bytes = {PyBytes_AsString(raw), size}};
+  }
+  return std::nullopt;
 }
 
 }  // namespace
@@ -243,33 +290,44 @@ void store_if_large(Value& value, std::size_t max_inline_bytes) {
   std::string().swap(value.bytes);
 }
 
+void store_as_a_whole(Value& value) {
+  auto is_object = [](const Part& part) { return std::holds_alternative<AnyObject>(part.what); };
+  if (!value.parts.empty() && std::ranges::all_of(value.parts, is_object)) store_if_large(value, 0);
+}
+
 Value to_value(nb::handle object, std::size_t max_inline_bytes) {
-  PyObject* raw = object.ptr();
-  if (raw == Py_None) return {};
-  if (PyBool_Check(raw)) return plain_value(Tag::boolean, raw == Py_True);
-  if (PyFloat_CheckExact(raw)) return plain_value(Tag::real, PyFloat_AsDouble(raw));
-  if (PyLong_CheckExact(raw)) {
-    int overflow = 0;
-    std::int64_t number = PyLong_AsLongLongAndOverflow(raw, &overflow);
-    if (overflow == 0) return plain_value(Tag::integer, number);
-  } else if (PyUnicode_CheckExact(raw)) {
-    if (auto text = short_ascii(raw, max_inline_bytes))
-      return {.tag = Tag::text, .bytes = std::string(*text)};
-  } else if (PyBytes_CheckExact(raw)) {
-    auto size = static_cast<std::size_t>(PyBytes_Size(raw));
-    if (size <= max_inline_bytes) return {.tag = Tag::bytes, .bytes = {PyBytes_AsString(raw), size}};
-  }
+  if (std::optional<Value> plain = without_pickle(object.ptr(), max_inline_bytes)) return std::move(*plain);
   return pickle(object, max_inline_bytes);
 }
 
 Call to_call(const nb::args& args, const nb::kwargs& kwargs, std::size_t max_inline_bytes) {
   Call call;
   call.arguments.reserve(args.size() + kwargs.size() + 1);
-  for (nb::handle argument : args) call.arguments.push_back(to_argument(argument, max_inline_bytes));
+  std::vector<nb::handle> pickled;
+  std::size_t first_pickled = 0;
+  auto add = [&](nb::handle argument) {
+    if (std::optional<Value> plain = without_pickle(argument.ptr(), max_inline_bytes)) {
+      call.arguments.push_back(std::move(*plain));
+    } else if (nb::isinstance<PyObjectRef>(argument)) {
+      call.arguments.push_back(
+          {.tag = Tag::reference, .parts = {{nb::cast<const PyObjectRef&>(argument).outcome}}});
+    } else {
+      if (pickled.empty()) first_pickled = call.arguments.size();
+      pickled.push_back(argument);
+      call.arguments.push_back({.tag = Tag::joined});
+    }
+  };
+  for (nb::handle argument : args) add(argument);
   for (auto [keyword, argument] : kwargs) {
     call.keywords.push_back(nb::cast<std::string>(keyword));
-    call.arguments.push_back(to_argument(argument, max_inline_bytes));
+    add(argument);
   }
+  if (pickled.size() == 1) call.arguments[first_pickled] = pickle(pickled.front(), max_inline_bytes);
+  if (pickled.size() <= 1) return call;
+  nb::list all;
+  for (nb::handle argument : pickled) all.append(argument);
+  call.arguments[first_pickled] = pickle(nb::tuple(all), max_inline_bytes);
+  call.joined = static_cast<std::uint32_t>(call.arguments.size() - first_pickled);
   return call;
 }
 
@@ -296,6 +354,7 @@ nb::object to_python(const Value& value, FetchTimeout timeout) {
     case Tag::object:
       return from_cpp(value, timeout);
     case Tag::several:
+    case Tag::joined:
       break;
   }
   throw DecodeError("a value has several results");
@@ -335,6 +394,13 @@ nb::tuple reduce_part(Part part, const char* class_name) {
                              .c_str());
   pickling.written->parts.push_back(std::move(part));
   return nb::make_tuple(restore, nb::make_tuple(pickling.written->parts.size() - 1));
+}
+
+Survey::Survey() : outer_(std::exchange(surveyed, seen_.ptr())) {}
+Survey::~Survey() { surveyed = outer_; }
+
+std::string Survey::libraries(const char* function) const {
+  return nb::cast<std::string>(package_attribute("_preload", function)(seen_));
 }
 
 bool is_pickling() { return pickling.written != nullptr; }

@@ -7,19 +7,37 @@ namespace troupe::python {
 
 class PendingReference {
  public:
-  static constexpr std::uint16_t kFulfill = 0, kWait = 1;
+  static constexpr std::uint16_t kFulfill = 0, kWait = 1, kCancel = 2, kWatch = 3;
+  enum class Verdict : std::uint8_t { fulfilled, canceled, canceled_with_force };
 
   void fulfill(const Value& reference) {
     expect_own_user(*current().call);
     value_ = reference;
     for (Promise<Value>& reader : std::exchange(readers_, {})) reader.set_value(reference);
+    decide(Verdict::fulfilled);
   }
   Future<Value> wait() {
     expect_own_user(*current().call);
     return value_ ? make_ready(Value(*value_)) : readers_.emplace_back().future();
   }
+  void cancel(bool with_force) {
+    expect_own_user(*current().call);
+    decide(with_force ? Verdict::canceled_with_force : Verdict::canceled);
+  }
+  // The process that has made the call waits here.
+  Future<Verdict> watch() {
+    expect_own_user(*current().call);
+    return verdict_ ? make_ready(Verdict(*verdict_)) : watchers_.emplace_back().future();
+  }
 
  private:
+  void decide(Verdict verdict) {
+    if (!verdict_) verdict_ = verdict;
+    for (Promise<Verdict>& watcher : std::exchange(watchers_, {})) watcher.set_value(*verdict_);
+  }
+
+  std::optional<Verdict> verdict_;
+  std::vector<Promise<Verdict>> watchers_;
   std::optional<Value> value_;
   std::vector<Promise<Value>> readers_;
 };
@@ -29,7 +47,8 @@ class PendingReference {
 template <>
 inline constexpr auto troupe::actor<troupe::python::PendingReference> =
     troupe::describe<troupe::python::PendingReference>("troupe.PendingReference")
-        .methods<&troupe::python::PendingReference::fulfill, &troupe::python::PendingReference::wait>()
+        .methods<&troupe::python::PendingReference::fulfill, &troupe::python::PendingReference::wait,
+                 &troupe::python::PendingReference::cancel, &troupe::python::PendingReference::watch>()
         .concurrent(1 << 20);
 
 namespace troupe::python {
@@ -62,6 +81,19 @@ void send_outcome(const std::shared_ptr<Actor>& promise, const std::shared_ptr<O
   });
 }
 
+void cancel_on_request(const std::shared_ptr<Actor>& promise, const std::shared_ptr<Outcome>& outcome) {
+  using Verdict = PendingReference::Verdict;
+  auto watch =
+      Ref<detail::FutureState<Verdict>>::adopt(new detail::CallFutureState<Verdict>(detail::calling_lane()));
+  DuringMethods during_methods(true);
+  call_promise(promise->get(), PendingReference::kWatch, Writer(), *watch);
+  detail::when_done(watch, [weak = std::weak_ptr(outcome)](const detail::FutureState<Verdict>& done) {
+    Verdict verdict = done.value.value_or(Verdict::fulfilled);
+    if (auto call = weak.lock(); call && verdict != Verdict::fulfilled)
+      cancel_call(*call->state(), verdict == Verdict::canceled_with_force);
+  });
+}
+
 }  // namespace
 
 std::span<const ClassTable* const> promise_classes() { return classes<PendingReference>; }
@@ -73,7 +105,17 @@ std::shared_ptr<Actor> publish(const std::shared_ptr<Outcome>& outcome) {
   outcome->subscribe(std::make_shared<Outcome::Listener>([promise, outcome](const Outcome&) {
     if (current_session() != 0) send_outcome(promise, outcome);
   }));
+  cancel_on_request(promise, outcome);
   return promise;
+}
+
+void cancel_published(const std::shared_ptr<Actor>& promise, bool with_force) {
+  Writer arguments;
+  codec_internal::write(arguments, with_force);
+  auto sent = Ref<CallState>::adopt(new detail::CallFutureState<void>(detail::calling_lane()));
+  DuringMethods during_methods(true);
+  call_promise(promise->get(), PendingReference::kCancel, arguments, *sent);
+  detail::when_done(sent, [promise](const CallState&) {});
 }
 
 Ref<Outcome::State> await_published(const std::shared_ptr<Actor>& promise) {

@@ -16,5 +16,6 @@ std::span<const ClassTable* const> promise_classes();
 // Spawns the actor, which may wait for the object store. The outcome must have a state.
 std::shared_ptr<Actor> publish(const std::shared_ptr<Outcome>& outcome);
 Ref<Outcome::State> await_published(const std::shared_ptr<Actor>& promise);
+void cancel_published(const std::shared_ptr<Actor>& promise, bool with_force);  // It does not wait.
 
 }  // namespace troupe::python

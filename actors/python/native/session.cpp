@@ -114,7 +114,15 @@ void start_worker() {
   has_worker_role = true;
   running_session = ++last_session;
   on_worker_start();
-  PyEval_SaveThread();  // This thread becomes the control thread, which runs no Python.
+  PyEval_SaveThread();  // This thread takes the GIL for each call.
+}
+
+// The modules may register handlers for fork(), or start threads that import others.
+std::string preload(const std::string& modules) {
+  PyOS_AfterFork_Parent();
+  std::string refusal = nb::str(package_attribute("_preload", "load")(modules.c_str())).c_str();
+  PyOS_BeforeFork();
+  return refusal;
 }
 
 }  // namespace
@@ -152,7 +160,8 @@ void end_session() {
 
 void run_worker(void (*on_start)()) {
   on_worker_start = on_start;
-  install_interpreter({.on_worker_start = start_worker, .describe_stacks = describe_python_stacks});
+  install_interpreter(
+      {.on_worker_start = start_worker, .describe_stacks = describe_python_stacks, .preload = preload});
   PyOS_BeforeFork();
   // Python is not finalized, so the static objects of its extensions must not be destroyed either.
   Runtime runtime(0, nullptr, promise_classes(),

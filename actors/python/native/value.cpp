@@ -131,6 +131,12 @@ void expect_own_user(const Invocation& call) {
         Error(ErrorKind::unauthenticated, "a Python actor accepts pickled calls only from its own user"));
 }
 
+bool Value::is_all_stored() const {
+  return tag == Tag::stored && std::ranges::all_of(parts, [](const Part& part) {
+           return std::holds_alternative<AnyObject>(part.what);
+         });
+}
+
 void Value::write(Writer& to) const {
   if (is_for_cpp) {
     std::size_t written = 0;
@@ -203,6 +209,9 @@ std::vector<std::shared_ptr<Outcome>> Call::pending() const {
 void Call::write(Writer& to) const {
   python::write(to, returns);
   python::write(to, streams);
+  python::write(to, has_backpressure);
+  python::write(to, max_calls);
+  python::write(to, joined);
   python::write(to, name);
   python::write(to, static_cast<std::uint32_t>(keywords.size()));
   for (const std::string& keyword : keywords) python::write(to, keyword);
@@ -214,6 +223,9 @@ Call Call::read(Reader& from) {
   Call call;
   python::read(from, call.returns);
   python::read(from, call.streams);
+  python::read(from, call.has_backpressure);
+  python::read(from, call.max_calls);
+  python::read(from, call.joined);
   python::read(from, call.name);
   call.keywords.resize(read_count(from));
   for (std::string& keyword : call.keywords) python::read(from, keyword);

@@ -45,6 +45,7 @@ struct Value {
     stored,     // Like `pickled`, but the last part is an object with the bytes.
     reference,  // The value of its only part, which is an outcome.
     several,    // Each part is the outcome of one result.
+    joined,     // The next element of a call's joined arguments.
     typed,      // The encoding of a C++ type, without its parts.
     object,     // The referent of a C++ type's object reference, which is the only part.
   };
@@ -55,6 +56,9 @@ struct Value {
   std::string bytes;
   std::vector<Part> parts;
   std::shared_ptr<const TypedMethod> method;
+
+  // Returns whether it consists of objects only, so that a repeated call can replace all of it.
+  bool is_all_stored() const;
 
   void write(Writer& to) const;
   static Value read(Reader& from);
@@ -75,6 +79,11 @@ struct Value {
 struct Call {
   std::uint16_t returns = 1;
   bool streams = false;
+  bool has_backpressure = false;  // Only for a generator function.
+  std::uint32_t max_calls = 0;    // Unless it is 0, a worker runs this function at most that often.
+  // Arguments that need a pickle share one, so that an object in several of them stays one object. Unless
+  // this is 0, it is the position of their tuple, counted from the end. The others have the tag `joined`.
+  std::uint32_t joined = 0;
   std::string name;
   std::vector<std::string> keywords;  // Those of the last arguments.
   std::vector<Value> arguments;       // A call from C++ has one typed tuple, and a function is its first.

@@ -10,7 +10,7 @@ from typing import Any, Generic, NoReturn, Protocol, TypeVar, overload
 
 from . import _native
 from ._actors import ActorClass, is_generator
-from ._options import ALLOWED, Given, Options, merged
+from ._options import Given, Options, merged
 from ._runtime import connect
 from .exceptions import _pack, _raise_packed, _Reduced
 
@@ -28,17 +28,10 @@ def _retrying_only(classes: tuple[type[BaseException], ...], results: int, funct
         return raising if results <= 1 else [raising] * results
 
 
-class _GeneratorHost:
-    """Only actors can stream, so each call of a generator function gets one."""
+def _iterating(function: Callable[..., AsyncIterator[Any]], /, *args: Any, **kwargs: Any) -> Iterator[Any]:
+    from ._runners import iterate  # Most workers never need asyncio.
 
-    def run(self, function: Callable[..., Iterator[Any]], /, *args: Any, **kwargs: Any) -> Iterator[Any]:
-        yield from function(*args, **kwargs)
-
-
-class _AsyncGeneratorHost:
-    async def run(self, function: Callable[..., AsyncIterator[Any]], /, *args: Any, **kwargs: Any) -> AsyncIterator[Any]:
-        async for item in function(*args, **kwargs):
-            yield item
+    return iterate(function(*args, **kwargs))
 
 
 class _Definition:
@@ -89,28 +82,15 @@ class RemoteFunction(Generic[T]):
         given: Given = {"max_retries": 3, **self._given}
         name = given.pop("name", self.__name__)
         options = Options.of(given, is_generator(function))
-        if options.streams:
-            return self._prepare_generator(name, given)
-        definition = self._definition
-        if isinstance(classes := given.get("retry_exceptions"), list | tuple):
-            definition = _Definition(functools.partial(_retrying_only, tuple(classes), options.num_returns, function))
-        return _native.Function(definition.export(), name, options).remote
-
-    def _prepare_generator(self, name: str, given: Given) -> Callable[..., Any]:
-        if given.get("retry_exceptions"):
+        options.max_calls = given.get("max_calls", 0)
+        if options.streams and options.retry_exceptions:
             raise ValueError("retry_exceptions is not an option of a generator")
-        host: type = _AsyncGeneratorHost if inspect.isasyncgenfunction(self.__wrapped__) else _GeneratorHost
-        placed = {option: value for option, value in given.items() if option in ALLOWED["an actor"]}
-        hosts: ActorClass[Any] = ActorClass(host, {"cpus": 1, **placed, "max_restarts": given["max_retries"], "max_task_retries": given["max_retries"]}, name)
-        definition = self._definition.export()
-
-        def submit(*args: Any, **kwargs: Any) -> Any:
-            # The actor must not hold the resources that the calls behind its arguments need.
-            refs = list({one for one in (*args, *kwargs.values()) if isinstance(one, _native.ObjectRef)})
-            _native.wait(refs, len(refs), None)
-            return hosts.remote().run.options(timeout=given.get("timeout"), backpressure=given.get("backpressure")).remote(definition, *args, **kwargs)
-
-        return submit
+        if inspect.isasyncgenfunction(function):
+            function = functools.partial(_iterating, function)
+        if isinstance(classes := given.get("retry_exceptions"), list | tuple) and not options.streams:
+            function = functools.partial(_retrying_only, tuple(classes), options.num_returns, function)
+        definition = self._definition if function is self.__wrapped__ else _Definition(function)
+        return _native.Function(definition.export(), name, options).remote
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         raise TypeError(f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()")

@@ -65,14 +65,15 @@ def wait(refs: list[T], *, num_returns: int = 1, timeout: float | None = None, f
 def cancel(ref: ObjectRef[Any] | ObjectRefGenerator[Any], *, force: bool = False, recursive: bool = True) -> None:
     """Makes the call fail with TaskCancelledError, unless it has finished.
 
-    A call that has not started never runs, and a coroutine gets CancelledError. The process of a function that does not
-    return within 5 s is killed, whatever `force` is."""
+    Any process that has the reference may call this. A call that has not started never runs. A running function gets
+    KeyboardInterrupt, and its process is killed if it has not returned after 5 s, or at once with `force`. A coroutine of an
+    actor gets CancelledError, and other methods can poll is_canceled()."""
     if not recursive:
         raise ValueError("recursive must be True, because the nested calls of a canceled call are always canceled")
     if isinstance(ref, ObjectRefGenerator):
-        ref._stream.cancel()
+        ref._stream.cancel(bool(force))
     elif isinstance(ref, ObjectRef):
-        _native.cancel(ref)
+        _native.cancel(ref, bool(force))
     else:
         raise TypeError(f"cancel() takes an ObjectRef, got {type(ref).__name__}; use kill() for an actor")
 

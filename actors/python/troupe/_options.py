@@ -38,6 +38,7 @@ _RULES: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "lifetime": ('"detached" or "non_detached"', lambda value: value in ("detached", "non_detached")),
     "get_if_exists": ("True or False", lambda value: isinstance(value, bool)),
     "backpressure": ("True or False", lambda value: isinstance(value, bool)),
+    "max_calls": ("an integer >= 0, where 0 means no limit", _is_count(0)),
     "max_concurrency": ("an integer >= 1", _is_count(1)),
     "num_returns": ('an integer from 0 to 32000, or "streaming"', lambda value: value == "streaming" or (_is_count(0)(value) and value <= 32000)),
     "retry_exceptions": ("True, False or a list of exception classes", _is_retry_rule),
@@ -50,7 +51,7 @@ _ALIASES = {"num_cpus": "cpus", "num_gpus": "gpus"}
 _PLACE = {"cpus", "gpus", "memory", "resources", "node", "placement_group", "placement_group_bundle_index", "scheduling_strategy"}
 ALLOWED = {
     "an actor": _PLACE | {"name", "runtime_env", "lifetime", "get_if_exists", "max_restarts", "max_task_retries", "max_concurrency"},
-    "a function": _PLACE | {"name", "runtime_env", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
+    "a function": _PLACE | {"name", "runtime_env", "max_calls", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a method": {"max_task_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a C++ method": {"max_task_retries", "timeout"},
 }
@@ -95,6 +96,7 @@ class Options:
     streams: bool
     backpressure: bool
     variables: dict[bytes, bytes]
+    max_calls: int = 0
 
     @staticmethod
     def of(given: Given, is_generator: bool = False) -> Options:

@@ -9,12 +9,47 @@ import asyncio
 import concurrent.futures
 import inspect
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
 from . import _native
 
 _END = object()
+
+
+def iterate(items: AsyncIterator[Any]) -> Iterator[Any]:
+    """Runs an asynchronous generator on this thread. One task runs all of it, as its timeouts and context variables require."""
+    loop = asyncio.new_event_loop()
+    handed: list[tuple[Any, asyncio.Future[None]]] = []
+
+    async def produce() -> None:
+        try:
+            async for item in items:
+                handed.append((item, resumed := loop.create_future()))
+                loop.stop()
+                await resumed
+        finally:
+            if not is_closing:
+                loop.stop()
+
+    is_closing = False
+    task = loop.create_task(produce())
+    try:
+        while not task.done():
+            loop.run_forever()
+            if handed:
+                item, resumed = handed.pop()
+                yield item
+                resumed.set_result(None)
+        task.result()
+    finally:
+        is_closing = True
+        if unfinished := asyncio.all_tasks(loop):
+            for one in unfinished:
+                one.cancel()
+            loop.run_until_complete(asyncio.wait(unfinished))
+        loop.run_until_complete(loop.shutdown_asyncgens())
+        loop.close()
 
 
 class Work:

@@ -7,11 +7,11 @@ import dataclasses
 import os
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _native
+from . import _native, _preload
 from ._environment import Workers
 
 if TYPE_CHECKING:
@@ -46,14 +46,18 @@ def connect() -> None:
 
 
 def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
-         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None) -> None:
+         object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None,
+         preload: Sequence[str] | None = None) -> None:
     """Connects to a cluster. The first call of any other function does so too.
 
     `address` is the head's HOST:PORT, "auto" for the current cluster, or "local" for a new cluster on this machine. Without
     it, a new cluster is started if none is running, or if one of the other arguments describes its node.
 
     `runtime_env` applies to all actors and functions, but not to this process. `working_dir` is a directory in whose copy they
-    start, `env_vars` is a dict of variables, and `pip` is a list of requirements or a requirements file."""
+    start, `env_vars` is a dict of variables, and `pip` is a list of requirements or a requirements file.
+
+    `preload` names the modules that each node imports once, before it forks the workers. By default, these are NumPy and
+    PyTorch, for the actors and functions that use them. An empty list preloads nothing."""
     sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory}
     local = [f"{flag}={amount}" for flag, amount in sizes.items() if amount is not None]
     local += [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
@@ -69,6 +73,7 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
         if _exiting.is_set():
             raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
         workers = Workers.of(runtime_env)
+        workers.variables |= _preload.variables_for(preload)
         code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE
         command = [workers.executable, "-u", "-c", code, PYTHON_VERSION, *workers.paths]
         job_name = getattr(sys.modules.get("__main__"), "__file__", None) or sys.executable

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import io
+import math
 import pickle
 import sys
 import types
@@ -16,6 +17,8 @@ import cloudpickle
 
 from . import _native
 
+_MIN_STORED_BYTES = 64 << 10  # As in native/arrays.h.
+_DEFINITIONS = (types.CodeType, types.FunctionType, types.BuiltinFunctionType)
 _defined_here: weakref.WeakKeyDictionary[type, bool] = weakref.WeakKeyDictionary()
 
 
@@ -42,16 +45,50 @@ def _set_class_state(set_state: Callable[[type, Any], object], cls: type, state:
         set_state(cls, state)
 
 
+def _tensor_of(data: bytes, dtype: Any, shape: tuple[int, ...], strides: tuple[int, ...]) -> Any:
+    import ctypes
+
+    tensor = sys.modules["torch"].empty_strided(shape, strides, dtype=dtype, device="cpu")
+    ctypes.memmove(tensor.data_ptr(), data, len(data))
+    return tensor
+
+
+def _with_layout(flat: Any, shape: tuple[int, ...], strides: tuple[int, ...]) -> Any:
+    return flat.new_empty(0).set_(flat, 0, shape, strides)
+
+
+def _spread_out(packed: Any, strides: tuple[int, ...]) -> Any:
+    return packed.new_empty_strided(packed.shape, strides).copy_(packed)
+
+
+def _reduce_tensor(torch: Any, tensor: Any) -> tuple[Any, ...] | None:
+    """Keeps the strides, as PyTorch's own pickles do. Returns None for a tensor that PyTorch has to pickle."""
+    import ctypes
+
+    if tensor.device.type != "cpu" or tensor.layout != torch.strided or tensor.__dict__ or tensor.is_quantized or tensor.is_nested:
+        return None
+    if tensor.requires_grad:
+        return _requiring_gradients, (tensor.detach(),)
+    if tensor.is_conj() or tensor.is_neg() or any(getattr(tensor, "names", ())) or tensor.numel() == 0 or tensor.data_ptr() == 0:
+        return None
+    shape, strides = tuple(tensor.shape), tensor.stride()
+    span = 1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True))
+    if span * tensor.element_size() < _MIN_STORED_BYTES:
+        return _tensor_of, (ctypes.string_at(tensor.data_ptr(), span * tensor.element_size()), tensor.dtype, shape, strides)
+    if span > 2 * tensor.numel() and all(strides):  # The gaps, such as the other columns of a matrix, are not sent.
+        return _spread_out, (tensor.contiguous(), strides)
+    if strides == tuple(math.prod(shape[axis + 1:]) for axis in range(len(shape))):
+        return _native.reduce_torch_tensor(tensor)
+    return _with_layout, (tensor.as_strided((span,), (1,)), shape, strides)
+
+
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     def reducer_override(self, value: Any) -> Any:
         if type(value) is types.CodeType:  # cloudpickle drops the name, which tracebacks need.
             return _with_file_name, (self.dispatch_table[types.CodeType](value), value.co_filename)
         torch = sys.modules.get("torch")
-        if type(value) is getattr(torch, "Tensor", None) and torch and value.device.type == "cpu" and value.layout == torch.strided and not value.__dict__:
-            if value.requires_grad:
-                return _requiring_gradients, (value.detach(),)
-            if not value.is_quantized and (reduced := _native.reduce_torch_tensor(value)):
-                return reduced
+        if type(value) is getattr(torch, "Tensor", None) and (reduced := _reduce_tensor(torch, value)):
+            return reduced
         general = super().reducer_override(value)
         if isinstance(value, type) and isinstance(general, tuple) and len(general) == 6:
             _defined_here.setdefault(value, True)
@@ -59,9 +96,31 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         return general
 
 
-def dumps(value: object, buffers: list[pickle.PickleBuffer]) -> bytes:
+class _SurveyingPickler(_Pickler):
+    """Records the code in a pickle, and what unpickling will import."""
+
+    seen: dict[int, object]
+
+    def reducer_override(self, value: Any) -> Any:
+        reduced = super().reducer_override(value)
+        if type(value) not in _DEFINITIONS and not isinstance(value, type | types.ModuleType):
+            if type(value).__module__ == "torch":  # The pickle of a tensor need not name its class.
+                self.seen[id(type(value))] = type(value)
+        elif reduced is NotImplemented or type(value) is types.CodeType:
+            self.seen[id(value)] = value
+        return reduced
+
+
+def dumps(value: Any, buffers: list[pickle.PickleBuffer], seen: dict[int, object] | None) -> bytes:
     file = io.BytesIO()
-    _Pickler(file, protocol=5, buffer_callback=buffers.append).dump(value)
+    if seen is not None:
+        pickler: _Pickler = _SurveyingPickler(file, protocol=5, buffer_callback=buffers.append)
+        pickler.seen = seen
+    elif type(value) is getattr(sys.modules.get("numpy"), "ndarray", None) and value.dtype.isbuiltin == 1 and not value.dtype.hasobject:
+        return pickle.dumps(value, 5, buffer_callback=buffers.append)  # It takes a fraction of cloudpickle's time.
+    else:
+        pickler = _Pickler(file, protocol=5, buffer_callback=buffers.append)
+    pickler.dump(value)
     return file.getvalue()
 
 

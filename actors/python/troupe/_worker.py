@@ -5,12 +5,13 @@ from __future__ import annotations
 import atexit
 import json
 import os
+import signal
 import sys
 import threading
 import traceback
 from typing import TYPE_CHECKING, Any
 
-from . import _native, _runtime
+from . import _native, _preload, _runtime
 from ._actors import ActorHandle, Description
 from ._environment import PATH_VARIABLE
 
@@ -32,6 +33,14 @@ def on_start() -> None:
     for name in os.environb.keys() - variables.keys():
         del os.environb[name]
     os.environb.update({name: value for name, value in variables.items() if os.environb.get(name) != value})
+    _preload.reseed()
+    signal.signal(_native.interrupt_signal, _interrupt)
+
+
+def _interrupt(*_: object) -> None:
+    """The signal may arrive after the canceled function has returned."""
+    if _native.take_interrupt():
+        raise KeyboardInterrupt
 
 
 def describe_stacks() -> str:
