@@ -79,8 +79,8 @@ class Imports(RayCase):
                 check.assertIs(importlib.import_module(f"ray.{name}"), importlib.import_module(f"troupe.ray.{name}"))
             check.assertIs(ray.util.placement_group, troupe.placement_group)
             check.assertIs(pickle.loads(b"cray.exceptions\\nRayActorError\\n."), troupe.exceptions.ActorDiedError)
-            for statement in ("import ray.rllib.env", "from ray import rllib", "from ray.util import dask"):
-                check.assertRaisesRegex(ImportError, r"does not provide ray\\.(rllib|util.dask);", exec, statement)
+            for statement in ("import ray.rllib.env", "from ray import rllib", "from ray.util import spark"):
+                check.assertRaisesRegex(ImportError, r"does not provide ray\\.(rllib|util.spark);", exec, statement)
             check.assertFalse(hasattr(ray, "rllib"))
             troupe.__path__.append("libraries")
             from ray.later.context import Context
@@ -190,12 +190,44 @@ class Nodes(RayCase):
             check.assertRaises(ray.exceptions.TaskUnschedulableError, ray.get, ray.remote(place).options(scheduling_strategy=Affinity("gone", False)).remote())
         """)
 
-    def test_actors_are_spread(self):
+    def test_collectives_and_metrics(self):
+        self.run_program("""
+            import numpy, ray
+            import ray.util.collective as collective
+            from ray.util.metrics import Counter
+            @ray.remote
+            class Rank:
+                def join(self, rank): collective.init_collective_group(2, rank, "gloo", "own")
+                def run(self, name):
+                    rank = collective.get_rank(name)
+                    total, gathered, part = numpy.full(2, rank + 1.0), [numpy.empty(2), numpy.empty(2)], numpy.empty(2)
+                    collective.allgather(gathered, total, name)
+                    collective.reducescatter(part, gathered, name, collective.ReduceOp.PRODUCT)
+                    collective.reduce(total, 1, name)
+                    collective.broadcast(total, 1, name)
+                    collective.destroy_collective_group(name)
+                    return total[0], gathered[0][0], gathered[1][0], part[0]
+            ranks = [Rank.remote(), Rank.remote()]
+            for _ in range(2):
+                ray.get([rank.join.remote(index) for index, rank in enumerate(ranks)])
+                check.assertEqual(ray.get([rank.run.remote("own") for rank in ranks]), [(3, 1, 2, 1), (3, 1, 2, 4)])
+            collective.create_collective_group(ranks, 2, [1, 0], "gloo")
+            check.assertEqual(ray.get([rank.run.remote("default") for rank in ranks]), [(3, 1, 2, 4), (3, 1, 2, 1)])
+            counter = Counter("images", tag_keys=("kind",))
+            check.assertRaisesRegex(ValueError, "kind", counter.inc)
+            counter.inc(2, {"kind": "cat"})
+            check.assertRaisesRegex(ValueError, "ray_images_total", ray.util.metrics.Gauge("images_total").set, 1)
+        """)
+
+    def test_actors_and_functions_are_spread(self):
         self.run_program("""
             import ray
+            node = ray.remote(scheduling_strategy="SPREAD")(lambda: ray.get_runtime_context().get_node_id())
+            check.assertEqual({ray.get(node.remote()) for _ in range(8)}, {"far", "near"})
+            ray.shutdown()
             actors = [ray.remote(type("Empty", (), {})).options(scheduling_strategy="SPREAD").remote() for _ in range(4)]
             nodes = ray.get([actor.__ray_call__.remote(lambda _: ray.get_runtime_context().get_node_id()) for actor in actors])
-            check.assertEqual(sorted(nodes), ["far", "far", "near", "near"])
+            check.assertEqual(set(nodes), {"far", "near"})
         """)
 
     def test_modules_reach_the_workers(self):

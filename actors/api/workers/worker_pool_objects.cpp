@@ -44,9 +44,12 @@ void Piece::find_inputs() {
 
 // ---- locality ----
 
+// Without a large input, the piece keeps the node that its submitter prefers.
 void WorkerPool::choose_node(Piece& piece) const {
-  piece.node = 0;
-  if (!trade_.spawn_on) return;
+  if (!trade_.spawn_on) {
+    piece.node = 0;
+    return;
+  }
   std::unordered_set<ObjectId> counted;
   std::map<NodeId, std::uint64_t> bytes;
   std::uint64_t max_bytes = kBytesWorthANode - 1;

@@ -1,5 +1,6 @@
-// What a program can learn about its cluster, and the files of a runtime_env.
+// What a program can learn about its cluster, its metrics, and the files of a runtime_env.
 #include <nanobind/stl/map.h>
+#include <nanobind/stl/pair.h>
 #include <nanobind/stl/string.h>
 #include <nanobind/stl/tuple.h>
 #include <nanobind/stl/vector.h>
@@ -13,6 +14,7 @@
 #include "runtime/call/actor_cell.h"
 #include "runtime/process/process.h"
 #include "runtime/worker/own_actor.h"
+#include "troupe/metrics.h"
 #include "troupe/network.h"
 
 namespace troupe::python {
@@ -108,9 +110,22 @@ PyMailbox copy_directory(const nb::bytes& source, const nb::bytes& target,
   });
 }
 
+void bind_metrics(nb::module_& module) {
+  using Text = const std::string&;
+  using Labels = const telemetry::Labels&;
+  module.def("add_to_counter", [](Text name, Text help, Labels labels, double amount) {
+    counter(name, help, labels).add(amount);
+  });
+  module.def("set_gauge",
+             [](Text name, Text help, Labels labels, double value) { gauge(name, help, labels).set(value); });
+  module.def("observe", [](Text name, Text help, Labels labels, const std::vector<double>& bounds,
+                           double value) { histogram(name, help, labels, bounds).observe(value); });
+}
+
 }  // namespace
 
 void bind_cluster(nb::module_& module) {
+  bind_metrics(module);
   module.def("nodes", &node_rows);
   module.def("actors", &ask_head<actor_rows>);
   module.def("gangs", &ask_head<gang_rows>);

@@ -43,6 +43,7 @@ _RULES: dict[str, tuple[str, Callable[[Any], bool]]] = {
     "lifetime": ('"detached", "job" or "non_detached"', lambda value: value in ("detached", "job", "non_detached")),
     "get_if_exists": ("True or False", lambda value: isinstance(value, bool)),
     "backpressure": ("True or False", lambda value: isinstance(value, bool)),
+    "max_calls": ("an integer >= 0, where 0 means no limit", _is_count(0)),
     "max_concurrency": ("an integer >= 1", _is_count(1)),
     "num_returns": ('an integer from 0 to 32000, or "streaming"', lambda value: value == "streaming" or (_is_count(0)(value) and value <= 32000)),
     "retry_exceptions": ("True, False or a list of exception classes", _is_retry_rule),
@@ -65,7 +66,7 @@ _PLACE = {"cpus", "gpus", "memory", "resources", "node", "placement_group", "pla
 ALLOWED = {
     "an actor": _PLACE | {"name", "runtime_env", "lifetime", "get_if_exists", "max_restarts", "max_task_retries", "max_concurrency",
                           "concurrency_groups", "namespace"},
-    "a function": _PLACE | {"name", "runtime_env", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
+    "a function": _PLACE | {"name", "runtime_env", "max_calls", "max_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a method": {"name", "concurrency_group", "max_task_retries", "retry_exceptions", "num_returns", "timeout", "backpressure"},
     "a C++ method": {"max_task_retries", "timeout"},
 }
@@ -157,6 +158,8 @@ class Options:
     streams: bool
     backpressure: bool
     variables: dict[bytes, bytes]
+    max_calls: int = 0
+    spreads: bool = False
     ends_with_handles: bool = False
     assignment: dict[str, Any] = dataclasses.field(default_factory=dict)  # It is empty if the worker can tell by itself.
 
@@ -177,6 +180,7 @@ class Options:
             given.get("max_retries", given.get("max_task_retries", 0)), bool(given.get("retry_exceptions")), given.get("timeout"), 1 if streams else returns, streams,
             given.get("backpressure", False), variables_of_option(given.get("runtime_env", {})),
         )
+        options.spreads = given.get("scheduling_strategy") == "SPREAD"
         # Those who get an existing actor have handles that do not count.
         options.ends_with_handles = given.get("lifetime") not in ("detached", "job") and not options.get_if_exists
         if group or any(amount and name != "cpu" for name, amount in requested.items()):

@@ -7,11 +7,11 @@ import dataclasses
 import os
 import sys
 import threading
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from . import _native
+from . import _native, _preload
 from ._environment import NAMESPACE_VARIABLE, Workers, current_runtime_env, session_variable
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ def connect() -> None:
 
 def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
          object_store_memory: int | None = None, ignore_reinit_error: bool = False, runtime_env: Mapping[str, Any] | None = None,
-         namespace: str | None = None) -> None:
+         preload: Sequence[str] | None = None, namespace: str | None = None) -> None:
     """Connects to a cluster. The first call of any other function does so too.
 
     `address` is the head's HOST:PORT, "auto" for the current cluster, or "local" for a new cluster on this machine. Without
@@ -99,16 +99,20 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
     start, `py_modules` is a list of modules or their paths, `env_vars` is a dict of variables, and `pip` is a list of
     requirements or a requirements file.
 
+    `preload` names the modules that each node imports once, before it forks the workers. By default, these are NumPy and
+    PyTorch, for the actors and functions that use them. An empty list preloads nothing.
+
     The names of actors and placement groups are visible only in their `namespace` (default: the one without a name)."""
-    start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, {})
+    start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, _preload.variables_for(preload), {})
 
 
 implicit_init: list[Callable[..., object]] = [init]  # troupe.ray replaces it with one that has Ray's defaults.
 
 
 def start_session(address: str | None, num_cpus: float | None, num_gpus: int | None, resources: Mapping[str, float] | None, object_store_memory: int | None,
-                  ignore_reinit_error: bool, runtime_env: Mapping[str, Any] | None, namespace: str | None, variables: Mapping[str, str]) -> None:
-    """The workers get the `variables`, unless the runtime_env or this process has them."""
+                  ignore_reinit_error: bool, runtime_env: Mapping[str, Any] | None, namespace: str | None, variables: Mapping[str, str],
+                  defaults: Mapping[str, str]) -> None:
+    """The workers get the `variables`, and those of the `defaults` that neither the runtime_env nor this process has."""
     sizes = {"--cpus": num_cpus, "--gpus": num_gpus, "--object-memory": object_store_memory and int(object_store_memory)}
     local = [f"{flag}={amount}" for flag, amount in sizes.items() if amount is not None]
     local += [f"--resource={name}={amount}" for name, amount in (resources or {}).items()]
@@ -125,8 +129,8 @@ def start_session(address: str | None, num_cpus: float | None, num_gpus: int | N
             raise RuntimeError("Python is exiting, so Troupe cannot connect to a cluster any more")
         workers = Workers.of(runtime_env)
         # A worker has no terminal.
-        defaults = {"PYTHONBREAKPOINT": "troupe.debugger.set_trace", **variables}
-        workers.variables = {name: value for name, value in defaults.items() if name not in os.environ} | workers.variables
+        defaults = {"PYTHONBREAKPOINT": "troupe.debugger.set_trace", **defaults}
+        workers.variables = {name: value for name, value in defaults.items() if name not in os.environ} | workers.variables | dict(variables)
         if namespace is not None:
             workers.variables[NAMESPACE_VARIABLE] = check_namespace(namespace)
         code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE

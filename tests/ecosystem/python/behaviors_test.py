@@ -1,4 +1,4 @@
-"""Runs each test of the package `behaviors` on Ray and on Troupe.
+"""Runs each test of the package `behaviors` on Ray, on Troupe and on troupe.ray.
 
     tests/ecosystem/run build/release/bin python.behaviors_test.OnTroupe -k generators
 
@@ -100,10 +100,17 @@ class OnRay(unittest.TestCase):
 
 @with_behaviors
 class OnTroupe(unittest.TestCase):
+    framework = "troupe"
+
     @classmethod
     def setUpClass(cls):
         package = os.environ.get("TROUPE_TEST_PACKAGE") or Path(shutil.which("troupe")).parents[1] / "python"
-        cls.driver = cls.enterClassContext(Driver("troupe", Path(package).resolve()))
+        cls.driver = cls.enterClassContext(Driver(cls.framework, Path(package).resolve()))
+
+
+@slow
+class OnTroupeRay(OnTroupe):
+    framework = "troupe.ray"
 
 
 class Differences(unittest.TestCase):

@@ -14,14 +14,15 @@ from support import waiting
 
 NAME = os.environ.get("BEHAVIORS_FRAMEWORK")
 ON_RAY = NAME == "ray"
+HAS_RAY_NAMES = NAME in ("ray", "troupe.ray")
 TIMEOUT_SECONDS = 45
 BRIEFLY = 0.5  # The timeout of a wait that is expected to expire.
 CLUSTER = {"num_cpus": 4, "num_gpus": 2, "resources": {"licenses": 2}, "object_store_memory": 256 << 20}
 
 api = importlib.import_module(NAME) if NAME else None
 util = strategies = exit_actor = TaskError = ActorError = None
-if ON_RAY:
-    util, strategies, exit_actor = api.util, importlib.import_module("ray.util.scheduling_strategies"), api.actor.exit_actor
+if HAS_RAY_NAMES:
+    util, strategies, exit_actor = api.util, importlib.import_module(f"{NAME}.util.scheduling_strategies"), api.actor.exit_actor
     TaskError, ActorError = api.exceptions.RayTaskError, api.exceptions.RayActorError
 elif api:
     util, strategies, exit_actor = api, api, api.exit_actor

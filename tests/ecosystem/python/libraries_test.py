@@ -64,6 +64,9 @@ class Libraries(EcosystemCase):
     def test_hamilton(self):
         self.check("hamilton_graph.py")
 
+    def test_dask(self):
+        self.check("dask_arrays.py")
+
     def test_grid_search(self):
         self.check("grid_search.py")
 

@@ -71,7 +71,7 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
         runtime_env, namespace = runtime_env or job_config.runtime_env, namespace or job_config.ray_namespace
     defaults = {"TROUPE_LIMIT_MEMORY": "0", NAMESPACE_VARIABLE: os.urandom(6).hex()}
     if not (ignore_reinit_error and _runtime.is_initialized()):
-        _runtime.start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, defaults)
+        _runtime.start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, {}, defaults)
     head = _native.head_address(_runtime.named_head())
     return RayContext(address=head, gcs_address=head, node_ip_address=_native.node_address(), webui_url=None)
 

@@ -54,6 +54,18 @@ def _pool() -> Contents:
     return {"Pool": Pool, "TimeoutError": multiprocessing.TimeoutError, **_named(sys.modules["multiprocessing.pool"], "AsyncResult IMapIterator")}
 
 
+def _exports(name: str) -> Callable[[], Contents]:
+    def load() -> Contents:
+        module = importlib.import_module(f"{PACKAGE}.{name}")
+        return _named(module, " ".join(module.__all__))
+
+    return load
+
+
+def _free(object_refs: object, local_only: bool = False) -> None:
+    """In Ray, this is a hint. An object is freed when its last reference is dropped."""
+
+
 def _register_ray() -> None:
     troupe.joblib.register("ray")
 
@@ -87,6 +99,7 @@ def _debugger() -> Contents:
 _GROUPS = "get_current_placement_group get_placement_group placement_group placement_group_table remove_placement_group"
 CONTENTS: dict[str, Callable[[], Contents]] = {
     "_private": dict,
+    "_private.internal_api": lambda: {"free": _free},
     "_private.ray_constants": _constants,
     "_private.services": _services,
     "_private.state": _state,
@@ -98,6 +111,7 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "experimental": dict,
     "experimental.state": dict,
     "experimental.state.api": _state_api,
+    "internal": lambda: {"free": _free},
     "job_config": lambda: _named(_init, "JobConfig"),
     "ray_constants": _constants,
     "remote_function": lambda: _named(troupe, "RemoteFunction"),
@@ -110,8 +124,13 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "util.actor_pool": lambda: _named(troupe, "ActorPool"),
     "util.annotations": lambda: dict.fromkeys(["Deprecated", "DeveloperAPI", "PublicAPI"], _api.annotation),
     "util.client": lambda: {"ray": SimpleNamespace(is_connected=lambda: False)},  # A driver never uses Ray Client.
+    "util.collective": _exports("_collective"),
+    "util.collective.collective": _exports("_collective"),
+    "util.collective.types": lambda: _named(importlib.import_module(f"{PACKAGE}._collective"), "Backend ReduceOp"),
+    "util.dask": _exports("_dask"),
     "util.joblib": lambda: {"register_ray": _register_ray},
     "util.joblib.ray_backend": lambda: {"RayBackend": troupe.joblib.Backend},
+    "util.metrics": _exports("_metrics"),
     "util.multiprocessing": _pool,
     "util.multiprocessing.pool": lambda: _named(importlib.import_module(f"{PACKAGE}.util.multiprocessing"), "AsyncResult IMapIterator Pool TimeoutError"),
     "util.pdb": _debugger,

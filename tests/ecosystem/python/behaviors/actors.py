@@ -144,11 +144,7 @@ class Actors(Behaviors):
     def test_get_if_exists_requires_a_name(self):
         self.assertRaises(ValueError, self.actor, get_if_exists=True)
 
-    @differs("namespaces")
     def test_namespace_hides_a_name(self):
-        if ON_RAY:
-            counter = self.actor(name="hidden", namespace="other")
-            self.assertRaises(ValueError, api.get_actor, "hidden")
-            self.assertEqual(api.get_actor("hidden", namespace="other"), counter)
-        else:
-            self.assertRaisesRegex(ValueError, "namespace", self.actor, name="hidden", namespace="other")
+        counter = self.actor(name="hidden", namespace="other")
+        self.assertRaises(ValueError, api.get_actor, "hidden")
+        self.assertEqual(api.get_actor("hidden", namespace="other"), counter)

@@ -100,16 +100,12 @@ class Concurrency(Behaviors):
         gate.open()
         ends.wait()
 
-    @differs("concurrency groups")
     def test_concurrency_group_has_its_own_threads(self):
         decorate = api.remote(concurrency_groups={"io": 1})
-        if ON_RAY:
-            gate, counter = self.gate(), decorate(Counter).remote()
-            counter.run.options(concurrency_group="io").remote(gate.hold)
-            gate.arrivals.wait()
-            self.assertEqual(get(counter.add.remote()), 1)
-        else:
-            self.assertRaisesRegex(ValueError, "concurrency_groups", decorate, Counter)
+        gate, counter = self.gate(), decorate(Counter).remote()
+        counter.run.options(concurrency_group="io").remote(gate.hold)
+        gate.arrivals.wait()
+        self.assertEqual(get(counter.add.remote()), 1)
 
     def test_await_gives_the_value_or_raises(self):
         async def main():

@@ -64,14 +64,9 @@ class Lifetimes(Behaviors):
         del counter
         self.assertEqual(get(self.task(lambda handles: get(handles[0].add.remote()), ref)), 2)
 
-    @differs("lifetime of named actors")
     def test_named_actor_without_handles(self):
         pid = get(api.remote(Counter).options(name="dropped").remote().run.remote(os.getpid))
-        if ON_RAY:
-            wait_for_exit(pid)
-        else:
-            self.assertEqual(get(api.get_actor("dropped").run.remote(os.getpid)), pid)
-            api.kill(api.get_actor("dropped"))
+        wait_for_exit(pid)
 
     def test_actor_dies_with_its_owner_despite_restarts(self):
         parent = self.actor(Parent)

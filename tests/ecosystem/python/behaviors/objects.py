@@ -7,7 +7,7 @@ import threading
 import numpy as np
 
 from ..differences import differs
-from ..framework import BRIEFLY, ON_RAY, TIMEOUT_SECONDS, Behaviors, api, get, identity
+from ..framework import BRIEFLY, HAS_RAY_NAMES, ON_RAY, TIMEOUT_SECONDS, Behaviors, api, get, identity
 
 LARGE = 1 << 18
 
@@ -181,7 +181,7 @@ class Objects(Behaviors):
     @differs("out-of-band pickling")
     def test_reference_is_pickled_by_the_program(self):
         ref = api.put(1)
-        if ON_RAY:
+        if HAS_RAY_NAMES:
             self.assertEqual(get(pickle.loads(api.cloudpickle.dumps(ref))), 1)
         else:
             self.assertRaises(TypeError, pickle.dumps, ref)

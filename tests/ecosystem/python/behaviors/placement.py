@@ -94,10 +94,6 @@ class Placement(IdleCluster):
         else:
             self.assertEqual(get(self.actor(**options).add.remote()), 1)
 
-    @differs("get_placement_group")
     def test_name_finds_a_group(self):
         group = self.reserve({"CPU": 1}, name="trainers")
-        if ON_RAY:
-            self.assertEqual(util.get_placement_group("trainers").id, group.id)
-        else:
-            self.assertFalse(hasattr(util, "get_placement_group"))
+        self.assertEqual(util.get_placement_group("trainers").id, group.id)

@@ -3,7 +3,7 @@
 import os
 
 from ..differences import differs
-from ..framework import ON_RAY, Behaviors, api, free, get, identity, is_pending, strategies, wait_until
+from ..framework import HAS_RAY_NAMES, ON_RAY, Behaviors, api, free, get, identity, is_pending, strategies, wait_until
 
 TOTALS = {"CPU": 4, "GPU": 2, "licenses": 2}
 
@@ -109,16 +109,16 @@ class Resources(IdleCluster):
         else:
             self.assert_fails(ref, api.exceptions.InfeasibleError)
 
-    @differs("SPREAD")
     def test_spread_strategy(self):
-        if ON_RAY:
-            self.assertEqual(get(self.task(identity, 1, scheduling_strategy="SPREAD")), 1)
-        else:
-            self.assertRaisesRegex(ValueError, "SPREAD", self.task, identity, 1, scheduling_strategy="SPREAD")
+        self.assertEqual(get(self.task(identity, 1, scheduling_strategy="SPREAD")), 1)
 
-    @differs("node affinity")
     def test_function_runs_on_a_chosen_node(self):
         (node,) = api.nodes()
-        self.assertEqual(hasattr(strategies, "NodeAffinitySchedulingStrategy"), ON_RAY)
-        options = {"scheduling_strategy": strategies.NodeAffinitySchedulingStrategy(node["NodeID"], soft=False)} if ON_RAY else {"node": node["NodeName"]}
-        self.assertEqual(get(self.task(identity, 1, **options)), 1)
+        self.assertEqual(get(self.task(identity, 1, scheduling_strategy=strategies.NodeAffinitySchedulingStrategy(node["NodeID"], soft=False))), 1)
+
+    def test_soft_affinity_to_a_missing_node(self):
+        self.assertEqual(get(self.task(identity, 1, scheduling_strategy=strategies.NodeAffinitySchedulingStrategy("ab" * 28, soft=True))), 1)
+
+    def test_actor_with_other_resources_has_one_cpu_by_default(self):
+        assigned = get(self.actor(resources={"licenses": 1}).run.remote(lambda: api.get_runtime_context().get_assigned_resources()))
+        self.assertEqual(assigned, {"licenses": 1, "CPU": 1} if HAS_RAY_NAMES else {"licenses": 1})
