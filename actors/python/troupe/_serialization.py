@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import importlib
 import io
 import math
 import pickle
@@ -53,7 +54,8 @@ def _tensor_of(data: bytes, dtype: Any, shape: tuple[int, ...], strides: tuple[i
     return tensor
 
 
-def _with_layout(flat: Any, shape: tuple[int, ...], strides: tuple[int, ...]) -> Any:
+def _with_layout(data: Any, dtype: Any, shape: tuple[int, ...], strides: tuple[int, ...]) -> Any:
+    flat = data.view(dtype)
     return flat.new_empty(0).set_(flat, 0, shape, strides)
 
 
@@ -69,25 +71,30 @@ def _reduce_tensor(torch: Any, tensor: Any) -> tuple[Any, ...] | None:
         return None
     if tensor.requires_grad:
         return _requiring_gradients, (tensor.detach(),)
-    if tensor.is_conj() or tensor.is_neg() or any(getattr(tensor, "names", ())) or tensor.numel() == 0 or tensor.data_ptr() == 0:
+    if tensor.is_conj() or tensor.is_neg() or any(getattr(tensor, "names", ())) or (tensor.numel() and not tensor.data_ptr()):
         return None
     shape, strides = tuple(tensor.shape), tensor.stride()
-    span = 1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True))
+    span = 1 + sum((size - 1) * stride for size, stride in zip(shape, strides, strict=True)) if tensor.numel() else 0
     if span * tensor.element_size() < _MIN_STORED_BYTES:
         return _tensor_of, (ctypes.string_at(tensor.data_ptr(), span * tensor.element_size()), tensor.dtype, shape, strides)
     if span > 2 * tensor.numel() and all(strides):  # The gaps, such as the other columns of a matrix, are not sent.
         return _spread_out, (tensor.contiguous(), strides)
     if strides == tuple(math.prod(shape[axis + 1:]) for axis in range(len(shape))):
-        return _native.reduce_torch_tensor(tensor)
-    return _with_layout, (tensor.as_strided((span,), (1,)), shape, strides)
+        reduced = _native.reduce_torch_tensor(tensor)  # With its own dtype and shape, C++ can read the object too.
+        if reduced or (tensor.dtype == torch.uint8 and len(shape) == 1):
+            return reduced
+    return _with_layout, (tensor.as_strided((span,), (1,)).view(torch.uint8), tensor.dtype, shape, strides)
 
 
 class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     def reducer_override(self, value: Any) -> Any:
         if type(value) is types.CodeType:  # cloudpickle drops the name, which tracebacks need.
             return _with_file_name, (self.dispatch_table[types.CodeType](value), value.co_filename)
+        kind = type(value)
+        if issubclass(kind, types.ModuleType) and kind is not types.ModuleType and sys.modules.get(value.__name__) is value:
+            return importlib.import_module, (value.__name__,)  # cloudpickle refuses such modules as torch.backends.
         torch = sys.modules.get("torch")
-        if type(value) is getattr(torch, "Tensor", None) and (reduced := _reduce_tensor(torch, value)):
+        if kind is getattr(torch, "Tensor", None) and (reduced := _reduce_tensor(torch, value)):
             return reduced
         general = super().reducer_override(value)
         if isinstance(value, type) and isinstance(general, tuple) and len(general) == 6:
@@ -106,7 +113,7 @@ class _SurveyingPickler(_Pickler):
         if type(value) not in _DEFINITIONS and not isinstance(value, type | types.ModuleType):
             if type(value).__module__ == "torch":  # The pickle of a tensor need not name its class.
                 self.seen[id(type(value))] = type(value)
-        elif reduced is NotImplemented or type(value) is types.CodeType:
+        elif reduced is NotImplemented or isinstance(value, types.CodeType | types.ModuleType):
             self.seen[id(value)] = value
         return reduced
 

@@ -1,5 +1,6 @@
 """PyTorch's tensors and modules in Python actors, and the learner of examples/reinforcement."""
 
+import json
 import shutil
 import sys
 import textwrap
@@ -20,15 +21,39 @@ class Torch(EcosystemCase):
     def test_tensors_arrive_equal(self):
         self.check("""
             same = troupe.remote(lambda value: value)
-            for size in (0, 6, 60_000):
+            for size in (0, 6, 90_000):
                 base = torch.arange(size).reshape(2, size // 2)
                 tensors = [base.to(dtype) for dtype in (torch.bool, torch.int8, torch.float16, torch.bfloat16, torch.float64, torch.complex64)]
-                tensors += [base.T, base[:, ::2], base.expand(3, -1, -1), base.sum(), base.float().requires_grad_(), torch.nn.Parameter(base.float())]
-                tensors += [base.to_sparse(), tensors[5].conj(), (1j * tensors[5]).conj().imag]
+                tensors += [base.T, base[:, ::2], base.expand(3, -1, -1), base[:, ::9], base.unfold(0, 1, 1), base.sum(), base.float().requires_grad_(), torch.nn.Parameter(base.float())]
+                tensors += [base.reshape(1, 2, -1, 3 if size else 1).to(memory_format=torch.channels_last)] if size else []
+                tensors += [base.to(torch.float8_e4m3fn), base.reshape([1] * 12 + [size]), base.to_sparse(), tensors[5].conj(), (1j * tensors[5]).conj().imag]
                 for sent, received in zip(tensors, same.remote(tensors).get(), strict=True):
                     torch.testing.assert_close(received, sent, rtol=0, atol=0)
                     assert (type(received), received.requires_grad) == (type(sent), sent.requires_grad)
+                    assert sent.is_sparse or received.stride() == sent.stride(), (received.stride(), sent.stride())
         """)
+
+    def test_a_forked_worker_is_like_a_new_one(self):
+        script = """
+            import json, numpy, os, random, threadpoolctl, torch, troupe
+
+            class Probe:
+                def look(self):
+                    torch.ones(300, 300) @ torch.ones(300, 300), numpy.ones((300, 300)) @ numpy.ones((300, 300))
+                    pools = sorted((pool["internal_api"], pool["num_threads"]) for pool in threadpoolctl.threadpool_info())
+                    settings = torch.get_num_threads(), pools, torch.backends.cpu.get_cpu_capability(), os.environ["CUDA_VISIBLE_DEVICES"]
+                    is_forked = "libtorch" in open(f"/proc/{os.getppid()}/maps").read()
+                    return is_forked, settings, [torch.rand(1, dtype=torch.float64).item(), numpy.random.random(), random.random()]
+
+            troupe.init("local", num_cpus=4, num_gpus=1, preload=PRELOAD)
+            options = [{}, {"gpus": 1}, {"cpus": 1}, {"cpus": 2}, {"runtime_env": {"env_vars": {"ATEN_CPU_CAPABILITY": "default"}}}]
+            print(json.dumps([*zip(*troupe.get([troupe.remote(Probe, **one).remote().look.remote() for one in options]))]))
+        """
+        self.env.pop("OMP_NUM_THREADS", None)
+        outputs = (self.call(sys.executable, "-c", textwrap.dedent(script).replace("PRELOAD", preload)) for preload in ("None", "[]"))
+        (are_forked, settings, draws), (are_others_forked, expected, _) = (json.loads(output.splitlines()[-1]) for output in outputs)
+        self.assertEqual((set(are_forked), set(are_others_forked), settings), ({True}, {False}, expected))
+        self.assertEqual(len({draw for some in draws for draw in some}), 15)
 
     def test_a_reader_shares_a_tensor_and_cannot_change_it_for_others(self):
         self.check("""

@@ -39,6 +39,8 @@ ROWS = [
     Row("function_async", "Remote functions, 1,000 in flight"),
     Row("python_sync", "Sequential calls to a Python actor", "Ray"),
     Row("python_async", "The same, 1,000 in flight", "Ray"),
+    Row("python_array", "A 1 MiB array to a Python actor and back", "Ray"),
+    Row("python_spawn", "Starting 8 actors that use PyTorch", "one `import torch`"),
     Row("python_functions", "Python functions, 1,000 in flight", "Ray"),
     Row("python_to_cpp", "Sequential calls from Python to C++", "from C++"),
     Row("python_start", "From the import to the first result", "Ray"),
