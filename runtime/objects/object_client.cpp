@@ -25,7 +25,7 @@ std::atomic<std::uint64_t> handles_made{0};
 
 std::uint32_t reserve_count(std::uint64_t size) {
   if (size <= 64 << 10) return 32;
-  return size <= 1 << 20 ? 24 : 4;
+  return size <= 1 << 20 ? 24 : size <= 2 << 20 ? 16 : 4;
 }
 
 Error no_session(const std::shared_ptr<const Error>& trouble) {

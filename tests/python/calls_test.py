@@ -234,9 +234,9 @@ class Values(Case):
         echo = troupe.remote(lambda value: value)
         for rows in (3, 3000):
             numbers = numpy.arange(rows * 24).reshape(rows, 4, 6) % 1009
-            arrays = [numbers.astype(dtype) for dtype in ("?", "e", "g", ">f8", ">i2", "c8", "M8[ms]", "m8[s]", "S3", "U3", "O", "i2,f8", "i4,u1,S2")]
+            arrays = [numbers.astype(dtype) for dtype in ("?", "e", "q", "g", ">f8", ">i2", "c8", "M8[ms]", "m8[s]", "S3", "U3", "O", "i2,f8", "i4,u1,S2")]
             arrays += [numpy.ma.masked_less(numbers, 5), numbers[:, 0].view(numpy.matrix), numbers.view(numpy.recarray), numbers.reshape([1] * 20 + [-1])]
-            arrays += [numbers.T, numbers[::-1], numbers[:, ::2], numbers.swapaxes(0, 1), numbers[:0], numbers[0, 0, 0, ...], numpy.broadcast_to(1, numbers.shape)]
+            arrays += [numbers, numbers.T, numbers[::-1], numbers[:, ::2], numbers.swapaxes(0, 1), numbers[:0], numbers[0, 0, 0, ...], numpy.broadcast_to(1, numbers.shape)]
             for array in arrays:
                 with self.subTest(dtype=array.dtype, shape=array.shape, strides=array.strides):
                     expected = pickle.loads(pickle.dumps(pickle.loads(pickle.dumps(array, 5)), 5))

@@ -16,7 +16,7 @@ SEED = os.environ.get("TROUPE_TEST_SEED", "1")
 CALLS, LARGE = 40, 30_000
 ON_SPOT = {"resources": {"spot": 1}}
 PARTS = ["number", "small", "large", "one element", "bytes"]
-SHAPES = ["value", "value", "timed", "returns", "puts", "generator", "passed on"]
+SHAPES = ["value", "value", "timed", "returns", "puts", "generator", "passed on", "array"]
 
 
 def make_part(kind, run):
@@ -43,6 +43,8 @@ def runs_in(value):
 def produce(shape, kinds, is_random):
     run = random.SystemRandom().getrandbits(60) if is_random else 7
     parts = [make_part(kind, run) for kind in kinds]
+    if shape == "array":
+        return make_part("large", run)
     return [*map(troupe.put, parts)] if shape == "puts" else [*parts, time.time()] if shape == "timed" else parts
 
 

@@ -92,7 +92,8 @@ void WorkerPool::work() {
   if (plan_.has_preferences()) request_members_beside_inputs(now);
   if (now >= request_at_) {
     // A piece that gets another worker while its stand-in starts would leave its parent's GPUs idle.
-    bool is_covered = stand_in_ && stand_in_->asked != 0 && plan_.waiting() == 1 && plan_.local_candidate() != nullptr;
+    bool is_covered =
+        stand_in_ && stand_in_->asked != 0 && plan_.waiting() == 1 && plan_.local_candidate() != nullptr;
     std::size_t more = is_covered ? 0 : plan_.to_request(now);
     if (more > 0 && !admits_member(now)) more = 0;
     for (std::size_t n = more; n > 0; --n) request_member();

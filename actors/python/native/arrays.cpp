@@ -3,6 +3,7 @@
 #include <dlpack/dlpack.h>
 #include <nanobind/ndarray.h>
 
+#include <array>
 #include <map>
 
 #include "core/tensor/dlpack.h"
@@ -15,6 +16,21 @@ namespace {
 std::multimap<const std::byte*, const ObjectMemory*>& open_objects() {
   static auto* const all = new std::multimap<const std::byte*, const ObjectMemory*>;
   return *all;
+}
+
+// The formats of the buffer protocol, which NumPy also takes as dtypes.
+constexpr std::array<std::pair<std::string_view, DType>, 9> kPlainFormats = {{{"e", DType::f16},
+                                                                              {"f", DType::f32},
+                                                                              {"d", DType::f64},
+                                                                              {"b", DType::i8},
+                                                                              {"h", DType::i16},
+                                                                              {"i", DType::i32},
+                                                                              {"l", DType::i64},
+                                                                              {"B", DType::u8},
+                                                                              {"?", dtype_of<bool>()}}};
+
+nb::handle array_class() {
+  return cached([] { return nb::object(nb::module_::import_("numpy").attr("ndarray")).release(); });
 }
 
 int get_object_buffer(PyObject* self, Py_buffer* view, int flags) {
@@ -96,6 +112,16 @@ ObjectMemory::~ObjectMemory() {
 
 Tensor ObjectMemory::tensor() const { return *detail::ObjectFormat<Tensor>::open(bytes_); }
 
+bool ObjectMemory::holds(const Tensor& contiguous) const {
+  try {
+    Tensor stored = tensor();
+    return stored.defined() && stored.data() == contiguous.data() && stored.dtype() == contiguous.dtype() &&
+           stored.shape() == contiguous.shape();
+  } catch (const DecodeError&) {  // The object has another type.
+    return false;
+  }
+}
+
 Tensor ObjectMemory::private_tensor() const {
   Tensor shared = tensor();
   auto pages = shared.nbytes() >= kMinStoredBytes
@@ -117,17 +143,39 @@ std::optional<Tensor> view_as_tensor(nb::handle array, bool is_written) {
   return is_written ? import_array<>(prepared) : import_array<nb::ro>(prepared);
 }
 
+std::optional<Tensor> view_plain_array(nb::handle object) {
+  if (PyObject_CheckBuffer(object.ptr()) == 0 ||
+      PyDict_GetItemString(PyImport_GetModuleDict(), "numpy") == nullptr ||
+      !object.type().is(array_class()) || nb::cast<int>(object.attr("dtype").attr("isbuiltin")) != 1)
+    return std::nullopt;
+  Py_buffer view;
+  if (PyObject_GetBuffer(object.ptr(), &view, PyBUF_C_CONTIGUOUS | PyBUF_FORMAT) != 0) {
+    PyErr_Clear();
+    return std::nullopt;
+  }
+  std::unique_ptr<Py_buffer, decltype(&PyBuffer_Release)> release(&view, PyBuffer_Release);
+  auto format = std::ranges::find(kPlainFormats, view.format, [](const auto& one) { return one.first; });
+  if (format == kPlainFormats.end() || view.ndim > Dims::kMostDims ||
+      static_cast<std::size_t>(view.len) < kMinStoredBytes)
+    return std::nullopt;
+  Dims shape(std::span<const std::int64_t>(view.shape, static_cast<std::size_t>(view.ndim)));
+  return Tensor::over(view.buf, format->second, shape, row_major(shape), Device::cpu(), nullptr);
+}
+
+nb::object to_plain_array(nb::handle memory) {
+  Tensor tensor = nb::inst_ptr<ObjectMemory>(memory)->tensor();
+  auto format = std::ranges::find(kPlainFormats, tensor.dtype(), [](const auto& one) { return one.second; });
+  if (format == kPlainFormats.end()) throw DecodeError("an array has an unknown dtype");
+  nb::list shape;
+  for (int axis = 0; axis < tensor.rank(); ++axis) shape.append(tensor.size(axis));
+  return array_class()(shape, format->first.data(), memory);
+}
+
 AnyObject store_tensor(const Tensor& tensor) {
   if (tensor.defined() && tensor.device().is_cpu() && tensor.is_contiguous()) {
     const ObjectMemory* memory =
         ObjectMemory::containing({static_cast<const std::byte*>(tensor.data()), tensor.nbytes()});
-    try {
-      Tensor stored = memory != nullptr ? memory->tensor() : Tensor();
-      if (stored.defined() && stored.data() == tensor.data() && stored.dtype() == tensor.dtype() &&
-          stored.shape() == tensor.shape())
-        return memory->object();
-    } catch (const DecodeError&) {  // It is a part of an object of another type.
-    }
+    if (memory != nullptr && memory->holds(tensor)) return memory->object();
   }
   return without_gil([&] { return put(tensor); });
 }

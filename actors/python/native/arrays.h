@@ -31,7 +31,8 @@ class ObjectMemory {
   const AnyObject& object() const { return object_; }
   std::span<const std::byte> bytes() const { return bytes_.bytes; }
   std::uint32_t fingerprint() const { return fingerprint_; }  // Of these bytes, or 0 if it is unknown.
-  Tensor tensor() const;  // Throws DecodeError if the object has another format.
+  Tensor tensor() const;                       // Throws DecodeError if the object has another format.
+  bool holds(const Tensor& contiguous) const;  // Returns whether tensor() is exactly that view.
   // Returns the same elements, but writes to them affect no other reader.
   Tensor private_tensor() const;
 
@@ -43,6 +44,10 @@ class ObjectMemory {
 
 // Returns a view of anything with DLPack or the buffer protocol, or nothing. Throws for an unsupported dtype.
 std::optional<Tensor> view_as_tensor(nb::handle array, bool is_written = false);
+// Returns a view of a NumPy array of which the elements, the shape and a dtype of Troupe are all there is to
+// know, or nothing. The view does not own the memory.
+std::optional<Tensor> view_plain_array(nb::handle object);
+nb::object to_plain_array(nb::handle memory);  // Of an ObjectMemory that holds such a view.
 // Returns the object that already holds exactly this tensor, or a new one.
 AnyObject store_tensor(const Tensor& tensor);
 

@@ -162,7 +162,25 @@ std::uint32_t fingerprint_of(const Part& part) {
   return object != nullptr ? ObjectClient::get().fingerprint_of(*object->handle()) : 0;
 }
 
+// The object describes such an array, and pickling it would take as long as copying it.
+std::optional<Value> as_plain_array(nb::handle object) {
+  std::optional<Tensor> view = view_plain_array(object);
+  if (!view) return std::nullopt;
+  // A large share of an object needs no copy, but its offset needs a pickle.
+  const ObjectMemory* memory =
+      ObjectMemory::containing({static_cast<const std::byte*>(view->data()), view->nbytes()});
+  if (memory != nullptr && !memory->holds(*view)) return std::nullopt;
+  AnyObject stored = memory != nullptr ? memory->object() : try_to_store(*view);
+  if (!stored) return std::nullopt;
+  Value value{.tag = Tag::array, .parts = {{std::move(stored)}}};
+  append_plain(value.bytes, fingerprint_of(value.parts.front()));
+  return value;
+}
+
 Value pickle(nb::handle object, std::size_t max_inline_bytes) {
+  if (max_inline_bytes != kNeverStored && surveyed == nullptr) {
+    if (std::optional<Value> array = as_plain_array(object)) return std::move(*array);
+  }
   nb::handle standard_dumps =
       cached([] { return nb::object(nb::module_::import_("pickle").attr("dumps")).release(); });
   nb::handle dumps = cached([] { return package_attribute("_serialization", "dumps"); });
@@ -190,6 +208,11 @@ nb::object slice_of(nb::handle memory, const BufferPlace& place) {
       static_cast<Py_ssize_t>(place.offset), static_cast<Py_ssize_t>(place.offset + place.size))];
 }
 
+bool has_fingerprint(nb::handle memory, std::uint32_t expected) {
+  std::uint32_t found = nb::inst_ptr<ObjectMemory>(memory)->fingerprint();
+  return found == expected || found == 0 || expected == 0;
+}
+
 // Returns an invalid object if the parts come from different runs.
 nb::object unpickle_one_run(const Value& value, FetchTimeout timeout) {
   nb::handle loads =
@@ -212,8 +235,7 @@ nb::object unpickle_one_run(const Value& value, FetchTimeout timeout) {
   for (std::size_t i = opened.size() - (value.tag == Tag::stored ? 1 : 0); i-- > 0;) {
     std::uint32_t expected = 0;
     from.read_back(&expected, sizeof expected);
-    std::uint32_t found = opened[i].is_valid() ? nb::inst_ptr<ObjectMemory>(opened[i])->fingerprint() : 0;
-    if (found != expected && found != 0 && expected != 0) return {};
+    if (opened[i].is_valid() && !has_fingerprint(opened[i], expected)) return {};
   }
   PicklingScope scope({.read = &value, .opened = &opened});
   std::uint64_t count = 0;
@@ -228,14 +250,24 @@ nb::object unpickle_one_run(const Value& value, FetchTimeout timeout) {
   return loads(memory, nb::arg("buffers") = buffers);
 }
 
+[[noreturn]] void throw_mixed_runs() {
+  throw_failure(Error(ErrorKind::object_lost,
+                      "an array of this value is lost and could not be reconstructed: its call is not "
+                      "deterministic, so the new array would not fit the rest of the value"));
+}
+
+nb::object read_plain_array(const Value& value, FetchTimeout timeout) {
+  nb::object memory = ObjectMemory::open(std::get<AnyObject>(value.parts.at(0).what), timeout);
+  if (!value.bytes.empty() && !has_fingerprint(memory, plain_of<std::uint32_t>(value))) throw_mixed_runs();
+  return to_plain_array(memory);
+}
+
 nb::object unpickle(const Value& value, FetchTimeout timeout) {
   // The value may be lost and recomputed while its parts are being opened.
   for (int tries = 0; tries < 2; ++tries) {
     if (nb::object result = unpickle_one_run(value, timeout); result.is_valid()) return result;
   }
-  throw_failure(Error(ErrorKind::object_lost,
-                      "an array of this value is lost and could not be reconstructed: its call is not "
-                      "deterministic, so the new array would not fit the rest of the value"));
+  throw_mixed_runs();
 }
 
 nb::object restore_part(std::size_t index) {
@@ -291,6 +323,7 @@ void store_if_large(Value& value, std::size_t max_inline_bytes) {
 }
 
 void store_as_a_whole(Value& value) {
+  if (value.tag == Tag::array) return value.bytes.clear();  // Nothing else has to fit it.
   auto is_object = [](const Part& part) { return std::holds_alternative<AnyObject>(part.what); };
   if (!value.parts.empty() && std::ranges::all_of(value.parts, is_object)) store_if_large(value, 0);
 }
@@ -348,6 +381,8 @@ nb::object to_python(const Value& value, FetchTimeout timeout) {
     case Tag::pickled:
     case Tag::stored:
       return unpickle(value, timeout);
+    case Tag::array:
+      return read_plain_array(value, timeout);
     case Tag::reference:
       return to_python(*std::get<std::shared_ptr<Outcome>>(value.parts.at(0).what), timeout);
     case Tag::typed:

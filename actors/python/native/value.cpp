@@ -132,6 +132,7 @@ void expect_own_user(const Invocation& call) {
 }
 
 bool Value::is_all_stored() const {
+  if (tag == Tag::array) return bytes.empty();
   return tag == Tag::stored && std::ranges::all_of(parts, [](const Part& part) {
            return std::holds_alternative<AnyObject>(part.what);
          });

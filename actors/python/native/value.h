@@ -43,6 +43,7 @@ struct Value {
     bytes,
     pickled,
     stored,     // Like `pickled`, but the last part is an object with the bytes.
+    array,      // A NumPy array, which is the only part. The bytes are empty, or its fingerprint.
     reference,  // The value of its only part, which is an outcome.
     several,    // Each part is the outcome of one result.
     joined,     // The next element of a call's joined arguments.
