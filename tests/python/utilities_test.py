@@ -152,16 +152,20 @@ class ProcessPools(unittest.TestCase):
 
 
 class Names(unittest.TestCase):
-    def test_a_named_actor_ends_with_its_handles_and_frees_its_name(self):
+    def test_a_named_actor_with_resources_ends_with_its_handles_and_frees_its_name(self):
         pids = {get(Worker.options(name="stage", cpus=4).remote().run.remote(os.getpid)) for _ in range(2)}
         self.assertEqual((len(pids), call(int)), (2, 0))
 
     def test_other_lifetimes_outlast_the_handles(self):
-        for name, options in {"of the job": {"lifetime": "job"}, "shared": {"get_if_exists": True}}.items():
+        Worker.options(name="unused", cpus=0.01).remote()
+        for name, options in {"of the job": {"lifetime": "job", "cpus": 0.01}, "shared": {"get_if_exists": True, "cpus": 0.01}, "without resources": {}}.items():
             pid = get(Worker.options(name=name, **options).remote().run.remote(os.getpid))
             dropped = get(Worker.remote().run.remote(os.getpid))
             wait_until(lambda: not os.path.exists(f"/proc/{dropped}"))
             self.assertEqual(get(troupe.find(name).run.remote(os.getpid)), pid)
+            troupe.kill(troupe.find(name))
+        self.assertEqual(get(troupe.find("unused").run.remote(int)), 0)
+        troupe.kill(troupe.find("unused"))
 
     def test_namespaces_separate_names(self):
         first, second = (Worker.options(name="same", namespace=namespace).remote() for namespace in ("first", "second"))
@@ -179,7 +183,7 @@ class Names(unittest.TestCase):
             def ask(self):
                 return get(self.worker.run.remote(int, "7"))
 
-        holder = troupe.remote(Holder).options(lifetime="detached").remote(Worker.options(name="held").remote())
+        holder = troupe.remote(Holder).options(lifetime="detached").remote(Worker.options(name="held", memory=1 << 30).remote())
         self.addCleanup(troupe.kill, holder)
         self.assertEqual(get(holder.ask.remote()), 7)
 

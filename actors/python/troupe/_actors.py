@@ -18,7 +18,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 
 from . import _native
 from ._hosting import BUILT_IN_METHODS, construct
-from ._options import GROUP_KEYWORD, Given, Options, merged
+from ._options import AS_IN_RAY, GROUP_KEYWORD, Given, Options, merged
 from ._runtime import PYTHON_VERSION, Id, connect, full_name, get_runtime_context, init, is_initialized, kept_until_shutdown, named_head
 from .exceptions import ActorDiedError, AlreadyExistsError, NotFoundError, PermissionDeniedError, TroupeError
 
@@ -101,7 +101,8 @@ def _check_group(name: str, groups: dict[str, int]) -> None:
 
 class ActorHandle:
     """Has an attribute for each method of the actor. Unless it has a `lifetime`, an actor ends when its last handle is dropped.
-    The handles from find() do not count, and one that the program pickles by itself counts until its process ends.
+    A named actor does so only if it reserves resources and its creator has used the handle. The handles from find() do not
+    count, and one that the program pickles by itself counts until its process ends.
 
     The first use of a handle from find() or from C++ waits until the actor has been constructed."""
 
@@ -111,6 +112,7 @@ class ActorHandle:
         self._troupe_actor = actor
         self._troupe_description = description
         self._troupe_nonce = nonce  # The description must have it.
+        self._troupe_pin = ""  # The key under which the process keeps the actor until this handle is used.
 
     @property
     def _actor_id(self) -> Id:
@@ -131,6 +133,7 @@ class ActorHandle:
         description = self._troupe_describe()
         if name not in description.methods and not (description.build and name in BUILT_IN_METHODS):
             raise AttributeError(f"the actor class {description.class_name} has no method {name!r}; it has {', '.join(description.methods)}")
+        kept_until_shutdown.pop(self._troupe_pin, None)
         method = self.__dict__[name] = ActorMethod(self._troupe_actor, description, name, {})
         return method
 
@@ -138,6 +141,7 @@ class ActorHandle:
         return list(self._troupe_description.methods) if self._troupe_description else []
 
     def __reduce__(self) -> tuple[Any, ...]:
+        kept_until_shutdown.pop(self._troupe_pin, None)
         if _native.is_pickling() and not _pickles_by_id.get():
             return ActorHandle, (self._troupe_actor, self._troupe_description, self._troupe_nonce)
         kept_until_shutdown[f"actor {id(self._troupe_actor)}"] = self._troupe_actor
@@ -215,6 +219,9 @@ class ActorClass(Generic[T]):
         handle = ActorHandle(_spawn(self.__name__, options, (*hosted, *args), kwargs), None if options.get_if_exists else description)
         if options.name and options.ends_with_handles:
             _named_here[options.name] = weakref.ref(handle)
+            if AS_IN_RAY not in given:  # If the program drops the handle without using it, the actor is meant for find().
+                handle._troupe_pin = f"unused {description.nonce}"
+                kept_until_shutdown[handle._troupe_pin] = handle
         return handle
 
     def _remote(self, args: Sequence[Any] | None = None, kwargs: dict[str, Any] | None = None, **options: Any) -> ActorHandle:

@@ -14,7 +14,7 @@ from ._runtime import RESOURCE_NAMES, assignment, full_name
 
 Given = dict[str, Any]
 GROUP_KEYWORD = "troupe concurrency group"  # The keyword argument that chooses the group of one call.
-RESERVES_CPU = "reserves_cpu"  # It is given if an actor with other resources reserves one CPU by default, as in Ray.
+AS_IN_RAY = "as in Ray"  # It is given if an actor has Ray's defaults for its CPUs and its lifetime.
 _SMALLEST_AMOUNT = 0.0001
 
 
@@ -113,7 +113,7 @@ def merged(subject: str, earlier: Given, later: Given) -> Given:
 
 def _resources_of(given: Given) -> dict[str, float]:
     own = {resource: given[option] for option, resource in (("cpus", "cpu"), ("gpus", "gpu"), ("memory", "memory")) if option in given}
-    if given.get(RESERVES_CPU) and (own or "resources" in given):
+    if given.get(AS_IN_RAY) and (own or "resources" in given):
         own.setdefault("cpu", 1)
     return {**given.get("resources", {}), **own}
 
@@ -183,6 +183,8 @@ class Options:
         options.spreads = given.get("scheduling_strategy") == "SPREAD"
         # Those who get an existing actor have handles that do not count.
         options.ends_with_handles = given.get("lifetime") not in ("detached", "job") and not options.get_if_exists
+        # A named actor that blocks no other work stays for find().
+        options.ends_with_handles &= not options.name or AS_IN_RAY in given or any(requested.values())
         if group or any(amount and name != "cpu" for name, amount in requested.items()):
             options.assignment = {"group": group, "captures": captures, "resources": {name: one for name, one in with_names_of_ray(requested).items() if name != "CPU" and one}}
         return options

@@ -73,9 +73,9 @@ async def _answer_async(ref: ObjectRef[Any]) -> Any:
         raise
 
 
-def _expect_room(is_added: bool) -> None:
+def _expect_added(is_added: bool) -> None:
     if not is_added:
-        raise queue.Full("the queue has no room")
+        raise queue.Full("the queue is full")
 
 
 def _expect_items(items: list[Any] | None) -> list[Any]:
@@ -114,13 +114,13 @@ class Queue:
 
     def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
         """As in any call, an item that is a reference stands for its value."""
-        _expect_room(_answer(self._items.put.remote(item, _limit(block, timeout))))
+        _expect_added(_answer(self._items.put.remote(item, _limit(block, timeout))))
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
         return _expect_items(_answer(self._items.get.remote(_limit(block, timeout))))[0]
 
     async def put_async(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
-        _expect_room(await _answer_async(self._items.put.remote(item, _limit(block, timeout))))
+        _expect_added(await _answer_async(self._items.put.remote(item, _limit(block, timeout))))
 
     async def get_async(self, block: bool = True, timeout: float | None = None) -> Any:
         return _expect_items(await _answer_async(self._items.get.remote(_limit(block, timeout))))[0]
@@ -133,7 +133,7 @@ class Queue:
 
     def put_nowait_batch(self, items: Iterable[Any]) -> None:
         """Adds all items or none."""
-        _expect_room(self._items.put_batch.remote(list(items)).get())
+        _expect_added(self._items.put_batch.remote(list(items)).get())
 
     def get_nowait_batch(self, num_items: int) -> list[Any]:
         """Takes that many items or none."""

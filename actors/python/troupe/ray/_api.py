@@ -9,7 +9,7 @@ from typing import Any
 
 from .. import _cluster, _functions, _native, _objects, _runtime
 from .._actors import ActorClass
-from .._options import RESERVES_CPU
+from .._options import AS_IN_RAY
 from .._runtime import Id
 
 
@@ -30,11 +30,11 @@ def _actor_class(cls: type, given: dict[str, Any]) -> ActorClass[Any]:
 
 
 def remote(target: Any = None, /, **options: Any) -> Any:
-    """Like troupe.remote, but an actor that requests other resources also reserves one CPU by default."""
+    """Like troupe.remote, but an actor that requests other resources also reserves one CPU by default, and any named actor ends with its handles."""
     if target is None:
         return functools.partial(remote, **options)
     made = _functions.remote(target, **options)
-    return _actor_class(target, made._given | {RESERVES_CPU: True}) if isinstance(made, ActorClass) else made
+    return _actor_class(target, made._given | {AS_IN_RAY: True}) if isinstance(made, ActorClass) else made
 
 
 def get(object_refs: Any, *, timeout: float | None = None) -> Any:
