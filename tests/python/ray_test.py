@@ -86,7 +86,9 @@ class Imports(RayCase):
             from ray.later.context import Context
             check.assertEqual((Context.__module__, ray.later), ("troupe.later.context", sys.modules["troupe.later"]))
             from ray.data.dataset import Dataset
-            check.assertNotIsInstance([], Dataset)
+            from ray.train._internal.session import get_session
+            check.assertEqual((isinstance([], Dataset), get_session()), (False, None))
+            check.assertRaisesRegex(ImportError, "does not provide ray.train.report;", exec, "from ray.train import report")
             check.assertRaisesRegex(NotImplementedError, "does not provide ray.data.range;", ray.data.range, 1)
         """)
 
@@ -107,6 +109,8 @@ class Defaults(RayCase):
                 class Actor:
                     def resources(self): return ray.get_runtime_context().get_assigned_resources()
                 check.assertEqual(ray.get([Actor.options(num_gpus=gpus).remote().resources.remote() for gpus in (None, 1)]), [{}, {"CPU": 1, "GPU": 1}])
+                on_gpu = ray.remote(num_gpus=1)(lambda: os.getpid())
+                check.assertNotEqual(ray.get(on_gpu.remote()), ray.get(on_gpu.remote()))
             check.assertFalse(ray.is_initialized())
         """)
 

@@ -261,6 +261,7 @@ class Placement(unittest.TestCase):
         for captures, of_child in ((False, None), (True, group)):
             strategy = troupe.PlacementGroupSchedulingStrategy(group, 0, captures)
             self.assertEqual(call(groups, scheduling_strategy=strategy), (group, of_child, of_child, None))
+        self.assertIsNone(call(current, scheduling_strategy=troupe.PlacementGroupSchedulingStrategy("default")))
         self.assertEqual(call(troupe.get_placement_group, "captor").bundle_specs, [{"CPU": 2}])
 
     def test_the_table_follows_a_group(self):

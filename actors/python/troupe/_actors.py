@@ -67,7 +67,7 @@ class ActorMethod:
     def __init__(self, actor: _native.Actor, description: Description, name: str, given: Given) -> None:
         self._arguments = actor, description, name
         self._given = given
-        method = description.methods.get(name) or {"streams": False, "options": {}}
+        method: Any = description.methods.get(name) or {"streams": False, "options": {}}
         self.remote: Callable[..., Any]
         if description.build is None:
             self.remote = _native.CppMethod(actor, f"{description.class_name}.{name}", method, Options.of(given)).remote
@@ -106,7 +106,7 @@ class ActorHandle:
 
     The first use of a handle from find() or from C++ waits until the actor has been constructed."""
 
-    __class_getitem__ = classmethod(types.GenericAlias)  # type: ignore[var-annotated]
+    __class_getitem__ = classmethod(types.GenericAlias)
 
     def __init__(self, actor: _native.Actor, description: Description | None = None, nonce: str = "") -> None:
         self._troupe_actor = actor
@@ -205,7 +205,7 @@ class ActorClass(Generic[T]):
         cls, given = self.__wrapped__, self._given
         members = {name: one for name, one in inspect.getmembers(cls, inspect.isroutine) if name not in dir(object)}
         defaults = {name: value for name, value in given.items() if name == "max_task_retries"}
-        methods = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
+        methods: dict[str, Any] = {name: {"streams": is_generator(one), "options": defaults | getattr(one, "_troupe_options", {})} for name, one in members.items()}
         is_async = any(inspect.iscoroutinefunction(one) or inspect.isasyncgenfunction(one) for one in members.values())
         concurrency = given.get("max_concurrency", 1000 if is_async else 1)
         groups = {"": concurrency, **given["concurrency_groups"]} if given.get("concurrency_groups") else {}

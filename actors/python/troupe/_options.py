@@ -107,7 +107,9 @@ def merged(subject: str, earlier: Given, later: Given) -> Given:
             raise ValueError(f"{spelling} must be {expected}, got {value!r}")
         result[name] = checked_option(value) if name == "runtime_env" and value is not None else value
     if isinstance(strategy := result.get("scheduling_strategy"), PlacementGroupSchedulingStrategy):
-        result.update(_plain(vars(strategy)), scheduling_strategy="DEFAULT")
+        # Only the group "default" leaves the choice to a group that captures its children.
+        result["scheduling_strategy"] = None if strategy.placement_group == "default" else "DEFAULT"
+        return merged(subject, result, vars(strategy))
     return {name: value for name, value in result.items() if value is not None}
 
 

@@ -53,7 +53,7 @@ class PlacementGroup:
 class PlacementGroupSchedulingStrategy:
     """With `placement_group_capture_child_tasks`, what the actor or function starts runs in the group too, unless it has a strategy."""
 
-    placement_group: PlacementGroup | None
+    placement_group: PlacementGroup | str | None
     placement_group_bundle_index: int = -1
     placement_group_capture_child_tasks: bool | None = None
 

@@ -46,7 +46,7 @@ class Executor(concurrent.futures.Executor):
         self._running: dict[concurrent.futures.Future[Any], ObjectRef[Any] | None] = {}
         self._is_shut_down = False
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> concurrent.futures.Future[T]:  # type: ignore[override]
+    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> concurrent.futures.Future[T]:
         future: concurrent.futures.Future[T] = concurrent.futures.Future()
         with self._changed:
             if self._is_shut_down:

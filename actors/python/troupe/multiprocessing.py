@@ -56,7 +56,7 @@ class _Processes:
 
     def __init__(self, options: Mapping[str, Any], initializer: Callable[..., object] | None, initargs: Iterable[Any], max_tasks: int | None) -> None:
         self.cls = ActorClass(_Process, merged("an actor", {}, dict(options)), "troupe.multiprocessing.Pool")
-        self.initial = initializer and (initializer, initializer, tuple(initargs), {})
+        self.initial: Any = initializer and (initializer, initializer, tuple(initargs), {})
         self.max_tasks = max_tasks
         self.own = threading.local()
         self.lock = threading.Lock()

@@ -30,11 +30,13 @@ def _actor_class(cls: type, given: dict[str, Any]) -> ActorClass[Any]:
 
 
 def remote(target: Any = None, /, **options: Any) -> Any:
-    """Like troupe.remote, but an actor that requests other resources also reserves one CPU by default, and any named actor ends with its handles."""
+    """Like troupe.remote, with the defaults of docs/guides/ray.md."""
     if target is None:
         return functools.partial(remote, **options)
     made = _functions.remote(target, **options)
-    return _actor_class(target, made._given | {AS_IN_RAY: True}) if isinstance(made, ActorClass) else made
+    if isinstance(made, ActorClass):
+        return _actor_class(target, made._given | {AS_IN_RAY: True})
+    return made.options(max_calls=1) if made._given.get("gpus") and "max_calls" not in made._given else made
 
 
 def get(object_refs: Any, *, timeout: float | None = None) -> Any:

@@ -4,8 +4,7 @@ import asyncio
 import concurrent.futures
 import threading
 
-from ..differences import differs
-from ..framework import ON_RAY, TIMEOUT_SECONDS, AsyncRunner, Behaviors, Counter, api, get, identity, is_pending
+from ..framework import TIMEOUT_SECONDS, AsyncRunner, Behaviors, Counter, api, get, identity, is_pending
 
 
 class Concurrency(Behaviors):

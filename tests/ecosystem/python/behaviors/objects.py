@@ -7,7 +7,7 @@ import threading
 import numpy as np
 
 from ..differences import differs
-from ..framework import BRIEFLY, HAS_RAY_NAMES, ON_RAY, TIMEOUT_SECONDS, Behaviors, api, get, identity
+from ..framework import BRIEFLY, HAS_RAY_NAMES, TIMEOUT_SECONDS, Behaviors, api, get, identity
 
 LARGE = 1 << 18
 
