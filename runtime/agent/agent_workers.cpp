@@ -132,6 +132,8 @@ WorkerProcess& AgentState::worker_for(wire::Placement::Reader placement, Job& jo
   worker->limits_memory = find_variable(job.description().environment, "TROUPE_LIMIT_MEMORY") != "0";
   worker->is_durable = spec.getOptions().hasDurability();
   worker->threads = spec.getOptions().getThreads();
+  if (worker->threads == 0 && find_variable(job.description().environment, "TROUPE_LIMIT_THREADS") == "1")
+    worker->threads = 1;
   if (!light) {
     for (auto entry : spec.getOptions().getEnvironment()) worker->variables.push_back(text(entry));
     for (auto slot : placement.getGpus()) worker->gpus.push_back(slot);

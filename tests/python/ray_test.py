@@ -109,6 +109,8 @@ class Defaults(RayCase):
                 class Actor:
                     def resources(self): return ray.get_runtime_context().get_assigned_resources()
                 check.assertEqual(ray.get([Actor.options(num_gpus=gpus).remote().resources.remote() for gpus in (None, 1)]), [{}, {"CPU": 1, "GPU": 1}])
+                threads = Actor.remote().__ray_call__.remote(lambda _: os.environ["OMP_NUM_THREADS"])
+                check.assertEqual(ray.get(threads), os.environ.get("OMP_NUM_THREADS", "1"))
                 on_gpu = ray.remote(num_gpus=1)(lambda: os.getpid())
                 check.assertNotEqual(ray.get(on_gpu.remote()), ray.get(on_gpu.remote()))
             check.assertFalse(ray.is_initialized())

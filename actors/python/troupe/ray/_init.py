@@ -53,7 +53,7 @@ class RayContext(dict[str, Any]):
 def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus: int | None = None, resources: Mapping[str, float] | None = None,
          object_store_memory: int | None = None, ignore_reinit_error: bool = False, namespace: str | None = None, runtime_env: Mapping[str, Any] | None = None,
          job_config: JobConfig | None = None, **others: Any) -> RayContext:
-    """Like troupe.init(), but the program gets a namespace of its own by default, and `memory` is no limit for its workers."""
+    """Like troupe.init(), with the defaults of docs/guides/ray.md."""
     for name, value in others.items():
         if name not in _IGNORED and (name not in _UNSUPPORTED or value):
             raise (ValueError if name in _UNSUPPORTED else TypeError)(f"troupe.ray does not support the argument {name} of init(), got {value!r}; leave it out")
@@ -69,7 +69,7 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
         num_cpus = num_gpus = resources = object_store_memory = None
     if job_config is not None:
         runtime_env, namespace = runtime_env or job_config.runtime_env, namespace or job_config.ray_namespace
-    defaults = {"TROUPE_LIMIT_MEMORY": "0", NAMESPACE_VARIABLE: os.urandom(6).hex()}
+    defaults = {"TROUPE_LIMIT_MEMORY": "0", "TROUPE_LIMIT_THREADS": "1", NAMESPACE_VARIABLE: os.urandom(6).hex()}
     if not (ignore_reinit_error and _runtime.is_initialized()):
         _runtime.start_session(address, num_cpus, num_gpus, resources, object_store_memory, ignore_reinit_error, runtime_env, namespace, {}, defaults)
     head = _native.head_address(_runtime.named_head())
