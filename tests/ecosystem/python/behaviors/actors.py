@@ -121,9 +121,8 @@ class Actors(Behaviors):
         child = get(self.actor().run.remote(lambda: api.remote(Counter).remote(7)))
         self.assertEqual(get(child.add.remote()), 8)
 
-    @differs("main thread")
     def test_thread_of_a_plain_method(self):
-        self.assertEqual(get(self.actor().run.remote(lambda: threading.current_thread() is threading.main_thread())), ON_RAY)
+        self.assertEqual(get(self.actor().run.remote(lambda: threading.current_thread() is threading.main_thread())), True)
 
     def test_name_finds_the_actor_in_any_process(self):
         self.actor(name="shared")

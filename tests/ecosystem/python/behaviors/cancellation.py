@@ -1,9 +1,7 @@
 """cancel() of functions and methods."""
 
 import asyncio
-import os
 
-from support.processes import is_running
 
 from ..differences import differs
 from ..framework import ON_RAY, AsyncRunner, Behaviors, api, get, identity, wait_until
@@ -35,26 +33,20 @@ class Cancellation(Behaviors):
         api.cancel(ref)
         self.assertEqual(get(ref), 1)
 
-    @differs("no KeyboardInterrupt")
     def test_running_function_is_stopped(self):
-        def run(gate, interrupts, pid_file):
-            pid_file.write_text(str(os.getpid()))
+        def run(gate, interrupts):
             try:
                 gate.hold()
             except KeyboardInterrupt:
                 interrupts.add()
                 raise
 
-        gate, interrupts, pid_file = self.gate(), self.events(), self.directory / "pid"
-        ref = self.task(run, gate, interrupts, pid_file)
+        gate, interrupts = self.gate(), self.events()
+        ref = self.task(run, gate, interrupts)
         gate.arrivals.wait()
         api.cancel(ref)
         self.assert_canceled(ref)
-        if ON_RAY:
-            interrupts.wait()
-        else:
-            wait_until(lambda: not is_running(pid_file.read_text()), "the worker to be killed")
-            self.assertEqual(interrupts.count(), 0)
+        interrupts.wait()
 
     def test_force_ends_a_function_without_a_retry(self):
         gate = self.gate()

@@ -120,7 +120,7 @@ class Generators(Behaviors):
         if ON_RAY:
             self.assertEqual(values(generator), [2])
         else:
-            self.assertRaises(api.exceptions.ActorDiedError, values, generator)
+            self.assertRaises(api.exceptions.WorkerCrashedError, values, generator)
 
     def test_canceled_generator_ends_with_an_error(self):
         gate = self.gate()

@@ -157,10 +157,6 @@ class Tasks(Behaviors):
     def test_remote_function_is_an_argument(self):
         self.assertEqual(get(self.task(lambda function: get(function.remote(3)), api.remote(identity))), 3)
 
-    @differs("max_calls")
     def test_max_calls_replaces_the_worker(self):
-        if ON_RAY:
-            function = api.remote(max_calls=1)(lambda: os.getpid())
-            self.assertNotEqual(get(function.remote()), get(function.remote()))
-        else:
-            self.assertRaisesRegex(ValueError, "max_calls", api.remote(max_calls=1), identity)
+        function = api.remote(max_calls=1)(lambda: os.getpid())
+        self.assertNotEqual(get(function.remote()), get(function.remote()))
