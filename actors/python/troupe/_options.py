@@ -14,7 +14,7 @@ from ._runtime import RESOURCE_NAMES, assignment, full_name
 
 Given = dict[str, Any]
 GROUP_KEYWORD = "troupe concurrency group"  # The keyword argument that chooses the group of one call.
-RESERVES_CPU = "reserves_cpu"  # It is given if an actor with other resources reserves one CPU by default, as in Ray.
+AS_IN_RAY = "as in Ray"  # It is given if an actor has Ray's defaults for its CPUs and its lifetime.
 _SMALLEST_AMOUNT = 0.0001
 
 
@@ -107,13 +107,15 @@ def merged(subject: str, earlier: Given, later: Given) -> Given:
             raise ValueError(f"{spelling} must be {expected}, got {value!r}")
         result[name] = checked_option(value) if name == "runtime_env" and value is not None else value
     if isinstance(strategy := result.get("scheduling_strategy"), PlacementGroupSchedulingStrategy):
-        result.update(_plain(vars(strategy)), scheduling_strategy="DEFAULT")
+        # Only the group "default" leaves the choice to a group that captures its children.
+        result["scheduling_strategy"] = None if strategy.placement_group == "default" else "DEFAULT"
+        return merged(subject, result, vars(strategy))
     return {name: value for name, value in result.items() if value is not None}
 
 
 def _resources_of(given: Given) -> dict[str, float]:
     own = {resource: given[option] for option, resource in (("cpus", "cpu"), ("gpus", "gpu"), ("memory", "memory")) if option in given}
-    if given.get(RESERVES_CPU) and (own or "resources" in given):
+    if given.get(AS_IN_RAY) and (own or "resources" in given):
         own.setdefault("cpu", 1)
     return {**given.get("resources", {}), **own}
 
@@ -183,6 +185,8 @@ class Options:
         options.spreads = given.get("scheduling_strategy") == "SPREAD"
         # Those who get an existing actor have handles that do not count.
         options.ends_with_handles = given.get("lifetime") not in ("detached", "job") and not options.get_if_exists
+        # A named actor that blocks no other work stays for find().
+        options.ends_with_handles &= not options.name or AS_IN_RAY in given or any(requested.values())
         if group or any(amount and name != "cpu" for name, amount in requested.items()):
             options.assignment = {"group": group, "captures": captures, "resources": {name: one for name, one in with_names_of_ray(requested).items() if name != "CPU" and one}}
         return options
