@@ -49,6 +49,18 @@ Slices divided_by_node() {
   return count_in_slices({5, first, 2000 - first});
 }
 
+// Only one element depends on the node, so samples of the object would miss it.
+Slices shuffled_by_node() {
+  std::vector<std::vector<int>> parts(2, std::vector<int>(10'000));
+  parts[troupe::context().node_name() == "n3" ? 0 : 1][1234] = 1;
+  return troupe::put_slices(parts);
+}
+
+std::pair<std::string, Text> labeled_by_node(bool has_same_text) {
+  const std::string& node = troupe::context().node_name();
+  return {node, make(100, has_same_text ? 'a' : node.back())};
+}
+
 bool counts_from_zero(const Slices& slices, std::size_t count) {
   std::vector<int> expected(count);
   std::iota(expected.begin(), expected.end(), 0);
@@ -227,7 +239,12 @@ void long_chain() {
   auto reordered = submit<&by_node>(on_spot()).get();
   std::vector<Text> swapped = submit<&swapped_by_node>(on_spot()).get();
   Text argument = submit<&make>(on_spot(), std::size_t{1}, 'c').get();
+  auto restorable = submit<&labeled_by_node>(on_spot(), true).get();
+  auto mixed = submit<&labeled_by_node>(on_spot(), false).get();
   lose_nodes();
+  check(restorable.second.get()->back() == 'a', "an equal object fits the rest of the first run");
+  check(failure_of([&] { mixed.second.get(); }).kind == troupe::ErrorKind::object_lost,
+        "two runs are not mixed");
   check(state.get()->back() == static_cast<char>(kSteps), "the whole chain is recomputed");
   std::string why = failure_of([&] { irregular[0].get(); }).message;
   check(why.find("bytes instead of") != std::string::npos, why);
@@ -264,6 +281,7 @@ void slices() {
 void lost_slices() {
   Slices regular = submit<&count_in_slices>(on_spot(), std::vector<std::size_t>{5, 0, 7}).get();
   Slices irregular = submit<&divided_by_node>(on_spot()).get();
+  irregular.push_back(submit<&shuffled_by_node>(on_spot()).get().front());
   lose_nodes();
   check(counts_from_zero(regular, 12), "slices are recomputed");
   for (const auto& slice : irregular) {

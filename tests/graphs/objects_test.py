@@ -89,7 +89,7 @@ class Objects(GraphCase):
         self.assertGreater(stores["n1"]["spills"], 0)
         self.assertEqual([stores["n1"]["restores"], stores["home"]["used"], stores["n2"]["used"]], [0, 0, 0])
 
-    def test_lost_slices_are_recomputed_unless_their_sizes_change(self):
+    def test_lost_slices_are_recomputed_unless_they_change(self):
         self.run_with_loss("lost_slices", self.replace_nodes)
 
 
