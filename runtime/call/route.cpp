@@ -39,6 +39,12 @@ void make_chain(HopList& out, std::uint64_t call_number) {
   const Current& now = current();
   if (now.cell == nullptr) return;
   if (now.call != nullptr && !is_tell(*now.call)) out = now.call->chain;  // for one way nobody waits
+  // A frame has no room for more, and no probe follows a longer cycle.
+  if (out.size() >= kMaxChain) [[unlikely]] {
+    HopList innermost;
+    for (const Hop& hop : std::span(out.begin(), out.end()).last(kMaxChain / 2)) innermost.push_back(hop);
+    out = std::move(innermost);
+  }
   out.push_back({now.cell->identity().id, call_number});
 }
 

@@ -95,7 +95,7 @@ class Processes(Case):
         def descend(depth):
             return [os.getpid(), *(descend.remote(depth - 1).get() if depth else [])]
 
-        self.assertEqual(len(set(descend.remote(40).get(TIMEOUT))), 41)
+        self.assertEqual(len(set(descend.remote(260).get(TIMEOUT))), 261)  # A call lists at most 256 callers.
 
     def test_a_wide_recursion_reuses_its_processes(self):
         @troupe.remote
