@@ -15,6 +15,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "core/os/fd.h"
@@ -58,7 +59,9 @@ class Templates {
   struct Key {
     std::string modules, cpus;
     std::vector<std::string> variables;
-    auto operator<=>(const Key&) const = default;
+    bool operator<(const Key& other) const {
+      return std::tie(modules, cpus, variables) < std::tie(other.modules, other.cpus, other.variables);
+    }
   };
   struct Template {
     pid_t pid = 0;  // It is 0 once the process has been reaped.

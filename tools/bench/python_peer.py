@@ -63,7 +63,7 @@ def measure_spawn(api: Any) -> None:
         def run(self) -> float:
             return float(self.layer(torch.ones(4)).detach().sum())
 
-    actors = []
+    actors: list[Any] = []
 
     def seconds_to_start(count: int) -> float:
         begin = time.perf_counter()
