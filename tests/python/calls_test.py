@@ -7,6 +7,7 @@ import pickle
 import signal
 import sqlite3
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -140,6 +141,16 @@ class Cancellation(Case):
     def test_the_worker_survives(self):
         self.assert_interrupted(troupe.remote(hold, cpus=2).remote(self.marks))
         self.assertEqual(troupe.remote(os.getpid, cpus=2).remote().get(TIMEOUT), self.started_process())
+
+    def test_a_worker_is_replaced_after_an_interrupted_import(self):
+        def load(marks):
+            sys.path.append(str(marks))
+            sys.during_import = lambda: hold(marks)
+            __import__("slow_module")
+
+        (self.marks / "slow_module.py").write_text("import sys; sys.during_import()")
+        self.assert_interrupted(troupe.remote(load, cpus=2).remote(self.marks))
+        self.assertNotEqual(troupe.remote(os.getpid, cpus=2).remote().get(TIMEOUT), self.started_process())
 
     def test_a_waiting_parent_and_its_child(self):
         (inner := self.marks / "inner").mkdir()

@@ -6,6 +6,7 @@
 #include <atomic>
 #include <csignal>
 
+#include "actors/api/workers/function_worker.h"
 #include "runtime/lane/user_code_scope.h"
 
 namespace troupe::python {
@@ -13,6 +14,7 @@ namespace {
 
 constinit const Invocation* cancelable_function = nullptr;  // The lane's lock guards it.
 constinit std::atomic<bool> owes_interrupt{false};
+constinit bool has_interrupted_import = false;  // Only the main thread uses it.
 
 }  // namespace
 
@@ -24,6 +26,9 @@ Cancelable::Cancelable(const Invocation& function) {
 
 Cancelable::~Cancelable() {
   Inside inside;
+  if (has_interrupted_import) {
+    if (auto* worker = detail::FunctionWorker::of(current().cell)) worker->take_no_more_functions();
+  }
   cancelable_function = nullptr;
   owes_interrupt.store(false, std::memory_order_relaxed);
 }
@@ -36,6 +41,10 @@ void interrupt(const Invocation& canceled) {
   ::syscall(SYS_tgkill, ::getpid(), ::getpid(), interrupt_signal());
 }
 
-bool take_interrupt() { return owes_interrupt.exchange(false); }
+bool take_interrupt(bool is_importing) {
+  if (!owes_interrupt.exchange(false)) return false;
+  has_interrupted_import |= is_importing;
+  return true;
+}
 
 }  // namespace troupe::python

@@ -16,6 +16,8 @@ class Cancelable {
 
 int interrupt_signal();
 void interrupt(const Invocation& canceled);  // Requires the lane's lock.
-bool take_interrupt();                       // Returns true once if the running function has been canceled.
+// Returns true once if the running function has been canceled. An interrupted import leaves modules partially
+// initialized, so the worker then takes no more functions.
+bool take_interrupt(bool is_importing);
 
 }  // namespace troupe::python

@@ -9,6 +9,7 @@ import signal
 import sys
 import threading
 import traceback
+from types import FrameType
 from typing import TYPE_CHECKING, Any
 
 from . import _native, _preload, _runtime
@@ -37,9 +38,11 @@ def on_start() -> None:
     signal.signal(_native.interrupt_signal, _interrupt)
 
 
-def _interrupt(*_: object) -> None:
+def _interrupt(_: int, frame: FrameType | None) -> None:
     """The signal may arrive after the canceled function has returned."""
-    if _native.take_interrupt():
+    while frame is not None and not frame.f_code.co_filename.startswith("<frozen importlib."):
+        frame = frame.f_back
+    if _native.take_interrupt(frame is not None):
         raise KeyboardInterrupt
 
 
