@@ -212,6 +212,15 @@ class Generators(Case):
         self.wait_for("closed")
         self.assertLess(int((self.marks / "count").read_text() or 0), 200 + 64)
 
+    def test_a_paused_one_leaves_its_readers_resources_to_other_functions(self):
+        def read(count, size):
+            items = troupe.remote(lambda: (yield from [bytes(size)] * count), cpus=2, gpus=2, backpressure=True)
+            length = troupe.remote(len, cpus=2, gpus=2)
+            return sum(length.remote(left).get() + len(right.get()) for left, right in zip(items.remote(), items.remote(), strict=True))
+
+        for count, size in ((200, 1), (12, 4 << 20)):
+            self.assertEqual(troupe.remote(read, cpus=2, gpus=2).remote(count, size).get(TIMEOUT), 2 * count * size)
+
     def test_only_a_generator_without_items_is_retried(self):
         def crash(marks):
             if not (marks / "crashed").exists():

@@ -195,6 +195,15 @@ void WorkerPool::lend(int change) {
   if (change > 0) work();
 }
 
+// The next submission, wait or periodic check fills the slot.
+void WorkerPool::vacate_local_slot(const Piece& piece) {
+  if (!stand_in_ || piece.member != stand_in_.get()) return;
+  stand_in_->pausing_piece = &piece;
+  stand_in_->leaving = true;
+  stand_in_ = nullptr;
+  plan_.lend(1);
+}
+
 // ---- pieces ----
 
 void WorkerPool::begin_call() {
@@ -211,6 +220,10 @@ void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good)
   plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
   limit_.finished(now);
   if (!member.is_stand_in) return;
+  if (member.pausing_piece == &piece) {
+    member.pausing_piece = nullptr;
+    plan_.lend(-1);
+  }
   --member.pieces;
   member.last = now;
 }

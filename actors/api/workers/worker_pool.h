@@ -33,12 +33,13 @@ struct PoolWorker : PlanMember {
   ActorRef ref;
   bool is_removed = false;
   bool is_stand_in = false;
-  bool is_replaceable = false;  // It is killed if it does not reply to the ping in time.
-  std::int64_t asked = 0;       // The time of the unanswered ping, or 0.
-  NodeId requested_node;        // It is set while a member that was requested for that node is starting.
-  bool has_broadcast = false;   // It has not finished a call of with_members().
-  int pings = 0;                // The number of unanswered pings and repeated broadcasts.
-  std::uint64_t ended = 0;      // The number of finished pieces.
+  const Piece* pausing_piece = nullptr;  // This piece of a stand-in no longer counts toward the local slots.
+  bool is_replaceable = false;           // It is killed if it does not reply to the ping in time.
+  std::int64_t asked = 0;                // The time of the unanswered ping, or 0.
+  NodeId requested_node;       // It is set while a member that was requested for that node is starting.
+  bool has_broadcast = false;  // It has not finished a call of with_members().
+  int pings = 0;               // The number of unanswered pings and repeated broadcasts.
+  std::uint64_t ended = 0;     // The number of finished pieces.
 
   struct Replay {
     std::unique_ptr<QueuedCall> call;
@@ -100,6 +101,9 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   bool has_pieces() const { return plan_.waiting() > 0 || under_way_ > 0; }
   bool is_busy() const { return has_pieces() || retiring_ > 0 || !members_.empty(); }
   void lend(int change);  // Changes the number of local slots.
+  // The running piece is a stream that may now wait for its reader, which may wait for other pieces. If it is
+  // in the stand-in, it keeps that process, and the local slot gets a new one.
+  void vacate_local_slot(const Piece& piece);
 
   // Requires a pool of a fixed size.
   void resize(std::size_t size);

@@ -1,9 +1,11 @@
 #include "actors/python/native/calls.h"
 
+#include "actors/api/workers/worker_pool.h"
 #include "actors/python/native/host.h"
 #include "runtime/call/dynamic_classes.h"
 #include "runtime/call/peer.h"
 #include "runtime/call/route.h"
+#include "runtime/call/stream_window.h"
 #include "runtime/lane/lane.h"
 
 namespace troupe::python {
@@ -110,11 +112,16 @@ using ItemQueue = Ref<detail::StreamState<StreamItem>>;
 // One attempt of a generator function. It is not retried after an item, which the reader would get twice.
 class ItemRelay final : public Outcome::State {
  public:
-  ItemRelay(Lane& lane, detail::Piece& piece, ItemQueue items)
-      : FutureState(lane), piece_(piece), items_(std::move(items)) {}
+  ItemRelay(Lane& lane, detail::Piece& piece, ItemQueue items, bool has_backpressure)
+      : FutureState(lane), piece_(piece), items_(std::move(items)), has_backpressure_(has_backpressure) {}
   void take_item(Reader& item) override {
     if (done()) return;
     piece_.retries = 0;
+    if (has_backpressure_) {
+      bytes_ += stream_item_size(item.remaining(), item.attachments());
+      if (++count_ >= kStreamWindow || bytes_ >= kStreamWindowBytes)
+        piece_.workers->vacate_local_slot(piece_);
+    }
     items_->take_item(item);
   }
 
@@ -123,6 +130,8 @@ class ItemRelay final : public Outcome::State {
 
   detail::Piece& piece_;  // It exists until this state is done.
   ItemQueue items_;
+  bool has_backpressure_;
+  std::uint64_t count_ = 0, bytes_ = 0;  // Of all items so far. Until they fill a window, it cannot pause.
 };
 
 class FunctionPiece final : public detail::Piece {
@@ -143,7 +152,7 @@ class FunctionPiece final : public detail::Piece {
   void encode(Writer& to) override { call_.write(to); }
   Invocation* make_local() override { return make_function_invocation(call_); }
   Ref<CallState> begin(Lane& lane) override {
-    auto state = items_ ? Ref<CallState>::adopt(new ItemRelay(lane, *this, items_))
+    auto state = items_ ? Ref<CallState>::adopt(new ItemRelay(lane, *this, items_, call_.has_backpressure))
                         : Ref<CallState>::adopt(new PickledReplyState(lane));
     result_->follow(state.get());
     return state;
