@@ -118,6 +118,23 @@ class Processes(Case):
         processes = troupe.get([function.remote() for _ in range(12)], timeout=TIMEOUT)
         self.assertLessEqual(max(map(processes.count, processes)), 3)
 
+    def test_options_share_one_definition(self):
+        class Transient(Exception):
+            pass
+
+        def look():
+            captured[1] += 1
+            if captured[1] == 1:
+                raise Transient
+            return captured[0], weights[0], os.getpid()
+
+        captured, weights, function, results = ["first", 0], numpy.ones(1 << 16), troupe.remote(look), []
+        for _ in range(6):
+            results.append(function.options(gpus=2, max_calls=3, retry_exceptions=[Transient]).remote().get(TIMEOUT))
+            captured[0] = "later"
+        self.assertEqual({result[:2] for result in results}, {("first", 1)})
+        self.assertLessEqual(max(map(results.count, results)), 2)
+
     def test_children_in_other_sessions_end_with_their_actor(self):
         def start():
             daemon = subprocess.check_output("setsid sleep 1000 >/dev/null & echo $!", shell=True)

@@ -196,7 +196,9 @@ PyObjectRef export_function(nb::handle function) {
 }
 
 struct Function {
-  Function(const PyObjectRef& exported, const std::string& its_name, nb::handle settings)
+  // The worker calls what the adapter, if any, returns for the function.
+  Function(const PyObjectRef& exported, const PyObjectRef* adapter, const std::string& its_name,
+           nb::handle settings)
       : definition{.tag = Value::Tag::reference, .parts = {{exported.outcome}}},
         name(its_name),
         returns(Settings(settings).get<std::uint16_t>("num_returns")),
@@ -205,6 +207,7 @@ struct Function {
         max_calls(Settings(settings).get<std::uint32_t>("max_calls")),
         options(Settings(settings).function_options()),
         kind(kind_of(its_name)) {
+    if (adapter != nullptr) definition.parts.push_back({adapter->outcome});
     if (!Settings(settings).get<bool>("spreads")) return;
     for (const NodeDescription& node : without_gil([] { return nodes(); })) {
       if (node.alive && node.total.covers(options.resources())) spread_over.push_back(node.id);
@@ -298,7 +301,8 @@ void bind_callables(nb::module_& module) {
       .def(nb::init<const PyActor&, std::string, const std::vector<nb::bytes>&, nb::handle>())
       .def("remote", &CppMethod::remote);
   nb::class_<Function>(module, "Function")
-      .def(nb::init<const PyObjectRef&, const std::string&, nb::handle>())
+      .def(nb::init<const PyObjectRef&, const PyObjectRef*, const std::string&, nb::handle>(), nb::arg(),
+           nb::arg().none(), nb::arg(), nb::arg())
       .def("remote", &Function::remote);
   module.def("export_function", &export_function);
   module.def("spawn", &spawn_actor);

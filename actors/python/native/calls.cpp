@@ -178,11 +178,12 @@ class FunctionPiece final : public detail::Piece {
     method = function_method();
     kind = &its_kind;
     runs_during_methods = true;
-    const Value& definition =
-        std::get<std::shared_ptr<Outcome>>(call_.arguments.at(0).parts.at(0).what)->value();
-    may_have_inputs =
-        !definition.parts.empty() || std::any_of(call_.arguments.begin() + 1, call_.arguments.end(),
-                                                 [](const Value& one) { return !one.parts.empty(); });
+    auto has_parts = [](const Part& definition) {
+      return !std::get<std::shared_ptr<Outcome>>(definition.what)->value().parts.empty();
+    };
+    may_have_inputs = std::ranges::any_of(call_.arguments.at(0).parts, has_parts) ||
+                      std::any_of(call_.arguments.begin() + 1, call_.arguments.end(),
+                                  [](const Value& one) { return !one.parts.empty(); });
   }
 
   static detail::ResultObjects objects_of(const Value& value) {

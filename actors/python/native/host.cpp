@@ -206,13 +206,13 @@ Generator<Value> HostedActor::stream(Call call) const {
   }
 }
 
-const Outcome& definition_of(const Call& call) {
-  return *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(0).what);
+// The first part is the user's function. A second one adapts it to the options of the call.
+const Outcome& definition_of(const Call& call, std::size_t part = 0) {
+  return *std::get<std::shared_ptr<Outcome>>(call.arguments.at(0).parts.at(part).what);
 }
 
-nb::object function_of(const Call& call) {
+nb::object load_definition(const Outcome& definition) {
   static auto* const known = new std::map<Outcome::Id, nb::object>;  // The GIL guards it.
-  const Outcome& definition = definition_of(call);
   if (auto found = known->find(definition.id()); found != known->end()) return found->second;
   nb::object function = to_python(definition);
   // The actors and references that a function captures must not outlive its calls.
@@ -222,6 +222,12 @@ nb::object function_of(const Call& call) {
   if (!std::ranges::all_of(definition.value().parts, is_data)) return function;
   if (known->size() >= kMaxCachedFunctions) std::exchange(*known, {});
   return (*known)[definition.id()] = function;
+}
+
+nb::object function_of(const Call& call) {
+  nb::object function = load_definition(definition_of(call));
+  if (call.arguments.at(0).parts.size() == 1) return function;
+  return load_definition(definition_of(call, 1))(function);
 }
 
 void count_toward_max_calls(const Call& call) {

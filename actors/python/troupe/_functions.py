@@ -35,6 +35,15 @@ def _iterating(function: Callable[..., AsyncIterator[Any]], /, *args: Any, **kwa
     return iterate(function(*args, **kwargs))
 
 
+def _adapted(is_async: bool, retried: tuple[type[BaseException], ...] | None, results: int, assigned: dict[str, Any], function: Callable[..., Any]) -> Callable[..., Any]:
+    """The worker applies the options, so that all of them share one definition."""
+    if is_async:
+        function = functools.partial(_iterating, function)
+    if retried is not None:
+        function = functools.partial(_retrying_only, retried, results, function)
+    return functools.partial(run_assigned, assigned, function) if assigned else function
+
+
 class _Definition:
     """A function is pickled at its first call in a session, with the values that it captures at that time."""
 
@@ -90,14 +99,12 @@ class RemoteFunction(Generic[T]):
         options.max_calls = given.get("max_calls", 0)
         if options.streams and options.retry_exceptions:
             raise ValueError("retry_exceptions is not an option of a generator")
-        if inspect.isasyncgenfunction(function):
-            function = functools.partial(_iterating, function)
-        if isinstance(classes := given.get("retry_exceptions"), list | tuple) and not options.streams:
-            function = functools.partial(_retrying_only, tuple(classes), options.num_returns, function)
-        if options.assignment:
-            function = functools.partial(run_assigned, options.assignment, function)
-        definition = self._definition if function is self.__wrapped__ else _Definition(function)
-        return _native.Function(definition.export(), name, options).remote
+        is_async = inspect.isasyncgenfunction(function)
+        retried = tuple(classes) if isinstance(classes := given.get("retry_exceptions"), list | tuple) and not options.streams else None
+        adapter = None
+        if is_async or retried is not None or options.assignment:
+            adapter = _Definition(functools.partial(_adapted, is_async, retried, options.num_returns, options.assignment)).export()
+        return _native.Function(self._definition.export(), adapter, name, options).remote
 
     def __call__(self, *args: Any, **kwargs: Any) -> NoReturn:
         raise TypeError(f"a remote function cannot be called directly; use {self.__name__}.remote() instead of {self.__name__}()")
