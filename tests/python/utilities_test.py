@@ -156,6 +156,21 @@ class Names(unittest.TestCase):
         pids = {get(Worker.options(name="stage", cpus=4).remote().run.remote(os.getpid)) for _ in range(2)}
         self.assertEqual((len(pids), call(int)), (2, 0))
 
+    def test_a_handle_from_find_counts_in_the_creating_process(self):
+        handle, other = Worker.options(name="found", cpus=0.01).remote(), Worker.remote()
+        pid = get(handle.run.remote(os.getpid))
+        get(other.run.remote(lambda: setattr(sys, "found", troupe.find("found").run)))
+        handle = troupe.find("found")
+        handle = troupe.find("found")  # The first handle is gone by now.
+        dropped = get(Worker.remote().run.remote(os.getpid))
+        wait_until(lambda: not os.path.exists(f"/proc/{dropped}"))
+        self.assertEqual(get(handle.run.remote(os.getpid)), pid)
+        del handle
+        wait_until(lambda: not os.path.exists(f"/proc/{pid}"))
+        advice = 'last handle was dropped.*lifetime="job"'
+        self.assertRaisesRegex(troupe.exceptions.ActorDiedError, advice, get, other.run.remote(lambda: sys.found.remote(int).get()))
+        self.assertRaisesRegex(troupe.exceptions.NotFoundError, advice, troupe.find, "found")
+
     def test_other_lifetimes_outlast_the_handles(self):
         Worker.options(name="unused", cpus=0.01).remote()
         for name, options in {"of the job": {"lifetime": "job", "cpus": 0.01}, "shared": {"get_if_exists": True, "cpus": 0.01}, "without resources": {}}.items():

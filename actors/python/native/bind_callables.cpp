@@ -285,7 +285,7 @@ void exit_actor(const PyActor& self) {
 }  // namespace
 
 void bind_callables(nb::module_& module) {
-  nb::class_<PyActor>(module, "Actor")
+  nb::class_<PyActor>(module, "Actor", nb::is_weak_referenceable())
       .def_prop_ro("id", [](const PyActor& self) { return to_string(self.actor->unchecked()->id()); })
       .def("describe", &describe)
       .def("kill",

@@ -27,6 +27,7 @@ nb::object readable(const std::string& text) {
 void bind_errors(nb::module_& module) {
   nb::class_<Error>(module, "Error")
       .def_prop_ro("kind", [](const Error& self) { return static_cast<int>(self.kind); })
+      .def_prop_ro("actor", [](const Error& self) { return to_string(self.actor); })
       .def_prop_ro("message", [](const Error& self) { return readable(self.message); })
       .def_prop_ro("type", [](const Error& self) { return readable(self.type); })
       .def_prop_ro("exception",

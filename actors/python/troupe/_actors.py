@@ -20,7 +20,7 @@ from . import _native
 from ._hosting import BUILT_IN_METHODS, construct
 from ._options import AS_IN_RAY, GROUP_KEYWORD, Given, Options, merged
 from ._runtime import PYTHON_VERSION, Id, connect, full_name, get_runtime_context, init, is_initialized, kept_until_shutdown, named_head
-from .exceptions import ActorDiedError, AlreadyExistsError, NotFoundError, PermissionDeniedError, TroupeError
+from .exceptions import _DROPPED, ActorDiedError, AlreadyExistsError, NotFoundError, PermissionDeniedError, TroupeError, _ending_with_handles
 
 T = TypeVar("T")
 _BUILD = f"Troupe {_native.version} on Python {PYTHON_VERSION}"
@@ -28,7 +28,8 @@ _UNLIMITED = 1 << 20
 _NAME_RELEASE_SECONDS = 10
 
 _pickles_by_id = contextvars.ContextVar("pickles_by_id", default=False)
-_named_here: dict[str, weakref.ref[ActorHandle]] = {}  # The last handle that this process has created with each name.
+_named_here: dict[str, weakref.ref[_native.Actor]] = {}  # The last actor that this process has created with each name.
+_counted: weakref.WeakValueDictionary[tuple[int, str], _native.Actor] = weakref.WeakValueDictionary()  # For find(), by session and ID.
 
 
 def is_generator(function: object) -> bool:
@@ -45,6 +46,7 @@ class Description:
     build: str | None = _BUILD  # It is None for C++.
     groups: dict[str, int] = dataclasses.field(default_factory=dict)  # The limit of each concurrency group. The default one has no name.
     nonce: str = ""  # It tells the actor from one with the same ID in another cluster.
+    ends_with_handles: bool = False  # It is set only for an actor with a name.
 
     @staticmethod
     def ask(actor: _native.Actor) -> Description:
@@ -101,8 +103,8 @@ def _check_group(name: str, groups: dict[str, int]) -> None:
 
 class ActorHandle:
     """Has an attribute for each method of the actor. Unless it has a `lifetime`, an actor ends when its last handle is dropped.
-    A named actor does so only if it reserves resources and its creator has used the handle. The handles from find() do not
-    count, and one that the program pickles by itself counts until its process ends.
+    A named actor does so only if it reserves resources and its creator has used the handle. A handle from find() counts
+    only in the creator's process, and one that the program pickles by itself counts until its process ends.
 
     The first use of a handle from find() or from C++ waits until the actor has been constructed."""
 
@@ -123,6 +125,8 @@ class ActorHandle:
             description = Description.ask(self._troupe_actor)
             if self._troupe_nonce not in ("", description.nonce):
                 raise NotFoundError("this actor handle was pickled in another cluster")
+            if description.ends_with_handles:
+                _ending_with_handles.add((_native.session(), self._troupe_actor.id))
             self._troupe_description = description
         return self._troupe_description
 
@@ -212,16 +216,18 @@ class ActorClass(Generic[T]):
         for one in methods.values():
             if "concurrency_group" in one["options"]:
                 _check_group(one["options"]["concurrency_group"], groups)
-        description = Description(self.__name__, methods, concurrency == 1, groups=groups, nonce=os.urandom(8).hex())
         connect()
         options = Options.of(given)
+        description = Description(self.__name__, methods, concurrency == 1, groups=groups, nonce=os.urandom(8).hex(),
+                                  ends_with_handles=bool(options.name) and options.ends_with_handles)
         hosted = functools.partial(construct, options.assignment, cls), json.dumps(vars(description)), is_async, _UNLIMITED if groups else concurrency
         handle = ActorHandle(_spawn(self.__name__, options, (*hosted, *args), kwargs), None if options.get_if_exists else description)
-        if options.name and options.ends_with_handles:
-            _named_here[options.name] = weakref.ref(handle)
+        if description.ends_with_handles:
+            _named_here[options.name] = weakref.ref(handle._troupe_actor)
             if AS_IN_RAY not in given:  # If the program drops the handle without using it, the actor is meant for find().
                 handle._troupe_pin = f"unused {description.nonce}"
                 kept_until_shutdown[handle._troupe_pin] = handle
+                _counted[_native.session(), handle._troupe_actor.id] = handle._troupe_actor
         return handle
 
     def _remote(self, args: Sequence[Any] | None = None, kwargs: dict[str, Any] | None = None, **options: Any) -> ActorHandle:
@@ -259,7 +265,14 @@ def find(name: str, namespace: str | None = None) -> ActorHandle:
 
     The default namespace is the program's. That of C++ programs is the empty string."""
     connect()
-    return ActorHandle(_native.find(full_name(name, namespace)))
+    name = full_name(name, namespace)
+    try:
+        actor = _native.find(name)
+    except NotFoundError as error:
+        if name in _named_here and _named_here[name]() is None:
+            error.args = (f"{error}\n{_DROPPED}",)
+        raise
+    return ActorHandle(_counted.get((_native.session(), actor.id), actor))
 
 
 def _actor_of(handle: ActorHandle, caller: str) -> _native.Actor:

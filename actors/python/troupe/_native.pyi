@@ -52,6 +52,7 @@ class JobStatus:
 
 class Error:
     kind: int
+    actor: str
     message: str
     type: str
     exception: bytes

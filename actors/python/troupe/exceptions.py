@@ -106,10 +106,12 @@ class ObjectStoreFullError(TroupeError):
 
 
 _MAX_PICKLED_BYTES = 1 << 20  # For each attribute of an exception.
-_ACTOR_DIED, _ACTOR_ERROR = 5, 6
+_ACTOR_DIED, _ACTOR_ERROR, _CANCELED = 5, 6, 8
+_DROPPED = 'unless kill() has ended the actor, its last handle was dropped; keep the handle from remote(), or create the actor with lifetime="job"'
+_ending_with_handles: set[tuple[int, str]] = set()  # The sessions and IDs of such actors that this process has found by name.
 _CLASSES: dict[int, type[TroupeError]] = {
     1: InvalidArgumentError, 2: NotFoundError, 3: AlreadyExistsError, 4: UnavailableError, _ACTOR_DIED: ActorDiedError,
-    7: DeadlineExceededError, 8: TaskCancelledError, 9: OverloadedError, 10: PermissionDeniedError, 11: InfeasibleError,
+    7: DeadlineExceededError, _CANCELED: TaskCancelledError, 9: OverloadedError, 10: PermissionDeniedError, 11: InfeasibleError,
     13: DeadlockError, 15: ObjectLostError, 16: ObjectStoreFullError,
 }
 
@@ -126,6 +128,8 @@ def _from_error(error: _native.Error, is_from_python: bool, is_from_function: bo
                 lines.append(f"caused by: {link.message}" if lines else link.message)
             lines += link.backtrace
             link = link.cause
+        if error.cause and error.cause.kind == _CANCELED and (_native.session(), error.actor) in _ending_with_handles:
+            lines.append(_DROPPED)
         kind = _CLASSES.get(error.kind, TroupeError)
         if is_from_function and kind is ActorDiedError:
             kind = WorkerCrashedError
