@@ -190,6 +190,11 @@ class Names(unittest.TestCase):
         self.assertIn({"name": "same", "namespace": "second"}, troupe.list_named_actors(all_namespaces=True))
         self.assertNotIn("same", call(troupe.list_named_actors))
 
+    def test_a_name_may_contain_the_separator_of_namespaces(self):
+        for namespace in (None, "first"):
+            actor = Worker.options(name="db::main", namespace=namespace).remote()
+            self.assertEqual(get(actor.run.remote(lambda: troupe.get_runtime_context().actor_name)), "db::main")
+
     def test_a_detached_actor_can_be_constructed_with_a_handle(self):
         class Holder:
             def __init__(self, worker):

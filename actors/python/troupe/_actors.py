@@ -47,6 +47,7 @@ class Description:
     groups: dict[str, int] = dataclasses.field(default_factory=dict)  # The limit of each concurrency group. The default one has no name.
     nonce: str = ""  # It tells the actor from one with the same ID in another cluster.
     ends_with_handles: bool = False  # It is set only for an actor with a name.
+    name: str = ""  # Without the namespace.
 
     @staticmethod
     def ask(actor: _native.Actor) -> Description:
@@ -219,7 +220,7 @@ class ActorClass(Generic[T]):
         connect()
         options = Options.of(given)
         description = Description(self.__name__, methods, concurrency == 1, groups=groups, nonce=os.urandom(8).hex(),
-                                  ends_with_handles=bool(options.name) and options.ends_with_handles)
+                                  ends_with_handles=bool(options.name) and options.ends_with_handles, name=given.get("name", ""))
         hosted = functools.partial(construct, options.assignment, cls), json.dumps(vars(description)), is_async, _UNLIMITED if groups else concurrency
         handle = ActorHandle(_spawn(self.__name__, options, (*hosted, *args), kwargs), None if options.get_if_exists else description)
         if description.ends_with_handles:

@@ -230,10 +230,7 @@ class RuntimeContext:
 
 def get_runtime_context() -> RuntimeContext:
     connect()
-    known = dict(hosted_actor or _native.identity())
-    if known.get("actor_name"):
-        known["actor_name"] = split_name(known["actor_name"])[1]
-    return RuntimeContext(**known)
+    return RuntimeContext(**hosted_actor or _native.identity())
 
 
 def get_gpu_ids() -> list[int]:
