@@ -124,6 +124,10 @@ class Executors(unittest.TestCase):
         self.assertEqual((running.result(0), last.result(0), gate.qsize()), ("open", 0, 0))
         self.assertEqual(len(concurrent.futures.wait([running, canceled, last], 0).done), 3)
 
+    def test_a_program_finishes_its_calls_before_it_exits(self):
+        program = "import troupe.futures\nexecutor = troupe.futures.Executor(1)\nfor x in range(3): executor.submit(abs, -x).add_done_callback(lambda f: print(f.result()))"
+        self.assertEqual(subprocess.run([sys.executable, "-c", program], stdout=subprocess.PIPE, timeout=TIMEOUT).stdout.split(), [b"0", b"1", b"2"])
+
 
 class ProcessPools(unittest.TestCase):
     def test_the_results_are_those_of_multiprocessing(self):

@@ -6,13 +6,17 @@
 
 from __future__ import annotations
 
+import atexit
 import collections
 import concurrent.futures
 import functools
+import os
 import threading
+import weakref
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from . import _native
 from ._cluster import count_cpus
 from ._copies import Copy, original
 from ._functions import remote
@@ -22,6 +26,17 @@ from ._objects import cancel
 __all__ = ["Executor"]
 T = TypeVar("T")
 _Call = tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]
+
+_sessions: weakref.WeakKeyDictionary[Executor, int] = weakref.WeakKeyDictionary()  # The session of each executor's last call.
+os.register_at_fork(after_in_child=_sessions.clear)
+
+
+@atexit.register
+def _finish_pending_calls() -> None:
+    """It runs before the handler that disconnects, which was registered earlier."""
+    for executor, session in list(_sessions.items()):
+        if session == _native.session() and not _native.is_worker():
+            executor.shutdown()
 
 
 def _run(call: _Call) -> Copy:
@@ -88,6 +103,7 @@ class Executor(concurrent.futures.Executor):
             future, call = taken
             try:
                 ref = self._running[future] = self._function.remote(Copy(call))
+                _sessions[self] = _native.session()
                 outcome = ref.future()
             except BaseException as error:
                 self._finish(future, None, error)
