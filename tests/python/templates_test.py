@@ -72,6 +72,19 @@ class Templates(unittest.TestCase):
         self.assertEqual(found, [None, None, found[2] or "a template", found[2]])
         self.assertTrue(troupe.remote(lambda: numpy.e and template_of_this_worker()).remote().get(TIMEOUT))
 
+    def test_a_variable_that_is_set_after_init_prevents_an_automatic_template(self):
+        self.start()
+        os.environ["MASTER_PORT"] = "1"
+        self.assertIsNotNone(troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT))
+        os.environ["NUMPY_MADVISE_HUGEPAGE"] = "0"
+        self.assertIsNone(troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT))
+        self.assertIsNone(troupe.remote(lambda: numpy.e and template_of_this_worker()).remote().get(TIMEOUT))
+
+    def test_a_variable_turns_preloading_off(self):
+        self.enterContext(unittest.mock.patch.dict(os.environ, TROUPE_NAMED_PRELOAD=""))
+        self.start()
+        self.assertIsNone(troupe.remote(UsesNumpy).remote().run.remote(template_of_this_worker).get(TIMEOUT))
+
     def test_ranks_share_a_template_but_no_random_state(self):
         self.start()
         ranks = [troupe.remote(UsesNumpy, gpus=1, runtime_env={"env_vars": {"RANK": rank}}).remote() for rank in "01"]

@@ -20,7 +20,13 @@ _VERIFIED = ("torch", "numpy")  # The first imports the second.
 _NAMED_VARIABLE = "TROUPE_NAMED_PRELOAD"
 _WITHOUT_LIBRARIES = sys.stdlib_module_names | {"__main__", "cloudpickle", "troupe"}
 _MAX_SEARCHED_MODULES = 2000
+# The verified libraries do not read these at import. PyTorch and scikit-learn set some of them by themselves.
+_HARMLESS_VARIABLES = {
+    "CUDA_VISIBLE_DEVICES", "RANK", "LOCAL_RANK", "WORLD_SIZE", "LOCAL_WORLD_SIZE", "MASTER_ADDR", "MASTER_PORT", "PYTHONPATH", "PYTEST_CURRENT_TEST",
+    "CUDA_MODULE_LOADING", "TORCHINDUCTOR_CACHE_DIR", "KMP_DUPLICATE_LIB_OK", "KMP_INIT_AT_FORK",
+}
 
+_variables_at_start: dict[str, str] = {}
 _used_by_functions: set[str] = set()
 _loaded: list[str] = []  # What the template of this process has imported.
 
@@ -89,7 +95,19 @@ def _libraries_in(seen: dict[int, object]) -> set[str]:
     return libraries
 
 
+def _relevant_variables() -> dict[str, str]:
+    return {name: value for name, value in os.environ.items() if name not in _HARMLESS_VARIABLES and not name.startswith("TROUPE_")}
+
+
+def note_variables() -> None:
+    """Call it when a driver connects or a worker starts. Templates do not get the variables that are set later."""
+    _variables_at_start.clear()
+    _variables_at_start.update(_relevant_variables())
+
+
 def _heaviest(libraries: set[str]) -> str:
+    if libraries and _relevant_variables() != _variables_at_start:
+        return ""  # A module may have set a variable for its import of the library, and will do so in the worker too.
     return next((name for name in _VERIFIED if name in libraries), "")
 
 

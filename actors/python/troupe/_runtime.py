@@ -139,6 +139,7 @@ def start_session(address: str | None, num_cpus: float | None, num_gpus: int | N
         if address == "local":
             address, local = None, ["--nodes=1", *local]
         _session["head"] = "" if address in (None, "auto") else str(address)
+        _preload.note_variables()
         with workers.directory_to_upload(receive) as upload:
             receive(_native.start(command, job_name, COMMAND, address or "", local, workers.begin_session(), os.fsencode(upload)))
 

@@ -34,6 +34,7 @@ def on_start() -> None:
     for name in os.environb.keys() - variables.keys():
         del os.environb[name]
     os.environb.update({name: value for name, value in variables.items() if os.environb.get(name) != value})
+    _preload.note_variables()
     _preload.reseed()
     signal.signal(_native.interrupt_signal, _interrupt)
 
