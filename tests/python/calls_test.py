@@ -54,7 +54,7 @@ def described(value):
 class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        troupe.init("local", num_cpus=2, num_gpus=2, object_store_memory=1 << 30)
+        troupe.init("local", num_cpus=2, num_gpus=2, resources={"only": 1}, object_store_memory=1 << 30)
         cls.addClassCleanup(troupe.shutdown)
 
     def setUp(self):
@@ -91,12 +91,17 @@ class Processes(Case):
         self.addCleanup(troupe.kill, sleeper)
         self.assertRaises(ZeroDivisionError, troupe.remote(wait).remote(sleeper).get, TIMEOUT / 2)
 
-    def test_each_level_of_a_recursion_has_a_process(self):
-        @troupe.remote(cpus=2)
+    def test_each_level_of_a_recursion_has_a_process_up_to_a_limit(self):
+        @troupe.remote(resources={"only": 1})  # No other worker can start.
         def descend(depth):
-            return [os.getpid(), *(descend.remote(depth - 1).get() if depth else [])]
+            try:
+                return [os.getpid(), *(descend.remote(depth - 1).get() if depth else ["no limit"])]
+            except troupe.exceptions.InvalidArgumentError as error:
+                return [os.getpid(), str(error)]
 
-        self.assertEqual(len(set(descend.remote(260).get(TIMEOUT))), 261)  # A call lists at most 256 callers.
+        *processes, end = descend.remote(310).get(TIMEOUT)  # A call lists at most 256 callers.
+        self.assertIn("at most 300 levels", end)
+        self.assertEqual(len(set(processes)), 301)
 
     def test_a_wide_recursion_reuses_its_processes(self):
         @troupe.remote

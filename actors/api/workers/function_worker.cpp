@@ -39,6 +39,7 @@ constexpr std::int64_t kWarnRetainedAfter = 30'000 * kMillisecond;
 constexpr std::int64_t kTrimHeapAfter = 10 * kMillisecond;  // Too short to fault in much more than 10 MB.
 constexpr std::int64_t kBoundaryInterval = 2'000 * kMillisecond;
 constexpr int kMaxStandInDepth = 3;
+constexpr int kMaxExclusiveDepth = 300;  // Each level of such a recursion is a process.
 
 using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
 
@@ -336,6 +337,15 @@ bool FunctionWorker::can_host(const FunctionOptions& options) const {
 }
 
 void FunctionWorker::submit(const FunctionOptions& options, Piece* piece) {
+  if (is_exclusive_ && depth_ >= kMaxExclusiveDepth) {
+    piece->fail(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("remote functions can be nested at most {} levels deep, because each level "
+                          "needs a process; end the recursion earlier, or call '{}' as a plain function",
+                          kMaxExclusiveDepth, piece->dynamic_name())));
+    delete piece;
+    return;
+  }
   if (const Invocation* parent = current().call) {
     std::vector<Ref<CallState>>& children = children_[parent];
     if (children.size() == children.capacity()) {
