@@ -41,7 +41,9 @@ def _adapted(is_async: bool, retried: tuple[type[BaseException], ...] | None, re
         function = functools.partial(_iterating, function)
     if retried is not None:
         function = functools.partial(_retrying_only, retried, results, function)
-    return functools.partial(run_assigned, assigned, function) if assigned else function
+    if assigned:
+        function = functools.partial(run_assigned, assigned, function)
+    return function
 
 
 class _Definition:
