@@ -1,5 +1,8 @@
 #include "troupe/context.h"
 
+#include <fmt/core.h>
+
+#include "core/telemetry/spans.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/durable/durable_actor.h"
@@ -16,6 +19,14 @@ ActorCell& cell() {
         Error(ErrorKind::invalid_argument, "troupe::context() can be called only from inside an actor"));
   }
   return *found;
+}
+
+DurableActor& durable_actor(const char* function) {
+  if (cell().durable() == nullptr) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("context().{}() can be called only in a durable actor", function)));
+  }
+  return *cell().durable();
 }
 
 }  // namespace
@@ -55,11 +66,56 @@ bool Context::replaying() const {
 
 void Context::snapshot() const {
   Inside inside;
-  if (cell().durable() == nullptr) {
+  durable_actor("snapshot").request_snapshot();
+}
+
+std::chrono::system_clock::time_point Context::now() const {
+  Inside inside;
+  std::chrono::nanoseconds time(cell().durable() != nullptr ? cell().durable()->now() : telemetry::unix_ns());
+  return std::chrono::system_clock::time_point(
+      std::chrono::duration_cast<std::chrono::system_clock::duration>(time));
+}
+
+Context::Random& Context::random() const {
+  static Random generator;
+  return generator;
+}
+
+std::uint64_t Context::Random::operator()() const {
+  Inside inside;
+  return cell().durable() != nullptr ? cell().durable()->random() : fresh_random();
+}
+
+void Context::set_encoded_timer(std::string name, std::chrono::nanoseconds time, bool repeats,
+                                std::uint64_t method_key, Writer args) {
+  constexpr std::chrono::nanoseconds kNever = std::chrono::years(100);  // Longer times would overflow.
+  if (repeats && time.count() <= 0) {
     throw_failure(
-        Error(ErrorKind::invalid_argument, "context().snapshot() can be called only in a durable actor"));
+        Error(ErrorKind::invalid_argument,
+              fmt::format("the period of the timer \"{}\" must be > 0, got {}ns", name, time.count())));
   }
-  cell().durable()->request_snapshot();
+  Inside inside;
+  std::int64_t delay = std::clamp(time, std::chrono::nanoseconds(0), kNever).count();
+  auto set = durable_actor("set_timer")
+                 .set_timer(std::move(name), delay, repeats ? delay : 0, method_key, std::move(args));
+  if (!set) throw_failure(set.error());
+}
+
+bool Context::cancel_timer(const std::string& name) const {
+  Inside inside;
+  Result<bool> was_set = durable_actor("cancel_timer").cancel_timer(name);
+  if (!was_set) throw_failure(was_set.error());
+  return *was_set;
+}
+
+const std::string& Context::key() const {
+  static const std::string none;
+  return cell().durable() != nullptr ? cell().durable()->key() : none;
+}
+
+void Context::delete_key() const {
+  Inside inside;
+  if (auto deleted = durable_actor("delete_key").delete_key(); !deleted) throw_failure(deleted.error());
 }
 
 std::uint64_t Context::trace() const { return current().call != nullptr ? current().call->trace >> 32 : 0; }

@@ -10,7 +10,9 @@
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/lost_arguments.h"
 #include "runtime/call/actor_cell.h"
+#include "runtime/call/keyed_arguments.h"
 #include "runtime/call/route.h"
+#include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/user_code_scope.h"
 #include "runtime/objects/losses.h"
@@ -99,11 +101,27 @@ std::unique_ptr<QueuedCall> encoded_call(CallSource& source, const CallRequest& 
   return true;
 }
 
+class KeyedSource final : public CallSource {
+ public:
+  KeyedSource(CallSource& arguments, const std::string& key) : arguments_(arguments), key_(key) {}
+  void encode(Writer& to) override {
+    arguments_.encode(to);
+    append_key(to, key_);
+  }
+  Invocation* make_local() override { return arguments_.make_local(); }
+
+ private:
+  CallSource& arguments_;
+  const std::string& key_;
+};
+
 }  // namespace
 
-void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& source,
+void submit(Lane& lane, const std::shared_ptr<ActorRef>& actor, CallSource& arguments,
             const CallRequest& request, CallState* state) {
   if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
+  KeyedSource keyed(arguments, actor->key());
+  CallSource& source = actor->key().empty() ? arguments : keyed;
   if (has_lost_objects.load(std::memory_order_relaxed) &&
       recompute_first(lane, actor, source, request, state)) [[unlikely]]
     return;
@@ -147,11 +165,6 @@ struct EmptySource final : CallSource {
 Invocation* decode_ping(Reader&) { return new Ping; }
 Invocation* decode_exit_watch(Reader&) { return new ExitWatch; }
 
-void no_such_constructor(const char* class_name, const std::string& structure) {
-  throw DecodeError(std::string(class_name) + " has no constructor that takes " +
-                    (structure.empty() ? "the arguments that it was spawned with" : "(" + structure + ")"));
-}
-
 Future<void> ping(const std::shared_ptr<ActorRef>& actor) {
   Lane& lane = calling_lane();
   auto state = Ref<FutureState<void>>::adopt(new CallFutureState<void>(lane));
@@ -184,6 +197,12 @@ Future<Error> end_of(const std::shared_ptr<ActorRef>& actor) {
 void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& request,
                     std::span<const std::byte> args, const Attachments* attachments, CallState* state) {
   if (!actor) throw_failure(Error(ErrorKind::invalid_argument, "cannot call a method on an empty handle"));
+  Writer keyed;
+  if (!actor->key().empty()) {
+    keyed.append(args.data(), args.size());
+    append_key(keyed, actor->key());
+    args = keyed.bytes();
+  }
   auto make_call = [&] {
     auto call = std::make_unique<QueuedCall>();
     call->request = request;
@@ -205,9 +224,23 @@ void submit_encoded(const std::shared_ptr<ActorRef>& actor, const CallRequest& r
   });
 }
 
+void refuse_key(const std::shared_ptr<ActorRef>& actor, const char* operation) {
+  if (!actor || actor->key().empty()) return;
+  throw_failure(
+      Error(ErrorKind::invalid_argument,
+            fmt::format("{} cannot be used on the handle of one key (\"{}\"); find(name) returns the whole "
+                        "service, and context().delete_key() deletes one key",
+                        operation, actor->key())));
+}
+
 Future<void> kill(ActorId actor, bool no_restart) {
-  return answered<void>(
-      [&](Answer<bool> answer) { Process::get().kill(actor, no_restart, std::move(answer)); });
+  // By the time of a replay, the head may have forgotten an actor that the first run has killed.
+  bool is_replayed = is_journaling() && current().cell->durable()->replaying();
+  return answered<void>([&](Answer<bool> answer) {
+    Process::get().kill(actor, no_restart, [is_replayed, answer = std::move(answer)](Result<bool> done) {
+      answer(!done && is_replayed && done.error().kind == ErrorKind::not_found ? true : std::move(done));
+    });
+  });
 }
 
 Future<void> take_over(const ClassTable& table, ActorId actor, const TakeOverOptions& options) {
@@ -217,10 +250,11 @@ Future<void> take_over(const ClassTable& table, ActorId actor, const TakeOverOpt
         Error(ErrorKind::invalid_argument,
               fmt::format("the timeout of take_over() must be > 0, got {}ms", options.timeout().count())));
   }
-  Consent consent{options.replays_journal(), options.discards_unread_state()};
-  return answered<void>([&](Answer<bool> answer) {
-    Process::get().take_over(actor, consent, options.timeout(), std::move(answer));
-  });
+  TakeOverRequest request{actor,
+                          {options.replays_journal(), options.discards_unread_state()},
+                          options.timeout(),
+                          options.replaces_arguments()};
+  return answered<void>([&](Answer<bool> answer) { Process::get().take_over(request, std::move(answer)); });
 }
 
 }  // namespace troupe::detail

@@ -49,7 +49,28 @@ int ActorOptions::max_restarts() const { return max_restarts_.value_or(durabilit
 DurableActorOptions ActorOptions::durable(Durable value) const {
   DurableActorOptions out(*this);
   out.durability_ = value.plan();
+  out.partitioning_ = value.partitioning();
   return out;
+}
+
+Durable& Durable::by_key(int partitions) {
+  if (partitions < 1 || partitions > kMaxKeyPartitions) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("by_key() takes from 1 to {} partitions, got {}", kMaxKeyPartitions, partitions)));
+  }
+  partitioning_.count = static_cast<std::uint16_t>(partitions);
+  return *this;
+}
+
+Durable& Durable::unload_after(std::chrono::milliseconds idle_time) {
+  constexpr std::chrono::milliseconds kNever = std::chrono::years(100);  // Longer times would overflow.
+  if (idle_time.count() <= 0) {
+    throw_failure(Error(ErrorKind::invalid_argument,
+                        fmt::format("unload_after() takes a time > 0, got {}ms", idle_time.count())));
+  }
+  partitioning_.unload_ms = static_cast<std::uint64_t>(std::min(idle_time, kNever).count());
+  return *this;
 }
 
 DurableActorOptions& DurableActorOptions::on_failure(FailureHandler handler) {

@@ -10,6 +10,7 @@
 #include <cstring>
 
 #include "actors/api/answered.h"
+#include "actors/api/internal/journaled_calls.h"
 #include "actors/api/internal/reservation.h"
 #include "actors/api/workers/lending.h"
 #include "core/auth/random.h"
@@ -20,10 +21,12 @@
 #include "runtime/worker/actor_variables.h"
 #include "runtime/worker/interpreter.h"
 #include "runtime/worker/worker_start.h"
+#include "troupe/callback.h"
 #include "troupe/detail/function_list.h"
 #include "troupe/nodes.h"
 #include "troupe/object.h"
 #include "troupe/supervision.h"
+#include "troupe/tensor.h"
 
 namespace troupe {
 namespace {
@@ -62,6 +65,14 @@ T wait_for_answer(Ask ask) {
   return detail::answered<T>(ask).get();
 }
 
+// Another build may have added a field of such a type, even if no method of this build uses the type.
+void register_own_skippers() {
+  using codec_internal::register_skipper, codec_internal::skip_one;
+  register_skipper("handle", &skip_one<Handle<detail::Functions>>);
+  register_skipper("callback", &skip_one<ActorCallback<void()>>);
+  register_skipper("troupe::Tensor", &skip_one<Tensor>);
+}
+
 }  // namespace
 
 Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>& classes,
@@ -73,6 +84,7 @@ Runtime::Runtime(int argc, char** argv, const std::span<const ClassTable* const>
     if (auto registered = register_classes(some); !registered) throw_failure(registered.error());
   }
   for (const OwnException& exception : options.exception_types()) register_exception(exception);
+  register_own_skippers();
   preload_nvrtc_builtins();
   ProcessOptions process = process_options(options);
   if (auto worker = enter_worker_role()) Process::run_worker(*worker, process);
@@ -205,6 +217,15 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
         Error(ErrorKind::invalid_argument,
               "on_failure cannot be combined with detached: a detached actor has no owner to notify"));
   }
+  if (options.partitioning().count > 0 && options.name().empty())
+    throw_failure(Error(ErrorKind::invalid_argument, "by_key() requires a name: ActorOptions().name(\"…\")"));
+  if (options.partitioning().count > 0 && table.start != nullptr) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              fmt::format("{} cannot be used with by_key(), because it has a start hook; set a timer in "
+                          "its constructor instead",
+                          table.name)));
+  }
   if (args.has_attachments()) check_constructor_attachments(*args.attachments(), options);
   if (args.size() > kMostConstructorBytes) {
     throw_failure(
@@ -235,15 +256,26 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
   request.node = options.node();
   request.max_restarts = options.max_restarts();
   if (options.durability()) request.durability = checked(table, *options.durability());
+  if (options.partitioning().count > 0) {
+    request.partitioning = options.partitioning();
+    request.partitioning.service = options.name();
+  }
   request.restart_window = options.within().count();
   request.on_failure = options.on_failure();
   request.owner = owner.value_or(running_actor());
   request.seat = options.seat();
   use_reservation(request);
   if (!request.resources.empty()) release_idle_workers();
-  if (request.name.empty()) return Process::get().spawn(std::move(request));
-  return wait_for_answer<ActorId>(
-      [&](Answer<ActorId> answer) { Process::get().spawn_named(std::move(request), std::move(answer)); });
+  auto spawn_and_wait = [](SpawnRequest sent) {
+    return wait_for_answer<ActorId>(
+        [&](Answer<ActorId> answer) { Process::get().spawn_named(std::move(sent), std::move(answer)); });
+  };
+  // find() starts a service on behalf of no actor, and only if it is missing, which a replay would not
+  // repeat.
+  bool is_repeatable = request.detached && (request.get_or_create || !request.owner);
+  if (request.durability && !is_repeatable && is_journaling())
+    return spawn_journaled(std::move(request), spawn_and_wait);
+  return request.name.empty() ? Process::get().spawn(std::move(request)) : spawn_and_wait(std::move(request));
 }
 
 namespace {
@@ -306,8 +338,9 @@ std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions&
 }
 
 ActorId find(const char* class_name, const std::string& name) {
-  return wait_for_answer<ActorId>(
-      [&](Answer<ActorId> answer) { Process::get().find(name, class_name, std::move(answer)); });
+  return wait_for_answer<FoundActor>(
+             [&](Answer<FoundActor> answer) { Process::get().find(name, class_name, std::move(answer)); })
+      .id;
 }
 
 }  // namespace detail

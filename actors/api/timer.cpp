@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <atomic>
 #include <mutex>
-#include <optional>
 #include <utility>
 
 #include "actors/api/internal/built_in.h"
@@ -157,36 +156,20 @@ class ActorTimer final : public RepeatingTimer::Schedule, public std::enable_sha
     auto found = lane_.actors().find(cell->identity().id);
     if (found == lane_.actors().end() || found->second != cell)
       return arm();  // The constructor is still running.
+    bool needs_snapshot = cell->durable() != nullptr && access_ == TimerAccess::read_write;
+    if (needs_snapshot && steady_ns() < cell->durable()->next_callback_at()) return arm();
     cell->accept_timer(new Tick(shared_from_this()));
   }
 
   void run(Tick& tick) {
     if (is_stopped_) return tick.finished();
-    ActorCell& cell = *tick.cell;
-    bool may_change_state = cell.durable() != nullptr && access_ == TimerAccess::read_write;
-    std::optional<DurableActor::State> before = may_change_state ? saved_state(cell) : std::nullopt;
-    if (before) cell.durable()->begin_tick(tick);
+    DurableActor* durable = tick.cell->durable();
+    if (durable != nullptr && access_ == TimerAccess::read_write) durable->begin_callback(tick);
     {
       Outside outside;
       run_work();
     }
-    if (!may_change_state || cell.ended()) return tick.finished();
-    std::optional<DurableActor::State> after = saved_state(cell);
-    bool has_sent = cell.durable()->outbox().has_staged();
-    if (!after && has_sent)
-      return cell.durable()->on_lost(
-          Error(ErrorKind::actor_error, "a timer has sent messages, and then save() threw"));
-    if (!after || (!has_sent && before && std::ranges::equal(after->bytes.bytes(), before->bytes.bytes())))
-      return tick.finished();
-    cell.durable()->persist(std::move(*after), [&tick] { tick.finished(); });
-  }
-
-  static std::optional<DurableActor::State> saved_state(ActorCell& cell) {
-    auto state = cell.durable()->save();
-    if (state) return std::move(*state);
-    log(Level::error, fmt::format("changes that a timer makes to {} are not durable, because {}",
-                                  cell.table().name, state.error().message));
-    return std::nullopt;
+    tick.finished();
   }
 
   Lane& lane_;
@@ -213,6 +196,12 @@ RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work
   if (period.count() <= 0)
     throw_failure(Error(ErrorKind::invalid_argument,
                         fmt::format("the period of every() must be > 0, got {}ns", period.count())));
+  if (current().cell != nullptr && current().cell->identity().partitioning.count > 0) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "every() cannot be used in an actor with a key, which is unloaded when it is idle; use "
+              "context().set_repeating_timer()"));
+  }
   Inside inside;
   RepeatingTimer timer;
   if (ActorCell* cell = current().cell)

@@ -17,6 +17,21 @@
 
 namespace troupe {
 
+namespace detail {
+
+// Returns the types of a callback, without a method's name, or null if they cannot gain members.
+template <class R, class... A>
+const MethodSignature* callback_signature() {
+  static const MethodSignature* const kept = [] {
+    MethodSignature signature = signature_of_types<std::tuple<std::decay_t<A>...>, R>("", false);
+    add_names<std::tuple<std::decay_t<A>...>, R>(signature);
+    return signature.can_evolve() ? &keep_signature(signature) : nullptr;
+  }();
+  return kept;
+}
+
+}  // namespace detail
+
 template <class Signature>
 class ActorCallback;
 
@@ -59,6 +74,7 @@ class ActorCallback<R(A...)> {
     detail::encode_tuple(args, std::tie(arguments...));
     CallRequest request;
     request.key = method_;
+    request.signature = detail::callback_signature<R, A...>();
     detail::submit_encoded(actor_, request, args.bytes(), args.attachments(), state);
   }
 
@@ -86,6 +102,7 @@ auto Handle<T>::bind() const {
                 "this method is not in the class's list: add it to .methods<…>() of troupe::actor<T>");
   static_assert(!Outcome::streams, "a method that returns a stream cannot be a callback");
   if (!actor_) throw_failure(Error(ErrorKind::invalid_argument, "bind() was called on an empty handle"));
+  detail::refuse_key(actor_, "bind()");
   static_cast<void>(&detail::Named<T>::entry);
   static const std::uint64_t key = detail::signature_of<M>().key();
   return typename detail::CallbackOf<typename Outcome::Value, typename Traits::Arguments>::type(id(), key);

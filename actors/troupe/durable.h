@@ -14,8 +14,9 @@
 // snapshot is loaded and the calls since then run again in their order, with the same results. See
 // docs/concepts/durable.md.
 //
-// Limits: methods that are not const must depend on their arguments and the object's state alone; methods
-// that return futures, tasks or streams, and concurrent classes, do not compile.
+// Limits: methods that are not const must depend only on their arguments, the object's state, context().now()
+// and context().random(); methods that return futures, tasks or streams, and concurrent classes, do not
+// compile.
 #pragma once
 
 #include <chrono>
@@ -68,7 +69,8 @@ class Durable {
   }
   // A snapshot after so many journalled calls. Default: not by count.
   Durable& snapshot_every(std::uint64_t calls) { return plan_.snapshot_calls = calls, *this; }
-  // A snapshot with the first call that ends so long after the last one. Default: not by time.
+  // A snapshot with the first call that ends so long after the last one. Default: after a minute, or
+  // less often if save() would take more than 1% of the time.
   Durable& snapshot_every(std::chrono::milliseconds time) {
     return plan_.snapshot_ms = static_cast<std::uint64_t>(time.count() > 0 ? time.count() : 0), *this;
   }
@@ -78,10 +80,20 @@ class Durable {
   // GiB.
   Durable& journal_limit(std::uint64_t bytes) { return plan_.journal_limit = bytes, *this; }
 
+  // Makes it a service with one actor for each key, which find(name, key) reaches. The keys are spread over
+  // this many partitions, each with a journal and a thread of its own. The number cannot change later.
+  // Throws InvalidArgument unless it is from 1 to 1024.
+  Durable& by_key(int partitions = 8);
+  // A key that has had no call for this long, or up to twice that, is saved and destroyed until its next
+  // call. Default: 1 min. Throws InvalidArgument unless the time is positive.
+  Durable& unload_after(std::chrono::milliseconds idle_time);
+
   const Durability& plan() const { return plan_; }
+  const KeyPartitioning& partitioning() const { return partitioning_; }
 
  private:
   Durability plan_;
+  KeyPartitioning partitioning_;
 };
 
 // The options of Handle::take_over(). By default, an upgrade that could change a durable actor's state fails.
@@ -90,18 +102,24 @@ class TakeOverOptions {
   // Lets this build replay the journal's calls, even with other results, if the old build cannot take a
   // snapshot or cannot start. This also recovers an actor whose own replay diverges.
   TakeOverOptions& replay_journal(bool value = true) { return replays_ = value, *this; }
-  // Lets load() leave the end of the snapshot unread, as in a rollback to a build that saves less.
+  // Lets this build drop what it does not know, as in a rollback: the fields that its structs lack, in the
+  // state, in the constructor's arguments and in undelivered messages, and the end of a snapshot that load()
+  // leaves unread.
   TakeOverOptions& discard_unread_state(bool value = true) { return discards_ = value, *this; }
+  // Gives the actor the constructor arguments that this program has passed to get_or_create(). By default, it
+  // keeps those that it was spawned with.
+  TakeOverOptions& replace_arguments(bool value = true) { return replaces_arguments_ = value, *this; }
   // The time for the snapshot and the start of the new build, after which the old build is kept. Default: 5
   // min.
   TakeOverOptions& timeout(std::chrono::milliseconds value) { return timeout_ = value, *this; }
 
   bool replays_journal() const { return replays_; }
   bool discards_unread_state() const { return discards_; }
+  bool replaces_arguments() const { return replaces_arguments_; }
   std::chrono::milliseconds timeout() const { return timeout_; }
 
  private:
-  bool replays_ = false, discards_ = false;
+  bool replays_ = false, discards_ = false, replaces_arguments_ = false;
   std::chrono::milliseconds timeout_ = std::chrono::minutes(5);
 };
 

@@ -5,8 +5,10 @@
 #pragma once
 
 #include <algorithm>
+#include <compare>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <type_traits>
 #include <utility>
 
@@ -27,19 +29,32 @@ class ActorRef {
  public:
   // `life`: an object whose references are counted, for an actor that ends with its handles.
   explicit ActorRef(ActorId id, Ref<ObjectHandle> life = nullptr) : id_(id), life_(std::move(life)) {}
+  // One key of a service. `id` is that of the key's partition.
+  ActorRef(ActorId id, Ref<ObjectHandle> life, std::string key)
+      : id_(id), life_(std::move(life)), key_(std::move(key)) {}
   ActorRef(const ActorRef&) = delete;
   ~ActorRef();
   ActorId id() const { return id_; }
+  const std::string& key() const { return key_; }
   const Ref<ObjectHandle>& life() const { return life_; }
   Route& route(Lane& lane);  // under the lane's baton
 
  private:
   ActorId id_;
   Ref<ObjectHandle> life_;
+  std::string key_;
   std::atomic<Lane*> first_{nullptr};
   Route* first_route_ = nullptr;
   std::atomic<std::uint64_t> lanes_{0};
 };
+
+// In a serialized handle, this bit of the ID says that the index of an attachment follows, or else
+// kKeyFollows.
+inline constexpr std::uint64_t kHandleHasMore = std::uint64_t{1} << 63;
+inline constexpr std::uint32_t kKeyFollows = 0xffffffff;
+
+// Throws InvalidArgument if the handle is that of one key.
+void refuse_key(const std::shared_ptr<ActorRef>& actor, const char* operation);
 
 // The lane that carries a call made now by this thread.
 Lane& calling_lane();
@@ -149,9 +164,13 @@ class Handle {
   }
 
   ActorId id() const { return actor_ ? actor_->id() : ActorId{}; }
+  // It is empty unless the handle comes from find(name, key). The keys of one partition share their id().
+  std::string_view key() const { return actor_ ? actor_->key() : std::string_view(); }
   explicit operator bool() const { return actor_ != nullptr; }
-  bool operator==(const Handle& other) const { return id() == other.id(); }
-  auto operator<=>(const Handle& other) const { return id() <=> other.id(); }
+  bool operator==(const Handle& other) const { return id() == other.id() && key() == other.key(); }
+  std::strong_ordering operator<=>(const Handle& other) const {
+    return id() != other.id() ? id() <=> other.id() : key() <=> other.key();
+  }
 
   // Future<R> of the method's result; Stream<V> for a method that returns Generator<V>.
   template <auto M, class... A>
@@ -219,14 +238,18 @@ class Handle {
   Future<void> restart() const { return kill_as(false); }
   // Restarts a detached actor of a shared class with this program's build, unless it runs that already. A
   // durable actor keeps its state, and calls to it wait meanwhile. If the new build cannot start, the old one
-  // keeps serving, and the future fails with the cause.
+  // keeps serving, and the future fails with the cause. The actor also takes the options that this program
+  // has passed to get_or_create(), and its durable children and all of its keys follow it.
   Future<void> take_over(const TakeOverOptions& options = {}) const;
 
   template <class Archive>
   void save(Archive& archive) const {
+    if (!key().empty())
+      return static_cast<void>(
+          archive(id().value | detail::kHandleHasMore, detail::kKeyFollows, actor_->key()));
     if constexpr (requires { archive.writer(); }) {
       if (actor_ && actor_->life()) {
-        archive(id().value | kCounted);
+        archive(id().value | detail::kHandleHasMore);
         archive(static_cast<std::uint32_t>(archive.writer().attach(attachment())));
         return;
       }
@@ -238,15 +261,17 @@ class Handle {
     ActorId id;
     archive(id.value);
     Ref<ObjectHandle> life;
-    if constexpr (requires { archive.reader(); }) {
-      if (id.value & kCounted) {
-        std::uint32_t place = 0;
-        archive(place);
+    std::string key;
+    if (id.value & detail::kHandleHasMore) {
+      id.value &= ~detail::kHandleHasMore;
+      std::uint32_t place = 0;
+      archive(place);
+      if (place == detail::kKeyFollows)
+        archive(key);
+      else if constexpr (requires { archive.reader(); })
         life = Ref<ObjectHandle>::share(static_cast<ObjectHandle*>(&archive.reader().attachment(place)));
-        id.value &= ~kCounted;
-      }
     }
-    actor_ = id ? std::make_shared<detail::ActorRef>(id, std::move(life)) : nullptr;
+    actor_ = id ? std::make_shared<detail::ActorRef>(id, std::move(life), std::move(key)) : nullptr;
   }
   static std::string structure() { return "handle"; }
   const std::shared_ptr<detail::ActorRef>& actor_ref() const { return actor_; }  // For the runtime.
@@ -255,7 +280,6 @@ class Handle {
   template <class>
   friend class Handle;
 
-  static constexpr std::uint64_t kCounted = std::uint64_t{1} << 63;  // an attachment follows
   Ref<Attachment> attachment() const { return Ref<Attachment>::share(actor_->life().get()); }
 
   template <auto M>
@@ -366,11 +390,13 @@ template <class T>
 Future<void> Handle<T>::take_over(const TakeOverOptions& options) const {
   static_assert(detail::is_shared<T>,
                 "take_over() requires a shared class: add .shared() to its description");
+  detail::refuse_key(actor_, "take_over()");
   return detail::take_over(detail::TableOf<T>::table, id(), options);
 }
 
 template <class T>
 Future<void> Handle<T>::kill_as(bool no_restart) const {
+  detail::refuse_key(actor_, no_restart ? "kill()" : "restart()");
   return detail::kill(id(), no_restart);
 }
 
@@ -379,6 +405,7 @@ Future<void> Handle<T>::kill_as(bool no_restart) const {
 template <class T>
 struct std::hash<troupe::Handle<T>> {
   std::size_t operator()(const troupe::Handle<T>& handle) const noexcept {
-    return std::hash<troupe::ActorId>()(handle.id());
+    std::size_t of_key = handle.key().empty() ? 0 : std::hash<std::string_view>()(handle.key());
+    return std::hash<troupe::ActorId>()(handle.id()) ^ of_key;
   }
 };

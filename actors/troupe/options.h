@@ -86,6 +86,7 @@ class ActorOptions {
   bool detached() const { return detached_; }
   int max_restarts() const;
   const std::optional<Durability>& durability() const { return durability_; }
+  const KeyPartitioning& partitioning() const { return partitioning_; }
   std::chrono::milliseconds restart_window() const { return restart_window_; }
   std::chrono::milliseconds within() const { return restart_window_; }
   const FailureHandler& on_failure() const { return on_failure_; }
@@ -107,6 +108,7 @@ class ActorOptions {
   Resources resources_;
   GangSeat seat_;  // troupe/gang.h
   std::optional<Durability> durability_;
+  KeyPartitioning partitioning_;
   std::vector<std::string> variables_;
 };
 

@@ -129,6 +129,13 @@ Handle<T> spawn(const DurableActorOptions& options, A&&... arguments);
 template <class T>
 Handle<T> find(const std::string& name);
 
+// The durable actor of one key in the service of that name (Durable::by_key). The key's first non-const call
+// creates its actor. If there is no such service, and T is among this program's classes and has a default
+// constructor, this starts a detached service with the default options; otherwise, it throws NotFound.
+// Only the first use of a name asks the head. Throws InvalidArgument unless the key has 1 to 1024 bytes.
+template <class T>
+Handle<T> find(const std::string& name, std::string key);
+
 struct NodeDescription {
   NodeId id;
   std::string name;
@@ -150,6 +157,9 @@ ActorId spawn(const ClassTable& table, const ActorOptions& options, const Writer
 std::shared_ptr<ActorRef> spawn_ref(const ClassTable& table, const ActorOptions& options, const Writer& args);
 ActorId running_actor();  // none: the program, or a thread of a method
 ActorId find(const char* class_name, const std::string& name);
+// `default_arguments` is null if the service cannot be started here. An empty class name matches all.
+std::shared_ptr<ActorRef> find_key(const char* class_name, const std::string& name, std::string key,
+                                   Writer (*default_arguments)());
 
 // The constructor to use: the first of the description's that takes these arguments as they are, else by
 // implicit conversion, else by an explicit one that keeps the value.
@@ -202,7 +212,7 @@ Writer constructor_arguments(A&&... arguments) {
   Writer args;
   using Chosen = std::tuple_element_t<which, Constructors>;
   if constexpr (is_shared<T>) {
-    std::string names = begin_shared_arguments(args, structure_of(Chosen{}), names_in(Chosen{}));
+    std::string names = begin_shared_arguments(args, constructor_signature(Chosen{}));
     encode_as(args, Chosen{}, std::forward<A>(arguments)...);
     args.append(names.data(), names.size());
   } else {
@@ -243,6 +253,16 @@ requires(!detail::begins_with_actor_options<A...>) Handle<T> spawn(A&&... argume
 template <class T>
 Handle<T> find(const std::string& name) {
   return Handle<T>(detail::find(actor<T>.name, name));
+}
+
+template <class T>
+Handle<T> find(const std::string& name, std::string key) {
+  using Constructors = typename detail::DescriptionOf<T>::ConstructorList;
+  Writer (*default_arguments)() = nullptr;
+  if constexpr (Savable<T> && !std::is_abstract_v<T> &&
+                detail::constructor_for<>(static_cast<Constructors*>(nullptr)) >= 0)
+    default_arguments = &detail::constructor_arguments<T>;
+  return Handle<T>(detail::find_key(actor<T>.name, name, std::move(key), default_arguments));
 }
 
 }  // namespace troupe

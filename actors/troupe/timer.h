@@ -41,8 +41,8 @@ class [[nodiscard]] RepeatingTimer {
 // logged. Throws InvalidArgument if the period is not positive.
 //
 // In an actor, each tick is a call: it never runs during a method, and it goes ahead of the calls in the
-// mailbox. In a durable actor, a tick that changes the saved state writes a snapshot before the next call
-// runs. Detecting a change calls save() twice per tick, which TimerAccess::read_only avoids.
+// mailbox. A durable actor cannot replay `work`, so it calls save() before the first call that follows a
+// tick, unless the timer is TimerAccess::read_only. Context::set_repeating_timer() needs no save().
 RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work, TimerAccess access);
 RepeatingTimer every(std::chrono::nanoseconds period, std::function<void()> work);
 

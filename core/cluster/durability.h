@@ -4,6 +4,8 @@
 #include <cstdint>
 #include <string>
 
+#include "core/base/ids.h"
+
 namespace troupe {
 
 struct Durability {
@@ -24,6 +26,21 @@ struct Durability {
 
   bool operator==(const Durability&) const = default;
 };
+
+// A keyed service consists of `count` durable actors with consecutive IDs, each of which holds a share of the
+// keys. The first has the service's name, and owns the others.
+struct KeyPartitioning {
+  std::string service;
+  std::uint16_t count = 0;  // With 0, the actor has no keys.
+  std::uint16_t index = 0;
+  std::uint64_t unload_ms = 60'000;
+
+  // `self` is the partition that has this index.
+  ActorId first(ActorId self) const { return {self.value - index}; }
+  bool includes(ActorId self, ActorId other) const { return other.value - first(self).value < count; }
+  bool operator==(const KeyPartitioning&) const = default;
+};
+inline constexpr int kMaxKeyPartitions = 1024;
 
 // Bounds of journals in the store, which travel in messages.
 inline constexpr std::uint64_t kMostStoredImage = 24u << 20;  // a snapshot

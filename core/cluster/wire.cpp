@@ -38,6 +38,34 @@ void write_durability(wire::Durability::Builder to, const Durability& from) {
   to.setJournalLimit(from.journal_limit);
 }
 
+void write_partitioning(wire::KeyPartitioning::Builder to, const KeyPartitioning& from) {
+  to.setService(from.service.c_str());
+  to.setCount(from.count);
+  to.setIndex(from.index);
+  to.setUnloadMs(from.unload_ms);
+}
+
+KeyPartitioning read_partitioning(wire::ActorOptions::Reader options) {
+  if (!options.hasPartitioning()) return {};
+  auto from = options.getPartitioning();
+  return {from.getService().cStr(), from.getCount(), from.getIndex(), from.getUnloadMs()};
+}
+
+void write_pending_messages(wire::PendingMessages::Builder to, const PendingMessages& from) {
+  auto write_ids = [](capnp::List<std::uint64_t>::Builder list, const std::set<ActorId>& ids) {
+    for (unsigned i = 0; ActorId id : ids) list.set(i++, id.value);
+  };
+  write_ids(to.initUnsent(static_cast<unsigned>(from.unsent.size())), from.unsent);
+  write_ids(to.initUnconfirmed(static_cast<unsigned>(from.unconfirmed.size())), from.unconfirmed);
+}
+
+PendingMessages read_pending_messages(wire::PendingMessages::Reader from) {
+  PendingMessages out;
+  for (std::uint64_t id : from.getUnsent()) out.unsent.insert(ActorId{id});
+  for (std::uint64_t id : from.getUnconfirmed()) out.unconfirmed.insert(ActorId{id});
+  return out;
+}
+
 Durability read_durability(wire::Durability::Reader from) {
   Durability out;
   out.place = static_cast<Durability::Place>(from.getPlace());

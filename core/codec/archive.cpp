@@ -17,7 +17,7 @@ namespace troupe {
 
 namespace codec_internal {
 
-// Numbers the objects that the shared pointers of one value refer to.
+// Numbers the objects that the shared pointers of one value, or of one snapshot, refer to.
 class SharedObjects {
  public:
   // Sets the highest bit of the number for a new object, as cereal expects.
@@ -72,16 +72,18 @@ std::uint32_t OutArchive::number_of(const std::shared_ptr<const void>& pointer, 
   bool is_weak = std::exchange(is_next_weak_, false);
   if (!pointer) return 0;
   to_.note_shared();
+  if (codec_internal::LayoutRecorder* recorder = to_.recorder()) {
+    auto& objects = recorder->shared_objects();
+    if (!objects) objects = std::make_shared<codec_internal::SharedObjects>();
+    return objects->add(pointer, size, type, is_weak);
+  }
   if (shared_ == nullptr) shared_ = new codec_internal::SharedObjects;
-  std::uint32_t number = shared_->add(pointer, size, type, is_weak);
-  bool is_first = (number & static_cast<std::uint32_t>(cereal::detail::msb_32bit)) != 0;
-  if (is_first && to_.recorder() != nullptr) to_.recorder()->meet_shared(pointer, type);
-  return number;
+  return shared_->add(pointer, size, type, is_weak);
 }
 
-void OutArchive::check_owners() const {
-  const std::type_info* type = shared_->find_unowned();
-  if (type == nullptr || to_.surveys()) return;
+void codec_internal::check_owners(const SharedObjects& objects) {
+  const std::type_info* type = objects.find_unowned();
+  if (type == nullptr) return;
   throw ThrowsError(Error(
       ErrorKind::invalid_argument,
       fmt::format("a std::weak_ptr to {} would arrive expired, because the value has no std::shared_ptr "
@@ -91,6 +93,21 @@ void OutArchive::check_owners() const {
 
 InArchive::InArchive(Reader& from) : InputArchive(this), from_(from) {}
 InArchive::~InArchive() noexcept = default;
+
+void InArchive::registerSharedPointer(std::uint32_t number, const std::shared_ptr<void>& object) {
+  number &= ~static_cast<std::uint32_t>(cereal::detail::msb_32bit);
+  shared_[number] = object;
+  if (from_.checker() != nullptr) from_.checker()->shared_objects()[number] = object;
+}
+
+// Releases before 0.5 numbered each value of a snapshot separately, so this value's own objects come first.
+std::shared_ptr<void> InArchive::getSharedPointer(std::uint32_t number) {
+  if (number == 0) return nullptr;
+  for (const auto* objects :
+       {&shared_, from_.checker() != nullptr ? &from_.checker()->shared_objects() : &shared_})
+    if (auto found = objects->find(number); found != objects->end()) return found->second;
+  throw DecodeError("a shared pointer refers to an object that has not been decoded");
+}
 
 void InArchive::check_empty_elements(std::uint64_t size) {
   constexpr std::uint64_t kMax = std::uint64_t{1} << 24;

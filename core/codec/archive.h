@@ -40,7 +40,8 @@ void write(Writer& to, const T& value);
 template <class T>
 void read(Reader& from, T& value);
 
-class SharedObjects;
+// Throws InvalidArgument if only weak pointers led to an object, because they would arrive expired.
+void check_owners(const SharedObjects& objects);
 
 }  // namespace codec_internal
 
@@ -57,15 +58,13 @@ class OutArchive : public cereal::OutputArchive<OutArchive, cereal::AllowEmptyCl
     return number_of(pointer, sizeof(typename P::element_type), typeid(typename P::element_type));
   }
   void expect_weak_pointer() { is_next_weak_ = true; }
-  // Throws InvalidArgument if only weak pointers led to an object, because they would arrive expired.
   void finish() const {
-    if (shared_ != nullptr) check_owners();
+    if (shared_ != nullptr && !to_.surveys()) codec_internal::check_owners(*shared_);
   }
 
  private:
   std::uint32_t number_of(const std::shared_ptr<const void>& pointer, std::size_t size,
                           const std::type_info& type);
-  void check_owners() const;
 
   Writer& to_;
   codec_internal::SharedObjects* shared_ = nullptr;  // owned
@@ -83,6 +82,9 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
   }
   std::size_t remaining() const { return from_.remaining(); }
   Reader& reader() { return from_; }
+  // These hide cereal's functions. In a snapshot, a pointer may refer to an object of an earlier value.
+  void registerSharedPointer(std::uint32_t number, const std::shared_ptr<void>& object);
+  std::shared_ptr<void> getSharedPointer(std::uint32_t number);
 
   // A size beyond what is left in the message is a lie: refuse it before memory is taken for it.
   void check_size(std::uint64_t size) {
@@ -95,6 +97,7 @@ class InArchive : public cereal::InputArchive<InArchive, cereal::AllowEmptyClass
   void check_empty_elements(std::uint64_t size);
 
   Reader& from_;
+  std::unordered_map<std::uint32_t, std::shared_ptr<void>> shared_;
   bool has_empty_elements_ = false;
   std::uint32_t empty_elements_ = 0;  // so far
 };
@@ -213,17 +216,25 @@ void assign_field(T& field, T& initial) {
   }
 }
 
-// Reads a struct from a snapshot that lacks some of its fields. These get their values from `initial`.
+// Reads a struct from a snapshot that has other fields. Those that it lacks get their values from `initial`.
 template <class T>
 struct ReadGrown {
   InArchive& archive;
-  const char* is_new;  // For each field.
+  const char* flags;  // See LayoutChecker::new_fields().
   T& initial;
+  std::size_t index = 0;
+
+  bool is_next_new() {
+    if ((flags[index] & LayoutChecker::kFollowsDropped) != 0)
+      archive.reader().checker()->skip_dropped_fields(&describe<T, false>, index, archive);
+    return (flags[index++] & LayoutChecker::kIsNew) != 0;
+  }
   template <class... Field>
   void operator()(Field&... field) {
     fields_internal::apply_to_fields(initial, [&](Field&... from) {
-      ((*is_new++ != 0 ? assign_field(field, from) : pass_field(archive, field)), ...);
+      ((is_next_new() ? assign_field(field, from) : pass_field(archive, field)), ...);
     });
+    is_next_new();
   }
 };
 

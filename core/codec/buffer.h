@@ -103,6 +103,10 @@ class Reader {
     if (size != 0) std::memcpy(to, at_, size);
     at_ += size;
   }
+  void skip(std::size_t size) {
+    if (size > remaining()) fail();
+    at_ += size;
+  }
   std::size_t remaining() const { return static_cast<std::size_t>(end_ - at_); }
   // Takes the last `size` bytes off the message.
   void read_back(void* to, std::size_t size) {

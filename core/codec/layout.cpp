@@ -1,21 +1,19 @@
 #include "core/codec/layout.h"
 
 #include <fmt/core.h>
-#include <cereal/details/util.hpp>
 
 #include <algorithm>
-#include <atomic>
 #include <exception>
 #include <memory>
 #include <optional>
 #include <unordered_map>
-#include <unordered_set>
 
-#include "core/base/log.h"
+#include "core/codec/archive.h"
 #include "core/codec/layout_format.h"
 #include "core/codec/layout_hooks.h"
 #include "core/codec/layout_matcher.h"
 #include "core/codec/saved_values.h"
+#include "core/codec/schema_format.h"
 
 namespace troupe {
 namespace codec_internal {
@@ -30,22 +28,29 @@ class SnapshotRecorder final : public LayoutRecorder {
   SnapshotRecorder(const SnapshotRecorder&) = delete;
   ~SnapshotRecorder() { to_.set_recorder(outer_); }
 
-  std::string finish() {
+  void restart() {
+    to_.clear();
+    start_ = 0;
+    forget_tokens();
+    shared_objects_ = nullptr;
+  }
+
+  const std::string& finish() {
+    if (auto objects = std::exchange(shared_objects_, nullptr)) check_owners(*objects);
     // A save() that has caught an exception of encode() leaves a part of a value, so nothing is certain.
     if (end_ == kInsideValue) forget_tokens();
     if (to_.size() != end_) begin_after_gap(to_.size());
     for (Shape shape : met_structs_)
       if (!table_.has_struct(shape)) table_.add(shape);
-    return format_layout(to_.size() - start_, table_.types(), roots_, {buffer_.get(), used()});
-  }
-
-  void meet_shared(const std::shared_ptr<const void>& object, const std::type_info& type) override {
-    static std::atomic<bool> has_warned = false;
-    if (shared_.insert(object).second || has_warned.exchange(true)) return;
-    log(Level::warning,
-        fmt::format("save() encodes one shared {} in several calls of encode(), so load() will create a copy "
-                    "for each; encode the pointers together, for example as a std::tuple",
-                    cereal::util::demangle(type.name())));
+    std::string_view tokens(buffer_.get(), used());
+    std::tuple sizes(to_.size() - start_, table_.types().size(), roots_.size());
+    if (layout_.empty() || sizes != layout_sizes_ || tokens != layout_tokens_) {
+      constexpr std::size_t kMaxComparedTokens = 256;
+      layout_ = format_layout(to_.size() - start_, table_.types(), roots_, tokens);
+      layout_sizes_ = sizes;
+      layout_tokens_ = tokens.substr(0, kMaxComparedTokens);
+    }
+    return layout_;
   }
 
  private:
@@ -104,18 +109,20 @@ class SnapshotRecorder final : public LayoutRecorder {
   std::vector<TypeIndex> roots_;
   std::unordered_map<Shape, std::uint64_t> numbers_;
   std::vector<Shape> met_structs_;
-  std::unordered_set<std::shared_ptr<const void>> shared_;
+  // The last result, and what it was made from.
+  std::string layout_, layout_tokens_;
+  std::tuple<std::size_t, std::size_t, std::size_t> layout_sizes_;
 };
 
 class SnapshotChecker final : public LayoutChecker {
  public:
-  SnapshotChecker(Reader& from, std::string_view layout)
+  SnapshotChecker(Reader& from, std::string_view layout, bool may_drop)
       : from_(from),
         outer_(from.checker()),
         start_(from.position()),
         available_(from.remaining()),
         layout_(parse_layout(layout, available_)),
-        matcher_(layout_) {
+        matcher_(layout_, may_drop) {
     rewind();
     position_ = start_;
     from.set_checker(this);
@@ -123,9 +130,16 @@ class SnapshotChecker final : public LayoutChecker {
   SnapshotChecker(const SnapshotChecker&) = delete;
   ~SnapshotChecker() { from_.set_checker(outer_); }
 
-  void finish() {
+  std::string finish() {
     if (refusal_) std::rethrow_exception(refusal_);
     if (position_ != nullptr && available_ - from_.remaining() < layout_.size) catch_up(from_.position());
+    return matcher_.dropped_field();
+  }
+
+  void skip_dropped_fields(Shape shape, std::size_t before_field, InArchive& archive) override {
+    remember_refusal([&] {
+      for (TypeIndex type : matcher_.dropped_before(shape, before_field)) skip_value(layout_, type, archive);
+    });
   }
 
  private:
@@ -243,11 +257,31 @@ std::string save_with_layout(Writer& to, const std::function<void(Writer&)>& sav
   return recorder.finish();
 }
 
-void load_with_layout(Reader& from, std::string_view layout, const std::function<void(Reader&)>& load) {
-  if (layout.empty()) return load(from);
-  codec_internal::SnapshotChecker checker(from, layout);
+struct SnapshotSaver::State {
+  Writer bytes;
+  codec_internal::SnapshotRecorder recorder{bytes};
+};
+
+SnapshotSaver::SnapshotSaver() : state_(std::make_unique<State>()) {}
+SnapshotSaver::~SnapshotSaver() = default;
+
+const std::string& SnapshotSaver::save(const std::function<void(Writer&)>& save) {
+  state_->recorder.restart();
+  save(state_->bytes);
+  return state_->recorder.finish();
+}
+
+const Writer& SnapshotSaver::bytes() const { return state_->bytes; }
+
+std::string load_with_layout(Reader& from, std::string_view layout, const std::function<void(Reader&)>& load,
+                             bool may_drop) {
+  if (layout.empty()) {
+    load(from);
+    return {};
+  }
+  codec_internal::SnapshotChecker checker(from, layout, may_drop);
   load(from);
-  checker.finish();
+  return checker.finish();
 }
 
 }  // namespace troupe

@@ -7,11 +7,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <typeinfo>
+#include <unordered_map>
 
 #include "core/codec/shape.h"
 
 namespace troupe::codec_internal {
+
+class SharedObjects;
 
 // Remembers a value for the shapes that were used last.
 template <class Value>
@@ -50,8 +52,8 @@ class LayoutRecorder {
   void meet_struct(Shape shape) {
     if (structs_.slot(shape).shape != shape) add_struct(shape);
   }
-  // Sees each object of a shared pointer, once for each value that contains it.
-  virtual void meet_shared(const std::shared_ptr<const void>& object, const std::type_info& type) = 0;
+  // The archives create it. All values of a snapshot use it, so that their pointers stay shared.
+  std::shared_ptr<SharedObjects>& shared_objects() { return shared_objects_; }
 
  protected:
   static constexpr std::size_t kInsideValue = ~std::size_t{0};
@@ -65,6 +67,7 @@ class LayoutRecorder {
   char *next_ = nullptr, *limit_ = nullptr;
   ShapeCache<char> tokens_;
   ShapeCache<bool> structs_;
+  std::shared_ptr<SharedObjects> shared_objects_;
 };
 
 // Compares each decoded value with the saved one. All methods throw DecodeError for a difference.
@@ -83,11 +86,17 @@ class LayoutChecker {
     position_ = position;
     if (reads_raw_bytes_) end_raw_value();
   }
-  // Returns null if the snapshot has all fields of the struct, or else a flag for each field that it lacks.
+  static constexpr char kIsNew = 1;           // The snapshot lacks this field.
+  static constexpr char kFollowsDropped = 2;  // The snapshot has fields before it that this build lacks.
+  // Returns null if the snapshot has the same fields. Otherwise, it returns these flags for each field of the
+  // struct, and for its end.
   const char* new_fields(Shape shape) {
     auto& slot = new_fields_.slot(shape);
     return slot.shape == shape ? slot.value : find_new_fields(shape);
   }
+  virtual void skip_dropped_fields(Shape shape, std::size_t before_field, InArchive& archive) = 0;
+  // The objects of the shared pointers in all values so far, by number.
+  std::unordered_map<std::uint32_t, std::shared_ptr<void>>& shared_objects() { return shared_objects_; }
 
  protected:
   static constexpr char kNoToken[] = "";
@@ -102,6 +111,7 @@ class LayoutChecker {
   bool reads_raw_bytes_ = false;
   Shape matches_[256] = {};  // For each token, a shape that is known to match.
   ShapeCache<const char*> new_fields_;
+  std::unordered_map<std::uint32_t, std::shared_ptr<void>> shared_objects_;
 };
 
 }  // namespace troupe::codec_internal

@@ -5,23 +5,13 @@
 #include <algorithm>
 #include <optional>
 
+#include "core/codec/field_pairs.h"
+#include "core/codec/layout_hooks.h"
+
 namespace troupe::codec_internal {
 namespace {
 
 constexpr std::size_t kMaxOpenFields = 512;
-
-// Returns the field's number if the compiler has not revealed its name.
-std::string field_name(const LayoutType& type, std::size_t index) {
-  for (const member_names::Member& member : type.names.members)
-    if (static_cast<std::size_t>(member.number) == index) return member.name;
-  return std::to_string(index + 1);
-}
-
-std::optional<std::size_t> field_index(const LayoutType& type, const std::string& name) {
-  for (const member_names::Member& member : type.names.members)
-    if (member.name == name) return static_cast<std::size_t>(member.number);
-  return std::nullopt;
-}
 
 // Whether the first part of the type, or the first part of that, and so on, is a struct with this name.
 bool begins_with_struct(const std::vector<LayoutType>& types, TypeIndex index, const std::string& name) {
@@ -48,7 +38,7 @@ LayoutMatcher::Match LayoutMatcher::match(SavedValues& values, Shape shape, std:
 }
 
 const char* LayoutMatcher::new_fields(Shape in_archive) {
-  if (!new_fields_.contains(in_archive)) {
+  if (!changes_.contains(in_archive)) {
     TypeIndex wanted = own_.add(in_archive);
     std::vector<TypeIndex> namesakes;
     for (TypeIndex index = 0; index < saved_.types.size(); ++index) {
@@ -58,7 +48,7 @@ const char* LayoutMatcher::new_fields(Shape in_archive) {
     }
     if (namesakes.size() == 1) match_counterparts(namesakes[0], wanted);
   }
-  const Flags& flags = new_fields_[in_archive];
+  const std::vector<char>& flags = changes_[in_archive].flags;
   return flags.empty() ? nullptr : flags.data();
 }
 
@@ -114,7 +104,7 @@ bool LayoutMatcher::must_enter(TypeIndex saved, TypeIndex wanted) const {
 bool LayoutMatcher::take_parts(SavedValues& values, TypeIndex wanted) {
   const LayoutType& type = own(wanted);
   bool is_struct = type.form == Form::structure;
-  if (is_struct) set_new_fields(wanted, {});
+  if (is_struct) set_changes(wanted, {});
   std::uint64_t count = type.form == Form::array ? type.size : type.parts.size();
   for (std::uint64_t i = 0; i < count; ++i) {
     if (is_struct) open_fields_.emplace_back(wanted, i);
@@ -181,67 +171,45 @@ void LayoutMatcher::match_fields(TypeIndex saved, TypeIndex wanted) {
   if (open_fields_.size() > kMaxOpenFields) throw_corrupt_layout();
   const LayoutType& before = saved_.types[saved];
   const LayoutType& now = own(wanted);
-  Flags is_new = find_new_fields(before, now);
-  set_new_fields(wanted, now.parts.size() > before.parts.size() ? is_new : Flags());
-  auto saved_part = before.parts.begin();
-  for (std::size_t i = 0; i < now.parts.size(); ++i) {
-    if (is_new[i] != 0) continue;
-    open_fields_.emplace_back(wanted, i);
-    match_whole(*saved_part++, now.parts[i]);
+  std::vector<FieldPair> pairs = pair_fields(before, now, {"the snapshot", "this build"});
+  FieldChanges changes{std::vector<char>(now.parts.size() + 1), {}};
+  std::size_t next = 0;
+  for (auto [from, to] : pairs) {
+    if (!from) changes.flags[next] |= LayoutChecker::kIsNew;
+    if (from && !to) {
+      drop_field(before, *from, now);
+      changes.flags[next] |= LayoutChecker::kFollowsDropped;
+      changes.dropped[next].push_back(before.parts[*from]);
+    }
+    if (to) next = *to + 1;
+  }
+  bool has_changes = std::ranges::any_of(changes.flags, [](char flags) { return flags != 0; });
+  set_changes(wanted, has_changes ? changes : FieldChanges());
+  for (auto [from, to] : pairs) {
+    if (!from || !to) continue;
+    open_fields_.emplace_back(wanted, *to);
+    match_whole(before.parts[*from], now.parts[*to]);
     open_fields_.pop_back();
   }
 }
 
-// The fields that have kept their names must keep their order. Between two of them, the other fields are
-// either all new or all renamed, because a mixture cannot be told apart.
-LayoutMatcher::Flags LayoutMatcher::find_new_fields(const LayoutType& saved, const LayoutType& wanted) const {
-  const std::string& name = wanted.names.name;
-  std::vector<std::pair<std::size_t, std::size_t>> kept;
-  for (std::size_t i = 0; i < saved.parts.size(); ++i) {
-    std::optional<std::size_t> now = field_index(wanted, field_name(saved, i));
-    if (!now) continue;
-    if (!kept.empty() && *now <= kept.back().second) {
-      throw DecodeError(
-          fmt::format("field {} of {} follows field {} in the snapshot, but precedes it in this build; "
-                      "restore their order",
-                      field_name(saved, i), name, field_name(saved, kept.back().first)));
-    }
-    kept.emplace_back(i, *now);
-  }
-  kept.emplace_back(saved.parts.size(), wanted.parts.size());
-
-  bool has_names =
-      saved.names.members.size() == saved.parts.size() && wanted.names.members.size() == wanted.parts.size();
-  Flags is_new(wanted.parts.size(), 0);
-  std::size_t saved_at = 0, wanted_at = 0;
-  for (auto [saved_end, wanted_end] : kept) {
-    std::size_t lost = saved_end - saved_at, found = wanted_end - wanted_at;
-    if (lost > found) {
-      throw DecodeError(
-          fmt::format("the snapshot has the field {} of {}, which this build lacks; restore the field",
-                      field_name(saved, saved_at), name));
-    }
-    if (lost > 0 && lost < found && has_names) {
-      throw DecodeError(fmt::format(
-          "the snapshot has the field {} of {}, which this build has replaced with several fields; "
-          "rename and add fields in separate upgrades",
-          field_name(saved, saved_at), name));
-    }
-    for (std::size_t i = wanted_at + lost; i < wanted_end; ++i) is_new[i] = 1;
-    saved_at = saved_end + 1;
-    wanted_at = wanted_end + 1;
-  }
-  return is_new;
+// The archives do not visit a struct without fields, so they could not skip the saved ones.
+void LayoutMatcher::drop_field(const LayoutType& saved, std::size_t field, const LayoutType& wanted) {
+  dropped_field_ = fmt::format("the field {} of {}", field_name(saved, field), wanted.names.name);
+  if (may_drop_ && !wanted.parts.empty()) return;
+  throw DecodeError(fmt::format("the snapshot has {}, which this build lacks; restore the field{}",
+                                dropped_field_,
+                                wanted.parts.empty() ? "" : ", or drop it with discard_unread_state()"));
 }
 
 // The archive knows only the type of a struct, so all its values must lack the same fields.
-void LayoutMatcher::set_new_fields(TypeIndex wanted, const Flags& flags) {
+void LayoutMatcher::set_changes(TypeIndex wanted, const FieldChanges& changes) {
   const TypeTable::Struct& facts = own_.struct_at(wanted);
   const std::string& name = own(wanted).names.name;
-  if (!flags.empty() && !facts.has_defaults)
+  if (!changes.flags.empty() && !facts.has_defaults)
     throw DecodeError(
-        fmt::format("{} has more fields than in the snapshot, but no default constructor; add one", name));
-  if (new_fields_.emplace(facts.in_archive, flags).first->second != flags) {
+        fmt::format("{} has other fields than in the snapshot, but no default constructor; add one", name));
+  if (changes_.emplace(facts.in_archive, changes).first->second != changes) {
     throw DecodeError(fmt::format(
         "{} is loaded from saved types with different fields, the second in {}; load each of them "
         "as a struct of its own",

@@ -120,7 +120,7 @@ std::string encode_lists(const std::vector<const Types*>& lists) {
   return {reinterpret_cast<const char*>(to.bytes().data()), to.size()};
 }
 
-std::vector<Types> decode_lists(std::string_view bytes) {
+std::vector<Types> decode_lists(std::string_view bytes, std::string_view* rest) {
   Reader from(std::as_bytes(std::span(bytes)));
   std::uint8_t version = 0;
   decode(from, version);
@@ -129,6 +129,7 @@ std::vector<Types> decode_lists(std::string_view bytes) {
   std::vector<std::map<std::uint32_t, std::uint32_t>> indexes;
   decode(from, distinct);
   decode(from, indexes);
+  if (rest != nullptr) *rest = bytes.substr(bytes.size() - from.remaining());
   std::vector<Types> lists;
   for (const auto& index : indexes) {
     Types& list = lists.emplace_back();

@@ -48,9 +48,9 @@ std::string find_conflict(const Types& first, const Types& second, std::string_v
                           std::string_view second_side);
 
 // The encoding has a version and stores each distinct type once. decode_lists throws DecodeError, and returns
-// no lists for a later version.
+// no lists for a later version. It stores the bytes that follow the lists in `rest`.
 std::string encode_lists(const std::vector<const Types*>& lists);
-std::vector<Types> decode_lists(std::string_view bytes);
+std::vector<Types> decode_lists(std::string_view bytes, std::string_view* rest = nullptr);
 
 // ---- reflection ----
 

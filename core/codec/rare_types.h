@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <iterator>
+#include <sstream>
 #include <string_view>
 #include <utility>
 
@@ -55,6 +56,13 @@ concept Path = requires(const T& value) {
   value.native();
 }
 &&is_std<T>("::path") && !brings_serialization<T>;
+
+// Nor has it any for the engines of <random>, whose text form the standard specifies.
+template <class T>
+concept RandomEngine = requires(T& value) {
+  value.discard(1);
+}
+&&is_std<T>("_engine") && !brings_serialization<T>;
 
 // A program may define its own serialization.
 template <class T, class Archive>
@@ -132,6 +140,23 @@ void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& path) {
   typename T::string_type text;
   archive(text);
   path = std::move(text);
+}
+
+template <std::same_as<troupe::OutArchive> Archive, troupe::rare_types::RandomEngine T>
+void CEREAL_SAVE_FUNCTION_NAME(Archive& archive, const T& engine) {
+  std::ostringstream text;
+  text.imbue(std::locale::classic());
+  text << engine;
+  archive(text.str());
+}
+
+template <std::same_as<troupe::InArchive> Archive, troupe::rare_types::RandomEngine T>
+void CEREAL_LOAD_FUNCTION_NAME(Archive& archive, T& engine) {
+  std::string bytes;
+  archive(bytes);
+  std::istringstream text(bytes);
+  text.imbue(std::locale::classic());
+  if (!(text >> engine)) throw troupe::DecodeError("a message contains an invalid random engine");
 }
 
 }  // namespace cereal

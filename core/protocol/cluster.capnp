@@ -99,6 +99,11 @@ struct Durability {
   journalLimit @6 :UInt64;
 }
 
+struct KeyPartitioning {
+  # Mirrors troupe::KeyPartitioning (core/cluster/durability.h).
+  service @0 :Text; count @1 :UInt16; index @2 :UInt16; unloadMs @3 :UInt64;
+}
+
 struct ActorOptions {
   name @0 :Text;
   detached @1 :Bool;
@@ -116,6 +121,8 @@ struct ActorOptions {
   elsewhere @13 :Bool;      # on any node, when the gang has no room for it
   threads @14 :UInt16;      # OMP_NUM_THREADS of a worker that reserves no CPUs; 0: none
   environment @15 :List(Text);  # Variables of its process, as NAME=value, in addition to those of its program.
+  partitioning @16 :KeyPartitioning;  # The head creates the other partitions together with the first.
+  followsOwner @17 :Bool;   # It and its owner are durable, and it outlives the owner's incarnation.
 }
 
 enum Strategy { pack @0; spread @1; strictPack @2; strictSpread @3; }
@@ -174,7 +181,7 @@ struct Placement {
   process @3 :UInt64;
   gpus @4 :List(UInt16);    # slots, for CUDA_VISIBLE_DEVICES
   served @5 :Bool;          # durable: an earlier incarnation was alive, so there is a journal
-  recovery @6 :Recovery;    # Of a durable actor. Heads and nodes before 0.4 leave it null.
+  recovery @6 :Recovery;    # Of a durable actor or a trial. Heads and nodes before 0.4 leave it null.
 }
 
 struct Consent {
@@ -185,6 +192,7 @@ struct Consent {
 struct Recovery {
   # Mirrors troupe::Recovery (core/cluster/recovery.h).
   isTrial @0 :Bool; restores @1 :Bool; consent @2 :Consent; previousEnd @3 :Common.Failure;
+  previousJournal @4 :Durability;
 }
 
 interface StateSource {
@@ -193,6 +201,18 @@ interface StateSource {
 }
 
 struct Incarnation { actor @0 :UInt64; incarnation @1 :UInt32; }
+
+struct JournalOnNode {
+  of @0 :Incarnation;       # The last incarnation, which has ended.
+  key @1 :UInt64;           # As in Durability.
+  owner @2 :Owner;          # It is null for the cluster token.
+}
+struct JournalContents { snapshotAt @0 :UInt64; snapshot @1 :StateSource; blocks @2 :StateSource; }
+
+struct PendingMessages {
+  # The receivers of one-way messages that have not left their senders, and of those that have yet to run.
+  unsent @0 :List(UInt64); unconfirmed @1 :List(UInt64);
+}
 
 struct NodeEvent {
   # Agent to head. Idempotent: the head drops what it knows.
@@ -246,12 +266,16 @@ interface Agent {
   # Answered when the head has been told all that the job's workers there have written.
   checkProgram @7 (job :UInt64) -> (refusal :Common.Failure);
   # Answered when the node has staged the job's program. The refusal is null unless the node cannot run it.
+  # A drain moves a journal with the following three. They may be repeated.
+  readJournal @8 (journal :JournalOnNode) -> (contents :JournalContents);
+  storeJournal @9 (journal :JournalOnNode, contents :JournalContents) -> ();
+  dropJournal @10 (journal :JournalOnNode) -> ();
 }
 
 interface Session {
   # What a driver or worker may ask of the head.
-  spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned), knowsVariables :Bool);
-  # Heads before 0.5 ignore ActorOptions.environment.
+  spawn @0 (actors :List(ActorSpec)) -> (spawned :List(Spawned), knowsVariables :Bool, knowsServices :Bool);
+  # Heads before 0.5 ignore ActorOptions.environment, partitioning and followsOwner.
   resolve @1 (actor :UInt64, after :UInt32, over :Bool, now :Bool) -> (state :Common.ActorState);  # cancellable
   # Answers when the actor is alive with an incarnation > after, or dead, or known to be infeasible; `over`: or
   # when incarnation `after` has ended, whatever comes next; `now`: or as soon as the head knows the actor.
@@ -281,9 +305,11 @@ interface Session {
   # time.
   why @15 (actor :UInt64) -> (reason :Text, className :Text);
   # Why an actor waits for its place, for people; empty: it does not.
-  takeOver @16 (actor :UInt64, consent :Consent, timeoutMs :Int64) -> (over :UInt32);  # cancellable
+  takeOver @16 (actor :UInt64, consent :Consent, timeoutMs :Int64, asked :ActorSpec, replacesArguments :Bool)
+    -> (over :UInt32, followers :List(UInt64), knowsServices :Bool, keepsOtherArguments :Bool);  # cancellable
   # Moves an actor to the build of the asking process. Answered when that build serves, or fails if the old one is kept.
-  # May be repeated. over: as in kill.
+  # May be repeated. over: as in kill. asked: what the process has passed to get_or_create, if anything; the actor takes its
+  # options. followers: its durable children and partitions, whose upgrades have begun; asking for them waits for those.
   lend @17 (actor :UInt64, on :Bool) -> ();
   # An actor of the asking process waits: others may have its CPUs meanwhile. It gets them back at once, and the node is
   # short of them until others end. May be repeated.
@@ -299,6 +325,12 @@ interface Session {
   # Returns when the head has stored the program that the job's detached actors need. A driver waits for it before it exits.
   stateToRestore @23 (actor :UInt64, incarnation :UInt32) -> (source :StateSource);
   # For the process of an incarnation with Recovery.restores.
+  keptMessages @24 (of :Incarnation, count :UInt64, why :Text) -> ();
+  # A durable actor of the asking process cannot deliver that many messages. It repeats this every second.
+  lostMessages @25 (why :Text) -> ();
+  # One-way messages of a remote function were lost, and nothing has handled that.
+  pendingMessages @26 () -> (pending :PendingMessages, loss :Text);  # cancellable
+  # For a driver that is about to exit: the messages from its workers to actors whose state outlives the job.
 }
 
 struct GroupRank { actor @0 :UInt64; incarnation @1 :UInt32; process @2 :UInt64; node @3 :UInt64; }
@@ -332,6 +364,9 @@ interface JobClient {
   waits @10 () -> (report :Waits.WaitReport);
   deadlock @11 (text :Text, fails :Bool, request :UInt64) -> ();
   # With `fails`, the awaited request with that key fails with this text. Otherwise, the text is a warning.
+  pendingMessages @12 () -> (pending :PendingMessages);
+  # It covers the messages that were made before the first such request.
+  settleMessages @13 (of :Incarnation, discards :Bool) -> ();  # As in Admin.
 }
 
 interface WorkersAgent @0xc81be73999c7039f {
@@ -372,6 +407,8 @@ struct ActorView {
   restarts @5 :UInt32; isolation @6 :Common.Isolation; resources @7 :List(Common.Amount);
   gpus @8 :List(UInt16); waiting @9 :Text;  # why a pending actor waits
   durability @10 :Durability; journalNode @11 :Text;  # The latter has the files of a journal on a node.
+  partitioning @12 :KeyPartitioning;
+  keptMessages @13 :UInt64; whyKept @14 :Text;  # As in Session.keptMessages.
 }
 struct ClusterView {
   headPid @0 :Int32; address @1 :Text; startedUnix @2 :Int64; version @3 :Text; storeState @4 :Text;
@@ -419,8 +456,12 @@ interface Admin {
   setQueues @10 (queues :List(Queue), halfLifeMs :Int64) -> ();  # all of them; kept in the store
   # The target of the following is the ID or name of a durable actor, which may be stopped.
   exportState @11 (target :Text) -> (source :StateSource);  # cancellable
-  restoreState @12 (target :Text, source :StateSource, consent :Consent) -> ();  # cancellable
+  restoreState @12 (target :Text, source :StateSource, consent :Consent) -> (note :Text);  # cancellable
   resume @13 (target :Text) -> ();       # A stopped actor runs again, detached.
   deleteState @14 (target :Text) -> ();  # It also terminates the actor.
-  vacate @15 (node :Text) -> (left :UInt64, held :UInt64);  # Moves a draining node's objects, as OtherStore.vacate does.
+  vacate @15 (node :Text) -> (left :UInt64, held :UInt64, journals :UInt64, journalProblem :Text, isStuck :Bool);
+  # Moves a draining node's objects, as OtherStore.vacate does, and counts the journals that have yet to leave it.
+  # With isStuck, none of them can move until the problem is solved.
+  settleMessages @16 (target :Text, discards :Bool) -> ();  # cancellable
+  # A durable actor sends the messages that it keeps again, or discards them.
 }

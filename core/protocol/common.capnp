@@ -54,4 +54,5 @@ struct ActorState {
   infeasible @6 :Bool;      # no node of the cluster could ever hold it, or it is durable and keeps failing to start
   durable @7 :Bool;         # calls are numbered, and sent again until they are answered
   stopped @8 :Bool;         # It is dead, but its durable state is kept, so it may be resumed.
+  partitions @9 :UInt16;    # It is 0 unless the actor is the first partition of a keyed service.
 }

@@ -27,8 +27,12 @@ struct ActorRecord {
   stopped @14 :Bool; resumedAs @15 :UInt64; upgrade @16 :Upgrade;  # As in gcs::ActorRecord.
   terms @17 :AllocationTerms;
   lender @18 :UInt64;               # The actor whose reservation it uses, or 0.
+  nextSpec @19 :Cluster.ActorSpec;  # That of its next incarnation, if it differs.
 }
-struct Upgrade { from @0 :UInt64; to @1 :UInt64; consent @2 :Cluster.Consent; isTrial @3 :Bool; }
+struct Upgrade {
+  from @0 :UInt64; to @1 :UInt64; consent @2 :Cluster.Consent; isTrial @3 :Bool;
+  fromSpec @4 :Cluster.ActorSpec; toSpec @5 :Cluster.ActorSpec; fromHome @6 :Text;  # Releases before 0.5 do not store these.
+}
 struct GangRecord {
   spec @0 :Cluster.Gang; job @1 :UInt64; epoch @2 :UInt32; submittedUnixMs @3 :Int64;
   parts @4 :List(Part);             # what it holds, a part for each bundle; none: it waits

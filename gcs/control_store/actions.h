@@ -70,6 +70,11 @@ struct HandOver {
   std::uint32_t incarnation = 0;
 };
 
+// Asks to copy an actor's journal from a node that is being emptied. The answer is JournalMoved.
+struct MoveJournal {
+  ActorId actor;
+};
+
 struct Notify {
   ProcessId session;
   ActorState state;
@@ -112,7 +117,7 @@ struct Reply {
 struct Action {
   Turn after;  // not before that turn's batch is durable; 0: at once
   std::variant<Persist, StartJob, PlaceActor, Destroy, EndJob, NodeGone, ShutdownNode, Warn, Notify, Reply,
-               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram, HandOver, LimitTask>
+               RunTask, StopTask, DropUpload, JobUpdate, CheckProgram, HandOver, LimitTask, MoveJournal>
       what;
 };
 using Actions = std::vector<Action>;

@@ -31,6 +31,15 @@ void note_where_it_failed(ActorRecord& record) {
 
 }  // namespace
 
+void ControlStore::doom_children(const ActorRecord& owner, bool followers) {
+  owner.children.each([&](ActorRecord& child) {
+    if (child.spec->follows_owner != followers) return;
+    child.departure = std::max(child.departure, std::min(owner.departure, Departure::orderly));
+    std::string why = fmt::format("its owner {} exited", to_string(owner.spec->actor));
+    doomed_.push_back({child.spec->actor, failure(ErrorKind::cancelled, std::move(why), child)});
+  });
+}
+
 // The one place where an actor's phase changes.
 bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
   std::optional<Step> next = step(record.phase, trigger);
@@ -47,6 +56,8 @@ bool ControlStore::advance(ActorRecord& record, Trigger trigger, Actions& out) {
   if (next->effects & kPersist) persist(record, out);
   if (next->effects & kBury) {
     stop_if_durable(record);
+    doom_children(record, true);
+    if (!record.is_stopped) delete_stopped_followers(record, out);
     auto named = names_.find(record.spec->full_name());
     if (named != names_.end() && named->second == record.spec->actor) names_.erase(named);
     placement_.cancel(record.spec->actor);
@@ -88,12 +99,7 @@ void ControlStore::incarnation_over(ActorRecord& record, Cause why, Lease lease,
   // The failures of a new build must not use up the restarts of the old one.
   if (record.upgrade && record.upgrade->is_trial) counts = false;
   if (live) {
-    record.children.each([&](ActorRecord& child) {
-      child.departure = std::max(child.departure, std::min(record.departure, Departure::orderly));
-      doomed_.push_back({child.spec->actor,
-                         failure(ErrorKind::cancelled,
-                                 fmt::format("its owner {} exited", to_string(record.spec->actor)), child)});
-    });
+    doom_children(record, false);
     record.failure = std::move(why);
     remove_gangs_of(record.process, record.spec->actor, "the owner of its gang exited", out);
   }
@@ -193,6 +199,7 @@ void ControlStore::release_lease(ActorRecord& record, Actions& out) {
   end_drain_if_alone(node, out);
   if (record.phase == ActorPhase::restarting) requeue(record, now_);
   bury_if_gone(record, out);
+  request_journal_move(record, out);
 }
 
 // Doubles with each failure in short succession; 0 after the first.
@@ -224,6 +231,14 @@ void ControlStore::enqueue(ActorRecord& record) {
                   excluded_nodes(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
   offer_parent_reservation(record);
+}
+
+void ControlStore::enqueue_anew(ActorRecord& record) {
+  if (!placement_.waits(record.spec->actor)) return;
+  placement_.cancel(record.spec->actor);
+  withdraw(record);
+  record.infeasible = false;
+  enqueue(record);
 }
 
 void ControlStore::settle(Actions& out) {
@@ -273,9 +288,7 @@ void ControlStore::begin_incarnation(ActorRecord& record, Grant grant, Actions& 
   }
   ++there.leases;
   open_allocation(record);
-  if (record.spec->durability && record.spec->durability->place == Durability::Place::node) {
-    record.home = node.info.name;  // its files lie there
-  }
+  if (record.spec->has_journal_on_node()) record.home = node.info.name;  // its files lie there
   processes_.at(process).hosted.add(record);
   advance(record, Trigger::placed, out);
   start_job(record.node, record.job, out);
@@ -296,8 +309,13 @@ void ControlStore::send_place(const ActorRecord& record, Actions& out) {
   const Part* part = placement_.bundles().part(record.spec->seat.gang, record.bundle);
   const GpuSlots& gpus = part != nullptr && record.gpus.empty() ? part->gpus : record.gpus;
   Recovery recovery{.previous_end = record.failure};
-  if (const Upgrade* upgrade = record.upgrade.get(); upgrade != nullptr && upgrade->is_trial)
+  if (const Upgrade* upgrade = record.upgrade.get(); upgrade != nullptr && upgrade->is_trial) {
     recovery = {true, upgrade->restores, upgrade->consent, nullptr};
+    const std::optional<Durability>& before = record.settled_spec()->durability;
+    const std::optional<Durability>& after = record.spec->durability;
+    if (record.served && (before->place != after->place || before->path != after->path))
+      recovery.previous_journal = before;
+  }
   out.push_back({turn_, PlaceActor{record.node, record.spec, record.incarnation, record.job, record.process,
                                    gpus, record.served, std::move(recovery)}});
 }
@@ -326,6 +344,8 @@ void ControlStore::bury_if_gone(ActorRecord& record, Actions& out) {
   JobId job = record.job;
   // The state belongs to the build that has served last.
   record.job = record.upgrade ? record.upgrade->from : record.next_job();
+  record.spec = SpecPtr(record.settled_spec());
+  record.next_spec = nullptr;
   if (record.is_stopped)
     ++jobs_.at(record.job).heirs;
   else

@@ -52,6 +52,10 @@ std::string ControlStore::check() const {
     if (record.is_stopped != stopped_.contains({record.spec->full_name(), id}))
       return who() + "is misplaced in the index of stopped actors";
     if (record.is_stopped && record.phase != ActorPhase::dead) return who() + "is stopped but not dead";
+    if (record.next_spec && !record.node) return who() + "has not taken its next options";
+    if (record.spec->follows_owner && record.phase != ActorPhase::dead &&
+        std::ranges::count(followers_of(record.spec->owner), id) == 0)
+      return who() + "is missing among the followers of its owner";
     if (record.heir && !record.node && record.phase != ActorPhase::dead) return who() + "waits for its heir";
     bool running = record.phase == ActorPhase::starting || record.phase == ActorPhase::alive;
     if (running && !record.node) return who() + "runs nowhere";

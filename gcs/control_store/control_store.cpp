@@ -96,7 +96,7 @@ void ControlStore::on(Tick&, Actions& out) {
 void ControlStore::on(Shutdown& e, Actions& out) {
   ending_ = true;
   auto sleeps = [&](const ActorRecord& record) {
-    return !e.forget && record.spec->detached && record.spec->durability;
+    return !e.forget && leader_of(record).spec->detached && record.spec->durability;
   };
   for (auto& [id, record] : actors_) {
     if (!e.forget) break;
@@ -109,7 +109,7 @@ void ControlStore::on(Shutdown& e, Actions& out) {
     end_job(id, "the cluster was shut down", out, EndCause::cluster_shutdown);
     auto why = std::make_shared<Error>(ErrorKind::cancelled, "the cluster was shut down");
     jobs_.at(id).actors.each([&](ActorRecord& record) {
-      if (!sleeps(record)) doomed_.push_back({record.spec->actor, why});
+      if (!sleeps(record) && !record.spec->follows_owner) doomed_.push_back({record.spec->actor, why});
     });
     doom_the_doomed(out);
   }
@@ -173,6 +173,7 @@ void ControlStore::trim(Actions& out) {
   while (dead_actors_.size() > options_.dead_actors) {
     ActorId id = dead_actors_.front();
     dead_actors_.pop_front();
+    unindex_follower(*actors_.at(id).spec);
     actors_.erase(id);
     --counts_[static_cast<int>(ActorPhase::dead)];
     persist(Table::actors, id.value, out);

@@ -10,6 +10,7 @@
 #include <iosfwd>
 #include <optional>
 #include <set>
+#include <tuple>
 #include <unordered_map>
 
 #include "gcs/control_store/actions.h"
@@ -115,10 +116,17 @@ class ControlStore {
   Result<std::vector<ProgramView>> select_programs(JobFilter& filter, Time now) const;
   Result<std::vector<const BatchJob*>> select_batch_jobs(const JobFilter& filter) const;
   Error unknown_batch_job(JobId id) const;
+  bool has_lost_home(const ActorRecord& record) const;  // No node has the name of the one with its journal.
   bool is_older_than_nodes() const { return is_older_than_nodes_; }
   bool ending() const { return ending_; }     // the cluster was shut down
   bool wants(const PlaceActor& place) const;  // whether the command is still to be given
   bool wants(const HandOver& hand_over) const;
+  bool wants(const MoveJournal& move) const;
+  // Returns the nodes that may get the actor's journal, the best first, or why there is none.
+  Result<std::vector<NodeId>> journal_destinations(const ActorRecord& record) const;
+  std::vector<const ActorRecord*> journals_on(const std::string& node) const;
+  const ActorRecord& leader_of(const ActorRecord& record) const;
+  std::vector<ActorId> followers_of(ActorId owner) const;           // It includes the stopped ones.
   const ActorRecord* stopped_named(const std::string& name) const;  // Returns the newest, or null.
   // Incarnations that have ended since the last call, for those who follow them (groups).
   std::vector<IncarnationOver> take_over() { return std::exchange(over_, {}); }
@@ -159,6 +167,7 @@ class ControlStore {
   void on(TakeOver&, Actions&);
   void on(RestoreState&, Actions&);
   void on(HandedOver&, Actions&);
+  void on(JournalMoved&, Actions&);
   void on(ResumeActor&, Actions&);
   void on(Lend&, Actions&);
   void on(Renew&, Actions&);
@@ -287,6 +296,8 @@ class ControlStore {
   // Actors.
   SpawnResult spawn_one(ProcessId session, const ProcessRecord& from, SpecPtr spec, Turn& after,
                         Actions& out);
+  static Cause check_spec(const ActorSpec& spec);
+  ActorRecord& add_actor(SpecPtr spec, JobId job, Actions& out);
   bool advance(ActorRecord& record, Trigger trigger, Actions& out);
   // `counts`: as a failure, among those that max_restarts allows, and with a back-off.
   void incarnation_over(ActorRecord& record, Cause why, Lease lease, bool may_restart, Actions& out,
@@ -294,12 +305,16 @@ class ControlStore {
   void lend(ActorRecord& record, bool on);
   bool restart_left(ActorRecord& record) const;
   void doom(ActorRecord& record, Cause why, Actions& out);
+  void doom_children(const ActorRecord& owner,
+                     bool followers);  // Either its followers or its other children.
   void doom_the_doomed(Actions& out);
   void order_destroy(ActorRecord& record, Actions& out);
   void release_lease(ActorRecord& record, Actions& out);
   void requeue(ActorRecord& record, Time failed_at);
   Time back_off(const RestartHistory& history) const;
   void enqueue(ActorRecord& record);
+  void enqueue_anew(
+      ActorRecord& record);  // If it waits for a node, it does so with its current options and home.
   void begin_incarnation(ActorRecord& record, Grant grant, Actions& out);
   void send_place(const ActorRecord& record, Actions& out);
   void start_job(NodeId node, JobId job, Actions& out);
@@ -318,9 +333,10 @@ class ControlStore {
   void begin_upgrade(ActorRecord& record, Upgrade upgrade);
   void continue_upgrade(ActorRecord& record, Actions& out);
   void begin_trial(ActorRecord& record, Actions& out);
-  void restart_for_upgrade(ActorRecord& record, JobId job, const char* why, Actions& out);
+  void restart_for_upgrade(ActorRecord& record, JobId job, SpecPtr spec, const char* why, Actions& out);
   void upgrade_timed_out(ActorRecord& record, Actions& out);
   void fail_upgrade(ActorRecord& record, const std::string& problem, const Cause& cause, Actions& out);
+  void complete_upgrade(ActorRecord& record, Actions& out);
   void end_upgrade(ActorRecord& record, const Answer& answer, Actions& out);
   void start_failed(ActorRecord& record, Actions& out);
   static bool is_own_fault(const Error& failure);
@@ -329,14 +345,36 @@ class ControlStore {
   void inherit(ActorRecord& record, Actions& out);
   void release_claim(JobId job);
 
+  // upgraded_options.cpp; the explanations are empty if there is no problem.
+  static std::string why_keys_differ(const ActorSpec& kept, const ActorSpec& asked);
+  Result<SpecPtr> upgraded_spec(const ActorRecord& record, const ActorSpec& asked,
+                                bool replaces_arguments) const;
+  std::string why_options_cannot_apply(const ActorRecord& record, const ActorSpec& from,
+                                       const ActorSpec& to) const;
+
+  // followers.cpp
+  static SpecPtr partition_spec(const ActorSpec& first, std::uint16_t index);
+  const ActorRecord* spawned_before(const ActorSpec& spec) const;
+  void index_follower(const ActorSpec& spec);
+  void unindex_follower(const ActorSpec& spec);
+  bool has_exiting_process(const ActorRecord& record) const;  // It covers the followers too.
+  SpecPtr spec_to_follow(const ActorRecord& follower) const;
+  void upgrade_followers(const ActorRecord& owner, Consent consent, Time timeout, Actions& out);
+  void resume_followers(const ActorRecord& owner, Actions& out);
+
+  // journal_moves.cpp
+  bool must_leave_home(const ActorRecord& record) const;
+  void request_journal_move(ActorRecord& record, Actions& out);
+
   // Durable actors that are dead, but whose state is kept (stopped.cpp).
   void stop_if_durable(ActorRecord& record);
   void delete_stopped(ActorRecord& record, Actions& out);
+  void delete_stopped_followers(const ActorRecord& owner, Actions& out);
   const ActorRecord* resumed_by(const ActorSpec& spec) const;
   bool must_defer(const Spawn& spawn) const;
   void retry_deferred_spawns(Actions& out);
   SpawnResult resume_for(ActorRecord& record, const ActorSpec& asked, JobId job, Actions& out);
-  std::optional<Error> resume_detached(ActorRecord& record, Actions& out);  // Returns why it cannot.
+  std::optional<Error> resume_in_place(ActorRecord& record, Actions& out);  // Returns why it cannot.
   void resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out);
 
   // Gangs.
@@ -431,6 +469,8 @@ class ControlStore {
   std::unordered_map<std::string, ActorId> names_;
   std::set<std::pair<std::string, ActorId>> stopped_;  // With their full names, which may be empty.
   std::vector<Spawn> deferred_spawns_;                 // They wait for a stopped actor's process to exit.
+  // The owner, the key of the journal, and the follower. It includes deleted ones.
+  std::set<std::tuple<ActorId, std::uint64_t, ActorId>> followers_;
   std::unordered_map<ActorId, std::vector<Waiter>> waiters_;
   std::uint64_t counts_[5] = {};
   std::set<std::pair<Time, ActorId>> wakes_;  // back-offs, upgrades, and waiters for unknown actors

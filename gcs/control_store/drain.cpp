@@ -56,6 +56,10 @@ void ControlStore::drain(NodeId id, Time notice, Actions& out) {
     warn_gang(gangs_.at(gang), notice, why, out);
   }
   if (is_dead) return;
+  std::set<ActorId> at_home;
+  for (const auto& [actor, record] : actors_)
+    if (record.home == node.info.name) at_home.insert(actor);
+  for (ActorId actor : at_home) request_journal_move(actors_.at(actor), out);
   if (notice == 0) return empty_node(id, out);
   drained_.insert({node.leave_by, id});
   for (ProcessId process : node.processes) {

@@ -98,7 +98,9 @@ struct TakeOver {
   ProcessId session;
   ActorId actor;
   Consent consent = {};
-  Time timeout = 0;  // With 0, the default applies.
+  Time timeout = 0;    // With 0, the default applies.
+  SpecPtr asked = {};  // The actor takes its options, unless it is null.
+  bool replaces_arguments = false;
 };
 // Restarts a durable actor from an exported state. It is answered like TakeOver.
 struct RestoreState {
@@ -110,6 +112,14 @@ struct HandedOver {
   ActorId actor;
   std::uint32_t incarnation = 0;
   Cause failure;
+};
+// The journal that this incarnation left has been copied to another node. It fails if it is no longer
+// current.
+struct JournalMoved {
+  RequestId request = 0;
+  ActorId actor;
+  std::uint32_t incarnation = 0;
+  std::string from, to;
 };
 // Runs a stopped durable actor again, detached.
 struct ResumeActor {
@@ -247,11 +257,12 @@ struct Shutdown {
   bool forget = false;
 };  // every job ends, every node leaves; detached durable actors wait for the next head, unless `forget`
 
-using Event = std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain,
-                           JobOpen, JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver,
-                           Lend, GangCreate, GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive,
-                           ActorFailed, ProcessEnded, ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown,
-                           SubmitJob, ChangeJobs, TasksReported, ImportJobs, LegacyCommandEnded,
-                           FaultsReported, ProgramChecked, RestoreState, HandedOver, ResumeActor, Renew>;
+using Event =
+    std::variant<NodeJoin, NodeLost, NodeReturnFailed, JobReturnFailed, NodeRemove, NodeDrain, JobOpen,
+                 JobEnd, SessionOpen, SessionClosed, Spawn, Resolve, Find, Kill, TakeOver, Lend, GangCreate,
+                 GangAwait, GangRemove, SetQueues, SetInstance, Ready, ActorAlive, ActorFailed, ProcessEnded,
+                 ActorDestroyed, JobEndedOn, Acknowledge, Tick, Shutdown, SubmitJob, ChangeJobs,
+                 TasksReported, ImportJobs, LegacyCommandEnded, FaultsReported, ProgramChecked, RestoreState,
+                 HandedOver, ResumeActor, Renew, JournalMoved>;
 
 }  // namespace troupe::gcs

@@ -95,6 +95,8 @@ void ControlStore::end_job(JobId id, const std::string& reason, Actions& out, En
   std::set<NodeId> kept;
   job.actors.each([&](ActorRecord& record) {
     if (!outlives_job(record)) {
+      if (record.spec->follows_owner)
+        return;  // It ends with its owner, which may belong to another job by now.
       if (cause == EndCause::finished) record.departure = std::max(record.departure, Departure::orderly);
       doomed_.push_back({record.spec->actor, why});
     } else if (record.node && record.phase != ActorPhase::dead) {

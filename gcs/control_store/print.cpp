@@ -72,6 +72,7 @@ struct PrintAction {
     return "warn process=" + to_string(a.process) + " in=" + std::to_string(a.notice);
   }
   std::string operator()(const HandOver& a) const { return "hand_over " + of(a.actor, a.incarnation); }
+  std::string operator()(const MoveJournal& a) const { return "move_journal " + to_string(a.actor); }
   std::string operator()(const Notify& a) const {
     return "notify " + to_string(a.session) + " " + print(a.state);
   }

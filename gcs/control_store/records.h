@@ -72,6 +72,8 @@ struct Upgrade {
   JobId from, to;
   Consent consent;
   bool is_trial = false;  // The new incarnation is being started. Until then, the old one saves its state.
+  SpecPtr from_spec = {}, to_spec = {};  // They are null unless the options or the arguments change.
+  std::string from_home = {};            // The node that had the journal when the trial began.
   // The following are not stored.
   bool restores = false;
   std::uint8_t failed_trials = 0;
@@ -87,6 +89,10 @@ struct ActorRecord {
   // The process that owns it, unless an actor does, and that is notified of its changes.
   ProcessId spawner() const { return spawner_of(resumed_as ? resumed_as : spec->actor); }
   JobId next_job() const { return heir ? heir : job; }
+  // The one that belongs to its state, which a trial does not have yet.
+  const SpecPtr& settled_spec() const {
+    return upgrade && upgrade->from_spec ? upgrade->from_spec : next_spec ? next_spec : spec;
+  }
   // What its lease takes from its node or its gang.
   const Resources& own_resources() const {
     static const Resources kNone;
@@ -123,6 +129,7 @@ struct ActorRecord {
   std::unique_ptr<Eviction> eviction;        // It is set once the actor was warned on its own.
   std::string home;                          // durable in files of a node: its name
   JobId heir;                                // whose the next incarnation is, if not `job`'s
+  SpecPtr next_spec;                         // That of the next incarnation, or null if it is the same.
   std::uint32_t bundle = kAnyBundle;         // of its gang, which the lease is of; kAnyBundle: of the node
   ActorId lender;                            // Its lease is a part of this actor's (nested_reservations.h).
   std::unique_ptr<Upgrade> upgrade;          // It is null unless one is in progress.
@@ -315,6 +322,7 @@ struct StoredActor {
   std::optional<Upgrade> upgrade = {};
   std::optional<AllocationTerms> terms = {};
   ActorId lender = {};
+  SpecPtr next_spec = {};
 };
 struct StoredGang {
   GangPtr spec;

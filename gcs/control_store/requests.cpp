@@ -14,7 +14,9 @@ Cause refusal(ErrorKind kind, std::string message) {
   return std::make_shared<Error>(kind, std::move(message));
 }
 
-Cause check_spec(const ActorSpec& spec) {
+}  // namespace
+
+Cause ControlStore::check_spec(const ActorSpec& spec) {
   if (auto ok = check_request(spec.resources); !ok) return std::make_shared<Error>(ok.error());
   if (spec.name.size() > kLongestName)
     return refusal(
@@ -23,14 +25,21 @@ Cause check_spec(const ActorSpec& spec) {
   if (spec.get_or_create && spec.name.empty()) {
     return refusal(ErrorKind::invalid_argument, "get_or_create requires a name");
   }
+  const KeyPartitioning& keys = spec.partitioning;
+  bool has_valid_ids = (spec.actor.value & kActorsPerProcess) + keys.count <= kActorsPerProcess + 1;
+  if (keys.count > 0 &&
+      (keys.count > kMaxKeyPartitions || keys.index != 0 || !has_valid_ids || spec.name.empty()))
+    return refusal(ErrorKind::invalid_argument, "the partitions of a keyed service are invalid");
+  if ((keys.count > 0 || spec.follows_owner) && !spec.durability)
+    return refusal(ErrorKind::invalid_argument, "only a durable actor can have keys or follow its owner");
+  if (spec.follows_owner && (spec.detached || !spec.owner))
+    return refusal(ErrorKind::invalid_argument, "an actor without an owner cannot follow one");
   if (spec.max_restarts < -1) {
     return refusal(ErrorKind::invalid_argument,
                    fmt::format("max_restarts must be >= 0, or -1 for unlimited, got {}", spec.max_restarts));
   }
   return nullptr;
 }
-
-}  // namespace
 
 void ControlStore::on(Spawn& e, Actions& out) {
   if (must_defer(e)) return deferred_spawns_.push_back(std::move(e));
@@ -72,6 +81,10 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
   if (gangs_.contains({id.value}))
     return {id, refusal(ErrorKind::already_exists, "actor ID " + to_string(id) + " is taken by a gang")};
   if (Cause bad = check_spec(*spec)) return {id, bad};
+  for (ActorId other{id.value + 1}; other.value < id.value + spec->partitions(); ++other.value) {
+    if (actors_.contains(other) || gangs_.contains({other.value}))
+      return {id, refusal(ErrorKind::already_exists, "actor ID " + to_string(other) + " is taken")};
+  }
   auto gang = gangs_.find(spec->seat.gang);
   bool has_seat = spec->seat.gang && !spec->seat.elsewhere;
   if (has_seat) {
@@ -79,8 +92,7 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
       after = turn_;
       return {id, refusal(ErrorKind::cancelled, "its gang was removed, or the gang's owner exited")};
     }
-    bool in_files = spec->durability && spec->durability->place == Durability::Place::node;
-    if (!spec->node.empty() || in_files)
+    if (!spec->node.empty() || spec->has_journal_on_node())
       return {id, refusal(ErrorKind::invalid_argument,
                           "an actor in a gang is placed with the gang: omit node(), and keep its journal in "
                           "the store or in a directory that all nodes share")};
@@ -95,7 +107,21 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
               refusal(ErrorKind::cancelled, fmt::format("its owner {} has exited", to_string(spec->owner)))};
     }
   }
+  if (const ActorRecord* follower = spawned_before(*spec)) {
+    ActorId known = follower->spec->actor;
+    if (follower->is_stopped) resume_in_place(actors_.at(known), out);
+    after = std::max(after, follower->written);
+    return {known, nullptr};
+  }
   std::string warning;
+  if (const ActorRecord* owner = spec->follows_owner && spec->name.empty() ? actor(spec->owner) : nullptr;
+      owner != nullptr && owner->upgrade && owner->upgrade->is_trial && !followers_of(spec->owner).empty()) {
+    warning = fmt::format(
+        "the new build of actor {} spawns a new {} without state, because none of its durable "
+        "children has that class and those arguments; a child with a name keeps its state when its "
+        "arguments change",
+        to_string(spec->owner), spec->class_name);
+  }
   if (!spec->name.empty()) {
     auto taken = names_.find(spec->full_name());
     if (taken != names_.end()) {
@@ -112,6 +138,12 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
       return resume_for(actors_.at(stopped->spec->actor), *spec, from.job, out);
     }
     if (const ActorRecord* stopped = stopped_named(spec->full_name())) {
+      if (stopped->spec->partitions() > 0) {
+        return {id, refusal(ErrorKind::already_exists,
+                            fmt::format("the name {0} belongs to a stopped service with keys; resume it with "
+                                        "get_or_create(), or run `troupe durable delete {0}`",
+                                        spec->name))};
+      }
       warning = fmt::format(
           "the new actor {0} starts without the state that the stopped durable actor {1} of that name has "
           "kept; "
@@ -122,20 +154,27 @@ SpawnResult ControlStore::spawn_one(ProcessId session, const ProcessRecord& from
     }
     names_.emplace(spec->full_name(), id);
   }
-  ActorRecord& record = actors_[id];
+  after = std::max(after, add_actor(spec, from.job, out).written);
+  for (std::uint16_t index = 1; index < spec->partitions(); ++index)
+    add_actor(partition_spec(*spec, index), from.job, out);
+  return {id, nullptr, false, std::move(warning)};
+}
+
+ActorRecord& ControlStore::add_actor(SpecPtr spec, JobId job_id, Actions& out) {
+  ActorRecord& record = actors_[spec->actor];
   record.spec = std::move(spec);
-  record.job = from.job;
+  record.job = job_id;
   ++counts_[static_cast<int>(ActorPhase::pending)];
-  JobRecord& job = jobs_.at(from.job);
+  JobRecord& job = jobs_.at(job_id);
   ++job.live;
   job.actors.add(record);
   link_to_owner(record);
+  index_follower(*record.spec);
   persist(record, out);
-  after = std::max(after, record.written);
   enqueue(record);
   // Those who got the handle before this arrived are waiting without a record; they go on waiting with it.
   answer_waiters(record, out);
-  return {id, nullptr, false, std::move(warning)};
+  return record;
 }
 
 // Requires that its owner and its gang exist.
@@ -203,12 +242,21 @@ void ControlStore::on(Kill& e, Actions& out) {
   ActorRecord& record = at->second;
   std::uint32_t over = record.incarnation;
   Cause why = failure(ErrorKind::cancelled, "it was killed", record);
+  if (e.no_restart && record.spec->partitioning.index > 0 && !record.is_deleted()) {
+    std::string refused = fmt::format("actor {} is one partition of {}, which can be deleted only as a whole",
+                                      to_string(e.actor), record.spec->partitioning.service);
+    return reply(e.request, Error(ErrorKind::invalid_argument, std::move(refused)), 0, out);
+  }
   if (e.no_restart) {
     record.departure = Departure::deletion;
     delete_stopped(record, out);
     doom(record, why, out);
   } else if (record.phase == ActorPhase::starting || record.phase == ActorPhase::alive) {
     incarnation_over(record, why, Lease::held, true, out);
+  }
+  for (std::uint16_t index = 1; index < record.spec->partitions() && !e.no_restart; ++index) {
+    Kill partition{0, {e.actor.value + index}, false};
+    on(partition, out);
   }
   if (record.is_deleted()) over = kAllIncarnations;
   reply(e.request, Done{"actor " + to_string(e.actor), over}, record.written, out);
@@ -243,7 +291,7 @@ void ControlStore::on(ActorAlive& e, Actions& out) {
   record.failed_starts = 0;
   // Callers never learn of an incarnation that only saves the state for the next build.
   if (record.upgrade && !record.upgrade->is_trial) return continue_upgrade(record, out);
-  if (record.upgrade) end_upgrade(record, Done{"actor " + to_string(e.actor), e.incarnation - 1}, out);
+  if (record.upgrade) complete_upgrade(record, out);
   advance(record, Trigger::alive, out);
 }
 

@@ -124,6 +124,8 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   }
   ActorRecord& record = actors_[id];
   record.spec = stored.spec;
+  record.next_spec = stored.next_spec;
+  index_follower(*record.spec);
   record.job = stored.job;
   record.incarnation = stored.incarnation;
   record.restarts = stored.restarts;
@@ -142,6 +144,10 @@ void ControlStore::restore_actor(StoredActor& stored, Restored& found, Actions& 
   ++counts_[static_cast<int>(record.phase)];
   if (stored.node && !leased) persist(record, out);  // it says so from now on
   if (dead && !leased) {
+    record.spec =
+        stored.upgrade && stored.upgrade->from_spec ? stored.upgrade->from_spec : record.settled_spec();
+    record.next_spec = nullptr;
+    if (stored.upgrade && stored.upgrade->is_trial) record.home = stored.upgrade->from_home;
     if (record.is_stopped)
       ++job->second.heirs;
     else
@@ -307,8 +313,10 @@ void ControlStore::link_to_owner(const StoredActor& stored, Restored& found) {
   std::string wrong;
   if (ActorId owner = stored.spec->owner) {
     auto known = actors_.find(owner);
-    // Between two incarnations an owner has nothing: what it had ended with the first.
-    if (known != actors_.end() && known->second.phase == ActorPhase::starting) {
+    // Between two incarnations an owner has only followers: its other children ended with the first.
+    if (known != actors_.end() &&
+        (stored.spec->follows_owner ? known->second.phase != ActorPhase::dead
+                                    : known->second.phase == ActorPhase::starting)) {
       known->second.children.add(record);
       return;
     }

@@ -1,6 +1,6 @@
 // A durable actor that dies is stopped: its record, its journal and its program are kept, so that it can be
 // resumed under the same ID. Its state is deleted only on request, or if it has no name and its owner has
-// finished in order, after which no program could ask for it.
+// finished in order or was deleted, after which no program could ask for it.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -20,7 +20,12 @@ Error cannot_resume(ErrorKind kind, ActorId actor, const char* why) {
 void ControlStore::stop_if_durable(ActorRecord& record) {
   // Even one that never started may have calls waiting for it in the outboxes of others.
   bool is_wanted = !record.spec->name.empty() || (record.served && record.departure == Departure::failure);
-  record.is_stopped = record.spec->durability && record.departure != Departure::deletion && is_wanted;
+  if (record.spec->follows_owner && record.spec->name.empty()) {
+    const ActorRecord* owner = actor(record.spec->owner);
+    is_wanted = owner != nullptr && !owner->is_deleted();
+  }
+  record.is_stopped =
+      record.settled_spec()->durability && record.departure != Departure::deletion && is_wanted;
   if (record.is_stopped) stopped_.emplace(record.spec->full_name(), record.spec->actor);
 }
 
@@ -29,9 +34,15 @@ void ControlStore::delete_stopped(ActorRecord& record, Actions& out) {
   stopped_.erase({record.spec->full_name(), record.spec->actor});
   record.failure = failure(ErrorKind::cancelled, "its state was deleted", record);
   persist(record, out);
+  delete_stopped_followers(record, out);
   if (record.in_job.linked) return;  // Its process has yet to exit.
   dead_actors_.push_back(record.spec->actor);
   release_claim(record.job);
+}
+
+void ControlStore::delete_stopped_followers(const ActorRecord& owner, Actions& out) {
+  for (ActorId id : followers_of(owner.spec->actor))
+    if (actors_.at(id).spec->name.empty()) delete_stopped(actors_.at(id), out);
 }
 
 const ActorRecord* ControlStore::stopped_named(const std::string& name) const {
@@ -51,7 +62,7 @@ const ActorRecord* ControlStore::resumed_by(const ActorSpec& spec) const {
 bool ControlStore::must_defer(const Spawn& spawn) const {
   return std::ranges::any_of(spawn.actors, [this](const SpecPtr& spec) {
     const ActorRecord* stopped = resumed_by(*spec);
-    return stopped != nullptr && stopped->in_job.linked;
+    return stopped != nullptr && has_exiting_process(*stopped);
   });
 }
 
@@ -62,7 +73,12 @@ void ControlStore::retry_deferred_spawns(Actions& out) {
 // The actor takes the options of the spawn, but keeps the arguments and the journal that its state came from.
 SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked, JobId job, Actions& out) {
   const Durability& kept = *record.spec->durability;
-  if (record.served && (kept.place != asked.durability->place || kept.path != asked.durability->path)) {
+  bool has_state = record.served || record.spec->partitions() > 0;  // Its other partitions may have served.
+  if (std::string problem = why_keys_differ(*record.spec, asked); !problem.empty()) {
+    problem = fmt::format("the stopped durable actor {} cannot be resumed: {}", asked.name, problem);
+    return {asked.actor, std::make_shared<Error>(ErrorKind::invalid_argument, std::move(problem))};
+  }
+  if (has_state && (kept.place != asked.durability->place || kept.path != asked.durability->path)) {
     return {
         asked.actor,
         std::make_shared<Error>(
@@ -73,7 +89,7 @@ SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked
   }
   ActorSpec spec = asked;
   spec.actor = record.spec->actor;
-  if (record.served) {
+  if (has_state) {
     spec.args = record.spec->args;
     spec.durability->key = kept.key;
   } else {
@@ -84,27 +100,38 @@ SpawnResult ControlStore::resume_for(ActorRecord& record, const ActorSpec& asked
   bool moves = !record.served || is_same_build(before, job);
   resume(record, std::move(spec), moves ? job : before, out);
   // A detached actor changes its build only in take_over().
-  if (!moves && !asked.detached) begin_upgrade(record, {.from = before, .to = job, .consent = {}});
+  if (!moves && !asked.detached)
+    begin_upgrade(record, {.from = before, .to = job, .consent = {}});
+  else
+    upgrade_followers(record, {}, Upgrade::kDefaultTimeout, out);
   return {record.spec->actor, nullptr, true};
 }
 
 void ControlStore::on(ResumeActor& e, Actions& out) {
   auto at = actors_.find(e.actor);
   auto refusal = at != actors_.end() && at->second.is_stopped
-                     ? resume_detached(at->second, out)
+                     ? resume_in_place(at->second, out)
                      : cannot_resume(ErrorKind::invalid_argument, e.actor, "it is not stopped");
   if (refusal) return reply(e.request, std::move(*refusal), turn_, out);
   reply(e.request, Done{"actor " + to_string(e.actor)}, at->second.written, out);
 }
 
-std::optional<Error> ControlStore::resume_detached(ActorRecord& record, Actions& out) {
+// The actor becomes detached, unless it follows an owner.
+std::optional<Error> ControlStore::resume_in_place(ActorRecord& record, Actions& out) {
   ActorSpec spec = *record.spec;
-  if (record.in_job.linked)
+  if (has_exiting_process(record))
     return cannot_resume(ErrorKind::unavailable, spec.actor, "its process has not exited yet");
   if (named(spec.full_name()))
     return cannot_resume(ErrorKind::already_exists, spec.actor, "another actor has its name");
-  spec.detached = true;
-  spec.owner = {};
+  const ActorRecord* owner = spec.follows_owner ? actor(spec.owner) : nullptr;
+  if (owner != nullptr && owner->is_stopped)
+    return cannot_resume(ErrorKind::invalid_argument, spec.actor,
+                         "it resumes with its owner, which is stopped");
+  if (owner == nullptr || owner->is_deleted()) {
+    spec.detached = true;
+    spec.follows_owner = false;
+    spec.owner = {};
+  }
   spec.seat = {};
   resume(record, std::move(spec), record.job, out);
   return std::nullopt;
@@ -113,7 +140,9 @@ std::optional<Error> ControlStore::resume_detached(ActorRecord& record, Actions&
 void ControlStore::resume(ActorRecord& record, ActorSpec spec, JobId job, Actions& out) {
   stopped_.erase({spec.full_name(), spec.actor});
   if (!spec.name.empty()) names_.emplace(spec.full_name(), spec.actor);
+  unindex_follower(*record.spec);
   record.spec = std::make_shared<const ActorSpec>(std::move(spec));
+  index_follower(*record.spec);
   record.is_stopped = false;
   record.departure = Departure::failure;
   record.restarts = record.failed_starts = 0;
@@ -125,6 +154,7 @@ void ControlStore::resume(ActorRecord& record, ActorSpec spec, JobId job, Action
   link_to_owner(record);
   advance(record, Trigger::resumed, out);
   enqueue(record);
+  resume_followers(record, out);
 }
 
 }  // namespace troupe::gcs

@@ -128,8 +128,13 @@ struct ActorSpec {
   std::string queue = {};     // As in wire::ActorSpec.
   // As in wire::ActorOptions. The values may be secrets, so no listing has them.
   std::vector<std::string> environment = {};
+  KeyPartitioning partitioning = {};
+  bool follows_owner = false;  // See followers.cpp.
 
   std::string full_name() const { return qualified_name(user, name); }
+  bool has_journal_on_node() const { return durability && durability->place == Durability::Place::node; }
+  // Returns 0 unless it is the first partition of a keyed service.
+  std::uint16_t partitions() const { return partitioning.index == 0 ? partitioning.count : 0; }
   bool operator==(const ActorSpec&) const = default;
 };
 using SpecPtr = std::shared_ptr<const ActorSpec>;

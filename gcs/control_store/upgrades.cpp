@@ -1,4 +1,4 @@
-// Moves an actor to another job, whose build it runs from then on, or to an exported state.
+// Moves an actor to another job, whose build it runs from then on, to other options, or to an exported state.
 //
 // A durable actor first saves its state with the old build. The new incarnation then starts as a trial. The
 // upgrade is complete when that is alive, and otherwise the actor returns to the old job.
@@ -16,6 +16,9 @@ constexpr std::uint8_t kMaxFailedStarts = 5;
 
 std::string describe(const ActorRecord& record) {
   const ActorSpec& spec = *record.spec;
+  if (spec.partitioning.count > 0)
+    return fmt::format("partition {} of {} {}", spec.partitioning.index, spec.class_name,
+                       spec.partitioning.service);
   return fmt::format("{} {}", spec.class_name, spec.name.empty() ? to_string(spec.actor) : spec.name);
 }
 
@@ -53,24 +56,35 @@ void ControlStore::on(TakeOver& e, Actions& out) {
     return refuse(ErrorKind::cancelled, "the session's process has exited");
   ActorRecord& record = at->second;
   JobId job = from->second.job;
-  bool is_own_durable = record.spec->durability && record.spawner() == e.session;
-  if (!is_own_durable && !(record.spec->detached && (record.spec->shared || record.spec->durability))) {
+  const ActorRecord& leader = leader_of(record);
+  bool is_own_durable =
+      record.spec->durability && (record.spawner() == e.session || leader.spawner() == e.session);
+  if (!is_own_durable && !(leader.spec->detached && (leader.spec->shared || leader.spec->durability))) {
     return refuse(
         ErrorKind::invalid_argument,
         fmt::format(
             "cannot take over {} {}: only a detached actor of a shared class can move to another program",
             record.spec->class_name, to_string(e.actor)));
   }
-  if (record.upgrade && !record.upgrade->restores && is_same_build(record.upgrade->to, job)) {
+  Result<SpecPtr> spec =
+      e.asked ? upgraded_spec(record, *e.asked, e.replaces_arguments) : spec_to_follow(record);
+  if (!spec)
+    return refuse(spec.error().kind,
+                  fmt::format("{} was left unchanged: {}", describe(record), spec.error().message));
+  bool is_under_way =
+      record.upgrade && (!*spec || (record.upgrade->to_spec && *record.upgrade->to_spec == **spec));
+  if (is_under_way && !record.upgrade->restores && is_same_build(record.upgrade->to, job)) {
     record.upgrade->consent.replays |= e.consent.replays;
     record.upgrade->consent.discards |= e.consent.discards;
     return record.upgrade->requests.push_back(e.request);
   }
   // With consent, the same build gets past a replay that diverges.
   bool may_recover = record.failed_starts > 0 || (e.consent.replays && record.phase != ActorPhase::alive);
-  if (!record.upgrade && !record.is_stopped && is_same_build(record.next_job(), job) && !may_recover)
+  if (!record.upgrade && !record.is_stopped && is_same_build(record.next_job(), job) && !*spec &&
+      !may_recover)
     return reply(e.request, Done{"actor " + to_string(e.actor)}, record.written, out);
-  Upgrade upgrade{.from = record.next_job(), .to = job, .consent = e.consent, .requests = {e.request}};
+  Upgrade upgrade{
+      .from = record.next_job(), .to = job, .consent = e.consent, .to_spec = *spec, .requests = {e.request}};
   if (e.timeout > 0) upgrade.timeout = e.timeout;
   request_upgrade(record, std::move(upgrade), out);
 }
@@ -82,25 +96,37 @@ void ControlStore::on(RestoreState& e, Actions& out) {
                  Error(ErrorKind::not_found, fmt::format("actor {} not found", to_string(e.actor))), turn_,
                  out);
   }
-  if (auto refusal = at->second.is_stopped ? resume_detached(at->second, out) : std::nullopt)
+  if (auto refusal = at->second.is_stopped ? resume_in_place(at->second, out) : std::nullopt)
     return reply(e.request, std::move(*refusal), turn_, out);
-  JobId job = at->second.next_job();
-  request_upgrade(at->second,
-                  {.from = job, .to = job, .consent = e.consent, .restores = true, .requests = {e.request}},
-                  out);
+  ActorRecord& record = at->second;
+  JobId job = record.next_job();
+  Upgrade upgrade{.from = job, .to = job, .consent = e.consent, .restores = true, .requests = {e.request}};
+  if (has_lost_home(record) && !record.settled_spec()->node.empty()) {
+    auto unbound = std::make_shared<ActorSpec>(*record.settled_spec());
+    unbound->node.clear();
+    upgrade.to_spec = std::move(unbound);
+  }
+  request_upgrade(record, std::move(upgrade), out);
+}
+
+bool ControlStore::has_lost_home(const ActorRecord& record) const {
+  return !record.home.empty() && !node_named(record.home);
 }
 
 void ControlStore::request_upgrade(ActorRecord& record, Upgrade upgrade, Actions& out) {
   auto refuse = [&](ErrorKind kind, const std::string& why) {
-    Error error(kind, fmt::format("{} was left unchanged: {}", describe(record), why));
-    reply(upgrade.requests.front(), std::move(error), turn_, out);
+    for (RequestId request : upgrade.requests)
+      reply(request, Error(kind, fmt::format("{} was left unchanged: {}", describe(record), why)), turn_,
+            out);
   };
   if (record.upgrade) return refuse(ErrorKind::unavailable, "another upgrade or restore is in progress");
-  if (record.infeasible) return refuse(ErrorKind::infeasible, waiting_reason(record));
+  bool may_become_feasible = upgrade.restores ? has_lost_home(record) : upgrade.to_spec && !record.served;
+  if (record.infeasible && !may_become_feasible) return refuse(ErrorKind::infeasible, waiting_reason(record));
   if (record.is_stopped) {
     return refuse(ErrorKind::actor_died,
                   "it is stopped; resume it with get_or_create() or `troupe durable resume`");
   }
+  if (upgrade.to_spec) upgrade.from_spec = record.settled_spec();
   begin_upgrade(record, std::move(upgrade));
   persist(record, out);
   continue_upgrade(record, out);
@@ -140,13 +166,18 @@ void ControlStore::on(HandedOver& e, Actions& out) {
 
 void ControlStore::begin_trial(ActorRecord& record, Actions& out) {
   record.upgrade->is_trial = true;
+  record.upgrade->from_home = record.home;
+  if (!record.served || (record.upgrade->restores && has_lost_home(record))) record.home.clear();
   const char* why =
       record.upgrade->restores ? "its state is being restored" : "another build of its program took it over";
-  restart_for_upgrade(record, record.upgrade->to, why, out);
+  restart_for_upgrade(record, record.upgrade->to, record.upgrade->to_spec, why, out);
 }
 
-// The next incarnation starts at once and belongs to `job`. Earlier failures are not held against it.
-void ControlStore::restart_for_upgrade(ActorRecord& record, JobId job, const char* why, Actions& out) {
+// The next incarnation starts at once and belongs to `job`. It takes `spec`, unless that is null. Earlier
+// failures are not held against it.
+void ControlStore::restart_for_upgrade(ActorRecord& record, JobId job, SpecPtr spec, const char* why,
+                                       Actions& out) {
+  if (spec) record.next_spec = std::move(spec);
   name_heir(record, job == record.job ? JobId() : job);
   record.history = {};
   record.avoided.clear();
@@ -158,6 +189,8 @@ void ControlStore::restart_for_upgrade(ActorRecord& record, JobId job, const cha
   if (record.phase == ActorPhase::restarting) announce(record, out);
   if (record.node) return;
   inherit(record, out);
+  enqueue_anew(record);
+  request_journal_move(record, out);
   if (record.phase == ActorPhase::restarting && !placement_.waits(record.spec->actor)) requeue(record, now_);
 }
 
@@ -203,15 +236,24 @@ void ControlStore::fail_upgrade(ActorRecord& record, const std::string& problem,
       fmt::format("{} {}, because {}: {}", describe(record), outcome, problem, cause->message));
   error->actor = record.spec->actor;
   error->backtrace = cause->backtrace;
+  if (upgrade.is_trial) record.home = upgrade.from_home;
   if (record.phase != ActorPhase::dead) {
-    if (upgrade.is_trial) restart_for_upgrade(record, upgrade.from, "its upgrade has failed", out);
+    if (upgrade.is_trial)
+      restart_for_upgrade(record, upgrade.from, upgrade.from_spec, "its upgrade has failed", out);
     // An owner must not be served by another build than its own.
-    if (!record.spec->detached && upgrade.from != upgrade.to)
+    if (!record.spec->detached && !record.spec->follows_owner && upgrade.from != upgrade.to)
       doomed_.push_back({record.spec->actor, error});
     else if (record.endpoint)
       advance(record, Trigger::alive, out);
   }
   end_upgrade(record, *error, out);
+}
+
+void ControlStore::complete_upgrade(ActorRecord& record, Actions& out) {
+  Upgrade upgrade = *record.upgrade;
+  if (!record.spec->has_journal_on_node()) record.home.clear();
+  end_upgrade(record, Done{"actor " + to_string(record.spec->actor), record.incarnation - 1}, out);
+  if (!upgrade.restores) upgrade_followers(record, upgrade.consent, upgrade.timeout, out);
 }
 
 void ControlStore::end_upgrade(ActorRecord& record, const Answer& answer, Actions& out) {
@@ -236,7 +278,12 @@ void ControlStore::name_heir(ActorRecord& record, JobId heir) {
 
 // Completes the transfer once the actor no longer runs in a process of the old job.
 void ControlStore::inherit(ActorRecord& record, Actions& out) {
-  if (!record.heir || record.phase == ActorPhase::dead) return;
+  if (record.phase == ActorPhase::dead) return;
+  if (record.next_spec) {
+    record.spec = std::exchange(record.next_spec, nullptr);
+    persist(record, out);
+  }
+  if (!record.heir) return;
   JobId from = record.job;
   JobRecord& before = jobs_.at(from);
   JobRecord& after = jobs_.at(record.heir);

@@ -107,7 +107,13 @@ kj::Promise<void> AdminServant::actors(ActorsContext context) {
                       return dead_a != dead_b ? dead_b : a->spec->actor < b->spec->actor;
                     });
   auto list = context.getResults().initActors(static_cast<unsigned>(limit));
-  for (unsigned i = 0; i < limit; ++i) view_actor(head().core(), *all[i], caller().user, list[i]);
+  for (unsigned i = 0; i < limit; ++i) {
+    view_actor(head().core(), *all[i], caller().user, list[i]);
+    if (const MessageReports::Kept* kept = head().message_reports().kept(all[i]->spec->actor)) {
+      list[i].setKeptMessages(kept->count);
+      list[i].setWhyKept(text(kept->why));
+    }
+  }
   context.getResults().setTotal(static_cast<std::uint32_t>(all.size()));
   return kj::READY_NOW;
 }

@@ -1,5 +1,5 @@
 // The requests of `troupe durable`. States pass through the head in pieces, and are not kept there.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "core/control/kj_error.h"
 #include "core/control/recovery_wire.h"
@@ -14,6 +14,18 @@ namespace {
   kj::throwFatalException(kj_exception(Error(kind, fmt::format("actor {} {}", target.cStr(), why))));
 }
 
+std::string note_on_restore(const ControlStore& core, const ActorRecord& record) {
+  std::vector<std::string> notes;
+  if (core.has_lost_home(record)) {
+    notes.push_back(fmt::format("node {} is gone, so it has a new journal on another node{}", record.home,
+                                record.spec->node.empty() ? "" : ", and no longer has the option node()"));
+  }
+  auto is_child = [&](ActorId follower) { return core.actor(follower)->spec->partitioning.index == 0; };
+  if (std::ranges::any_of(core.followers_of(record.spec->actor), is_child))
+    notes.emplace_back("an export does not include durable children, so those keep their current state");
+  return fmt::format("{}", fmt::join(notes, "; "));
+}
+
 }  // namespace
 
 const ActorRecord& AdminServant::find_durable_actor(capnp::Text::Reader target) const {
@@ -23,22 +35,18 @@ const ActorRecord& AdminServant::find_durable_actor(capnp::Text::Reader target) 
   return record;
 }
 
-kj::Promise<void> AdminServant::exportState(ExportStateContext context) {
+kj::Promise<void> AdminServant::wait_for_start(capnp::Text::Reader target) {
   constexpr auto kStartTimeout = 30 * kj::SECONDS;
-  ActorId actor = find_durable_actor(context.getParams().getTarget()).spec->actor;
-  allow_cancellation(context);
+  ActorId actor = find_durable_actor(target).spec->actor;
   auto started = head()
                      .ask([actor](RequestId request) {
                        return Resolve{request, {}, actor};
                      })
                      .ignoreResult();
-  return started.exclusiveJoin(head().timer().afterDelay(kStartTimeout)).then([this, context] {
-    return export_running(context);
-  });
+  return started.exclusiveJoin(head().timer().afterDelay(kStartTimeout));
 }
 
-kj::Promise<void> AdminServant::export_running(ExportStateContext context) {
-  auto target = context.getParams().getTarget();
+wire::JobClient::Client AdminServant::running_worker(capnp::Text::Reader target) {
   const ActorRecord& record = find_durable_actor(target);
   if (record.is_stopped)
     refuse_target(ErrorKind::actor_died, target, "is stopped; run `troupe durable resume` first");
@@ -48,8 +56,40 @@ kj::Promise<void> AdminServant::export_running(ExportStateContext context) {
     refuse_target(ErrorKind::unavailable, target,
                   "is not running: " + (reason.empty() ? "it is starting" : reason));
   }
+  return worker->client();
+}
+
+kj::Promise<void> AdminServant::settleMessages(SettleMessagesContext context) {
+  allow_cancellation(context);
+  return wait_for_start(context.getParams().getTarget()).then([this, context]() mutable {
+    auto params = context.getParams();
+    const ActorRecord& record = find_durable_actor(params.getTarget());
+    auto request = running_worker(params.getTarget()).settleMessagesRequest();
+    audit(params.getDiscards() ? "discard messages" : "retry messages",
+          "actor " + to_string(record.spec->actor), record.spec->full_name());
+    request.initOf().setActor(record.spec->actor.value);
+    request.getOf().setIncarnation(record.incarnation);
+    request.setDiscards(params.getDiscards());
+    return request.send().ignoreResult().catch_([target = params.getTarget()](kj::Exception&& failure) {
+      if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) kj::throwFatalException(kj::mv(failure));
+      refuse_target(ErrorKind::mismatch, target,
+                    "was built with a release before 0.5, which keeps no messages");
+    });
+  });
+}
+
+kj::Promise<void> AdminServant::exportState(ExportStateContext context) {
+  allow_cancellation(context);
+  return wait_for_start(context.getParams().getTarget()).then([this, context] {
+    return export_running(context);
+  });
+}
+
+kj::Promise<void> AdminServant::export_running(ExportStateContext context) {
+  auto target = context.getParams().getTarget();
+  const ActorRecord& record = find_durable_actor(target);
+  auto request = running_worker(target).exportStateRequest();
   audit("export state", "actor " + to_string(record.spec->actor), record.spec->full_name());
-  auto request = worker->client().exportStateRequest();
   request.initOf().setActor(record.spec->actor.value);
   request.getOf().setIncarnation(record.incarnation);
   return request.send().then(
@@ -68,6 +108,7 @@ kj::Promise<void> AdminServant::restoreState(RestoreStateContext context) {
   if (record.upgrade)
     refuse_target(ErrorKind::unavailable, params.getTarget(), "is being upgraded or restored");
   audit("restore state", "actor " + to_string(actor), record.spec->full_name());
+  context.getResults().setNote(text(note_on_restore(head().core(), record)));
   head().restores().insert_or_assign(actor, PendingRestore{params.getSource()});
   auto forget = kj::defer([weak = head_, actor] {
     if (auto head = weak.lock()) head->restores().erase(actor);

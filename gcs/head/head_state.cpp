@@ -141,6 +141,8 @@ void HeadState::carry_out(Action action) {
       apply_later(Ready{warning->process});
   } else if (auto* hand_over = std::get_if<HandOver>(&action.what)) {
     background(request_hand_over(*this, *hand_over));
+  } else if (auto* move = std::get_if<MoveJournal>(&action.what)) {
+    journal_mover_.add(move->actor);
   } else if (auto* notify = std::get_if<Notify>(&action.what)) {
     peers_.notify(notify->session, std::move(notify->state));
   } else if (auto* run = std::get_if<RunTask>(&action.what)) {

@@ -26,6 +26,8 @@
 #include "gcs/head/groups.h"
 #include "gcs/head/head_server.h"
 #include "gcs/head/head_shutdown.h"
+#include "gcs/head/journal_mover.h"
+#include "gcs/head/message_reports.h"
 #include "gcs/head/pending_requests.h"
 #include "gcs/head/program_files.h"
 #include "gcs/head/turns.h"
@@ -91,6 +93,9 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   Groups& groups() { return groups_; }
   ProgramFiles& program_files(JobId job);  // Those of the job's owner.
   std::map<ActorId, PendingRestore>& restores() { return restores_; }
+  const JournalMover& journal_mover() const { return journal_mover_; }
+  MessageReports& message_reports() { return message_reports_; }
+  const MessageReports& message_reports() const { return message_reports_; }
   AccessControl& access() { return access_; }
   const AccessControl& access() const { return access_; }
   DeadlockWatch& deadlocks() { return deadlocks_; }
@@ -143,6 +148,8 @@ class HeadState : public std::enable_shared_from_this<HeadState>, public kj::Tas
   DeadlockWatch deadlocks_{*this, options_.deadlock_timeout.value_or(0)};
   std::map<std::string, ProgramFiles> program_files_;  // By owner.
   std::map<ActorId, PendingRestore> restores_;
+  JournalMover journal_mover_{*this};
+  MessageReports message_reports_{core_};
   std::unique_ptr<Fleet> fleet_;
   std::shared_ptr<Observer> observer_;
   kj::TaskSet tasks_;  // uses all of the above

@@ -78,8 +78,10 @@ void split_snapshot(const std::string& from, std::uint64_t& at, std::string_view
 
 bool SessionServant::is_current(ActorId actor, std::uint32_t incarnation) const {
   const ActorRecord* record = head().core().actor(actor);
+  // It takes a last snapshot while it stops. The next incarnation starts only when it has no process any
+  // more.
   return record != nullptr && record->process == process_ && record->incarnation == incarnation &&
-         (record->phase == ActorPhase::starting || record->phase == ActorPhase::alive);
+         !record->is_deleted();
 }
 
 // What is still on its way through an earlier session has been sent again through this one, and more after

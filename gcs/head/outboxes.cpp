@@ -115,7 +115,8 @@ void NodeOutbox::send_places() {
     list[i].setJob(from.job.value);
     list[i].setProcess(from.process.value);
     list[i].setServed(from.served);
-    if (from.spec->durability) write_recovery(list[i].initRecovery(), from.recovery);
+    if (from.spec->durability || from.recovery.is_trial)
+      write_recovery(list[i].initRecovery(), from.recovery);
     if (!from.gpus.empty()) {
       auto gpus = list[i].initGpus(static_cast<unsigned>(from.gpus.size()));
       for (unsigned g = 0; g < gpus.size(); ++g) gpus.set(g, from.gpus[g]);

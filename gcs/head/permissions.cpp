@@ -35,12 +35,13 @@ PermissionRules list_permission_rules() {
                             "reportTasks", "reportFaults", "checkClaim"});
 
   served = capnp::Schema::from<wire::ObservedSession>();
-  allow(Audience::members,
-        {"spawn",         "resolve",         "find",      "kill",        "nodes",         "journalLoad",
-         "journalAppend", "journalSnapshot", "groupJoin", "groupResume", "groupLeave",    "groupPost",
-         "limits",        "flushOutput",     "leave",     "why",         "takeOver",      "lend",
-         "giveWay",       "gangCreate",      "gangAwait", "gangRemove",  "retainProgram", "observe",
-         "stateToRestore"});
+  allow(Audience::members, {"spawn",          "resolve",      "find",          "kill",
+                            "nodes",          "journalLoad",  "journalAppend", "journalSnapshot",
+                            "groupJoin",      "groupResume",  "groupLeave",    "groupPost",
+                            "limits",         "flushOutput",  "leave",         "why",
+                            "takeOver",       "lend",         "giveWay",       "gangCreate",
+                            "gangAwait",      "gangRemove",   "retainProgram", "observe",
+                            "stateToRestore", "keptMessages", "lostMessages",  "pendingMessages"});
 
   served = capnp::Schema::from<wire::UsersAdmin>();
   allow(Audience::anyone,
@@ -49,9 +50,9 @@ PermissionRules list_permission_rules() {
          "timeline",   "overview", "listJobs",   "awaitJobs", "jobUsage", "usageReport", "supportsJobOptions",
          "readJobLog", "whoAmI",   "listUsers",  "auditLog"});
   allow(Audience::people, {"rotateToken", "share"});
-  allow(Audience::members,
-        {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs", "changeJobs",
-         "execInJob", "recordAction", "exportState", "restoreState", "resume", "deleteState"});
+  allow(Audience::members, {"kill", "record", "stacks", "submitJob", "stopJobs", "holdJobs", "releaseJobs",
+                            "changeJobs", "execInJob", "recordAction", "exportState", "restoreState",
+                            "resume", "deleteState", "settleMessages"});
   allow(Audience::monitors, {"metrics"});
   allow(Audience::administrators,
         {"shutdown", "leave", "drain", "vacate", "setQueues", "addUser", "updateUser", "revokeUser"});

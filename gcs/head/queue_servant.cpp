@@ -38,7 +38,24 @@ kj::Promise<void> AdminServant::drain(DrainContext context) {
   });
 }
 
+static void count_journals(HeadState& head, const std::string& node, wire::Admin::VacateResults::Builder to) {
+  std::vector<const ActorRecord*> journals = head.core().journals_on(node);
+  std::ranges::sort(journals, {}, [](const ActorRecord* actor) { return actor->spec->actor; });
+  to.setJournals(journals.size());
+  to.setIsStuck(!journals.empty());
+  for (const ActorRecord* actor : journals) {
+    auto destinations = head.core().journal_destinations(*actor);
+    if (destinations) to.setIsStuck(false);
+    std::string problem =
+        destinations ? head.journal_mover().last_failure(actor->spec->actor) : destinations.error().message;
+    if (problem.empty() || to.hasJournalProblem()) continue;
+    std::string name = actor->spec->name.empty() ? to_string(actor->spec->actor) : actor->spec->full_name();
+    to.setJournalProblem(text(fmt::format("that of {} cannot move: {}", name, problem)));
+  }
+}
+
 kj::Promise<void> AdminServant::vacate(VacateContext context) {
+  count_journals(head(), text(context.getParams().getNode()), context.getResults());
   const NodeRecord* node = head().core().node(head().core().node_named(text(context.getParams().getNode())));
   if (node == nullptr || !node->draining || !head().options().vacate) return kj::READY_NOW;
   return head().options().vacate(node->info, true).then([context](Vacancy vacancy) mutable {

@@ -121,7 +121,11 @@ std::string encode_actor(const ControlStore& core, const ActorRecord& from) {
       upgrade.setTo(from.upgrade->to.value);
       upgrade.setIsTrial(from.upgrade->is_trial);
       write_consent(upgrade.initConsent(), from.upgrade->consent);
+      if (from.upgrade->from_spec) write(upgrade.initFromSpec(), *from.upgrade->from_spec);
+      if (from.upgrade->to_spec) write(upgrade.initToSpec(), *from.upgrade->to_spec);
+      upgrade.setFromHome(text(from.upgrade->from_home));
     }
+    if (from.next_spec) write(to.initNextSpec(), *from.next_spec);
     if (from.failure) write_failure(to.initFailure(), *from.failure);
     bool failed = from.history.failed_at != 0;
     if (failed && from.phase != ActorPhase::dead) write_history(to.initHistory(), from.history);
@@ -209,15 +213,28 @@ StoredActor read_actor(std::uint64_t id, wire::ActorRecord::Reader from) {
   actor.terms = read_terms(from);
   actor.is_stopped = from.getStopped();
   actor.resumed_as = {from.getResumedAs()};
-  if (auto upgrade = from.getUpgrade(); from.hasUpgrade())
-    actor.upgrade = {
-        {upgrade.getFrom()}, {upgrade.getTo()}, read_consent(upgrade.getConsent()), upgrade.getIsTrial()};
+  auto read_other_spec = [&](bool is_set, wire::ActorSpec::Reader other) -> SpecPtr {
+    SpecPtr spec = is_set ? read(other) : nullptr;
+    require(!spec || (spec->actor == actor.spec->actor && check_request(spec->resources)));
+    return spec;
+  };
+  actor.next_spec = read_other_spec(from.hasNextSpec(), from.getNextSpec());
+  if (auto upgrade = from.getUpgrade(); from.hasUpgrade()) {
+    actor.upgrade = {{upgrade.getFrom()},
+                     {upgrade.getTo()},
+                     read_consent(upgrade.getConsent()),
+                     upgrade.getIsTrial(),
+                     read_other_spec(upgrade.hasFromSpec(), upgrade.getFromSpec()),
+                     read_other_spec(upgrade.hasToSpec(), upgrade.getToSpec()),
+                     upgrade.hasFromHome() ? text(upgrade.getFromHome()) : actor.home};
+  }
   if (from.hasFailure()) actor.failure = std::make_shared<Error>(read_failure(from.getFailure()));
   actor.history = read_history(from.getHistory());
   actor.bundle = from.getBundle() - 1;
   require(actor.spec->actor.value == id && actor.phase <= ActorPhase::dead &&
           bool(actor.node) == bool(actor.process));
   require(bool(check_request(actor.spec->resources)));
+  require(actor.spec->durability || !(actor.spec->follows_owner || actor.spec->partitioning.count > 0));
   require(!actor.is_stopped || (actor.phase == ActorPhase::dead && actor.spec->durability && actor.failure));
   return actor;
 }
@@ -405,7 +422,10 @@ Write encode(const ControlStore& core, Table table, std::uint64_t id) {
 }
 
 bool journal_in_store(const ActorRecord& actor) {
-  return actor.spec->durability && actor.spec->durability->place == Durability::Place::store;
+  auto is_in_store = [](const SpecPtr& spec) {
+    return spec && spec->durability && spec->durability->place == Durability::Place::store;
+  };
+  return is_in_store(actor.spec) || is_in_store(actor.settled_spec());
 }
 
 Batch encode_all(const ControlStore& core) {

@@ -306,6 +306,7 @@ kj::Promise<void> SessionServant::spawn(SpawnContext context) {
         auto& results = std::get<std::vector<SpawnResult>>(*answer);
         for (const auto& [index, result] : refused) results.insert(results.begin() + index, result);
         context.getResults().setKnowsVariables(true);
+        context.getResults().setKnowsServices(true);
         auto list = context.getResults().initSpawned(static_cast<unsigned>(results.size()));
         for (unsigned i = 0; i < list.size(); ++i) {
           list[i].setActor(results[i].actor.value);
@@ -370,14 +371,30 @@ kj::Promise<void> SessionServant::takeOver(TakeOverContext context) {
     deny("actor " + to_string(actor), "only a program of the same user can take over an actor");
   if (const ProcessRecord* process = head().core().process(process_))
     head().program_files(job_).retain(process->job);
+  std::shared_ptr<ActorSpec> asked = params.hasAsked() ? read(params.getAsked()) : nullptr;
+  if (Cause refusal = asked ? admit_actor(*asked) : nullptr) return kj_exception(*refusal);
   allow_cancellation(context);
   return head()
       .ask([&](RequestId request) {
-        return TakeOver{request, process_, actor, read_consent(params.getConsent()),
-                        std::min(params.getTimeoutMs(), kMaxUpgradeTimeout)};
+        return TakeOver{request,
+                        process_,
+                        actor,
+                        read_consent(params.getConsent()),
+                        std::min(params.getTimeoutMs(), kMaxUpgradeTimeout),
+                        asked,
+                        params.getReplacesArguments()};
       })
-      .then([context](kj::Own<Answer>&& answer) mutable {
-        context.getResults().setOver(std::get<Done>(*answer).over);
+      .then([this, context, actor, asked](kj::Own<Answer>&& answer) mutable {
+        const ControlStore& core = head().core();
+        auto results = context.getResults();
+        results.setOver(std::get<Done>(*answer).over);
+        results.setKnowsServices(true);
+        results.setKeepsOtherArguments(asked && core.actor(actor) != nullptr &&
+                                       core.actor(actor)->spec->args != asked->args);
+        std::vector<ActorId> followers = core.followers_of(actor);
+        std::erase_if(followers, [&](ActorId follower) { return core.actor(follower)->is_stopped; });
+        auto list = results.initFollowers(static_cast<unsigned>(followers.size()));
+        for (unsigned i = 0; i < list.size(); ++i) list.set(i, followers[i].value);
       });
 }
 

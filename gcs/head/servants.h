@@ -90,6 +90,10 @@ class SessionServant final : public Guarded<wire::ObservedSession::Server> {
   kj::Promise<void> journalSnapshot(JournalSnapshotContext context) override;
   // durable_servant.cpp
   kj::Promise<void> stateToRestore(StateToRestoreContext context) override;
+  // message_servant.cpp
+  kj::Promise<void> keptMessages(KeptMessagesContext context) override;
+  kj::Promise<void> lostMessages(LostMessagesContext context) override;
+  kj::Promise<void> pendingMessages(PendingMessagesContext context) override;
   // group_servant.cpp
   kj::Promise<void> groupJoin(GroupJoinContext context) override;
   kj::Promise<void> groupPost(GroupPostContext context) override;
@@ -150,6 +154,7 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
   kj::Promise<void> restoreState(RestoreStateContext context) override;
   kj::Promise<void> resume(ResumeContext context) override;
   kj::Promise<void> deleteState(DeleteStateContext context) override;
+  kj::Promise<void> settleMessages(SettleMessagesContext context) override;
   // job_servant.cpp
   kj::Promise<void> submitJob(SubmitJobContext context) override;
   kj::Promise<void> listJobs(ListJobsContext context) override;
@@ -186,6 +191,9 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
  private:
   const ActorRecord& find_actor(const std::string& target, Access needed, bool may_have_ended = false) const;
   const ActorRecord& find_durable_actor(capnp::Text::Reader target) const;
+  kj::Promise<void> wait_for_start(capnp::Text::Reader target);
+  wire::JobClient::Client running_worker(
+      capnp::Text::Reader target);  // Throws if the durable actor has none.
   kj::Promise<void> export_running(ExportStateContext context);
   void view_job_for_caller(JobId id, wire::JobView::Builder to) const;
   void list_programs(const std::vector<ProgramView>& programs,

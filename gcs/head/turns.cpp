@@ -81,9 +81,10 @@ Batch Turns::encode_changes(const std::vector<Key>& keys) {
   for (const auto& [table, id] : keys) {
     batch.push_back(encode(core_, table, id));
     if (table != Table::actors) continue;
-    // A durable actor's journal is deleted with the actor, even if its record was already removed.
+    // A durable actor's journal is deleted with the actor, even if its record was already removed, and
+    // when it has moved elsewhere.
     const ActorRecord* actor = core_.actor({id});
-    bool dead = actor == nullptr || actor->is_deleted();
+    bool dead = actor == nullptr || actor->is_deleted() || !journal_in_store(*actor);
     if (actor != nullptr && journal_in_store(*actor)) journals_.insert({id});
     if (dead && journals_.count({id}) != 0)
       batch.push_back({StoreTable::journals, std::to_string(id) + "/", std::nullopt});

@@ -88,6 +88,14 @@ std::vector<std::string> warnings_of(const HeadState& head, const Visibility& vi
   for (std::string& line : head.damage().warnings()) all.push_back(std::move(line));
   for (std::string& line : head.deadlocks().warnings(visibility)) all.push_back(std::move(line));
   add_warnings_of_old_state(head.core(), all);
+  for (std::size_t shown = 0; const auto& [id, kept] : head.message_reports().all_kept()) {
+    if (head.message_reports().kept(id) == nullptr) continue;
+    const ActorRecord& record = *head.core().actor(id);
+    if (!visibility.shows({record.spec->user, record.job.value}) || ++shown > kMostWarnings) continue;
+    all.push_back(fmt::format("durable actor {} ({}) keeps {} undelivered message{}, because {}",
+                              to_string(id), record.spec->class_name, kept.count, kept.count == 1 ? "" : "s",
+                              kept.why));
+  }
   std::size_t infeasible = 0;
   for (const auto& [id, record] : head.core().actors()) {
     if (!record.infeasible || !visibility.shows({record.spec->user, record.job.value})) continue;
@@ -203,6 +211,7 @@ void view_actor(const ControlStore& core, const ActorRecord& record, const std::
   write_durability(to.initDurability(), *spec.durability);
   to.getDurability().setKey(0);
   to.setJournalNode(text(record.home));
+  if (spec.partitioning.count > 0) write_partitioning(to.initPartitioning(), spec.partitioning);
 }
 
 std::string describe_wait(const ControlStore& core, const ActorRecord& record) {

@@ -102,6 +102,8 @@ std::shared_ptr<ActorSpec> read(wire::ActorSpec::Reader from) {
   spec->node = text(options.getNode());
   spec->max_restarts = options.getMaxRestarts();
   if (options.hasDurability()) spec->durability = read_durability(options.getDurability());
+  spec->partitioning = read_partitioning(options);
+  spec->follows_owner = options.getFollowsOwner();
   spec->restart_window = options.getRestartWindow();
   spec->shared = options.getShared();
   spec->pinned = options.getPinned();
@@ -167,6 +169,8 @@ void write(wire::ActorSpec::Builder to, const ActorSpec& from) {
   if (!from.node.empty()) options.setNode(text(from.node));
   options.setMaxRestarts(from.max_restarts);
   if (from.durability) write_durability(options.initDurability(), *from.durability);
+  if (from.partitioning.count > 0) write_partitioning(options.initPartitioning(), from.partitioning);
+  options.setFollowsOwner(from.follows_owner);
   options.setRestartWindow(from.restart_window);
   options.setShared(from.shared);
   options.setPinned(from.pinned);
@@ -188,6 +192,7 @@ void write(wire::ActorState::Builder to, const ActorState& from) {
   to.setInfeasible(from.infeasible);
   to.setDurable(from.spec && from.spec->durability);
   to.setStopped(from.is_stopped);
+  if (from.spec) to.setPartitions(from.spec->partitions());
 }
 
 }  // namespace troupe::gcs

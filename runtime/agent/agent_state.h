@@ -20,6 +20,7 @@
 #include "runtime/agent/job.h"
 #include "runtime/agent/journal_home.h"
 #include "runtime/agent/journal_keeper.h"
+#include "runtime/agent/journal_transfer.h"
 #include "runtime/agent/memory_monitor.h"
 #include "runtime/agent/node_agent.h"
 #include "runtime/agent/program_stager.h"
@@ -56,7 +57,9 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
 
   void start_job(JobDescription job);
   kj::Promise<std::optional<Error>> check_program(std::uint64_t job);  // See Job::check_program().
-  // These three are in agent_users.cpp.
+  JournalTransfer& journal_transfer() { return journal_transfer_; }
+  // These four are in agent_users.cpp.
+  JournalTransfer::Location locate_journal(wire::JournalOnNode::Reader journal);  // Throws kj::Exception.
   void set_owner(JobDescription& job, wire::Owner::Reader owner) const;
   bool runs_job_with(const std::string& claim) const;
   std::string users_directory() const;
@@ -147,6 +150,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   JournalHome journal_home_;
   JournalKeeper journals_;
   std::map<std::string, JournalKeeper> user_journals_;  // By directory.
+  JournalTransfer journal_transfer_;
   CpuSlots cpus_{own_cpus()};
   EventQueue events_;
   MemoryMonitor memory_;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "core/control/kj_error.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/gpu_devices.h"
 #include "runtime/agent/machine.h"
@@ -47,6 +48,15 @@ void AgentState::keep_journals_of(const JobOwner& owner) {
   KJ_IF_MAYBE (membership, membership_) {
     if (is_new) entry->second.watch(*membership);
   }
+}
+
+JournalTransfer::Location AgentState::locate_journal(wire::JournalOnNode::Reader journal) {
+  JournalOwner of{journal.getOf().getActor(), journal.getKey(), journal.getOf().getIncarnation()};
+  if (journal.getOwner().getUser().size() == 0) return {journals_.folder(), of, std::nullopt};
+  auto owner = prepare_job_owner(journal.getOwner(), options_.token, users_directory());
+  if (!owner) kj::throwFatalException(kj_exception(owner.error()));
+  keep_journals_of(*owner);
+  return {journals_of(*owner), of, owner->account};
 }
 
 void AgentState::start_as_owner(const JobOwner& owner, WorkerStart& start) const {

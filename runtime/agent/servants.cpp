@@ -111,6 +111,23 @@ kj::Promise<void> AgentServant::flushOutput(FlushOutputContext context) {
   return locked(state_)->flush_output(context.getParams().getJob());
 }
 
+kj::Promise<void> AgentServant::readJournal(ReadJournalContext context) {
+  auto state = locked(state_);
+  return state->journal_transfer().read(state->locate_journal(context.getParams().getJournal()),
+                                        context.getResults().initContents());
+}
+
+kj::Promise<void> AgentServant::storeJournal(StoreJournalContext context) {
+  auto state = locked(state_);
+  return state->journal_transfer().store(state->locate_journal(context.getParams().getJournal()),
+                                         context.getParams().getContents());
+}
+
+kj::Promise<void> AgentServant::dropJournal(DropJournalContext context) {
+  auto state = locked(state_);
+  return state->journal_transfer().drop(state->locate_journal(context.getParams().getJournal()));
+}
+
 kj::Promise<void> AgentServant::runTask(RunTaskContext context) {
   return locked(state_)->in_order(head_, [this, context]() mutable {
     tasks_of(state_).run(context.getParams().getTask());

@@ -28,6 +28,9 @@ class AgentServant final : public wire::TaskAgent::Server {
   kj::Promise<void> shutdown(ShutdownContext context) override;
   kj::Promise<void> logs(LogsContext context) override;
   kj::Promise<void> flushOutput(FlushOutputContext context) override;
+  kj::Promise<void> readJournal(ReadJournalContext context) override;
+  kj::Promise<void> storeJournal(StoreJournalContext context) override;
+  kj::Promise<void> dropJournal(DropJournalContext context) override;
   kj::Promise<void> runTask(RunTaskContext context) override;
   kj::Promise<void> stopTask(StopTaskContext context) override;
   kj::Promise<void> changeTask(ChangeTaskContext context) override;

@@ -205,7 +205,7 @@ void ActorCell::start(Invocation* call) {
   if (CallMeter* meter = CallMeter::of(lane_.index())) meter->begin(table_, *call);
   Current before = std::exchange(current(), Current{this, call});
   ++inside_;
-  call->start(object_);
+  if (void* object = durable_ != nullptr ? durable_->begin_method(*call) : object_) call->start(object);
   --inside_;
   current() = before;
   if (ended_ && inside_ == 0) finish_end();
@@ -219,7 +219,7 @@ void ActorCell::replay(Invocation* call) {
   call->turn = ++turns_;
   Current before = std::exchange(current(), Current{this, call});
   ++inside_;
-  call->start(object_);
+  if (void* object = durable_ != nullptr ? durable_->begin_method(*call) : object_) call->start(object);
   --inside_;
   current() = before;
 }

@@ -13,6 +13,7 @@
 
 #include "core/base/error.h"
 #include "core/base/ids.h"
+#include "core/cluster/durability.h"
 #include "runtime/call/call_gate.h"
 #include "runtime/call/callers.h"
 #include "runtime/call/class_table.h"
@@ -38,6 +39,7 @@ struct ActorIdentity {
   std::string name, node_name;
   std::vector<std::uint16_t> gpus;
   double cpus = 0;
+  KeyPartitioning partitioning = {};
 };
 
 // Then its reply is DeadlineExceeded: the caller may read it before it looks at the clock, and the method may
@@ -57,9 +59,11 @@ class ActorCell final : public Runnable {
 
   // Constructs the user's object. The error carries what the constructor threw.
   Result<void> construct(Reader& args);
-  // Makes the actor durable; after construct, before the first call.
+  // Makes the actor durable; before construct.
   void make_durable(std::shared_ptr<DurableActor> durable) { durable_ = std::move(durable); }
   DurableActor* durable() const { return durable_.get(); }
+  // It is false while an upgrade starts without the consent to drop fields of the constructor's arguments.
+  bool may_drop_fields = true;
   void replay(Invocation* call);  // runs a call of the journal again
   // No further calls: what waits fails with `why`, what is suspended is abandoned, the object is destroyed as
   // soon as nothing runs on it. The owner then releases the cell.

@@ -4,6 +4,7 @@
 
 #include <map>
 
+#include "core/codec/schema.h"
 #include "core/codec/signature.h"
 #include "runtime/call/dynamic_classes.h"
 
@@ -63,8 +64,17 @@ const Interfaces& typed_interfaces() {
       ClassInterface& typed = made->emplace_back(ClassInterface{name, {}});
       for (const MethodEntry& method : std::span(table->methods, table->method_count)) {
         if (method.type == nullptr) break;
-        typed.methods.push_back(
-            {std::string(method.name), codec_internal::format_signature(*method.type), ""});
+        MethodSignature& added = typed.methods.emplace_back(
+            MethodSignature{std::string(method.name), codec_internal::format_signature(*method.type), ""});
+        if (table->face == nullptr || table->face->interface == nullptr) continue;
+        const MethodSignature& shared = table->face->interface->get().methods[typed.methods.size() - 1];
+        if (!shared.can_evolve()) continue;
+        // A signature covers the parameters and the result, so only their schemas tell which has changed.
+        auto complete = [](const std::string& schema, codec_internal::Shape shape) {
+          return !schema.empty() ? schema : codec_internal::SchemaBuilder().finish(shape, {});
+        };
+        added.takes_schema = complete(shared.takes_schema, method.type->parameters);
+        added.gives_schema = complete(shared.gives_schema, method.type->result);
       }
     }
     return made;

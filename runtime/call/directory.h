@@ -26,6 +26,7 @@ struct ActorNews {
   std::shared_ptr<const Endpoint> place;  // when alive
   std::shared_ptr<const Error> failure;   // of the incarnation that ended, or why it cannot be placed
   std::string class_name;
+  std::uint16_t partitions = 0;  // It is 0 unless the actor is the first partition of a keyed service.
 };
 
 struct OpenedLink {
@@ -53,6 +54,14 @@ class Directory {
   // run.
   virtual void lost([[maybe_unused]] ActorId sender, [[maybe_unused]] ActorId target,
                     [[maybe_unused]] std::uint64_t count, [[maybe_unused]] const Error& why) {}
+
+  // Calls RouteTable::incarnation_over if the head knows that this incarnation has ended.
+  virtual void check_incarnation(ActorId, [[maybe_unused]] std::uint32_t incarnation) {}
+
+  // A durable actor keeps `count` messages that it cannot deliver, or no longer keeps any.
+  virtual void keeps_messages(ActorId, [[maybe_unused]] std::uint32_t incarnation,
+                              [[maybe_unused]] std::uint64_t count, [[maybe_unused]] const std::string& why) {
+  }
 
   virtual ProcessId self() const = 0;
   virtual Lane* lane_at(std::uint16_t index) = 0;  // of this process, null when there is none

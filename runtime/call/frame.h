@@ -76,6 +76,7 @@ struct FrameView {
   CallHeader call;  // `id` always, the rest for calls
   std::uint32_t credit = 0, slot = 0;
   std::span<const std::byte> bytes;  // args, value or item; with the references' block
+  bool is_converted = false;         // The bytes have been rewritten for this build's types.
   FrameExtras extras;
 };
 

@@ -6,12 +6,15 @@
 #include <array>
 #include <map>
 #include <mutex>
+#include <optional>
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
 #include "core/base/throws_error.h"
 #include "core/codec/archive.h"
+#include "core/codec/conversion.h"
+#include "runtime/call/method_names.h"
 
 namespace troupe {
 namespace {
@@ -79,11 +82,39 @@ void read_member_names(Reader& from, Interfaces& all) {
   }
 }
 
-// Describes a field or enumerator that has moved between two methods of the same structure, if there is one.
-std::string moved_member(const MethodSignature& from, const MethodSignature& to, MethodMap::Names names) {
-  std::string conflict = member_names::find_conflict(from.takes_names, to.takes_names, names.from, names.to);
-  if (!conflict.empty()) return conflict;
-  return member_names::find_conflict(from.gives_names, to.gives_names, names.from, names.to);
+// Each distinct schema is stored once. The methods refer to them in the order of write_member_names().
+void write_schemas(Writer& to, const Interfaces& all) {
+  std::vector<std::string> distinct;
+  std::vector<std::uint32_t> indexes;
+  auto add = [&](const std::string& schema) {
+    auto known = std::find(distinct.begin(), distinct.end(), schema);
+    if (known == distinct.end()) known = distinct.insert(known, schema);
+    indexes.push_back(static_cast<std::uint32_t>(known - distinct.begin()));
+  };
+  for (const ClassInterface& one : all) {
+    if (one.callbacks_only) continue;
+    for (const MethodSignature& method : one.methods) {
+      add(method.takes_schema);
+      add(method.gives_schema);
+    }
+  }
+  encode(to, distinct);
+  encode(to, indexes);
+}
+
+void read_schemas(Reader& from, Interfaces& all) {
+  std::vector<std::string> distinct;
+  std::vector<std::uint32_t> indexes;
+  decode(from, distinct);
+  decode(from, indexes);
+  std::size_t next = 0;
+  for (ClassInterface& one : all) {
+    if (one.callbacks_only) continue;
+    for (MethodSignature& method : one.methods) {
+      method.takes_schema = distinct.at(indexes.at(next++));
+      method.gives_schema = distinct.at(indexes.at(next++));
+    }
+  }
 }
 
 // Overloads can have the same structure, so one whose member names agree as well is preferred.
@@ -94,6 +125,56 @@ auto find_counterpart(const MethodSignature& wanted, const std::vector<MethodSig
     return method.name == wanted.name && method.takes == wanted.takes && method.gives == wanted.gives;
   });
 }
+
+Result<const ValueConversion*> convert_between(const std::string& from, const std::string& to,
+                                               const ValueConversion::Subject& subject,
+                                               const std::string& difference) {
+  if (from.empty() || to.empty()) return Error(ErrorKind::mismatch, difference);
+  auto conversion = ValueConversion::between(from, to, subject);
+  if (conversion) return conversion;
+  return Error(ErrorKind::mismatch, fmt::format("{}: {}", difference, conversion.error().message));
+}
+
+Result<MethodMatch> match_types(const MethodSignature& wanted, const ClassInterface& to, std::size_t number,
+                                MatchNames names) {
+  const MethodSignature& other = to.methods[number];
+  std::string what = fmt::format("the method {} of class {}", other.name, to.name);
+  MethodMatch match{static_cast<std::uint16_t>(number)};
+  std::string moved;
+  if (wanted.takes == other.takes) {
+    moved = member_names::find_conflict(wanted.takes_names, other.takes_names, names.from, names.to);
+  } else {
+    auto conversion = convert_between(wanted.takes_schema, other.takes_schema, {true, names.from, names.to},
+                                      fmt::format("{} takes ({}) in {} and ({}) in {}", what, wanted.takes,
+                                                  names.from, other.takes, names.to));
+    if (!conversion) return conversion.error();
+    match.arguments = *conversion;
+  }
+  // The signatures for other languages describe the result in `takes`.
+  if (wanted.gives != other.gives || (wanted.gives.empty() && match.arguments != nullptr)) {
+    bool are_alike = wanted.gives.starts_with(kStreamPrefix) == other.gives.starts_with(kStreamPrefix);
+    auto conversion = convert_between(are_alike ? other.gives_schema : "", wanted.gives_schema,
+                                      {false, names.to, names.from},
+                                      fmt::format("{} returns {} in {} and {} in {}", what, wanted.gives,
+                                                  names.from, other.gives, names.to));
+    if (!conversion) return conversion.error();
+    match.result = *conversion;
+  } else if (moved.empty()) {
+    moved = member_names::find_conflict(wanted.gives_names, other.gives_names, names.from, names.to);
+  }
+  if (moved.empty()) return match;
+  return Error(ErrorKind::mismatch, fmt::format("the types of {} differ: {}", what, moved));
+}
+
+struct KeptSignatures {
+  static KeptSignatures& get() {
+    static auto* const all = new KeptSignatures;  // Threads may outlive main.
+    return *all;
+  }
+  std::mutex mutex;
+  std::multimap<std::uint64_t, MethodSignature> by_key;
+  std::map<std::uint64_t, std::string> names;  // See method_names.h.
+};
 
 }  // namespace
 
@@ -108,6 +189,7 @@ std::string encode_interfaces(const Interfaces& all) {
   encode(to, kExtensionVersion);
   write_member_names(to, all);
   write_plain(to, all, true);
+  write_schemas(to, all);
   return {reinterpret_cast<const char*>(to.bytes().data()), to.size()};
 }
 
@@ -121,6 +203,7 @@ Result<Interfaces> decode_interfaces(std::span<const std::byte> from) {
     if (extension == kExtensionVersion) {
       read_member_names(reader, all);
       read_plain(reader, all, true);
+      if (reader.remaining() > 0) read_schemas(reader, all);
     }
   } catch (...) {
     return codec_error(ErrorKind::internal, "a method list could not be decoded");
@@ -133,40 +216,76 @@ const ClassInterface* find_in(const Interfaces& all, const std::string& class_na
   return at == all.end() ? nullptr : &*at;
 }
 
-MethodMap::MethodMap(const ClassInterface& from, const ClassInterface& to, Names names) {
-  for (const MethodSignature& wanted : from.methods) {
-    Entry entry;
-    auto same = find_counterpart(wanted, to.methods);
-    if (same != to.methods.end()) {
-      entry.to = static_cast<std::uint16_t>(same - to.methods.begin());
-      if (std::string moved = moved_member(wanted, *same, names); !moved.empty()) {
-        entry.problem =
-            fmt::format("the types of the method {} of class {} differ: {}", wanted.name, to.name, moved);
-      }
-    } else {
-      auto other = std::find_if(to.methods.begin(), to.methods.end(),
-                                [&](const auto& method) { return method.name == wanted.name; });
-      std::string what = "the method " + wanted.name + " of class " + to.name;
-      if (other == to.methods.end()) {
-        entry.problem = fmt::format("{} does not exist in {}, which has {}", what, names.to, names_of(to));
-      } else if (other->takes != wanted.takes) {
-        entry.problem = what + " takes (" + wanted.takes + ") in " + names.from + " and (" + other->takes +
-                        ") in " + names.to;
-      } else {
-        entry.problem = fmt::format("{} returns {} in {} and {} in {}", what, wanted.gives, names.from,
-                                    other->gives, names.to);
-      }
+Result<MethodMatch> match_method(const MethodSignature& wanted, const ClassInterface& to, MatchNames names) {
+  auto same = find_counterpart(wanted, to.methods);
+  if (same != to.methods.end()) return match_types(wanted, to, same - to.methods.begin(), names);
+  std::optional<Result<MethodMatch>> found;
+  for (std::size_t number = 0; number < to.methods.size(); ++number) {
+    if (to.methods[number].name != wanted.name) continue;
+    Result<MethodMatch> match = match_types(wanted, to, number, names);
+    if (found && *found && match) {
+      return Error(
+          ErrorKind::mismatch,
+          fmt::format("the method {} of class {} has other types in {}, where it fits several overloads",
+                      wanted.name, to.name, names.to));
     }
-    entries_.push_back(std::move(entry));
+    if (!found || match) found.emplace(std::move(match));
   }
+  if (found) return std::move(*found);
+  return Error(ErrorKind::mismatch,
+               fmt::format("the method {} of class {} does not exist in {}, which has {}", wanted.name,
+                           to.name, names.to, names_of(to)));
+}
+
+MethodMap::MethodMap(const ClassInterface& from, const ClassInterface& to, Names names) {
+  for (const MethodSignature& wanted : from.methods) entries_.push_back(match_method(wanted, to, names));
 }
 
 Result<std::uint16_t> MethodMap::operator()(std::uint16_t method) const {
-  if (method >= entries_.size())
-    return Error(ErrorKind::mismatch, fmt::format("method number {} not found", method));
-  const Entry& entry = entries_[method];
-  if (!entry.problem.empty()) return Error(ErrorKind::mismatch, entry.problem);
-  return entry.to;
+  auto found = match(method);
+  return found ? Result<std::uint16_t>(found->number) : found.error();
+}
+
+Result<MethodMatch> MethodMap::match(std::uint16_t method) const {
+  if (method < entries_.size()) return entries_[method];
+  return Error(ErrorKind::mismatch, fmt::format("method number {} not found", method));
+}
+
+const MethodSignature& keep_signature(const MethodSignature& signature) {
+  KeptSignatures& all = KeptSignatures::get();
+  std::uint64_t key = signature.key();
+  std::lock_guard lock(all.mutex);
+  for (auto [at, end] = all.by_key.equal_range(key); at != end; ++at)
+    if (at->second == signature) return at->second;
+  return all.by_key.emplace(key, signature)->second;
+}
+
+std::map<std::uint64_t, std::string> method_names_by_key() {
+  static std::once_flag has_own_names;
+  std::call_once(has_own_names, [] {
+    for (const InterfaceEntry* entry : entries())
+      for (const MethodSignature& method : entry->get().methods)
+        if (method.can_evolve()) add_method_name(method.key(), method.name);
+  });
+  KeptSignatures& all = KeptSignatures::get();
+  std::lock_guard lock(all.mutex);
+  std::map<std::uint64_t, std::string> names = all.names;
+  for (const auto& [key, signature] : all.by_key)
+    if (!signature.name.empty()) names.emplace(key, signature.name);
+  return names;
+}
+
+void add_method_name(std::uint64_t key, std::string name) {
+  KeptSignatures& all = KeptSignatures::get();
+  std::lock_guard lock(all.mutex);
+  all.names.emplace(key, std::move(name));
+}
+
+const MethodSignature* find_kept_signature(std::uint64_t key) {
+  KeptSignatures& all = KeptSignatures::get();
+  std::lock_guard lock(all.mutex);
+  auto found = all.by_key.find(key);
+  return found != all.by_key.end() ? &found->second : nullptr;
 }
 
 InterfaceEntry::InterfaceEntry(const char* name, ClassInterface (*make)()) : name_(name), make_(make) {

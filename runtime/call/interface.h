@@ -17,13 +17,20 @@
 
 namespace troupe {
 
+class ValueConversion;
+
 struct MethodSignature {
   std::string name, takes, gives;
   // Empty unless the class is shared, and in lists that release 0.2 wrote.
   member_names::Types takes_names = {}, gives_names = {};
+  // See core/codec/schema.h. They are empty if the types cannot gain members, and before release 0.5.
+  std::string takes_schema = {}, gives_schema = {};
   bool operator==(const MethodSignature&) const = default;
+  bool can_evolve() const { return !takes_schema.empty() || !gives_schema.empty(); }
   std::uint64_t key() const;  // Identifies the method in every build. It excludes the member names.
 };
+
+inline constexpr const char* kStreamPrefix = "a stream of ";  // Of MethodSignature::gives.
 
 // The index of a method is its number.
 struct ClassInterface {
@@ -39,26 +46,39 @@ Result<Interfaces> decode_interfaces(std::span<const std::byte> from);
 
 const ClassInterface* find_in(const Interfaces& all, const std::string& class_name);
 
-// Maps the method numbers of one interface to those of another.
+// The names of a caller and a callee in messages, such as "this program" and "the journal".
+struct MatchNames {
+  const char *from, *to;
+};
+
+// The callee's counterpart of a method. A conversion is null if both sides have the same types.
+struct MethodMatch {
+  std::uint16_t number = 0;
+  const ValueConversion* arguments = nullptr;  // From the caller's types to the callee's.
+  const ValueConversion* result = nullptr;     // The other way.
+};
+
+// Fails with mismatch if no method has that name, if its parameters or its result differ in more than the
+// fields of their structs, or if a field or enumerator has moved.
+Result<MethodMatch> match_method(const MethodSignature& wanted, const ClassInterface& to, MatchNames names);
+
+// Maps the method numbers of one interface to those of another, as match_method() does.
 class MethodMap {
  public:
-  // The names of the two sides in messages, such as "this program" and "the journal".
-  struct Names {
-    const char *from, *to;
-  };
+  using Names = MatchNames;
   MethodMap() = default;
   MethodMap(const ClassInterface& from, const ClassInterface& to, Names names);
-  // Fails with mismatch if no method has that name, its parameters or result differ, or a field or enumerator
-  // of its types has moved.
-  Result<std::uint16_t> operator()(std::uint16_t method) const;
+  Result<MethodMatch> match(std::uint16_t method) const;
+  Result<std::uint16_t> operator()(std::uint16_t method) const;  // Returns only the number.
 
  private:
-  struct Entry {
-    std::uint16_t to = 0;
-    std::string problem;  // It is empty if the method matches.
-  };
-  std::vector<Entry> entries_;
+  std::vector<Result<MethodMatch>> entries_;
 };
+
+// Returns an equal signature that lives as long as the process. Any thread.
+const MethodSignature& keep_signature(const MethodSignature& signature);
+// Returns a signature that was kept under this key, or null. Any thread.
+const MethodSignature* find_kept_signature(std::uint64_t key);
 
 class InterfaceEntry {
  public:

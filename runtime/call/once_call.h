@@ -24,6 +24,9 @@ constexpr std::uint64_t caller_id(ProcessId process, int lane) {
 // A durable actor numbers its journaled calls under an ID with this bit, which no process has.
 inline constexpr std::uint64_t kDurableCaller = std::uint64_t{1} << 63;
 
+// The ticks of durable timers have this caller, which no process has, and the timer's ID as their number.
+inline constexpr std::uint64_t kTimerCaller = 1;
+
 // A call that this many incarnations have left unanswered may be what ends them.
 inline constexpr std::uint8_t kResendsBeforeSuspicion = 2;
 

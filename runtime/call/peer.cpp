@@ -12,6 +12,7 @@
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
 #include "core/codec/archive.h"
+#include "core/codec/conversion.h"
 #include "core/codec/signature.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/call_state.h"
@@ -262,6 +263,7 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
   free_head_ = slot.next_free;
   slot.state = Ref<CallState>::share(state);
   slot.route = &route;
+  slot.conversion = request.result_conversion;
   state->in_flight.peer = this;
   state->in_flight.id = header.id;
   ++in_flight_;
@@ -359,6 +361,8 @@ void Peer::on_reply(const FrameView& view) {
       lane_.routes().tell_refused(error_.actor, error_);
     return;
   }
+  if (slot->conversion != nullptr && !view.is_converted) [[unlikely]]
+    return on_converted_reply(view, *slot);
   if (view.kind == FrameKind::item) {
     Ref<CallState> state = slot->state;
     try {
@@ -385,6 +389,20 @@ void Peer::on_reply(const FrameView& view) {
     error_ = Error();
   }
   lane_.routes().call_ended(route);
+}
+
+// The caller cannot miss a field that its build does not know, so a result needs no consent to lose it.
+void Peer::on_converted_reply(FrameView view, Slot& slot) {
+  bool ends_stream = view.kind == FrameKind::value && slot.state->items();
+  view.is_converted = true;
+  if (ends_stream || (view.kind != FrameKind::value && view.kind != FrameKind::item)) return on_reply(view);
+  auto bytes = slot.conversion->convert(view.bytes, true, attachments_.get());
+  if (!bytes) {
+    std::string why = "the method has run, but its result cannot be read: " + bytes.error().message;
+    return lane_.routes().abandon(*slot.state, Error(ErrorKind::mismatch, std::move(why)));
+  }
+  view.bytes = *bytes;
+  on_reply(view);
 }
 
 std::vector<Ref<CallState>> Peer::in_flight_of(const Route& route) const {

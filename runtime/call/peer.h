@@ -105,6 +105,8 @@ class Peer final : private Link::Sink {
   struct Slot {
     Ref<CallState> state;
     Route* route = nullptr;  // stays while calls of it are in flight
+    const ValueConversion* conversion =
+        nullptr;  // For the result and the items of a callee with other types.
     std::uint32_t generation = 0;
     std::uint32_t next_free = 0;
   };
@@ -120,6 +122,7 @@ class Peer final : private Link::Sink {
   void on_call(const FrameView& view);
   void refuse_call(const FrameView& view, FrameKind kind, Error error);
   void on_reply(const FrameView& view);
+  void on_converted_reply(FrameView view, Slot& slot);
   // Takes over what the frame refers to; false: it lies. Readers of view.bytes see the message's own bytes.
   bool take_references(FrameView& view);
   // Puts a message that no frame can hold into an object. Returns null if it fits, or if there is no store.

@@ -7,6 +7,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/throws_error.h"
+#include "core/codec/conversion.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/held_calls.h"
@@ -175,13 +176,14 @@ void RouteTable::dispatch(Route& route, CallSource& source, const CallRequest& r
   const CallRequest* asked = &request;
   std::optional<CallRequest> translated;
   if ((open || route.state == Route::local) && !fits(route, request)) [[unlikely]] {
-    auto there = number_there(route, request);
+    auto there = method_there(route, request);
     if (!there) {
       HopList chain;
       make_chain(chain, number);
       return state != nullptr ? state->fail(there.error()) : tell_lost(route, chain, there.error());
     }
-    if (!fits(route, request)) asked = &translated.emplace(request.numbered(*there));
+    if (!fits(route, request)) asked = &translated.emplace(request.numbered(there->number, there->result));
+    if (there->arguments != nullptr) once = false;  // send() converts them.
   }
   if (open && once) {
     scratch_.clear();
@@ -210,6 +212,7 @@ void RouteTable::dispatch(Route& route, CallSource& source, const CallRequest& r
   auto call = std::make_unique<QueuedCall>();
   call->number = number;
   call->request = request;
+  if (state == nullptr) has_ever_told_.store(true, std::memory_order_release);
   scratch_.clear();
   scratch_.set_sharing(false);
   source.encode(scratch_);
@@ -259,6 +262,7 @@ CallNumber RouteTable::number(Route& route, QueuedCall& call) {
 void RouteTable::submit_encoded(Route& route, std::unique_ptr<QueuedCall> call) {
   CallState* state = call->state.get();
   if (state != nullptr && state->done()) return;
+  if (call->is_tell()) has_ever_told_.store(true, std::memory_order_release);
   // As catch_up(), but this is a task itself, and those behind it keep their order.
   if (route.state == Route::open && (lane_.behind() || route.peer->is_unread()))
     read(*route.peer, lane_.behind());
@@ -309,8 +313,32 @@ void RouteTable::fail_call(Route& route, QueuedCall& call, Error why) {
     tell_lost(route, call.chain, why);
 }
 
+Result<CallRequest> RouteTable::translate(Route& route, const QueuedCall& call,
+                                          std::optional<std::vector<std::byte>>& converted) {
+  auto there = method_there(route, call.request);
+  if (!there) return there.error();
+  // Within a process, a result is moved to its caller without an encoding that could be converted.
+  bool is_result_read = !call.is_tell() && !(call.barrier && call.request.key != 0);
+  if (there->result != nullptr && route.state == Route::local && is_result_read) {
+    return Error(
+        ErrorKind::mismatch,
+        fmt::format("a method of class {} returns other fields than its caller in the same process expects",
+                    route.class_name));
+  }
+  if (there->arguments != nullptr) {
+    auto bytes = there->arguments->convert(call.args, call.request.may_drop_fields, call.attachments.get());
+    if (!bytes) return bytes.error();
+    converted = std::move(*bytes);
+  }
+  return call.request.numbered(there->number, call.is_tell() ? nullptr : there->result);
+}
+
 bool RouteTable::send(Route& route, QueuedCall& call) {
   if (call.state && call.state->done()) return true;
+  if (call.barrier && *call.barrier) {
+    fail_call(route, call, **call.barrier);
+    return true;
+  }
   if (route.durable && call.attachments) {
     // Its journal keeps arguments longer than any object lives.
     fail_call(route, call,
@@ -321,27 +349,33 @@ bool RouteTable::send(Route& route, QueuedCall& call) {
   }
   const CallRequest* asked = &call.request;
   std::optional<CallRequest> translated;
+  std::optional<std::vector<std::byte>> converted;
   if (!fits(route, call.request)) [[unlikely]] {
-    auto there = number_there(route, call.request);
+    auto there = translate(route, call, converted);
     if (!there) {
+      // The call is not sent, so no reply would reveal that the actor has left for another build.
+      lane_.directory().check_incarnation(route.actor, route.incarnation);
+      if (call.barrier && call.is_tell())
+        call.barrier->emplace(ErrorKind::unavailable, there.error().message);
       fail_call(route, call, there.error());
       return true;
     }
-    asked = &translated.emplace(call.request.numbered(*there));
+    asked = &translated.emplace(*there);
   }
+  std::span<const std::byte> args = converted ? *converted : call.args;
   CallNumber number;
   if (route.durable) number = this->number(route, call);
   if (route.state == Route::open && route.durable) {
-    return route.peer->call(route, *asked, call.args, call.chain, call.state.get(), &number);
+    return route.peer->call(route, *asked, args, call.chain, call.state.get(), &number);
   }
   if (route.state == Route::open) {
-    return route.peer->call(route, *asked, call.args, call.chain, call.state.get(), nullptr,
+    return route.peer->call(route, *asked, args, call.chain, call.state.get(), nullptr,
                             call.attachments.get());
   }
   // Within the process, encoded: the class's table decodes it on this side.
   Invocation* invocation = nullptr;
   try {
-    Reader reader(call.args, call.attachments.get());
+    Reader reader(args, call.attachments.get());
     const MethodEntry* method = find_method(*route.local_table, asked->method);
     if (method == nullptr) throw DecodeError("the class has no such method");
     invocation = method->decode(reader);
@@ -349,7 +383,7 @@ bool RouteTable::send(Route& route, QueuedCall& call) {
     fail_call(route, call, codec_error(ErrorKind::internal, "the arguments could not be decoded"));
     return true;
   }
-  auto once = route.durable ? std::make_unique<OnceCall>(number, call.args) : nullptr;
+  auto once = route.durable ? std::make_unique<OnceCall>(number, args) : nullptr;
   send_local(route, invocation, *asked, call.chain, call.state.get(), std::move(once));
   return true;
 }

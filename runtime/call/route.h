@@ -12,10 +12,12 @@
 // table keeps a handle of its own for those whose last one was dropped just now.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -47,6 +49,9 @@ struct QueuedCall : OutstandingCall, Pooled {
   CallState* sent = nullptr;  // while it is on its way: the state that keeps this
   CallNumber
       given_number;  // A durable actor numbers its journaled calls itself. Other calls use only `is_tell`.
+  // The calls of one outbox share it. A message that the receiver's build cannot take stores the reason here,
+  // and the later calls then fail with it instead of overtaking the message.
+  std::shared_ptr<std::optional<Error>> barrier;
 
   bool is_tell() const { return given_number.is_tell || (!state && sent == nullptr); }
 };
@@ -133,9 +138,12 @@ class RouteTable {
   // would overtake.
   void send_to_itself(ActorId actor);
   // The actors for which one-way messages have not left this process yet.
-  std::vector<ActorId> untold() const;
+  // Both consider only the messages whose call numbers are below `end`.
+  std::vector<ActorId> untold(std::uint64_t end = UINT64_MAX) const;
   // The durable actors that have not confirmed all one-way messages yet.
-  std::vector<ActorId> unconfirmed() const;
+  std::vector<ActorId> unconfirmed(std::uint64_t end = UINT64_MAX) const;
+  // Any thread may ask whether one of these lists can have an entry.
+  bool has_ever_told() const { return has_ever_told_.load(std::memory_order_acquire); }
   // Returns whether any call or message is still waiting or in flight.
   bool has_pending_calls() const;
 
@@ -195,7 +203,10 @@ class RouteTable {
     return (request.of == route.of || request.of == nullptr) && request.key == 0;
   }
   // Else this finds it; afterwards it fits, if the class is the same. mismatch: there is no such method.
-  static Result<std::uint16_t> number_there(Route& route, const CallRequest& request);
+  static Result<MethodMatch> method_there(Route& route, const CallRequest& request);
+  // Returns the request as the actor's build needs it, and its arguments in `converted` if they differ.
+  static Result<CallRequest> translate(Route& route, const QueuedCall& call,
+                                       std::optional<std::vector<std::byte>>& converted);
   void dispatch(Route& route, CallSource& source, const CallRequest& request, std::uint64_t number,
                 CallState* state);
   void retain(Route& route, std::unique_ptr<QueuedCall> call);  // was sent: kept while it may be sent again
@@ -237,6 +248,7 @@ class RouteTable {
   std::map<PlaceKey, LinkEntry> links_;
   std::pair<ActorId, std::uint32_t> heard_;  // the incarnation of whose end a callee has told last
   Writer scratch_;
+  std::atomic<bool> has_ever_told_ = false;
 };
 
 inline ActorId sender_of(std::span<const Hop> chain) {

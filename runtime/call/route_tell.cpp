@@ -51,7 +51,10 @@ std::uint32_t incarnation_here(Lane& lane, ActorId actor) {
 
 void RouteTable::tell_sent(Route& route, const CallRequest& request, std::span<const Hop> chain) {
   if (request.ping == CallRequest::kNoPing) return;
-  if (!route.tells) route.tells = std::make_unique<Tells>();
+  if (!route.tells) {
+    route.tells = std::make_unique<Tells>();
+    has_ever_told_.store(true, std::memory_order_release);
+  }
   route.tells->method = request.ping;
   ActorId sender = sender_of(chain);
   route.tells->count.sent({sender, incarnation_here(lane_, sender)});
@@ -180,11 +183,12 @@ void RouteTable::tell_came_back(ActorId actor, std::uint32_t incarnation, std::s
   forget_if_unused(route);
 }
 
-std::vector<ActorId> RouteTable::untold() const {
+std::vector<ActorId> RouteTable::untold(std::uint64_t end) const {
   std::vector<ActorId> out;
   for (const auto& [actor, route] : routes_) {
-    bool waits = std::any_of(route->waiting.begin(), route->waiting.end(),
-                             [](const auto& entry) { return entry.second->is_tell(); });
+    bool waits = std::any_of(route->waiting.begin(), route->waiting.end(), [end](const auto& entry) {
+      return entry.first < end && entry.second->is_tell();
+    });
     waits = waits || (route->held && route->held->holds_one_way_message());
     bool may_have_told = route->durable || (route->tells && route->tells->ping);
     if (waits || (may_have_told && route->state == Route::open && route->peer->backlog() > 0))
@@ -193,12 +197,13 @@ std::vector<ActorId> RouteTable::untold() const {
   return out;
 }
 
-std::vector<ActorId> RouteTable::unconfirmed() const {
+std::vector<ActorId> RouteTable::unconfirmed(std::uint64_t end) const {
   std::vector<ActorId> out;
   for (const auto& [actor, route] : routes_) {
     bool has_tell = false;
-    route->outstanding.each(
-        [&](OutstandingCall& call) { has_tell |= static_cast<QueuedCall&>(call).is_tell(); });
+    route->outstanding.each([&](OutstandingCall& call) {
+      has_tell |= call.number < end && static_cast<QueuedCall&>(call).is_tell();
+    });
     if (has_tell) out.push_back(actor);
   }
   return out;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,18 +21,20 @@ class RouteViews {
   RouteViews(std::string class_name, const Interfaces* theirs);
 
   // Finds a method by its number in a class of this program.
-  Result<std::uint16_t> find(const ClassFace& of, std::uint16_t method);
-  // Finds a method by its signature.
-  Result<std::uint16_t> find(std::uint64_t key) const;
+  Result<MethodMatch> find(const ClassFace& of, std::uint16_t method);
+  // Finds a method by its key. `types` is as CallRequest::signature.
+  Result<MethodMatch> find(std::uint64_t key, const MethodSignature* types);
 
  private:
   Result<const ClassInterface*> there() const;
+  Result<MethodMatch> match_key(std::uint64_t key, const MethodSignature* types) const;
 
   std::string class_name_;
   bool foreign_;
   const ClassInterface* there_;  // It is null if the class is neither shared nor used for callbacks.
   std::vector<std::pair<const ClassFace*, MethodMap>> maps_;
   std::vector<std::uint64_t> keys_;  // Indexed by method number.
+  std::map<std::pair<std::uint64_t, const MethodSignature*>, MethodMatch> by_key_;
 };
 
 }  // namespace troupe

@@ -81,6 +81,12 @@ std::uint64_t block_first(const Bytes& block) {
   return header.first;
 }
 
+std::uint64_t block_last(std::span<const std::byte> block) {
+  Header header;
+  std::memcpy(&header, block.data(), sizeof header);
+  return header.first + header.count - 1;
+}
+
 std::optional<BlockView> read_block(std::span<const std::byte> from) {
   Header header;
   if (from.size() < sizeof header) return {};
@@ -94,6 +100,10 @@ std::optional<BlockView> read_block(std::span<const std::byte> from) {
   view.size = padded(sizeof header + header.length);
   if (view.size > from.size() || checksum(view.records, header.first) != header.sum) return {};
   return view;
+}
+
+std::span<const std::byte> whole_block(const BlockView& block) {
+  return {block.records.data() - sizeof(Header), block.size};
 }
 
 bool next_record(std::span<const std::byte>& from, CallRecord& to) {

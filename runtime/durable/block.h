@@ -57,6 +57,7 @@ struct BlockView {
 
 // The block at the beginning of `from`, if it is sound.
 std::optional<BlockView> read_block(std::span<const std::byte> from);
+std::span<const std::byte> whole_block(const BlockView& block);  // With its header and padding.
 // Takes the next record off the front; false when there is none that is sound.
 bool next_record(std::span<const std::byte>& from, CallRecord& to);
 
@@ -71,6 +72,7 @@ Result<Scan> scan_blocks(std::span<const std::byte> image, std::uint64_t base);
 
 // The position of a finished block's first record.
 std::uint64_t block_first(const Bytes& block);
+std::uint64_t block_last(std::span<const std::byte> block);  // That of its last record.
 
 // The checksum of files and blocks.
 std::uint64_t checksum(std::span<const std::byte> bytes, std::uint64_t seed = 0);

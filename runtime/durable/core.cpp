@@ -147,6 +147,11 @@ void DurableCore::appended(std::uint64_t last) {
   durable_ = last;
 }
 
+void DurableCore::drop_open_block() {
+  open_ = BlockBuilder();
+  durable_ = last_;
+}
+
 void DurableCore::stalled(Error why) { stall_ = std::move(why); }
 
 void DurableCore::snapshotted(bool good) {

@@ -22,8 +22,11 @@ namespace troupe {
 
 // The outcome of a call as it is given again: an encoded value, or an error.
 struct Remembered {
+  static constexpr std::uint16_t kUnknownMethod = 0xffff;
+
   Bytes value;
   std::unique_ptr<const Error> error;
+  std::uint16_t method = kUnknownMethod;  // Another build needs it to convert the value.
   std::size_t size() const { return 64 + value.size() + (error ? 256 + error->message.size() : 0); }
 };
 using RememberedPtr = std::shared_ptr<const Remembered>;
@@ -71,6 +74,8 @@ class DurableCore {
   bool snapshot_due(std::int64_t now_ms) const;
   bool is_snapshotting() const { return snapshotting_; }
   void request_snapshot() { requested_ = true; }
+  bool has_unsaved_calls() const { return unsaved_calls_ > 0; }
+  void drop_open_block();  // The next snapshot goes to another journal, and covers its records.
   // With the object's state after the call at last().
   void snapshot(std::span<const std::byte> state, std::int64_t now_ms,
                 std::span<const std::byte> trailer = {});
@@ -89,6 +94,17 @@ class DurableCore {
   void forget_processes();  // Their IDs may belong to others in this cluster. Durable callers are kept.
   void recovered(std::uint64_t last, std::size_t journal_bytes);
 
+  // Visits the answers in the order of image(). `visit` may replace them.
+  template <class Visit>
+  void each_answer(Visit visit) {
+    for (Caller& from : callers_) {
+      for (std::size_t i = from.gone; i < from.answers.size(); ++i) {
+        remembered_bytes_ -= from.answers[i].what->size();
+        visit(from.answers[i].what);
+        remembered_bytes_ += from.answers[i].what->size();
+      }
+    }
+  }
   std::size_t remembered() const { return count_; }
   std::size_t remembered_bytes() const { return remembered_bytes_; }
 

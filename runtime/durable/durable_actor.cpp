@@ -30,8 +30,26 @@ DurableActor::DurableActor(ActorCell& cell, Lane& lane, Durability plan, std::sh
       lost_(std::move(lost)),
       build_(build),
       name_("actor " + to_string(cell.identity().id) + " (" + cell.table().name + ")"),
-      outbox_(lane, cell.identity().id, caller_of(core_.plan(), cell.identity()), name_,
-              {[this](const CallRecord& record) { return this->journal(record); }, [this] { pump(); }}) {}
+      outbox_(lane, cell.identity().id, cell.identity().incarnation, caller_of(core_.plan(), cell.identity()),
+              name_,
+              {[this](const CallRecord& record) { return this->journal(record); }, [this] { pump(); }}),
+      saved_at_(steady_ns()) {}
+
+const ClassInterface& DurableActor::interface() const { return cell_->table().face->interface->get(); }
+
+Ref<EncodedCall> DurableActor::after(std::chrono::nanoseconds time, std::function<void()> work) {
+  auto timer =
+      EncodedCall::make(lane_, [weak = weak_from_this(), work = std::move(work)](const EncodedCall& call) {
+        auto self = weak.lock();
+        if (self && !self->ended_ && call.error().kind == ErrorKind::deadline_exceeded) work();
+      });
+  lane_.set_deadline(*timer, deadline_after(time));
+  return timer;
+}
+
+void DurableActor::cancel(Ref<EncodedCall>& timer) {
+  if (timer) std::exchange(timer, nullptr)->fail(Error(ErrorKind::cancelled, "the timer was canceled"));
+}
 
 // ---- calls ----
 
@@ -41,9 +59,13 @@ bool DurableActor::writes(const Invocation& call) const {
 }
 
 bool DurableActor::may_start(Invocation& call) {
+  bool is_method = call.method < kFirstBuiltIn;
+  if (has_unsaved_ticks_ && is_method && !core_.is_stalled()) [[unlikely]]
+    persist_ticks();
+  bool awaits_ticks = !core_.is_stalled() && (awaits_snapshot_ || (has_unsaved_ticks_ && is_method));
   if (&call == unfinished_)
     is_gated_ = is_trial_ || !is_announced(call);
-  else if (is_trial_ || is_handing_over_)
+  else if (is_trial_ || is_handing_over_ || awaits_ticks)
     is_gated_ = true;
   else
     is_gated_ = !core_.is_stalled() && !(has_room_for(call) && is_announced(call));
@@ -99,6 +121,8 @@ bool DurableActor::begin(Invocation* call) {
   OnceCall* once = call->once.get();
   // A stalled journal refuses those that read as well: they would tell of what may be lost.
   if (core_.is_stalled()) return refuse(*call, *core_.refusal(0));
+  if (call == tick_ && timers_.find(once->number.sequence) == nullptr)
+    return refuse(*call, Error(ErrorKind::cancelled, "the timer was canceled"));
   if (once != nullptr && overtakes_refused(once->number))
     return refuse(*call, Error(ErrorKind::overloaded, name_ + " has refused an earlier call of this caller"));
   bool is_write = writes(*call);
@@ -129,6 +153,29 @@ bool DurableActor::begin(Invocation* call) {
   return true;
 }
 
+void* DurableActor::begin_method(Invocation& call) {
+  void* object = keys_ == nullptr || call.method >= kFirstBuiltIn ? cell_->object() : object_of_key(call);
+  if (object != nullptr && call.once && call.once->number.caller == kTimerCaller) [[unlikely]]
+    timers_.fired(call.once->number.sequence, now());
+  return object;
+}
+
+void DurableActor::set_aside(const CallId& call, Error why) {
+  log(Level::error, why.message);
+  auto answer = std::make_shared<Remembered>();
+  answer->error = std::make_unique<const Error>(std::move(why));
+  ImageWriter record;
+  record.answer(*answer);
+  Bytes bytes = record.take();
+  journal({call.first, call.second, 0, kSetAside, false, bytes});
+  remember_set_aside(call, std::move(answer));
+}
+
+void DurableActor::remember_set_aside(const CallId& call, RememberedPtr answer) {
+  if (call.first != kTimerCaller) return core_.remember(call.first, call.second, std::move(answer));
+  if (answer->error) set_tick_aside(call.second, *answer->error);
+}
+
 // An outbox sends a refused call again, so its later calls must not run in the meantime.
 bool DurableActor::refuse(Invocation& call, Error why) {
   if (call.once && (call.once->number.caller & kDurableCaller) != 0 && Outbox::is_temporary(why))
@@ -150,19 +197,27 @@ bool DurableActor::overtakes_refused(const CallNumber& number) {
 std::uint64_t DurableActor::journal(const CallRecord& record) {
   if (core_.open_is_empty()) opened_ = cpu_ticks();
   if (std::exchange(names_due_, false)) {
-    std::string names = encode_interfaces({cell_->table().face->interface->get()});
-    core_.journal({0, kJournalFormat, build_, kNames, true, std::as_bytes(std::span(names))});
+    std::string names = encode_interfaces({interface()});
+    core_.journal({0, format_, build_, kNames, true, std::as_bytes(std::span(names))});
   }
   return core_.journal(record);
 }
 
 void DurableActor::journal_running_call() {
   OnceCall& once = *running_->once;
+  if (values_.has_unwritten() && format_ != kJournalFormatWithValues) {
+    format_ = kJournalFormatWithValues;
+    names_due_ = true;
+  }
   if (once.position == 0) {
     const CallNumber& number = once.number;
     once.position = journal(
         {number.caller, number.sequence, number.floor, running_->method, is_tell(*running_), once.args});
     once.args = Bytes();
+  }
+  if (values_.has_unwritten()) {
+    for (CallValue one : values_.take_unwritten())
+      journal({static_cast<std::uint64_t>(one.kind), one.value, 0, kValue, false, {}});
   }
   outbox_.commit();
 }
@@ -206,6 +261,7 @@ DurableActor::Outcome DurableActor::outcome_of(Invocation& call) {
       answer->error = std::make_unique<const Error>(*error);
     else
       answer->value.assign(scratch.bytes().begin(), scratch.bytes().end());
+    answer->method = call.method;
     out.answer = std::move(answer);
   }
   scratch.trim();
@@ -218,6 +274,8 @@ void DurableActor::finished(Invocation* call) {
     if (has_run) running_ = nullptr;
     return call->not_here();
   }
+  if (call == keyed_call_) end_keyed_call();
+  if (call == tick_) end_durable_tick(has_run);
   OnceCall* once = call->once.get();
   RememberedPtr answer = once != nullptr ? once->answer : nullptr;
   // A copy of the announced call may be refused while that runs.
@@ -228,7 +286,7 @@ void DurableActor::finished(Invocation* call) {
     Outcome outcome = outcome_of(*call);
     const CallNumber& number = once->number;
     answer = std::move(outcome.answer);
-    core_.remember(number.caller, number.sequence, answer);
+    if (number.caller != kTimerCaller) core_.remember(number.caller, number.sequence, answer);
     replayed_checksum_ = outcome.checksum;
     if (!replaying_) {
       journal_running_call();
@@ -242,6 +300,7 @@ void DurableActor::finished(Invocation* call) {
   if (has_run) {
     running_ = nullptr;
     outbox_.end_method();
+    values_.end_call();
   }
   if (call == unfinished_) unfinished_ = nullptr;
   if (was_announced) {
@@ -260,8 +319,13 @@ void DurableActor::finished(Invocation* call) {
     send(std::move(held));
   else
     held_.push_back(std::move(held));
+  if (has_unsaved_ticks_) [[unlikely]] {
+    if (outbox_.has_staged() && is_idle()) persist_ticks();
+    request_snapshot_if_old();
+  }
   if (!idle_work_.empty()) run_idle_work();
   snapshot_if_due();
+  if (!timers_.empty() || armed_timer_) arm_timers();
 }
 
 void DurableActor::send(Held held) {
@@ -354,6 +418,7 @@ void DurableActor::on_appended(std::uint64_t last) {
     self.pump();
     self.outbox_.on_durable(last);
     self.release();
+    self.request_snapshot_if_old();
     self.wake_if_gated();
   });
 }
@@ -383,6 +448,7 @@ void DurableActor::on_snapshot(Result<void> outcome) {
 void DurableActor::on_lost(Error why) {
   on_lane([why = std::move(why)](DurableActor& self) {
     if (self.ended_ || !self.lost_) return;
+    if (self.is_stopping_) return self.end();  // It is no failure, because the incarnation is over anyway.
     auto lost = std::move(self.lost_);
     self.lost_ = nullptr;
     self.end();
@@ -398,7 +464,10 @@ void DurableActor::end() {
   held_.clear();
   for (Held& one : held) one.call->not_here();
   outbox_.close();
-  unfinished_ = nullptr;
+  unfinished_ = tick_ = nullptr;
+  cancel(alarm_);
+  cancel(unload_timer_);
+  alarm_declaration_ = nullptr;
   Error why(ErrorKind::actor_died, name_ + " has exited");
   if (hold_timer_) std::exchange(hold_timer_, nullptr)->fail(why);
   for (auto& [position, done] : std::exchange(durable_waiters_, {})) done(why);

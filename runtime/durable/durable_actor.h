@@ -10,24 +10,31 @@
 // ask the next one, which knows what has run.
 #pragma once
 
+#include <chrono>
 #include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 
 #include "core/cluster/recovery.h"
 #include "runtime/call/interface.h"
+#include "runtime/durable/call_values.h"
 #include "runtime/durable/core.h"
 #include "runtime/durable/journal.h"
+#include "runtime/durable/key_table.h"
 #include "runtime/durable/outbox.h"
+#include "runtime/durable/timer_table.h"
 
 namespace troupe {
 
 class ActorCell;
 class Invocation;
 class Lane;
+
+std::uint64_t fresh_random();  // The source of random numbers outside a replay.
 
 class DurableActor final : public JournalListener, public std::enable_shared_from_this<DurableActor> {
  public:
@@ -42,9 +49,12 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
 
   // ---- recovery.cpp: these give the constructed object its state, before the cell takes calls ----
   // Without `recovery`, the head or the node is of a release that cannot ask the user for consent.
-  Result<void> recover(const Recovered& from, const std::optional<Recovery>& recovery = Recovery());
+  // With `next_journal`, the state continues there, and the recovered journal is left unchanged.
+  Result<void> recover(const Recovered& from, const std::optional<Recovery>& recovery = Recovery(),
+                       std::shared_ptr<Journal> next_journal = nullptr);
   Result<void> restore(std::span<const std::byte> state_file, const Recovery& recovery);
   void when_recovered(Done done);  // Waits until the recovery's changes to the journal are durable.
+  bool has_ended() const { return ended_; }
   bool replaying() const { return replaying_; }
 
   // ---- snapshots.cpp ----
@@ -54,19 +64,47 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   };
   Result<State> save();
   void request_snapshot() { core_.request_snapshot(); }
-  // Writes a state that no journaled call has produced as a snapshot, and calls `done` when it is durable. No
-  // call may run in between. If the write fails, the incarnation ends, so the change is never observed.
-  void persist(State state, std::function<void()> done);
   // Stops serving and takes a snapshot. It serves again after a failure, or if it is not ended soon.
   // With `empties_outbox`, it first waits a few seconds for the replies to its calls, and fails without them.
   void hand_over(bool empties_outbox, Done done);
   void export_state(Exported done);  // See state_file.h.
   void serve();                      // Ends the pause of a trial or a hand-over.
+  // Starts no more calls. A method that is waiting is abandoned, because what it waits for may be ending too.
+  void stop_serving();
+  // Then this takes a snapshot if a replay would otherwise follow. It calls `on_saving` when that begins.
+  void prepare_to_stop(const std::function<void()>& on_saving, Done done);
+  void settle_kept_messages(bool discards, Done done);  // It sends them again unless it `discards` them.
+
+  // ---- replayed_values.cpp: outside a journaled call, these give fresh values ----
+  bool is_constructing() const { return construction_.has_value(); }
+  bool is_journaled_call() const;  // Whether this thread runs one.
+  std::int64_t now();              // In nanoseconds since 1970.
+  std::uint64_t random();
+  // Returns a journal key that is the same if this spawn is repeated after a crash, unless it cannot be
+  // repeated.
+  std::optional<std::uint64_t> key_for_child(const std::string& description);
+  std::optional<std::uint64_t> recall_spawn();
+  void record_spawn(std::uint64_t outcome);
+
+  // ---- ticks.cpp; times are in nanoseconds ----
+  Result<void> set_timer(std::string name, std::int64_t delay, std::int64_t period, std::uint64_t method_key,
+                         Writer args);
+  Result<bool> cancel_timer(const std::string& name);
+  void begin_callback(Invocation& tick);  // Of every(). Only its one-way messages are journaled.
+  std::int64_t next_callback_at() const { return next_callback_at_; }  // Snapshots must leave time for calls.
+
+  // If it is set, its result is held while a timer is pending, which the detection of deadlocks must know.
+  std::shared_ptr<void> (*declare_timer)() = nullptr;
+
+  // ---- keys.cpp ----
+  const std::string& key() const { return keys_ != nullptr ? keys_->key() : no_key_; }
+  Result<void> delete_key();  // It takes effect when the running call has ended.
 
   // ---- from the cell ----
   bool may_start(Invocation& call);  // false: the cell is woken when it may
   void before_run();             // a call of a longer run follows: what has gathered for a while is written
   bool begin(Invocation* call);  // false: it is settled
+  void* begin_method(Invocation& call);  // Returns the object, or null if the call has failed.
   void before_wait();
   void finished(Invocation* call);
   void after_runs() { pump(); }
@@ -77,7 +115,6 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   Outbox& outbox() { return outbox_; }
   // Whether the calls that `call` makes to durable actors belong in the outbox.
   bool journals_calls_of(const Invocation* call) const { return call != nullptr && call == running_; }
-  void begin_tick(Invocation& tick) { running_ = &tick; }  // Only its one-way messages are journaled.
 
   // ---- from the journal ----
   void on_appended(std::uint64_t last) override;
@@ -95,12 +132,25 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
     RememberedPtr answer;
     std::uint64_t checksum = 0;
   };
+  // What a constructor and load() have done.
+  struct Construction {
+    bool is_variable = false;  // They have read the clock or random numbers.
+    std::vector<DurableTimer> timers;
+    std::map<std::pair<std::string, std::string>, std::uint64_t> spawns;  // By key and description.
+  };
+  // The losses that the user has allowed for a snapshot.
+  struct Losses {
+    bool unread_end = false, fields = false;
+  };
   class Replay;
   using CallId = std::pair<std::uint64_t, std::uint64_t>;  // The caller and the sequence number.
 
   bool writes(const Invocation& call) const;
   bool has_room_for(const Invocation& call);
   bool refuse(Invocation& call, Error why);  // Returns false.
+  void set_aside(const CallId& call,
+                 Error why);  // Journals that the call has failed for good without running.
+  void remember_set_aside(const CallId& call, RememberedPtr answer);
   bool overtakes_refused(const CallNumber& number);
   bool is_suspect(const Invocation& call);
   bool is_announced(Invocation& call);
@@ -115,19 +165,44 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   void wake_if_gated();
   template <class F>
   void on_lane(F f);
+  const ClassInterface& interface() const;
+  Ref<EncodedCall> after(std::chrono::nanoseconds time, std::function<void()> work);  // Unless it has ended.
+  static void cancel(Ref<EncodedCall>& timer);
+  void begin_recovery(bool is_trial);
+  std::uint64_t recall_or_record(CallValue::Kind kind, std::uint64_t (*make)());
+
+  // ticks.cpp
+  bool may_change_timers() const;
+  void end_construction();
+  void arm_timers();
+  void queue_tick(std::uint64_t id);
+  void end_durable_tick(bool has_run);
+  void set_tick_aside(std::uint64_t id, const Error& why);
+  void persist_ticks();
+
+  // keys.cpp
+  void* object_of_key(Invocation& call);
+  void end_keyed_call();
+  void unload_idle_keys_after(std::int64_t milliseconds);
+
+  // snapshot_trailer.cpp
+  Bytes trailer(const State& state);
+  Result<std::string_view> load_trailer(ImageReader from, bool may_drop);  // Returns the layout.
+  static void translate_answer(Remembered& answer, const MethodMap& to_own, const MethodMap& to_saved);
+  Result<void> translate_timers(const MethodMap& to_own, bool may_drop);
 
   // snapshots.cpp
-  Result<void> load(std::span<const std::byte> image, std::uint64_t at, bool may_discard);
-  Bytes trailer(const State& state) const;
+  Result<void> load(std::span<const std::byte> image, std::uint64_t at, Losses allowed);
+  void request_snapshot_if_old();
   std::uint64_t origin() const { return checksum(std::as_bytes(std::span(&core_.plan().key, 1))); }
   bool is_idle() const;
   void when_idle(Done work);
   void run_idle_work();
   void snapshot_if_due();
   Result<void> save_snapshot();
+  void save_snapshot_then(const Done& done);
   void write_snapshot(const State& state);
   void save_for_hand_over(const Done& finish, std::optional<std::int64_t> outbox_deadline);
-  void start_persisting();
   void snapshot_ended(const Result<void>& outcome);
 
   ActorCell* cell_;  // null: the incarnation has ended
@@ -143,10 +218,8 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   std::deque<Done> idle_work_;
   Invocation* running_ = nullptr;     // The call that may change the state.
   Invocation* unfinished_ = nullptr;  // It is in the journal, and runs before anything else.
-  std::optional<State> unpersisted_;  // Waits for the snapshot in progress.
-  std::function<void()> on_persisted_;
-  Done on_snapshot_;             // For the snapshot in progress.
-  Ref<EncodedCall> hold_timer_;  // Ends the pause after a hand-over.
+  Done on_snapshot_;                  // For the snapshot in progress.
+  Ref<EncodedCall> hold_timer_;       // Ends the pause after a hand-over.
   RememberedPtr empty_answer_ = std::make_shared<Remembered>();
   std::map<std::uint64_t, std::uint64_t> refused_;  // For an outbox, the call that it must send again.
   std::optional<CallId> announced_;
@@ -158,6 +231,33 @@ class DurableActor final : public JournalListener, public std::enable_shared_fro
   bool is_gated_ = false;  // may_start() has held a call back.
   bool replaying_ = false;
   bool ended_ = false;
+  bool is_stopping_ = false;
+  std::uint64_t format_ = kJournalFormat;    // That of the latest kNames.
+  std::int64_t saved_at_ = 0, save_ns_ = 0;  // When save() last ran, and how long it took.
+  CallValues values_;
+  std::optional<Construction> construction_ = Construction();  // It is set while such code runs.
+
+  TimerTable timers_;
+  std::set<std::string> initial_timers_;  // The names of all timers that constructors have set.
+  std::vector<std::uint64_t> method_keys_;
+  Invocation* tick_ = nullptr;  // At most one is in the mailbox or running.
+  std::optional<std::uint64_t> armed_timer_;
+  Ref<EncodedCall> alarm_;
+  std::shared_ptr<void> alarm_declaration_;
+  std::int64_t next_tick_at_ = 0;
+  std::int64_t crashed_before_ = -1;  // A tick that was due by then may have ended the last incarnation.
+
+  bool has_unsaved_ticks_ = false;  // A callback of every() has run since the last snapshot.
+  bool awaits_snapshot_ = false;    // No call may run until the snapshot with such changes is durable.
+  bool has_warned_of_slow_ticks_ = false;
+  std::uint64_t saved_position_ = 0, saved_checksum_ = 0;  // Of the last snapshot that callbacks have caused.
+  std::int64_t next_callback_at_ = 0;
+
+  KeyTable* keys_ = nullptr;  // It is the cell's object, or null for an actor without keys.
+  const std::string no_key_;
+  Invocation* keyed_call_ = nullptr;
+  bool deletes_key_ = false;
+  Ref<EncodedCall> unload_timer_;
 };
 
 }  // namespace troupe

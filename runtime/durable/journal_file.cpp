@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <tuple>
 
 #include "core/config/home.h"
 #include "runtime/durable/stray_journal.h"
@@ -26,11 +27,18 @@ struct Head {
   std::uint64_t magic, actor, key, at, size, body, own;
 };
 
+// It follows the incarnation's number in the lock file.
+struct DurableMark {
+  static constexpr off_t kOffset = 8;
+  std::uint64_t position = 0, sum = 0;
+  std::uint64_t own_sum() const { return checksum(std::as_bytes(std::span(&position, 1)), kJournalMagic); }
+};
+
 std::span<const std::byte> raw(const Head& head) { return std::as_bytes(std::span(&head, 1)); }
 std::uint64_t own_sum(const Head& head) { return checksum(raw(head).first(offsetof(Head, own))); }
 
 Result<Bytes> read_file(const std::string& path, bool& found) {
-  UniqueFd fd(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  UniqueFd fd(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));  // A FIFO must not block a node.
   found = static_cast<bool>(fd);
   if (!fd && errno == ENOENT) return Bytes();
   struct stat info {};
@@ -123,6 +131,26 @@ Result<void> JournalFile::check_fence() const {
                            known, owner_.incarnation));
 }
 
+// It is written after the sync and is not synced itself, so it can be too low, but never too high.
+void JournalFile::note_durable(std::uint64_t position) const {
+  DurableMark mark{position};
+  mark.sum = mark.own_sum();
+  std::ignore = ::pwrite(lock_.get(), &mark, sizeof mark, DurableMark::kOffset);
+}
+
+// The journal alone cannot tell records that were cut off later from a write that never finished.
+Result<void> JournalFile::check_complete(std::uint64_t last) const {
+  DurableMark mark;
+  bool has_mark = ::pread(lock_.get(), &mark, sizeof mark, DurableMark::kOffset) == sizeof mark;
+  if (!has_mark || mark.sum != mark.own_sum() || mark.position <= last) return {};
+  return Error(
+      ErrorKind::internal,
+      fmt::format("{} is truncated or corrupt: it ends with record {}, but records up to {} were "
+                  "acknowledged. Nothing was changed; restore the file, use `troupe durable restore`, or "
+                  "delete {} to continue without those records",
+                  path("journal"), last, mark.position, path("lock")));
+}
+
 Result<void> JournalFile::recover(Recovered& out) {
   for (const char* unfinished : {"snapshot.new", "journal.new"}) ::unlink(path(unfinished).c_str());
   bool there = false;
@@ -171,6 +199,7 @@ Result<void> JournalFile::recover(Recovered& out) {
                              path("journal"), scan.error().message));
   }
   out.last = std::max(out.last, scan->last);
+  if (auto complete = check_complete(out.last); !complete) return complete;
   out.blocks = std::move(scan->blocks);
   size_ = sizeof(Head) + scan->sound;
   journal_.reset(::open(path("journal").c_str(), O_RDWR | O_CLOEXEC));
@@ -247,6 +276,7 @@ Result<void> JournalFile::append(std::span<const std::byte> block) {
   if (auto synced = sync_folder(); !synced) return synced;
   if (auto written = write_all(journal_.get(), block, size_, "journal"); !written) return written;
   size_ += block.size();
+  note_durable(block_last(block));
   return {};
 }
 
@@ -255,6 +285,7 @@ Result<void> JournalFile::snapshot(std::uint64_t at, std::span<const std::byte> 
   Head head{kSnapshotMagic, owner_.actor, owner_.key, at, image.size(), checksum(image), 0};
   head.own = own_sum(head);
   if (auto made = replace("snapshot", raw(head), image, nullptr); !made) return made;
+  note_durable(at);
   return create_journal(at);
 }
 

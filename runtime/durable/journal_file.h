@@ -1,6 +1,7 @@
 // The files of one durable actor, in a folder of its own, private to the user:
 //
 //   lock      held with flock by the incarnation that writes, and its number; an older one is refused
+//             then the position of the last record that is known to be durable
 //   snapshot  the state after some call; replaced whole (written aside, synced, renamed, folder synced)
 //   journal   a header that names the call before the first, then blocks; replaced when a snapshot covers it
 //
@@ -48,6 +49,8 @@ class JournalFile {
       : folder_(std::move(folder)), owner_(owner), io_(&io) {}
   Result<void> lock();
   Result<void> check_fence() const;
+  void note_durable(std::uint64_t position) const;
+  Result<void> check_complete(std::uint64_t last) const;
   Result<void> recover(Recovered& out);
   Result<void> create_journal(std::uint64_t base);
   Result<void> replace(const char* name, std::span<const std::byte> head, std::span<const std::byte> body,

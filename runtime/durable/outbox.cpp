@@ -6,47 +6,21 @@
 
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/codec/conversion.h"
 #include "runtime/call/class_table.h"
+#include "runtime/durable/outbox_call.h"
 #include "runtime/lane/lane.h"
 
 namespace troupe {
 
-struct Outbox::Call : Pooled {
-  static constexpr std::uint64_t kNever = UINT64_MAX;
-
-  void write(ImageWriter& to) const {
-    for (std::uint64_t field : {target.value, caller, sequence, key, std::uint64_t{is_tell}})
-      to.number(field);
-    to.bytes(args);
-  }
-  std::size_t size() const { return 128 + args.size(); }
-  void deliver() {
-    Ref<CallState> state = std::exchange(future, nullptr);
-    if (!state) return;
-    Reader reader(reply->value);
-    if (reply->error)
-      state->fail(*reply->error);
-    else
-      state->finish_from(reader);
-  }
-
-  ActorId target;
-  std::uint64_t caller = 0, sequence = 0, key = 0;
-  bool is_tell = false;
-  Bytes args;
-  // The following are not stored.
-  CallRequest request;
-  HopList chain;
-  std::uint8_t resends = 0;
-  bool is_reported = false;
-  std::uint64_t position = kNever, reply_position = kNever;
-  Ref<CallState> future;
-  Ref<EncodedCall> carrier;
-  RememberedPtr reply;
-};
-
-Outbox::Outbox(Lane& lane, ActorId self, std::uint64_t caller, std::string name, Journal journal)
-    : lane_(lane), self_(self), caller_(caller), name_(std::move(name)), journal_(std::move(journal)) {
+Outbox::Outbox(Lane& lane, ActorId self, std::uint32_t incarnation, std::uint64_t caller, std::string name,
+               Journal journal)
+    : lane_(lane),
+      self_(self),
+      incarnation_(incarnation),
+      caller_(caller),
+      name_(std::move(name)),
+      journal_(std::move(journal)) {
   note(self, true);
 }
 
@@ -58,24 +32,28 @@ bool Outbox::is_temporary(const Error& why) {
   return std::ranges::count(kKinds, why.kind) > 0;
 }
 
-std::optional<std::uint64_t> Outbox::key_of(const CallRequest& request) {
-  if (request.key != 0) return request.key;
-  if (request.method == kPing) return 0;
+std::optional<Outbox::Method> Outbox::method_of(const CallRequest& request) {
+  if (request.key != 0) return Method{request.key, request.signature};
+  if (request.method == kPing) return Method();
   if (request.of == nullptr || request.credit != 0) return std::nullopt;
-  auto [at, is_new] = keys_.try_emplace({request.of, request.method});
+  auto [at, is_new] = methods_.try_emplace({request.of, request.method});
   if (!is_new) return at->second;
   const ClassFace& face = *request.of;
   const ClassInterface* methods =
       face.interface != nullptr ? &face.interface->get() : find_interface(face.name);
-  if (methods != nullptr) at->second = methods->methods.at(request.method).key();
-  return at->second;
+  if (methods == nullptr) return std::nullopt;
+  const MethodSignature& signature = methods->methods.at(request.method);
+  return at->second = Method{signature.key(), signature.can_evolve() ? &signature : nullptr};
 }
 
+// An upgrade can make an actor durable, so an open route knows better than an earlier answer.
 std::optional<bool> Outbox::is_durable(ActorId target) const {
-  if (auto at = targets_.find(target); at != targets_.end()) return at->second.is_durable;
+  auto known = targets_.find(target);
+  if (known != targets_.end() && known->second.is_durable) return true;
   const Route* route = lane_.routes().find(target);
-  if (route == nullptr || (route->state != Route::open && route->state != Route::local)) return std::nullopt;
-  return route->durable;
+  if (route != nullptr && (route->state == Route::open || route->state == Route::local))
+    return route->durable;
+  return known != targets_.end() ? std::optional(false) : std::nullopt;
 }
 
 void Outbox::note(ActorId target, bool is_durable) {
@@ -97,6 +75,7 @@ void Outbox::forget_idle_targets() {
 Outbox::Call& Outbox::enqueue(std::unique_ptr<Call> call) {
   forget_idle_targets();
   Target& target = targets_[call->target];
+  target.is_durable = true;
   if (!std::exchange(target.is_active, true)) active_.push_back(call->target);
   bytes_ += call->size();
   last_sequence_ = std::max(last_sequence_, call->sequence);
@@ -105,19 +84,35 @@ Outbox::Call& Outbox::enqueue(std::unique_ptr<Call> call) {
 
 // ---- the running method ----
 
-bool Outbox::add(ActorId target, std::uint64_t key, std::unique_ptr<QueuedCall>& call, bool is_replaying) {
+void Outbox::Call::deliver() {
+  Ref<CallState> state = std::exchange(future, nullptr);
+  if (!state) return;
+  if (reply->error) return state->fail(*reply->error);
+  auto match = wanted != nullptr ? match_method(*wanted, {"", {*signature}}, {"this build", "the journal"})
+                                 : MethodMatch();
+  if (!match) return state->fail(match.error());
+  Result<Bytes> converted = match->result != nullptr ? match->result->convert(reply->value, true) : Bytes();
+  if (!converted) return state->fail(converted.error());
+  Reader reader(match->result != nullptr ? *converted : reply->value);
+  state->finish_from(reader);
+}
+
+bool Outbox::add(ActorId target, Method method, std::unique_ptr<QueuedCall>& call, bool is_replaying) {
   if (!*is_open_) {
     if (call->state) call->state->fail(Error(ErrorKind::cancelled, "the actor was terminated"));
     return true;
   }
   // A method that skips calls while it is replayed makes only some of them again.
   auto same = std::ranges::find_if(expected_, [&](const Call* one) {
-    return one->target == target && one->key == key && one->is_tell == !call->state;
+    bool has_same_name = one->signature != nullptr && method.signature != nullptr &&
+                         !method.signature->name.empty() && one->signature->name == method.signature->name;
+    return one->target == target && (one->key == method.key || has_same_name) && one->is_tell == !call->state;
   });
   Call* added = nullptr;
   if (same != expected_.end()) {
     added = *same;
     expected_.erase(expected_.begin(), same + 1);
+    if (added->key != method.key && !added->is_tell) added->wanted = method.signature;
   } else if (is_replaying) {
     return false;
   } else {
@@ -125,7 +120,8 @@ bool Outbox::add(ActorId target, std::uint64_t key, std::unique_ptr<QueuedCall>&
     made->target = target;
     made->caller = caller_;
     made->sequence = last_sequence_ + 1;
-    made->key = key;
+    made->key = method.key;
+    made->signature = method.signature;
     made->is_tell = !call->state;
     made->args = std::move(call->args);
     made->request = call->request;
@@ -147,6 +143,7 @@ void Outbox::commit() {
   for (Call* call : staged_) {
     ImageWriter record;
     call->write(record);
+    if (call->signature != nullptr) write_types(*call, record, journaled_signatures_);
     Bytes bytes = record.take();
     call->position = journal_.add({.method = kSend, .args = bytes});
   }
@@ -204,13 +201,15 @@ void Outbox::advance(ActorId id, Target& target) {
     return call->reply_position <= durable_ && std::ranges::count(expected_, call) == 0;
   };
   while (!target.calls.empty() && is_finished(target.calls.front().get())) {
-    retire(*target.calls.front());
+    retire(std::move(target.calls.front()));
     target.calls.pop_front();
     target.sent -= target.sent > 0 ? 1 : 0;
   }
   for (; !target.pause && target.sent < std::min(target.calls.size(), kWindow); ++target.sent) {
     Call& call = *target.calls[target.sent];
     if (call.position > durable_) break;
+    if (!target.barrier) target.barrier = std::make_shared<std::optional<Error>>();
+    if (*target.barrier) break;
     if (target.route == nullptr) target.route = &lane_.routes().add_handle(id);
     if (!call.carrier && !call.reply) send(target, call);
   }
@@ -224,6 +223,7 @@ void Outbox::send(Target& target, Call& call) {
   queued->request = call.request;
   queued->args = call.args;
   queued->chain = call.chain;
+  if (call.sequence > discards_up_to_) queued->barrier = target.barrier;
   queued->state = Ref<CallState>::share(call.carrier.get());
   queued->given_number = {call.caller, call.sequence, target.calls.front()->sequence, call.resends,
                           call.is_tell};
@@ -234,13 +234,22 @@ void Outbox::ended(Call& call, EncodedCall& carrier) {
   auto reply = std::make_shared<Remembered>();
   reply->value = std::move(carrier.value);
   call.carrier = nullptr;
+  Target& target = targets_.at(call.target);
   if (carrier.status() == CallState::kFailed) {
-    const Error& why = carrier.error();
-    Target& target = targets_.at(call.target);
+    Error why = carrier.error();
     if (lane_.stopping()) return;
-    if (target.route->state != Route::dead && is_temporary(why)) return pause(call.target, target, why);
-    reply->error = std::make_unique<const Error>(why);
+    // An upgrade of the receiver may end the mismatch. A method that waits for a result gets the error
+    // instead.
+    bool awaits_upgrade = call.is_tell && why.kind == ErrorKind::mismatch;
+    if (awaits_upgrade && call.sequence <= discards_up_to_) {
+      log(Level::warning, fmt::format("{} discards a message on request: {}", name_, why.message));
+      why.kind = ErrorKind::cancelled;
+    } else if (target.route->state != Route::dead && (awaits_upgrade || is_temporary(why))) {
+      return pause(call.target, target, why);
+    }
+    reply->error = std::make_unique<const Error>(std::move(why));
   }
+  if (!target.pause) target.obstacle.clear();
   ImageWriter record;
   record.answer(*reply);
   Bytes bytes = record.take();
@@ -255,6 +264,8 @@ void Outbox::pause(ActorId id, Target& target, const Error& why) {
   constexpr std::int64_t kWarningIntervalNs = 30'000'000'000;
   target.sent = 0;
   if (target.pause) return;
+  target.obstacle = why.message;
+  report_soon();
   std::int64_t now = steady_ns();
   if (target.warned_at == 0 || now - target.warned_at >= kWarningIntervalNs) {
     target.warned_at = now;
@@ -264,27 +275,22 @@ void Outbox::pause(ActorId id, Target& target, const Error& why) {
   target.pause = EncodedCall::make(lane_, [this, id, &target, is_open = is_open_](EncodedCall&) {
     if (!*is_open || lane_.stopping()) return;
     target.pause = nullptr;
+    target.barrier = nullptr;
     advance(id, target);
   });
   lane_.set_deadline(*target.pause, now + kPauseNs);
 }
 
-// A loss is reported only now, because the report may end the incarnation.
-void Outbox::retire(const Call& call) {
-  bytes_ -= call.size();
-  std::erase(awaited_, &call);
-  const Error* why = call.reply->error.get();
-  // A call is cancelled as stale if it has taken effect before the sender's state was restored.
-  if (!call.is_tell || call.is_reported || why == nullptr || why->kind == ErrorKind::cancelled) return;
-  log(Level::error, fmt::format("a one-way message from {} to actor {} has failed: {}", name_,
-                                to_string(call.target), why->message));
-  if (why->kind != ErrorKind::actor_died && why->kind != ErrorKind::actor_error)
-    lane_.directory().lost(self_, call.target, 1, *why);
+void Outbox::retire(std::unique_ptr<Call> call) {
+  std::erase(awaited_, call.get());
+  if (must_park(*call)) return park(std::move(call));
+  bytes_ -= call->size();
 }
 
 void Outbox::close() {
   if (!std::exchange(*is_open_, false)) return;
   Error why(ErrorKind::cancelled, "the actor was terminated");
+  if (report_) report_->fail(why);
   for (auto& [id, target] : targets_) {
     if (target.pause) target.pause->fail(why);
     for (const auto& call : target.calls) {
@@ -303,64 +309,11 @@ std::optional<Error> Outbox::refusal() const {
   return Error(
       ErrorKind::overloaded,
       fmt::format("{} has {} bytes of calls that other durable actors have not served yet, and the limit "
-                  "is {}",
+                  "is {}; see `troupe durable list`",
                   name_, bytes_, kMaxBytes));
 }
 
 // ---- recovery ----
-
-void Outbox::save(ImageWriter& to) const {
-  std::vector<const Call*> open;
-  for (ActorId id : active_) {
-    for (const auto& call : targets_.at(id).calls) {
-      if (!call->reply) open.push_back(call.get());
-    }
-  }
-  to.number(last_sequence_);
-  to.number(open.size());
-  for (const Call* call : open) call->write(to);
-}
-
-Outbox::Call* Outbox::read_call(ImageReader& from) {
-  auto call = std::make_unique<Call>();
-  for (std::uint64_t* field : {&call->target.value, &call->caller, &call->sequence, &call->key})
-    *field = from.number();
-  call->is_tell = from.number() != 0;
-  auto args = from.bytes();
-  if (!from.good() || (call->caller & kDurableCaller) == 0 || loaded_.contains(call->sequence))
-    return nullptr;
-  call->args.assign(args.begin(), args.end());
-  call->position = 0;
-  call->request.key = call->key;
-  call->request.method = call->key == 0 ? kPing : 0;
-  // A call to itself may have ended the last incarnation, and no route has counted that.
-  call->resends = call->target == self_ ? kResendsBeforeSuspicion : 0;
-  Call& added = enqueue(std::move(call));
-  return loaded_[added.sequence] = &added;
-}
-
-bool Outbox::load(ImageReader& from) {
-  last_sequence_ = from.number();
-  for (std::uint64_t count = from.number(); count > 0; --count) {
-    if (read_call(from) == nullptr) return false;
-  }
-  return from.good();
-}
-
-std::optional<std::uint64_t> Outbox::load_call(std::span<const std::byte> record) {
-  ImageReader from(record);
-  const Call* call = read_call(from);
-  return call != nullptr ? std::optional(call->sequence) : std::nullopt;
-}
-
-bool Outbox::load_reply(std::uint64_t sequence, const JournalContents::Reply& reply) {
-  auto at = loaded_.find(sequence);
-  if (at == loaded_.end()) return false;
-  ImageReader from(reply.bytes);
-  at->second->reply = from.answer();
-  at->second->reply_position = reply.position;
-  return from.good();
-}
 
 bool Outbox::awaits_any(std::span<const std::uint64_t> sequences) const {
   return std::ranges::any_of(sequences, [this](std::uint64_t sequence) {
@@ -373,6 +326,7 @@ void Outbox::start(std::uint64_t durable) {
   // An earlier incarnation has reported their failures.
   for (auto& [sequence, call] : std::exchange(loaded_, {})) call->is_reported = call->reply != nullptr;
   is_started_ = true;
+  if (!parked_.empty()) report_soon();
   on_durable(durable);
 }
 

@@ -14,14 +14,14 @@ Error corrupt_record(std::uint64_t position) {
 }
 
 Result<void> add_names(JournalContents& to, const CallRecord& record, std::uint64_t position) {
-  if (record.sequence > kJournalFormat) {
+  if (record.sequence > kJournalFormatWithValues) {
     return Error(ErrorKind::mismatch, fmt::format("it has format {}, and this release reads formats up to {}",
-                                                  record.sequence, kJournalFormat));
+                                                  record.sequence, kJournalFormatWithValues));
   }
   auto classes = decode_interfaces(record.args);
   if (!classes || classes->size() != 1) return corrupt_record(position);
   to.builds.push_back({std::move(classes->front()), std::nullopt});
-  if (record.sequence == kJournalFormat) to.builds.back().fingerprint = record.floor;
+  if (record.sequence >= kJournalFormat) to.builds.back().fingerprint = record.floor;
   return {};
 }
 
@@ -53,13 +53,20 @@ bool add_record(JournalContents& to, const CallRecord& record, std::uint64_t pos
                     to.suspect && is_same_call(to.suspect->attempt, record) ? to.suspect->count + 1 : 1};
       return true;
     case kAccepted:
-      to.accepted[record.floor] = position;
+      if (record.sequence == kAcceptsDropping)
+        to.dropping_builds.insert(record.floor);
+      else
+        to.accepted[record.floor] = position;
       return true;
+    case kValue:
+      to.values.push_back({static_cast<CallValue::Kind>(record.caller), record.sequence});
+      return open != nullptr && ++open->value_count > 0;
     default:
       to.calls.push_back({.record = record,
                           .position = position,
                           .build = to.builds.empty() ? nullptr : &to.builds.back(),
-                          .first_send = to.sends.size()});
+                          .first_send = to.sends.size(),
+                          .first_value = to.values.size()});
       return open == nullptr && record.method < kFirstMarker;
   }
 }

@@ -7,10 +7,12 @@
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <vector>
 
 #include "runtime/call/interface.h"
+#include "runtime/durable/call_values.h"
 #include "runtime/durable/journal.h"
 
 namespace troupe {
@@ -25,9 +27,13 @@ enum Marker : std::uint16_t {
   kAttempt = 0xfffb,   // The call `caller`, `sequence` is about to run. `floor`: the incarnation.
   kSetAside = 0xfffa,  // The call `caller`, `sequence` will never run. `args`: its reply.
   kAccepted = 0xfff9,  // The user has allowed the build `floor` to replay the earlier calls unchecked.
+  kValue = 0xfff8,     // The latest call has got the value `sequence`. `caller`: its CallValue::Kind.
   kFirstMarker = 0xff00,
 };
-inline constexpr std::uint64_t kJournalFormat = 2;
+// As the `sequence` of kAccepted: the build may drop fields of the snapshot instead.
+inline constexpr std::uint64_t kAcceptsDropping = 1;
+// Only records that follow kNames with the later format include kValue, which release 0.4 does not know.
+inline constexpr std::uint64_t kJournalFormat = 2, kJournalFormatWithValues = 3;
 
 struct JournalContents {
   struct Build {
@@ -42,6 +48,7 @@ struct JournalContents {
     std::uint64_t checksum = 0;
     std::optional<std::span<const std::byte>> set_aside = {};  // The reply.
     std::size_t first_send = 0, send_count = 0;
+    std::size_t first_value = 0, value_count = 0;
 
     bool has_results() const { return build != nullptr && build->fingerprint; }
     // It was waiting for another actor when its incarnation ended.
@@ -62,6 +69,8 @@ struct JournalContents {
   std::vector<std::span<const std::byte>> sends;
   std::map<std::uint64_t, Reply> replies;           // By sequence number.
   std::map<std::uint64_t, std::uint64_t> accepted;  // The latest position for each build.
+  std::vector<CallValue> values;
+  std::set<std::uint64_t> dropping_builds;
   std::optional<Suspect> suspect;
   std::size_t bytes = 0;
 };

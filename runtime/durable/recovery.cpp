@@ -6,6 +6,8 @@
 
 #include "core/base/log.h"
 #include "core/base/throws_error.h"
+#include "core/codec/conversion.h"
+#include "core/telemetry/spans.h"
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/invocation.h"
 #include "runtime/durable/durable_actor.h"
@@ -48,6 +50,7 @@ class DurableActor::Replay {
     if (!unfinished_ || is_set_aside) return;
     const Call& call = contents_.calls.back();
     actor_.outbox_.expect(sends_of(call), UINT64_MAX);
+    actor_.values_.expect(values_of(call));
     actor_.unfinished_ = unfinished_.release();
     actor_.unfinished_->once->number.resends = kResendsBeforeSuspicion;
     cell_.accept_timer(actor_.unfinished_);  // No timer overtakes another.
@@ -117,34 +120,44 @@ class DurableActor::Replay {
     return std::span(sequences_).subspan(call.first_send, call.send_count);
   }
 
-  Result<std::uint16_t> method_of(const Call& call) {
+  std::span<const CallValue> values_of(const Call& call) const {
+    return std::span(contents_.values).subspan(call.first_value, call.value_count);
+  }
+
+  Result<MethodMatch> method_of(const Call& call) {
     if (call.build != nullptr)
       maps_.try_emplace(call.build, call.build->methods, methods_,
                         MethodMap::Names{"the build that wrote it", "this one"});
-    if (auto map = maps_.find(call.build); map != maps_.end()) return map->second(call.record.method);
-    if (call.record.method < methods_.methods.size()) return call.record.method;
+    if (auto map = maps_.find(call.build); map != maps_.end()) return map->second.match(call.record.method);
+    if (call.record.method < methods_.methods.size()) return MethodMatch{call.record.method};
     return Error(ErrorKind::internal, "its method number is invalid");
   }
 
   Result<std::unique_ptr<Invocation>> decode(const Call& call) {
     const CallRecord& record = call.record;
     auto method = method_of(call);
-    if (!method) {
-      return Error(method.error().kind, fmt::format("call {} cannot run in this build: {}", call.position,
-                                                    method.error().message));
+    Result<Bytes> args =
+        !method ? method.error()
+        : method->arguments != nullptr
+            ? method->arguments->convert(record.args, recovery_.consent.discards || call.position < accepted_)
+            : Result<Bytes>(Bytes(record.args.begin(), record.args.end()));
+    if (!args) {
+      return Error(args.error().kind,
+                   fmt::format("call {} cannot run in this build: {}", call.position, args.error().message));
     }
     std::unique_ptr<Invocation> decoded;
     try {
-      Reader reader(record.args);
-      decoded.reset(cell_.table().methods[*method].decode(reader));
+      Reader reader(*args);
+      decoded.reset(cell_.table().methods[method->number].decode(reader));
     } catch (...) {
       return Error(ErrorKind::internal,
                    fmt::format("call {} could not be decoded: {}", call.position, exception_text()));
     }
     decoded->once = std::make_unique<OnceCall>(CallNumber{record.caller, record.sequence, record.floor},
                                                std::span<const std::byte>());
+    decoded->once->args = std::move(*args);  // They may end with a key.
     decoded->once->position = call.position;
-    decoded->method = *method;
+    decoded->method = method->number;
     decoded->one_way = record.one_way;
     decoded->target = cell_.identity().id;
     decoded->incarnation = cell_.identity().incarnation;
@@ -154,7 +167,8 @@ class DurableActor::Replay {
   Result<void> replay(const Call& call) {
     actor_.core_.replayed(call.record, call.position);
     if (call.set_aside) {
-      actor_.core_.remember(call.record.caller, call.record.sequence, ImageReader(*call.set_aside).answer());
+      actor_.remember_set_aside({call.record.caller, call.record.sequence},
+                                ImageReader(*call.set_aside).answer());
       return {};
     }
     auto decoded = decode(call);
@@ -165,6 +179,7 @@ class DurableActor::Replay {
     }
     std::uint16_t method = (*decoded)->method;
     actor_.outbox_.expect(sends_of(call), call.end);
+    actor_.values_.expect(values_of(call));
     actor_.running_ = decoded->release();
     cell_.replay(actor_.running_);
     if (call.end == 0 || call.position < accepted_ || actor_.replayed_checksum_ == call.checksum) return {};
@@ -205,14 +220,7 @@ class DurableActor::Replay {
                           end != nullptr ? ": " + end->message : ""));
     why.actor = cell_.identity().id;
     if (end != nullptr) why.backtrace = end->backtrace;
-    log(Level::error, why.message);
-    auto answer = std::make_shared<Remembered>();
-    answer->error = std::make_unique<const Error>(std::move(why));
-    ImageWriter record;
-    record.answer(*answer);
-    Bytes bytes = record.take();
-    actor_.journal({attempt.caller, attempt.sequence, 0, kSetAside, false, bytes});
-    actor_.core_.remember(attempt.caller, attempt.sequence, std::move(answer));
+    actor_.set_aside({attempt.caller, attempt.sequence}, std::move(why));
     return open != nullptr;
   }
 
@@ -229,26 +237,52 @@ class DurableActor::Replay {
   bool needs_acceptance_ = false, has_diverged_ = false;
 };
 
-Result<void> DurableActor::recover(const Recovered& from, const std::optional<Recovery>& recovery) {
+void DurableActor::begin_recovery(bool is_trial) {
+  is_trial_ = is_trial;
+  if (cell_->identity().partitioning.count > 0) keys_ = static_cast<KeyTable*>(cell_->object());
+}
+
+Result<void> DurableActor::recover(const Recovered& from, const std::optional<Recovery>& recovery,
+                                   std::shared_ptr<Journal> next_journal) {
   auto refusal = [this](const Error& why) {
     return Error(why.kind, fmt::format("the journal of {} cannot be replayed: {}", name_, why.message));
   };
-  is_trial_ = recovery && recovery->is_trial;
+  begin_recovery(recovery && recovery->is_trial);
   auto contents = read_records(from);
   if (!contents) return refusal(contents.error());
-  if (from.snapshot_at != 0 || !from.snapshot.empty()) {
-    if (auto loaded = load(from.snapshot, from.snapshot_at, !is_trial_ || recovery->consent.discards);
-        !loaded)
-      return loaded;
-  }
+  bool has_consent = is_trial_ && recovery->consent.discards;
+  Losses allowed{!is_trial_ || has_consent, has_consent || contents->dropping_builds.contains(build_)};
+  bool has_snapshot = from.snapshot_at != 0 || !from.snapshot.empty();
+  if (auto loaded = has_snapshot ? load(from.snapshot, from.snapshot_at, allowed) : Result<void>(); !loaded)
+    return loaded;
+  // The next incarnation's constructor would get other values.
+  bool needs_first_snapshot = !has_snapshot && construction_->is_variable;
+  end_construction();
   Replay replay(*this, *contents, recovery);
   replaying_ = true;
   Result<void> replayed = replay.run();
   replaying_ = false;
   if (!replayed) return refusal(replayed.error());
+  if (allowed.fields) outbox_.allow_dropping_fields();
   core_.recovered(from.last, contents->bytes);
   replay.finish();
+  if (has_consent) {  // It holds until a snapshot without the dropped data exists.
+    journal({.sequence = kAcceptsDropping, .floor = build_, .method = kAccepted, .args = {}});
+    request_snapshot();
+  }
+  if (recovery && recovery->previous_end && recovery->previous_end->wait_status >= 0)
+    crashed_before_ = telemetry::unix_ns();
+  if (next_journal) {
+    if (unfinished_ != nullptr)
+      return Error(ErrorKind::mismatch,
+                   name_ + " cannot move its journal while one of its calls is unfinished");
+    std::exchange(journal_, std::move(next_journal))->close();
+    core_.drop_open_block();
+    return save_snapshot();
+  }
+  if (needs_first_snapshot && unfinished_ == nullptr) (void)save_snapshot();
   if (!is_trial_) outbox_.start(core_.durable());
+  arm_timers();
   return {};
 }
 
@@ -263,7 +297,10 @@ Result<void> DurableActor::restore(std::span<const std::byte> state_file, const 
                              file->class_name, cell_->table().name));
   }
   std::uint64_t position = std::uint64_t{cell_->identity().incarnation} << kPositionBits;
-  if (auto loaded = load(file->image, position, recovery.consent.discards); !loaded) return loaded;
+  begin_recovery(true);
+  bool may_drop = recovery.consent.discards;
+  if (auto loaded = load(file->image, position, {may_drop, may_drop}); !loaded) return loaded;
+  end_construction();
   if (file->origin != origin() && !outbox_.empty()) {
     return Error(
         ErrorKind::mismatch,
@@ -271,7 +308,6 @@ Result<void> DurableActor::restore(std::span<const std::byte> state_file, const 
         "can restore it; export it again when they have been delivered");
   }
   core_.forget_processes();
-  is_trial_ = true;
   return save_snapshot();
 }
 

@@ -13,19 +13,24 @@
 namespace troupe {
 namespace {
 
-constexpr std::uint64_t kTrailerFormat = 1;
 constexpr std::int64_t kHoldNs = 10'000'000'000;
 
 }  // namespace
 
 Result<DurableActor::State> DurableActor::save() {
   State state;
+  saved_at_ = steady_ns();
   try {
-    state.layout =
-        save_with_layout(state.bytes, [this](Writer& to) { cell_->table().save(cell_->object(), to); });
+    if (keys_ != nullptr)
+      keys_->save(state.bytes);
+    else
+      state.layout =
+          save_with_layout(state.bytes, [this](Writer& to) { cell_->table().save(cell_->object(), to); });
   } catch (...) {
-    return Error(ErrorKind::actor_error, "save() threw: " + exception_text());
+    std::string subject = keys_ != nullptr ? " of the key " + key() : "";
+    return Error(ErrorKind::actor_error, fmt::format("save(){} threw: {}", subject, exception_text()));
   }
+  save_ns_ = steady_ns() - saved_at_;
   if (state.bytes.has_attachments()) {
     return Error(ErrorKind::invalid_argument,
                  "save() wrote an object reference or a GPU tensor, which would not outlive the process");
@@ -33,39 +38,41 @@ Result<DurableActor::State> DurableActor::save() {
   return state;
 }
 
-Bytes DurableActor::trailer(const State& state) const {
-  ImageWriter out;
-  out.number(kTrailerFormat);
-  out.text(state.layout);
-  outbox_.save(out);
-  return out.take();
-}
-
-Result<void> DurableActor::load(std::span<const std::byte> image, std::uint64_t at, bool may_discard) {
+Result<void> DurableActor::load(std::span<const std::byte> image, std::uint64_t at, Losses allowed) {
   auto state = core_.restore(image, at);
   if (!state) return state.error();
-  ImageReader trailer(image.subspan(static_cast<std::size_t>(state->data() - image.data()) + state->size()));
-  std::string_view layout;
-  if (!trailer.rest().empty()) {
-    if (std::uint64_t format = trailer.number(); format != kTrailerFormat) {
-      return Error(ErrorKind::mismatch,
-                   fmt::format("the snapshot of {} has format {}, and this release reads format {}", name_,
-                               format, kTrailerFormat));
-    }
-    layout = trailer.text();
-    if (!outbox_.load(trailer))
-      return Error(ErrorKind::internal, fmt::format("the snapshot of {} is inconsistent", name_));
-  }
+  auto trailer = image.subspan(static_cast<std::size_t>(state->data() - image.data()) + state->size());
+  auto layout = load_trailer(ImageReader(trailer), allowed.fields);
+  if (!layout) return layout.error();
   Reader reader(*state);
+  std::string dropped;
+  Current before = std::exchange(current(), Current{cell_, nullptr});
   try {
-    load_with_layout(reader, layout, [this](Reader& from) { cell_->table().load(cell_->object(), from); });
+    if (keys_ != nullptr) {
+      keys_->load(*state);
+      if (allowed.fields)
+        keys_->drop_unknown_data();
+      else if (is_trial_)
+        keys_->check_layouts();
+      reader.skip(reader.remaining());
+    } else {
+      dropped = load_with_layout(
+          reader, *layout, [this](Reader& from) { cell_->table().load(cell_->object(), from); },
+          allowed.fields);
+    }
   } catch (...) {
-    return Error(ErrorKind::actor_error, name_ + " could not load its snapshot: " + exception_text());
+    current() = before;
+    std::string subject = key().empty() ? "its snapshot" : "the key " + key();
+    return Error(ErrorKind::actor_error,
+                 fmt::format("{} could not load {}: {}", name_, subject, exception_text()));
   }
+  current() = before;
+  if (!dropped.empty())
+    log(Level::warning, fmt::format("{} has dropped {}, which this build lacks", name_, dropped));
   if (reader.remaining() == 0) return {};
   std::string unread =
       fmt::format("load() of {} left {} bytes of the snapshot unread", name_, reader.remaining());
-  if (!may_discard) {
+  if (!allowed.unread_end) {
     return Error(ErrorKind::mismatch,
                  unread +
                      "; to discard that data, use TakeOverOptions::discard_unread_state() "
@@ -93,6 +100,13 @@ void DurableActor::run_idle_work() {
   }
 }
 
+// This limits the time of a replay, and spends at most 1% of the time on save().
+void DurableActor::request_snapshot_if_old() {
+  constexpr std::int64_t kMinIntervalNs = 60'000'000'000, kIntervalPerSave = 100;
+  if (core_.plan().snapshot_ms != 0 || !(core_.has_unsaved_calls() || has_unsaved_ticks_)) return;
+  if (steady_ns() - saved_at_ >= std::max(kMinIntervalNs, kIntervalPerSave * save_ns_)) request_snapshot();
+}
+
 void DurableActor::snapshot_if_due() {
   if (core_.snapshot_due(core_.plan().snapshot_ms != 0 ? steady_ms() : 0) && is_idle()) (void)save_snapshot();
 }
@@ -110,36 +124,65 @@ Result<void> DurableActor::save_snapshot() {
 }
 
 void DurableActor::write_snapshot(const State& state) {
+  if (std::exchange(has_unsaved_ticks_, false)) {
+    awaits_snapshot_ = true;
+    outbox_.commit_unjournaled();
+  }
   core_.snapshot(state.bytes.bytes(), steady_ms(), trailer(state));
+  saved_position_ = core_.last();
+  saved_checksum_ = 0;
+  format_ = kJournalFormat;
   names_due_ = true;
   pump();
 }
 
 void DurableActor::snapshot_ended(const Result<void>& outcome) {
   core_.snapshotted(static_cast<bool>(outcome));
+  // The journal lacks these changes, so the incarnation ends before they can be observed.
+  if (awaits_snapshot_ && !outcome) return on_lost(outcome.error());
+  if (std::exchange(awaits_snapshot_, false)) outbox_.release_unjournaled();
   if (on_snapshot_) std::exchange(on_snapshot_, nullptr)(outcome);
-  start_persisting();
+  if (has_unsaved_ticks_ && outbox_.has_staged() && is_idle()) persist_ticks();
   run_idle_work();
   pump();
   wake_if_gated();
 }
 
-void DurableActor::persist(State state, std::function<void()> done) {
-  unpersisted_ = std::move(state);
-  on_persisted_ = std::move(done);
-  start_persisting();
+void DurableActor::stop_serving() {
+  is_handing_over_ = is_stopping_ = true;
+  cancel(hold_timer_);
+  if (!ended_ && cell_->busy()) end();
 }
 
-void DurableActor::start_persisting() {
-  if (!unpersisted_ || core_.is_snapshotting()) return;
-  outbox_.commit_unjournaled();
-  write_snapshot(*unpersisted_);
-  unpersisted_.reset();
-  on_snapshot_ = [this](const Result<void>& outcome) {
-    if (!outcome) return on_lost(outcome.error());
-    outbox_.release_unjournaled();
-    std::exchange(on_persisted_, nullptr)();
-  };
+void DurableActor::prepare_to_stop(const std::function<void()>& on_saving, Done done) {
+  if (is_trial_ || core_.is_stalled()) return done({});
+  if (core_.is_snapshotting() && !cell_->busy()) on_saving();
+  when_idle([this, on_saving, done = std::move(done)](const Result<void>& is_idle) {
+    if (!is_idle || !(core_.has_unsaved_calls() || has_unsaved_ticks_)) return done(is_idle);
+    on_saving();
+    save_snapshot_then(done);
+  });
+}
+
+void DurableActor::save_snapshot_then(const Done& done) {
+  if (Result<void> begun = save_snapshot())
+    on_snapshot_ = done;
+  else
+    done(begun);
+}
+
+void DurableActor::settle_kept_messages(bool discards, Done done) {
+  when_idle([this, discards, done = std::move(done)](const Result<void>& is_idle) {
+    auto state = is_idle ? save() : is_idle.error();
+    if (!state) return done(state.error());
+    if (discards)
+      outbox_.discard_undeliverable();
+    else
+      outbox_.retry_parked();
+    has_unsaved_ticks_ = true;  // Like a callback's changes, this is not in the journal.
+    write_snapshot(*state);
+    on_snapshot_ = done;
+  });
 }
 
 void DurableActor::hand_over(bool empties_outbox, Done done) {
@@ -176,19 +219,17 @@ void DurableActor::save_for_hand_over(const Done& finish, std::optional<std::int
       };
       return lane_.set_deadline(*EncodedCall::make(lane_, retry), steady_ns() + kPollNs);
     }
-    Result<void> begun = save_snapshot();
-    if (begun)
-      on_snapshot_ = finish;
-    else
-      finish(begun);
+    save_snapshot_then(finish);
   });
 }
 
 void DurableActor::serve() {
   bool was_trial = std::exchange(is_trial_, false);
-  is_handing_over_ = false;
+  is_handing_over_ = is_stopping_;
   if (ended_) return;
   if (was_trial) outbox_.start(core_.durable());
+  arm_timers();
+  snapshot_if_due();
   run_idle_work();
   wake_if_gated();
 }

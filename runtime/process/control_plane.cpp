@@ -6,13 +6,14 @@
 #include <cstdio>
 
 #include "core/base/log.h"
+#include "core/control/background.h"
 #include "core/control/kj_error.h"
-#include "core/control/recovery_wire.h"
 #include "core/control/waits_wire.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
 #include "runtime/process/inspection.h"
 #include "runtime/process/own_program.h"
+#include "runtime/process/pending_messages.h"
 #include "runtime/process/preemption_warning.h"
 #include "runtime/process/state_transfer.h"
 #include "runtime/process/wire_types.h"
@@ -92,6 +93,24 @@ class ControlPlane::Client final : public wire::JobClient::Server {
       context.getResults().setSource(serve_state(std::move(state)));
     });
   }
+  kj::Promise<void> settleMessages(SettleMessagesContext context) override {
+    auto of = context.getParams().getOf();
+    return host().settle_kept_messages({of.getActor()}, of.getIncarnation(),
+                                       context.getParams().getDiscards());
+  }
+  kj::Promise<void> pendingMessages(PendingMessagesContext context) override {
+    if (plane_.hooks_.lanes == nullptr) return kj::READY_NOW;
+    if (!message_inspector_) message_inspector_.emplace(plane_.loop_.timer(), *plane_.hooks_.lanes);
+    return message_inspector_->report().then([this, context](PendingMessages&& pending) mutable {
+      // The losses that a lane has noticed before it responded are in the loop's queue by now.
+      auto [flushed, task] = cross_thread_task<bool>([] { return true; });
+      plane_.loop_.post(std::move(task));
+      return flushed.then([this, context, pending = std::move(pending)](bool) mutable {
+        pending.unsent.insert(plane_.unreported_losses_.begin(), plane_.unreported_losses_.end());
+        write_pending_messages(context.getResults().initPending(), pending);
+      });
+    });
+  }
   kj::Promise<void> waits(WaitsContext context) override {
     return wait_inspector().report().then([context](const WaitReport& report) mutable {
       write_wait_report(context.getResults().initReport(), report);
@@ -121,6 +140,7 @@ class ControlPlane::Client final : public wire::JobClient::Server {
   ControlPlane& plane_;
   Inspection inspection_;
   std::optional<WaitInspector> wait_inspector_;
+  std::optional<MessageInspector> message_inspector_;
 };
 
 ControlPlane::ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks)
@@ -291,20 +311,34 @@ void ControlPlane::spawn_named(SpawnRequest request, std::function<void(ActorId)
       [this, shared, resumed, answered](wire::Session::Client& session) {
         auto call = session.spawnRequest();
         write_spec(call.initActors(1)[0], *shared);
-        return call.send().then(
-            [this, shared, resumed, answered](capnp::Response<wire::Session::SpawnResults> response) {
-              auto spawned = response.getSpawned()[0];
-              if (!response.getKnowsVariables() && !shared->variables.empty()) {
-                unwanted_.add(shared->actor);
-                return answered(head_ignores_variables());
-              }
-              if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
-              if (spawned.getResumed()) resumed({spawned.getActor()});
-              if (spawned.hasFailure())
-                answered(read_failure(spawned.getFailure()));
-              else
-                answered(ActorId{spawned.getActor()});
-            });
+        return call.send().then([this, shared, resumed,
+                                 answered](capnp::Response<wire::Session::SpawnResults> response) {
+          auto spawned = response.getSpawned()[0];
+          if (!response.getKnowsVariables() && !shared->variables.empty()) {
+            unwanted_.add(shared->actor);
+            return answered(head_ignores_variables());
+          }
+          if (!response.getKnowsServices() && shared->partitioning.count > 0) {
+            unwanted_.add(shared->actor);
+            return answered(
+                Error(ErrorKind::mismatch,
+                      "the head runs an older release, which has no actors by key; upgrade the head"));
+          }
+          if (shared->follows_owner && hooks_.services != nullptr) {
+            bool is_older = !response.getKnowsServices();
+            if (!hooks_.services->has_older_head.exchange(is_older) && is_older)
+              log(Level::warning,
+                  "durable children stop when their parent restarts, because the head runs an older release");
+          }
+          if (shared->get_or_create && shared->detached && !spawned.hasFailure())
+            asked_for_[{spawned.getActor()}] = shared;
+          if (spawned.hasWarning()) log(Level::warning, spawned.getWarning().cStr());
+          if (spawned.getResumed()) resumed({spawned.getActor()});
+          if (spawned.hasFailure())
+            answered(read_failure(spawned.getFailure()));
+          else
+            answered(ActorId{spawned.getActor()});
+        });
       },
       [this, shared, answered](const Error& why) {
         unwanted_.add(shared->actor);
@@ -312,7 +346,7 @@ void ControlPlane::spawn_named(SpawnRequest request, std::function<void(ActorId)
       });
 }
 
-void ControlPlane::find(const std::string& name, const std::string& class_name, Answer<ActorId> answer) {
+void ControlPlane::find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer) {
   session_.request(
       [name, class_name, answer](wire::Session::Client& session) {
         auto call = session.findRequest();
@@ -326,7 +360,7 @@ void ControlPlane::find(const std::string& name, const std::string& class_name, 
                 "the actor \"" + name + "\" is a " + state.getClassName().cStr() + ", not a " + class_name));
             return;
           }
-          answer(ActorId{state.getActor()});
+          answer(FoundActor{{state.getActor()}, state.getPartitions(), state.getClassName().cStr()});
         });
       },
       answer);
@@ -344,6 +378,7 @@ void ControlPlane::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
             [this, actor, no_restart, answer](capnp::Response<wire::Session::KillResults> result) {
               // A call made after the kill must not reach it while it is being ended.
               bool dead = no_restart || result.getOver() == kAllIncarnations;
+              if (dead) asked_for_.erase(actor);
               if (dead || result.getOver() > 0)
                 hooks_.incarnation_over(actor, dead ? kAllIncarnations : result.getOver(), nullptr, dead);
               answer(true);
@@ -374,24 +409,6 @@ void ControlPlane::should_give_way(ActorId worker, bool with_gang, Answer<Wanted
     });
   };
   session_.request(ask, answer);
-}
-
-void ControlPlane::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
-                             Answer<bool> answer) {
-  session_.request(
-      [this, actor, consent, timeout, answer](wire::Session::Client& session) {
-        auto call = session.takeOverRequest();
-        call.setActor(actor.value);
-        write_consent(call.initConsent(), consent);
-        call.setTimeoutMs(timeout.count());
-        return call.send().then(
-            [this, actor, answer](capnp::Response<wire::Session::TakeOverResults> result) {
-              // Calls made from now on go to the new one.
-              if (result.getOver() > 0) hooks_.incarnation_over(actor, result.getOver(), nullptr, false);
-              answer(true);
-            });
-      },
-      answer);
 }
 
 void ControlPlane::nodes(Answer<std::vector<NodeSummary>> answer) {

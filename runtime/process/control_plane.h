@@ -9,6 +9,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/cluster/pending_messages.h"
 #include "core/control/executor.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
@@ -43,6 +44,7 @@ class ControlPlane {
     std::function<kj::Promise<kj::Own<OpenedLink>>(const Endpoint&, const LinkIdentity& self, Lane&)> connect;
     std::function<WorkerServant*()> host;  // It returns null in a process that hosts no actors.
     const std::vector<std::unique_ptr<Lane>>* lanes = nullptr;  // Without them, it reports no waits.
+    KnownServices* services = nullptr;
   };
 
   ControlPlane(Executor& loop, LinkIdentity self, Hooks hooks);
@@ -62,9 +64,14 @@ class ControlPlane {
 
   void spawn(std::vector<SpawnRequest> requests);
   void spawn_named(SpawnRequest request, std::function<void(ActorId)> resumed, Answer<ActorId> answer);
-  void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
+  void find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer);
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
+  // These four are in service_requests.cpp.
+  void take_over(const TakeOverRequest& request, const Answer<bool>& answer);
+  void report_kept_messages(ActorId actor, std::uint32_t incarnation, std::uint64_t count,
+                            const std::string& why);
+  void report_lost_messages(const ActorFailure& loss);
+  void ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer);
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
@@ -85,6 +92,7 @@ class ControlPlane {
 
  private:
   class Client;
+  struct TakeOvers;
   struct Waiter {
     Lane* lane;
     std::uint32_t after;
@@ -103,6 +111,7 @@ class ControlPlane {
 
   void told(ActorNews news);                                 // by the head, unasked: of an actor spawned here
   void changed(ActorNews news, std::uint64_t question = 0);  // 0: it was told unasked
+  void continue_take_over(const std::shared_ptr<TakeOvers>& all);
   void answer_waiters(Known& known);
   void ask(ActorId actor, Known& known);
   void ask_failed(ActorId actor, std::uint64_t question, const Error& why);
@@ -130,7 +139,11 @@ class ControlPlane {
   WaitingNotices notices_;
   SpawnQueue spawns_;
   Screen screen_;
+  std::set<ActorId> unreported_losses_;  // The receivers, until the head knows of the loss.
   std::unordered_map<ActorId, Known> known_;
+  // The latest get_or_create request for each detached actor that it has returned. take_over() applies its
+  // options.
+  std::unordered_map<ActorId, std::shared_ptr<const SpawnRequest>> asked_for_;
   std::map<std::pair<ProcessId, std::uint16_t>, std::weak_ptr<const Endpoint>>
       places_;  // one copy for all actors there
   std::size_t sweep_places_at_ = 64;

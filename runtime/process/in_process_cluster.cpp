@@ -26,6 +26,12 @@ constexpr const char* kName = "this program";
           what))));
 }
 
+// Returns 0 unless the actor is the first partition of a keyed service.
+std::uint16_t partitions_of(wire::ActorSpec::Reader spec) {
+  auto partitioning = spec.getOptions().getPartitioning();
+  return partitioning.getIndex() == 0 ? partitioning.getCount() : 0;
+}
+
 }  // namespace
 
 // ---- the worker's calls to its node ----
@@ -57,6 +63,7 @@ class InProcessCluster::Session final : public wire::Session::Server {
   kj::Promise<void> spawn(SpawnContext context) override {
     auto actors = context.getParams().getActors();
     context.getResults().setKnowsVariables(true);  // The worker refuses them, and names the real cause.
+    context.getResults().setKnowsServices(true);
     auto results = context.getResults().initSpawned(actors.size());
     for (unsigned i = 0; i < actors.size(); ++i) {
       results[i].setActor(actors[i].getActor());
@@ -110,7 +117,10 @@ class InProcessCluster::Session final : public wire::Session::Server {
       return kj_exception(Error(ErrorKind::not_found,
                                 fmt::format("actor {} not found", to_string(ActorId{params.getActor()}))));
     std::uint32_t over = at->second->incarnation;
-    of_.ended(at->first, Error(ErrorKind::cancelled, "it was killed"), !params.getNoRestart());
+    Error why(ErrorKind::cancelled, "it was killed");
+    for (std::uint16_t i = 1; i < partitions_of(at->second->read()) && !params.getNoRestart(); ++i)
+      of_.ended(at->first + i, why, true);
+    of_.ended(at->first, why, !params.getNoRestart());
     context.getResults().setOver(at->second->phase == ActorPhase::dead ? kAllIncarnations : over);
     of_.place_waiting();
     return kj::READY_NOW;
@@ -161,6 +171,9 @@ class InProcessCluster::Session final : public wire::Session::Server {
   }
   kj::Promise<void> giveWay(GiveWayContext) override { return kj::READY_NOW; }
   kj::Promise<void> takeOver(TakeOverContext) override { return kj::READY_NOW; }  // There is only one build.
+  kj::Promise<void> keptMessages(KeptMessagesContext) override {
+    return kj::READY_NOW;
+  }  // The actor logs them.
   kj::Promise<void> journalLoad(JournalLoadContext) override { needs_cluster("journals in the store"); }
   // A gang reserves nothing: its actors use the machine's resources like other actors.
   kj::Promise<void> gangCreate(GangCreateContext context) override {
@@ -289,6 +302,13 @@ Result<std::uint64_t> InProcessCluster::spawn(wire::ActorSpec::Reader spec) {
   std::uint64_t id = spec.getActor();
   auto options = spec.getOptions();
   std::string name = options.getName().cStr();
+  // A constructor that runs again gets the child that it has spawned before.
+  for (auto at = actors_.begin(); options.getFollowsOwner() && at != actors_.end(); ++at) {
+    wire::ActorSpec::Reader known = at->second->read();
+    if (known.getOwner() == spec.getOwner() && at->second->phase != ActorPhase::dead &&
+        known.getOptions().getDurability().getKey() == options.getDurability().getKey())
+      return at->first;
+  }
   if (auto taken = names_.find(name); !name.empty() && taken != names_.end()) {
     std::string held = actors_.at(taken->second)->read().getClassName().cStr();
     if (options.getGetOrCreate() && held == spec.getClassName().cStr()) return taken->second;
@@ -310,6 +330,19 @@ Result<std::uint64_t> InProcessCluster::spawn(wire::ActorSpec::Reader spec) {
   if (!name.empty()) names_[name] = id;
   actors_[id] = std::move(actor);
   waiting_.push_back(id);
+  for (std::uint16_t index = 1; index < partitions_of(spec); ++index) {
+    capnp::MallocMessageBuilder copy;
+    copy.setRoot(spec);
+    auto partition = copy.getRoot<wire::ActorSpec>();
+    partition.setActor(id + index);
+    partition.setOwner(id);
+    partition.getOptions().setName("");
+    partition.getOptions().setDetached(false);
+    partition.getOptions().setFollowsOwner(true);
+    partition.getOptions().getPartitioning().setIndex(index);
+    partition.getOptions().getDurability().setKey(options.getDurability().getKey() + index);
+    if (auto spawned = spawn(partition); !spawned) return spawned;
+  }
   return id;
 }
 
@@ -396,7 +429,9 @@ void InProcessCluster::ended(std::uint64_t id, const Error& why, bool may_restar
   notify(id, actor);
   std::vector<std::uint64_t> owned;
   for (auto& [other, one] : actors_) {
-    if (one->read().getOwner() == id && !one->read().getOptions().getDetached()) owned.push_back(other);
+    auto options = one->read().getOptions();
+    bool lives_on = options.getDetached() || (again && options.getFollowsOwner());
+    if (one->read().getOwner() == id && !lives_on) owned.push_back(other);
   }
   for (std::uint64_t other : owned) ended(other, Error(ErrorKind::cancelled, "its owner exited"), false);
   if (again) return;
@@ -423,6 +458,7 @@ void InProcessCluster::write(wire::ActorState::Builder to, std::uint64_t id, Act
   to.setPhase(static_cast<wire::ActorPhase>(actor.phase));
   to.setClassName(actor.read().getClassName());
   to.setDurable(actor.read().getOptions().hasDurability());
+  to.setPartitions(partitions_of(actor.read()));
   if (actor.place) write_endpoint(to.initEndpoint(), *actor.place);
   if (actor.failure && actor.phase != ActorPhase::alive) write_failure(to.initFailure(), *actor.failure);
 }

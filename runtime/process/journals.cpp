@@ -27,6 +27,15 @@ Result<std::string> Journals::prepare(const Durability& plan, const JournalOwner
   return shared;
 }
 
+void Journals::remove(const Durability& plan, ActorId actor) {
+  if (plan.place == Durability::Place::store) return;
+  std::string parent = plan.place == Durability::Place::node ? folder_ : plan.path;
+  thread_->post([directory = parent + "/" + journal_name({actor.value, plan.key})] {
+    JournalFile::remove(directory);
+    return JournalThread::Again();
+  });
+}
+
 void Journals::open(const Durability& plan, const JournalOwner& owner, Done done) {
   if (plan.place == Durability::Place::store) {
     StoreJournal::open(loop_, plane_, owner, std::move(done));

@@ -24,6 +24,7 @@ class Journals {
       : loop_(loop), plane_(plane), folder_(std::move(folder)) {}
 
   void open(const Durability& plan, const JournalOwner& owner, Done done);
+  void remove(const Durability& plan, ActorId actor);  // The head removes a journal in the store.
 
  private:
   Result<std::string> prepare(const Durability& plan, const JournalOwner& owner);

@@ -1,10 +1,9 @@
-// Delays a driver's exit for its last one-way messages to actors that outlive it. Such messages stay in this
-// process until their actor has been located or created.
+// Delays a driver's exit for the last one-way messages from it and its workers to actors whose state outlives
+// it. Such messages stay in their senders until their actor has been located or created.
 //
 // Owner: the process. Any thread.
 #pragma once
 
-#include <chrono>
 #include <mutex>
 #include <unordered_set>
 
@@ -12,20 +11,18 @@
 
 namespace troupe {
 
-class Lane;
+class Participant;
 
 class LastMessages {
  public:
-  void spawned_detached(ActorId actor);
-  // Call it from another thread while the lane runs. Messages that are not sent in time are logged. If their
-  // actor is known to outlive the driver, an exit status of 0 becomes 1.
-  void flush(Lane& lane);
+  void outlives_driver(ActorId actor);  // It concerns an actor that this process has spawned.
+  // Call it from another thread while the lanes run. Messages that are not sent in time are logged, and an
+  // exit status of 0 becomes 1.
+  void flush(Participant& participant);
 
  private:
-  bool is_detached(ActorId actor);
-
   std::mutex mutex_;
-  std::unordered_set<ActorId> detached_;  // at most kActorsPerProcess
+  std::unordered_set<ActorId> outliving_;  // at most kActorsPerProcess
 };
 
 }  // namespace troupe

@@ -2,10 +2,12 @@
 
 #include <capnp/message.h>
 #include <capnp/serialize.h>
+#include <fmt/core.h>
 #include <zlib.h>
 #include <algorithm>
 
 #include "core/auth/claim.h"
+#include "core/base/log.h"
 #include "core/cluster/release.h"
 #include "core/control/address.h"
 #include "core/control/kj_error.h"
@@ -80,7 +82,18 @@ Interfaces interfaces_for(bool wants_types) {
 }
 
 std::string classes_for_other_build(std::uint32_t callers_protocol, bool wants_types) {
-  std::string classes = encode_interfaces(interfaces_for(wants_types));
+  Interfaces all = interfaces_for(wants_types);
+  std::string classes = encode_interfaces(all);
+  if (classes.size() > kMostClasses && !wants_types) {
+    log(Level::warning,
+        fmt::format("the description of this program's shared classes takes {} bytes and the limit is "
+                    "{}, so other builds must have exactly its fields to call it",
+                    classes.size(), kMostClasses));
+    for (ClassInterface& one : all) {
+      for (MethodSignature& method : one.methods) method.takes_schema = method.gives_schema = "";
+    }
+    classes = encode_interfaces(all);
+  }
   // Release f7f83ad would ignore the list and call methods by its own numbers. Its hello equals that of
   // ff7d47d, but only f7f83ad rejects a welcome of this size.
   if (callers_protocol == 0) classes.resize(std::max<std::size_t>(classes.size(), kMaxHello));

@@ -107,6 +107,7 @@ ControlPlane::Hooks Participant::hooks() {
   hooks.connect = outside_.connect;
   hooks.host = [this] { return host_; };
   hooks.lanes = &lanes_;
+  hooks.services = &services_;
   return hooks;
 }
 
@@ -134,9 +135,9 @@ void Participant::fail_owner(ActorId owner, Error why) {
 // ---- requests ----
 
 // Actors and groups are numbered alike, each with a counter of its own.
-ActorId Participant::next_number(std::atomic<std::uint64_t>& counter) {
-  std::uint64_t n = counter.fetch_add(1) + 1;
-  if (n > kActorsPerProcess) {
+ActorId Participant::next_number(std::atomic<std::uint64_t>& counter, std::uint64_t count) {
+  std::uint64_t n = counter.fetch_add(count) + 1;
+  if (n + count - 1 > kActorsPerProcess) {
     throw ThrowsError(
         Error(ErrorKind::overloaded,
               fmt::format("this process has reached the limit of {} actors and groups that it can create",
@@ -179,10 +180,15 @@ void Participant::want(Wanted one) {
 }
 
 void Participant::supervise(SpawnRequest& request) {
-  if (request.detached)
-    supervisor_->disown(request.actor);
-  else if (request.owner || request.on_failure || request.kept)
-    supervisor_->own(request.actor, request.owner, std::move(request.on_failure), std::move(request.kept));
+  for (std::uint16_t i = 0; i < request.id_count(); ++i) {
+    ActorId actor{request.actor.value + i};
+    if (request.detached)
+      supervisor_->disown(actor);
+    else if (request.owner || request.on_failure || request.kept)
+      supervisor_->own(actor, request.owner, request.on_failure, request.kept);
+  }
+  request.on_failure = nullptr;
+  request.kept = nullptr;
 }
 
 ActorId Participant::spawn(SpawnRequest request) {
@@ -192,7 +198,9 @@ ActorId Participant::spawn(SpawnRequest request) {
 }
 
 ActorId Participant::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
-  ActorId asked = request.actor = next_number(spawned_);
+  ActorId asked = request.actor = next_number(spawned_, request.id_count());
+  if (auto known = services_.find(request.name))
+    services_.forget(known->id);  // The name may get a new service.
   post([this, request = std::move(request), answer = std::move(answer)]() mutable {
     flush_spawns();
     // A stopped actor that the spawn resumes keeps its own ID, and is supervised like a new one.
@@ -201,8 +209,10 @@ ActorId Participant::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
       supervise(request);
     };
     supervise(request);
-    auto answered = [this, asked = request.actor, answer = std::move(answer)](Result<ActorId> which) {
-      if (!which || *which != asked) supervisor_->forget(asked);
+    auto answered = [this, asked = request.actor, count = request.id_count(),
+                     answer = std::move(answer)](Result<ActorId> which) {
+      for (std::uint16_t i = 0; i < count && (!which || *which != asked); ++i)
+        supervisor_->forget({asked.value + i});
       answer(std::move(which));
     };
     plane_->spawn_named(std::move(request), std::move(resumed), std::move(answered));
@@ -210,11 +220,16 @@ ActorId Participant::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
   return asked;
 }
 
-void Participant::find(const std::string& name, const std::string& class_name, Answer<ActorId> answer) {
-  post([this, name, class_name, answer = std::move(answer)] { plane_->find(name, class_name, answer); });
+void Participant::find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer) {
+  auto remember = [this, name, answer = std::move(answer)](Result<FoundActor> found) {
+    if (found && found->partitions > 0) services_.add(name, *found);
+    answer(std::move(found));
+  };
+  post([this, name, class_name, remember] { plane_->find(name, class_name, remember); });
 }
 
 void Participant::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
+  if (no_restart) services_.forget(actor);
   post([this, actor, no_restart, answer = std::move(answer)] {
     flush_spawns();
     plane_->kill(actor, no_restart, answer);
@@ -231,10 +246,30 @@ void Participant::should_give_way(ActorId worker, bool with_gang, Answer<WantedW
   });
 }
 
-void Participant::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
-                            Answer<bool> answer) {
-  post([this, actor, consent, timeout, answer = std::move(answer)] {
-    plane_->take_over(actor, consent, timeout, answer);
+void Participant::take_over(const TakeOverRequest& request, Answer<bool> answer) {
+  post([this, request, answer = std::move(answer)] { plane_->take_over(request, answer); });
+}
+
+void Participant::ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer) {
+  if (spawned_ == 0) return answer({});
+  post([this, answer] { plane_->ask_for_messages_of_workers(answer); });
+}
+
+void Participant::check_incarnation(ActorId actor, std::uint32_t incarnation) {
+  post([this, actor, incarnation] {
+    if (!checked_actors_.insert(actor).second) return;
+    plane_->describe(actor, std::nullopt, [this, actor, incarnation](const Result<ActorNews>& news) {
+      checked_actors_.erase(actor);
+      if (news && (news->incarnation > incarnation || news->phase == ActorPhase::dead))
+        hooks().incarnation_over(actor, incarnation, news->failure, false);
+    });
+  });
+}
+
+void Participant::keeps_messages(ActorId actor, std::uint32_t incarnation, std::uint64_t count,
+                                 const std::string& why) {
+  post([this, actor, incarnation, count, why] {
+    plane_->report_kept_messages(actor, incarnation, count, why);
   });
 }
 
@@ -304,6 +339,7 @@ void Participant::leave_group(std::uint64_t group, ActorId actor, std::uint32_t 
 }
 
 void Participant::observed(ActorId actor, std::uint32_t incarnation) {
+  services_.forget(actor);
   post([this, actor, incarnation] { supervisor_->observed(actor, incarnation); });
 }
 
@@ -322,7 +358,11 @@ void Participant::flush_losses() {
   }
   for (auto& [who, loss] : losses) {
     auto [sender, target] = who;
-    supervisor_->lost(sender, {target, plane_->class_of(target), std::move(loss.second), loss.first});
+    ActorFailure failure{target, plane_->class_of(target), std::move(loss.second), loss.first};
+    // The failure of a function's worker is hidden from the program, which simply gets another worker.
+    if (host_ != nullptr && host_->runs_functions(sender) && !supervisor_->handles_losses(sender, target))
+      plane_->report_lost_messages(failure);
+    supervisor_->lost(sender, std::move(failure));
   }
 }
 

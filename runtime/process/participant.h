@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,9 +45,12 @@ class Participant final : public Directory {
   const LinkIdentity& identity() const { return self_; }
   ActorId spawn(SpawnRequest request);
   ActorId spawn_named(SpawnRequest request, Answer<ActorId> answer);  // the number it asks for
-  void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
+  void find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer);
+  const KnownServices& known_services() const { return services_; }
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
+  void take_over(const TakeOverRequest& request, Answer<bool> answer);
+  // As Session.pendingMessages. Nothing is pending if the head cannot tell.
+  void ask_for_messages_of_workers(const std::function<void(PendingMessages)>& answer);
   void lend_cpus(ActorId actor, bool on);
   void should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer);
   void nodes(Answer<std::vector<NodeSummary>> answer);
@@ -66,6 +70,9 @@ class Participant final : public Directory {
   void ask_if_durable(ActorId actor, const std::function<void(Result<bool>)>& answer) override;
   void observed(ActorId actor, std::uint32_t incarnation) override;
   void lost(ActorId sender, ActorId target, std::uint64_t count, const Error& why) override;
+  void check_incarnation(ActorId actor, std::uint32_t incarnation) override;
+  void keeps_messages(ActorId actor, std::uint32_t incarnation, std::uint64_t count,
+                      const std::string& why) override;
   ProcessId self() const override { return self_.process; }
   Lane* lane_at(std::uint16_t index) override;
 
@@ -84,7 +91,7 @@ class Participant final : public Directory {
   void flush_spawns();
   void flush_losses();
   void supervise(SpawnRequest& request);
-  ActorId next_number(std::atomic<std::uint64_t>& counter);
+  ActorId next_number(std::atomic<std::uint64_t>& counter, std::uint64_t count = 1);  // Returns the first.
   ControlPlane::Hooks hooks();
   Supervisor::Hooks supervision();
   void fail_owner(ActorId owner, Error why);
@@ -97,6 +104,8 @@ class Participant final : public Directory {
   WorkerServant* host_ = nullptr;
   std::vector<std::unique_ptr<Lane>> lanes_;
   std::atomic<std::uint64_t> spawned_{0}, groups_{0};
+  KnownServices services_;
+  std::set<ActorId> checked_actors_;  // check_incarnation() awaits the head for these.
 
   std::mutex mutex_;            // guards what follows
   std::vector<Wanted> wanted_;  // in the order in which it was asked for

@@ -134,7 +134,7 @@ class Process::Impl {
   void run_driver(const Token& token, bool in_process, std::promise<Result<void>>& ready);
   void end_inner_actors();
   void see_messages_off() {
-    if (!inner && !failed) last_messages.flush(*participant.lanes().front());
+    if (!inner && !failed) last_messages.flush(participant);
   }
   void leave();  // in order, while their lanes run
   DriverSession::Hooks way_to_head();
@@ -518,23 +518,26 @@ Lane& Process::default_lane() {
 ActorId Process::spawn(SpawnRequest request) {
   bool detached = request.detached;
   ActorId actor = impl_->participant.spawn(std::move(request));
-  if (detached) impl_->last_messages.spawned_detached(actor);
+  if (detached) impl_->last_messages.outlives_driver(actor);
   return actor;
 }
 
 void Process::spawn_named(SpawnRequest request, Answer<ActorId> answer) {
-  if (request.detached) {
-    answer = [this, answer](Result<ActorId> actor) {
-      if (actor) impl_->last_messages.spawned_detached(*actor);
+  if (request.detached || (request.durability && !request.name.empty())) {
+    answer = [this, answer, count = request.id_count()](Result<ActorId> actor) {
+      for (std::uint16_t i = 0; actor && i < count; ++i)
+        impl_->last_messages.outlives_driver({actor->value + i});
       answer(std::move(actor));
     };
   }
   impl_->participant.spawn_named(std::move(request), std::move(answer));
 }
 
-void Process::find(const std::string& name, const std::string& class_name, Answer<ActorId> answer) {
+void Process::find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer) {
   impl_->participant.find(name, class_name, std::move(answer));
 }
+
+const KnownServices& Process::known_services() const { return impl_->participant.known_services(); }
 
 void Process::kill(ActorId actor, bool no_restart, Answer<bool> answer) {
   impl_->participant.kill(actor, no_restart, std::move(answer));
@@ -543,9 +546,8 @@ void Process::lend_cpus(ActorId actor, bool on) { impl_->participant.lend_cpus(a
 void Process::should_give_way(ActorId worker, bool with_gang, Answer<WantedWorkers> answer) {
   impl_->participant.should_give_way(worker, with_gang, std::move(answer));
 }
-void Process::take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout,
-                        Answer<bool> answer) {
-  impl_->participant.take_over(actor, consent, timeout, std::move(answer));
+void Process::take_over(const TakeOverRequest& request, Answer<bool> answer) {
+  impl_->participant.take_over(request, std::move(answer));
 }
 
 void Process::nodes(Answer<std::vector<NodeSummary>> answer) { impl_->participant.nodes(std::move(answer)); }

@@ -5,6 +5,7 @@
 // All members may be called by any thread.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <functional>
 #include <memory>
@@ -22,6 +23,7 @@
 #include "runtime/lane/lane.h"
 #include "runtime/process/actor_failure.h"
 #include "runtime/process/gang.h"
+#include "runtime/process/known_services.h"
 
 namespace troupe {
 
@@ -42,11 +44,22 @@ struct SpawnRequest {
   std::string node;
   int max_restarts = 0;
   std::optional<Durability> durability;
+  KeyPartitioning partitioning;
+  bool follows_owner = false;       // As in wire::ActorOptions.
   std::int64_t restart_window = 0;  // milliseconds, 0: the actor's life
   GangSeat seat;
   ActorId owner;
   FailureHandler on_failure;
   std::shared_ptr<const void> kept;  // It is released when the actor is dead for good.
+
+  std::uint16_t id_count() const { return std::max<std::uint16_t>(partitioning.count, 1); }
+};
+
+struct TakeOverRequest {
+  ActorId actor;
+  Consent consent = {};
+  std::chrono::milliseconds timeout{0};  // With 0, the head's default applies.
+  bool replaces_arguments = false;
 };
 
 struct NodeSummary {
@@ -109,10 +122,11 @@ class Process {
   // The same, answered when the record is durable: names that are taken, get-or-create.
   void spawn_named(SpawnRequest request, Answer<ActorId> answer);
   // invalid_argument when the actor of that name is of another class. An empty class name matches all.
-  void find(const std::string& name, const std::string& class_name, Answer<ActorId> answer);
+  void find(const std::string& name, const std::string& class_name, Answer<FoundActor> answer);
+  const KnownServices& known_services() const;  // Those that find() has found.
   void kill(ActorId actor, bool no_restart, Answer<bool> answer);
-  // Its next incarnations come from this process's job. A timeout of 0 is the head's default.
-  void take_over(ActorId actor, Consent consent, std::chrono::milliseconds timeout, Answer<bool> answer);
+  // Its next incarnations come from this process's job. So do those of its followers.
+  void take_over(const TakeOverRequest& request, Answer<bool> answer);
   // An actor of this process waits, and its CPUs may be others' meanwhile; or no longer.
   void lend_cpus(ActorId actor, bool on);
   // As Session.giveWay (core/protocol/cluster.capnp).

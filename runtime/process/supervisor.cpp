@@ -49,12 +49,16 @@ void Supervisor::died(ActorFailure failure, std::uint32_t incarnation) {
               }));
 }
 
+FailureHandler Supervisor::handler_of_losses(ActorId sender, ActorId target) const {
+  if (auto at = owned_.find(target); at != owned_.end() && at->second.owner == sender && at->second.handler)
+    return at->second.handler;
+  auto at = handlers_.find(sender);
+  return at != handlers_.end() ? at->second : nullptr;
+}
+
 void Supervisor::lost(ActorId sender, ActorFailure failure) {
-  FailureHandler handler;
-  if (auto at = owned_.find(failure.actor); at != owned_.end() && at->second.owner == sender)
-    handler = at->second.handler;
-  if (auto at = handlers_.find(sender); !handler && at != handlers_.end()) handler = at->second;
-  if (handler) return run(sender, std::move(handler), failure);
+  if (FailureHandler handler = handler_of_losses(sender, failure.actor))
+    return run(sender, std::move(handler), failure);
   escalate(sender, failure, nullptr);
 }
 

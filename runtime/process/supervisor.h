@@ -56,6 +56,9 @@ class Supervisor {
   // One-way messages of `sender` (0: the driver). Its handler of that actor is told, if it owns it, else its
   // handler for all; without one it fails.
   void lost(ActorId sender, ActorFailure failure);
+  bool handles_losses(ActorId sender, ActorId target) const {
+    return handler_of_losses(sender, target) != nullptr;
+  }
   // It ended here: what it owns ends as well, by the head's word, and concerns nobody.
   void owner_ended(ActorId owner);
 
@@ -66,6 +69,7 @@ class Supervisor {
     bool ours = true;
     std::shared_ptr<const void> kept = {};
   };
+  FailureHandler handler_of_losses(ActorId sender, ActorId target) const;
   void run(ActorId owner, FailureHandler handler, const ActorFailure& failure);
   void escalate(ActorId owner, const ActorFailure& failure, const Error* handler_threw);
 

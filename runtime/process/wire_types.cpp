@@ -12,6 +12,7 @@ ActorNews read_news(wire::ActorState::Reader from) {
   out.infeasible = from.getInfeasible();
   out.durable = from.getDurable();
   out.is_stopped = from.getStopped();
+  out.partitions = from.getPartitions();
   if (from.hasEndpoint()) out.place = std::make_shared<const Endpoint>(read_endpoint(from.getEndpoint()));
   if (from.hasFailure()) out.failure = std::make_shared<const Error>(read_failure(from.getFailure()));
   out.class_name = from.getClassName().cStr();
@@ -31,6 +32,8 @@ void write_spec(wire::ActorSpec::Builder to, const SpawnRequest& request) {
   options.setNode(request.node.c_str());
   options.setMaxRestarts(request.max_restarts);
   if (request.durability) write_durability(options.initDurability(), *request.durability);
+  if (request.partitioning.count > 0) write_partitioning(options.initPartitioning(), request.partitioning);
+  options.setFollowsOwner(request.follows_owner);
   options.setRestartWindow(request.restart_window);
   options.setShared(request.shared);
   options.setPinned(request.pinned);

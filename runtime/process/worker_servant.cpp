@@ -17,6 +17,7 @@
 #include "runtime/lane/lane.h"
 #include "runtime/process/supervisor.h"
 #include "runtime/process/wire_types.h"
+#include "runtime/waits/declared_waits.h"
 #include "runtime/worker/actor_variables.h"
 #include "runtime/worker/own_actor.h"
 
@@ -60,35 +61,21 @@ class Ending final : public Runnable {
 
 }  // namespace
 
-// An actor on its way to its lane.
-struct WorkerServant::Making {
-  std::uint16_t lane;
-  const ClassTable& table;
-  ActorIdentity identity;
-  std::vector<std::byte> args;
-  std::optional<Durability> plan;
-  OpenedJournal journal;                       // of a durable one
-  std::shared_ptr<std::atomic<bool>> dropped;  // nobody wants it any more
-  std::uint64_t fingerprint = 0;
-  std::optional<Recovery> recovery = {};
-  Bytes restored = {};  // The exported state, if the recovery restores one.
-
-  Result<void> build(ActorCell& cell, Lane& here, DurableActor::Lost lost) {
-    Reader reader(args);
-    auto made = cell.construct(reader);
-    if (!plan) return made;
-    if (!made) {
-      journal.journal->close();
-      return made;
-    }
-    auto durable = std::make_shared<DurableActor>(cell, here, *plan, std::move(journal.journal),
-                                                  std::move(lost), fingerprint);
-    cell.make_durable(durable);
-    auto recovered = std::move(journal.recovered);
-    if (recovery && recovery->restores) return durable->restore(std::exchange(restored, {}), *recovery);
-    return durable->recover(*recovered, recovery);
+Result<void> WorkerServant::Making::build(ActorCell& cell, Lane& here,
+                                          std::function<void(const Error&)> lost) {
+  cell.may_drop_fields = !recovery || !recovery->is_trial || recovery->consent.discards;
+  if (plan) {
+    cell.make_durable(std::make_shared<DurableActor>(cell, here, *plan, std::move(journal.journal),
+                                                     std::move(lost), fingerprint));
+    cell.durable()->declare_timer = &declare_timer;
   }
-};
+  Reader reader(args);
+  if (auto made = cell.construct(reader); !made || !plan) return made;
+  if (cell.durable()->has_ended()) return Error(ErrorKind::cancelled, "it was stopped in its constructor");
+  auto recovered = std::move(journal.recovered);
+  if (recovery && recovery->restores) return cell.durable()->restore(std::exchange(restored, {}), *recovery);
+  return cell.durable()->recover(*recovered, recovery, std::move(next_journal));
+}
 
 class WorkerServant::Server final : public wire::Worker::Server {
  public:
@@ -98,9 +85,10 @@ class WorkerServant::Server final : public wire::Worker::Server {
     return kj::READY_NOW;
   }
   kj::Promise<void> destroy(DestroyContext context) override {
+    kj::Vector<kj::Promise<void>> stopped;
     for (auto actor : context.getParams().getActors())
-      host_.destroy({actor.getActor()}, actor.getIncarnation());
-    return kj::READY_NOW;
+      stopped.add(host_.stop({actor.getActor()}, actor.getIncarnation()));
+    return kj::joinPromises(stopped.releaseAsArray());
   }
   kj::Promise<void> newSession(NewSessionContext context) override {
     host_.plane_.use_session(context.getParams().getSession());
@@ -164,7 +152,9 @@ void WorkerServant::place(wire::Placement::Reader placement) {
   identity.job = {placement.getJob()};
   identity.node = {start_.node};
   identity.node_name = start_.node_name;
-  identity.name = spec.getOptions().getName().cStr();
+  identity.partitioning = read_partitioning(spec.getOptions());
+  bool is_keyed = identity.partitioning.count > 0;
+  identity.name = is_keyed ? identity.partitioning.service : spec.getOptions().getName().cStr();
   for (auto gpu : placement.getGpus()) identity.gpus.push_back(gpu);
   for (auto amount : spec.getOptions().getResources()) {
     if (amount.getName() == "cpu")
@@ -190,7 +180,11 @@ void WorkerServant::place(wire::Placement::Reader placement) {
     }
     set_own_variables(std::move(variables));
   }
-  if (hosted_.count(identity.id)) return;  // a repeated request
+  if (auto known = hosted_.find(identity.id); known != hosted_.end()) {
+    if (known->second.incarnation >= identity.incarnation) return;  // a repeated request
+    destroy(identity.id, known->second.incarnation);                // It is still taking its last snapshot.
+  }
+  if (is_keyed) table = &KeyTable::partition_class(*table);
   // With in_process(), the first lane is the program's.
   if (start_.isolation == 0 && !lanes_.front()->drivable())
     set_own_actor(std::make_shared<ActorIdentity>(identity));
@@ -198,41 +192,16 @@ void WorkerServant::place(wire::Placement::Reader placement) {
   std::uint16_t lane = static_cast<std::uint16_t>(next_lane_++ % lanes_.size());
   if (lanes_.front()->drivable() && hosted_.size() < lanes_.size() - 1) lane = unused_lane();
   auto dropped = std::make_shared<std::atomic<bool>>(false);
-  hosted_[identity.id] = {lane, identity.incarnation, dropped};
+  hosted_[identity.id] = {lane, identity.incarnation, dropped, table};
   auto making = std::make_shared<Making>(
       Making{lane, *table, std::move(identity), {}, {}, {}, dropped, plane_.self().fingerprint});
   auto args = spec.getArgs();
   making->args.resize(args.size());
   if (args.size() != 0) std::memcpy(making->args.data(), args.begin(), args.size());
+  if (placement.hasRecovery()) making->recovery = read_recovery(placement.getRecovery());
   if (!spec.getOptions().hasDurability()) return make(std::move(making));
   making->plan = read_durability(spec.getOptions().getDurability());
-  if (placement.hasRecovery()) making->recovery = read_recovery(placement.getRecovery());
-  const ActorIdentity& who = making->identity;
-  JournalOwner owner{who.id.value, making->plan->key, who.incarnation, placement.getServed(),
-                     placement.getRecovery().getRestores()};
-  opening_.insert({who.id, who.incarnation});
-  auto open = [this, making](Result<OpenedJournal> opened) {
-    const ActorIdentity& who = making->identity;
-    bool wanted = opening_.erase({who.id, who.incarnation}) > 0;
-    if (!wanted) {
-      if (opened) opened->journal->close();
-    } else if (!opened) {
-      report_failed(who.id, who.incarnation, opened.error());
-    } else {
-      making->journal = std::move(*opened);
-      make(making);
-    }
-  };
-  if (!owner.replaces) return journals_.open(*making->plan, owner, open);
-  auto fetched = [this, making, owner, open](Bytes&& state) {
-    making->restored = std::move(state);
-    journals_.open(*making->plan, owner, open);
-  };
-  loop_.spawn(
-      "fetching a state to restore",
-      fetch_state_to_restore(who.id, who.incarnation).then(kj::mv(fetched), [open](kj::Exception&& failure) {
-        open(error_of(failure));
-      }));
+  open_journals(making, placement.getServed());
 }
 
 // Constructors are user code and may block: they run in their turn on the lane, not among the tasks.
@@ -256,8 +225,8 @@ void WorkerServant::make(std::shared_ptr<Making> making) {
       else
         cell->release();
       auto report = [&host = host_, lane = making_->lane, id, incarnation,
-                     is_trial =
-                         making_->recovery && making_->recovery->is_trial](const Result<void>& outcome) {
+                     is_trial = making_->plan && making_->recovery &&
+                                making_->recovery->is_trial](const Result<void>& outcome) {
         host.loop_.post([&host, lane, id, incarnation, is_trial,
                          failure = outcome ? nullptr : std::make_shared<const Error>(outcome.error())] {
           if (failure) return host.lose(id, incarnation, *failure);
@@ -310,7 +279,12 @@ void WorkerServant::destroy(ActorId actor, std::uint32_t incarnation) {
 kj::Promise<void> WorkerServant::end_all() {
   std::vector<std::pair<ActorId, std::uint32_t>> all;
   for (auto& [actor, hosted] : hosted_) all.emplace_back(actor, hosted.incarnation);
-  for (auto [actor, incarnation] : all) destroy(actor, incarnation);
+  kj::Vector<kj::Promise<void>> stopped;
+  for (auto [actor, incarnation] : all) stopped.add(stop(actor, incarnation));
+  return kj::joinPromises(stopped.releaseAsArray()).then([this] { return finish_exit(); });
+}
+
+kj::Promise<void> WorkerServant::finish_exit() {
   return farewell_->done().then([this]() -> kj::Promise<void> {
     std::cout.flush();
     std::fflush(nullptr);
@@ -332,6 +306,11 @@ std::uint16_t WorkerServant::unused_lane() const {
   std::vector<bool> is_used(lanes_.size());
   for (const auto& [id, hosted] : hosted_) is_used[hosted.lane] = true;
   return static_cast<std::uint16_t>(std::find(is_used.begin() + 1, is_used.end(), false) - is_used.begin());
+}
+
+bool WorkerServant::runs_functions(ActorId actor) const {
+  auto at = hosted_.find(actor);
+  return at != hosted_.end() && std::string_view(at->second.table->name) == "functions";
 }
 
 Lane* WorkerServant::lane_of(ActorId actor) const {

@@ -10,6 +10,7 @@
 
 #include "core/control/executor.h"
 #include "core/protocol/cluster.capnp.h"
+#include "runtime/call/actor_cell.h"
 #include "runtime/process/graceful_shutdown.h"
 #include "runtime/process/journals.h"
 #include "runtime/process/participant.h"
@@ -17,7 +18,6 @@
 
 namespace troupe {
 
-class ActorCell;
 class DurableActor;
 
 class WorkerServant {
@@ -40,12 +40,29 @@ class WorkerServant {
   // As in DurableActor. They fail with actor_died unless that incarnation runs here (worker_durable.cpp).
   kj::Promise<void> hand_over(ActorId actor, std::uint32_t incarnation, bool empties_outbox);
   kj::Promise<Bytes> export_state(ActorId actor, std::uint32_t incarnation);
+  kj::Promise<void> settle_kept_messages(ActorId actor, std::uint32_t incarnation, bool discards);
+  bool runs_functions(ActorId actor) const;
   std::function<kj::Promise<void>()> last_words;  // said when all actors have ended, if there are any
   std::function<void()> exit_process;  // If set, it is called last, unless an actor is still running.
 
  private:
   class Server;
-  struct Making;
+  // An actor on its way to its lane.
+  struct Making {
+    std::uint16_t lane;
+    const ClassTable& table;
+    ActorIdentity identity;
+    std::vector<std::byte> args;
+    std::optional<Durability> plan;
+    OpenedJournal journal;                       // of a durable one
+    std::shared_ptr<std::atomic<bool>> dropped;  // nobody wants it any more
+    std::uint64_t fingerprint = 0;
+    std::optional<Recovery> recovery = {};
+    Bytes restored = {};                         // The exported state, if the recovery restores one.
+    std::shared_ptr<Journal> next_journal = {};  // The state moves there from `journal`.
+
+    Result<void> build(ActorCell& cell, Lane& here, std::function<void(const Error&)> lost);
+  };
   void place(wire::Placement::Reader placement);
   std::uint16_t unused_lane() const;
   void make(std::shared_ptr<Making> making);
@@ -54,11 +71,16 @@ class WorkerServant {
   kj::Promise<Bytes> ask_durable(ActorId actor, std::uint32_t incarnation,
                                  std::function<void(DurableActor&, Reply)> request);
   kj::Promise<Bytes> fetch_state_to_restore(ActorId actor, std::uint32_t incarnation);
+  void open_journals(const std::shared_ptr<Making>& making, bool has_served);
   void end_trial_when_recorded(ActorId actor, std::uint32_t incarnation);
+  // Ends the actor in order, so a durable one first takes a snapshot.
+  kj::Promise<void> stop(ActorId actor, std::uint32_t incarnation);
+  kj::Promise<void> save_before_stop(ActorId actor, std::uint32_t incarnation);
 
   void lose(ActorId actor, std::uint32_t incarnation, const Error& why);
   void destroy(ActorId actor, std::uint32_t incarnation);
   kj::Promise<void> end_all();
+  kj::Promise<void> finish_exit();
   kj::Promise<void> wait_for_gpu_groups();
   void report_alive(ActorId actor, std::uint32_t incarnation, std::uint16_t lane);
   void report_failed(ActorId actor, std::uint32_t incarnation, const Error& error);
@@ -88,6 +110,9 @@ class WorkerServant {
     std::uint32_t incarnation;
     std::shared_ptr<std::atomic<bool>>
         dropped;  // set before its end is posted: it may be in its constructor still
+    const ClassTable* table = nullptr;
+    std::shared_ptr<const Durability> journal = {};           // It is null unless the actor is durable.
+    std::shared_ptr<const Durability> previous_journal = {};  // Its trial has moved the state from there.
   };
   bool hosts(ActorId actor, std::uint32_t incarnation) const;
   std::unordered_map<ActorId, Hosted> hosted_;

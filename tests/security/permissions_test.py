@@ -76,6 +76,9 @@ HEAD = {
         "Session.journalAppend": STRANGE_JOURNAL,
         "Session.journalSnapshot": STRANGE_JOURNAL,
         "Session.stateToRestore": STRANGE_JOURNAL,
+        "Session.keptMessages": Row(MEMBERS, "of = (actor = {actor}, incarnation = 1), count = 1"),
+        "Session.lostMessages": Row(MEMBERS),
+        "Session.pendingMessages": Row(MEMBERS),
         "Session.groupJoin": Row(OWNER, "join = (group = {actor}, members = [{actor}], patienceMs = 1)", response=SERVED),
         "Session.groupResume": Row(OWNER, "group = {actor}, members = [{actor}], formed = (generation = 1, ranks = [(actor = {actor})])", response=SERVED),
         "Session.groupLeave": Row(OWNER, "group = {actor}, actor = {actor}", response=SERVED),
@@ -109,7 +112,7 @@ HEAD = {
         "Admin.drain": Row(ADMINISTRATORS, 'node = "a", on = false, noticeMs = -1', response=SERVED),
         **{
             f"Admin.{name}": Row(OWNER, 'target = "~alice/vault"', response=SERVED)
-            for name in ("exportState", "restoreState", "resume", "deleteState")
+            for name in ("exportState", "restoreState", "resume", "deleteState", "settleMessages")
         },
         "Admin.queues": Row(EVERYONE),
         "Admin.setQueues": Row(ADMINISTRATORS, 'queues = [(name = "default", weight = 1)], halfLifeMs = 60000'),
@@ -168,11 +171,11 @@ NODE_PORT = {
 OBJECT_STORE = [f"ObjectStore.{name}" for name in "attach update lease create get cancel prepareTask readRanges".split()]
 # These capabilities are handed to the head, a node or a remote driver. No address serves them to anybody.
 PRIVATE = {
-    "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput",
+    "Agent": "startJob checkProgram place destroy endJob shutdown logs flushOutput readJournal storeJournal dropJournal",
     "TaskAgent": "runTask stopTask readTaskLog execInTask changeTask",
     "WorkersAgent": "register report",
     "Worker": "place destroy newSession ping end flushOutput",
-    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState waits deadlock",
+    "JobClient": "changed output nodeLost groupBroken leaveSoon readProgramFile stacks flightRecord handOver exportState waits deadlock pendingMessages settleMessages",
     "StateSource": "read",
     "ObjectClient": "lost giveBack gone",
     "RemoteStore": "write open",

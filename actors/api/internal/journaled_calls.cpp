@@ -10,6 +10,7 @@
 #include "runtime/durable/durable_actor.h"
 #include "runtime/lane/lane.h"
 #include "runtime/lane/user_code_scope.h"
+#include "troupe/errors.h"
 
 namespace troupe::detail {
 namespace {
@@ -37,6 +38,16 @@ bool ask_head_if_durable(Lane& lane, ActorId target) {
   return true;
 }
 
+// Whether such calls deadlock depends on the partitions of their keys, so tests would rarely show it.
+void refuse_call_within_service(const ActorIdentity& caller, ActorId target) {
+  if (!caller.partitioning.includes(caller.id, target)) return;
+  throw_failure(
+      Error(ErrorKind::invalid_argument,
+            fmt::format("a key of {} cannot wait for another key of that service, because keys share "
+                        "threads; use tell(), and let the receiver tell its result",
+                        caller.partitioning.service)));
+}
+
 }  // namespace
 
 bool submit_journaled(ActorId target, const CallRequest& request, const CallState* state,
@@ -44,11 +55,12 @@ bool submit_journaled(ActorId target, const CallRequest& request, const CallStat
   Inside inside;
   const Current& now = current();
   DurableActor& durable = *now.cell->durable();
+  if (state != nullptr) refuse_call_within_service(now.cell->identity(), target);
   if (!durable.journals_calls_of(now.call) || now.result != nullptr) return false;
   if (!now.call->once && state != nullptr) return false;  // A timer cannot be replayed to receive a reply.
   Outbox& outbox = durable.outbox();
-  std::optional<std::uint64_t> key = outbox.key_of(request);
-  if (!key) return false;
+  std::optional<Outbox::Method> method = outbox.method_of(request);
+  if (!method) return false;
   if (!durable.replaying()) {
     std::optional<bool> is_durable = outbox.is_durable(target);
     if (!is_durable) {
@@ -58,7 +70,46 @@ bool submit_journaled(ActorId target, const CallRequest& request, const CallStat
     if (!*is_durable) return false;
   }
   std::unique_ptr<QueuedCall> call = encode();
-  return !call->attachments && outbox.add(target, *key, call, durable.replaying());
+  return !call->attachments && outbox.add(target, *method, call, durable.replaying());
+}
+
+ActorId spawn_journaled(SpawnRequest request, const std::function<ActorId(SpawnRequest)>& spawn) {
+  DurableActor& parent = *current().cell->durable();
+  bool is_bound_to_gang =
+      request.seat.gang && !request.seat.elsewhere;  // The gang ends with this incarnation.
+  if (is_bound_to_gang) return spawn(std::move(request));
+  request.follows_owner = !request.detached && request.owner == current().cell->identity().id;
+  if (request.follows_owner && parent.is_constructing() && !parent.key().empty()) {
+    throw_failure(
+        Error(ErrorKind::invalid_argument,
+              "the constructor of a key cannot spawn a durable child, because it also runs for keys that "
+              "do not exist; spawn the child in a method"));
+  }
+  // Another build's constructor may spawn its children in another order.
+  std::string identity = request.name;
+  if (identity.empty())
+    identity.assign(reinterpret_cast<const char*>(request.args.data()), request.args.size());
+  if (std::optional<std::uint64_t> key = parent.key_for_child(request.class_name + "/" + identity))
+    request.durability->key = *key;
+  // A failure is recorded as its kind, which is below all IDs.
+  if (std::optional<std::uint64_t> outcome = parent.recall_spawn()) {
+    if (spawner_of(ActorId{*outcome})) return {*outcome};
+    throw_failure(Error(static_cast<ErrorKind>(*outcome), "this spawn failed when the call first ran"));
+  }
+  try {
+    ActorId child = spawn(std::move(request));
+    // With an older head, the child ends with this incarnation, so a replay must spawn it again.
+    if (!Process::get().known_services().has_older_head) parent.record_spawn(child.value);
+    return child;
+  } catch (const Failure& failure) {
+    // The head is ending this incarnation, so the next one must run the call.
+    if (failure.error().kind == ErrorKind::cancelled) {
+      Inside inside;
+      parent.stop_serving();
+    }
+    parent.record_spawn(static_cast<std::uint64_t>(failure.error().kind));
+    throw;
+  }
 }
 
 }  // namespace troupe::detail

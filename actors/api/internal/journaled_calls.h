@@ -1,5 +1,5 @@
 // Leads the calls that a durable actor's method makes to durable actors into its outbox
-// (runtime/durable/outbox.h). Thread: the one that runs the method.
+// (runtime/durable/outbox.h), and journals its spawns of such actors. Thread: the one that runs the method.
 #pragma once
 
 #include <functional>
@@ -7,6 +7,7 @@
 
 #include "runtime/call/actor_cell.h"
 #include "runtime/call/route.h"
+#include "runtime/process/process.h"
 
 namespace troupe::detail {
 
@@ -20,5 +21,9 @@ inline bool is_journaling() {
 // until the head has said whether that is durable. `state` is null for a one-way message.
 bool submit_journaled(ActorId target, const CallRequest& request, const CallState* state,
                       const std::function<std::unique_ptr<QueuedCall>()>& encode);
+
+// Spawns a durable child, which outlives this incarnation. A replay gets the same child. `spawn` must wait
+// for the head.
+ActorId spawn_journaled(SpawnRequest request, const std::function<ActorId(SpawnRequest)>& spawn);
 
 }  // namespace troupe::detail

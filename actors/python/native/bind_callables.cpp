@@ -262,8 +262,8 @@ PyActor spawn_actor(const std::string& class_name, nb::handle settings, const nb
   return {spawn_with(python_class(class_name), options, call)};
 }
 
-PyActor actor_with_id(ActorId id) {
-  return {std::make_shared<Actor>(std::make_shared<detail::ActorRef>(id))};
+PyActor actor_with_id(ActorId id, std::string key = {}) {
+  return {std::make_shared<Actor>(std::make_shared<detail::ActorRef>(id, nullptr, std::move(key)))};
 }
 
 nb::tuple describe(const PyActor& self) {
@@ -287,9 +287,15 @@ void exit_actor(const PyActor& self) {
 void bind_callables(nb::module_& module) {
   nb::class_<PyActor>(module, "Actor", nb::is_weak_referenceable())
       .def_prop_ro("id", [](const PyActor& self) { return to_string(self.actor->unchecked()->id()); })
+      .def_prop_ro("key",
+                   [](const PyActor& self) {
+                     const std::string& key = self.actor->unchecked()->key();
+                     return nb::bytes(key.data(), key.size());
+                   })
       .def("describe", &describe)
       .def("kill",
            [](const PyActor& self, bool no_restart) {
+             detail::refuse_key(self.actor->get(), "kill()");
              without_gil([&] { detail::kill(self.actor->get()->id(), no_restart).get(); });
            })
       .def("exit", &exit_actor)
@@ -309,7 +315,14 @@ void bind_callables(nb::module_& module) {
   module.def("find", [](const std::string& name) {
     return actor_with_id(without_gil([&] { return detail::find("", name); }));
   });
-  module.def("actor_with_id", [](const std::string& id) { return actor_with_id(parse_actor_id(id)); });
+  module.def("find_key", [](const std::string& name, const nb::bytes& key) {
+    std::string text(key.c_str(), key.size());
+    return PyActor{
+        std::make_shared<Actor>(without_gil([&] { return detail::find_key("", name, text, nullptr); }))};
+  });
+  module.def("actor_with_id", [](const std::string& id, const nb::bytes& key) {
+    return actor_with_id(parse_actor_id(id), {key.c_str(), key.size()});
+  });
 }
 
 }  // namespace troupe::python

@@ -121,6 +121,10 @@ class ActorHandle:
     def _actor_id(self) -> Id:
         return Id(self._troupe_actor.id)
 
+    @property
+    def _troupe_identity(self) -> tuple[str, bytes]:
+        return self._troupe_actor.id, self._troupe_actor.key
+
     def _troupe_describe(self) -> Description:
         if self._troupe_description is None:
             description = Description.ask(self._troupe_actor)
@@ -151,7 +155,7 @@ class ActorHandle:
             return ActorHandle, (self._troupe_actor, self._troupe_description, self._troupe_nonce)
         kept_until_shutdown[f"actor {id(self._troupe_actor)}"] = self._troupe_actor
         nonce = self._troupe_description.nonce if self._troupe_description else self._troupe_nonce
-        return _handle_with_id, (self._troupe_actor.id, nonce, _native.head_address(named_head()))
+        return _handle_with_id, (self._troupe_actor.id, nonce, _native.head_address(named_head()), self._troupe_actor.key)
 
     def __copy__(self) -> ActorHandle:
         return self
@@ -160,20 +164,22 @@ class ActorHandle:
         return self
 
     def __eq__(self, other: object) -> bool:
-        return isinstance(other, ActorHandle) and self._troupe_actor.id == other._troupe_actor.id
+        return isinstance(other, ActorHandle) and self._troupe_identity == other._troupe_identity
 
     def __hash__(self) -> int:
-        return hash(self._troupe_actor.id)
+        return hash(self._troupe_identity)
 
     def __repr__(self) -> str:
-        return f"ActorHandle({self._troupe_description.class_name + ', ' if self._troupe_description else ''}{self._troupe_actor.id})"
+        class_name = f"{self._troupe_description.class_name}, " if self._troupe_description else ""
+        key = f", key={self._troupe_actor.key.decode(errors='replace')!r}" if self._troupe_actor.key else ""
+        return f"ActorHandle({class_name}{self._troupe_actor.id}{key})"
 
 
-def _handle_with_id(actor: str, nonce: str, head: str) -> ActorHandle:
+def _handle_with_id(actor: str, nonce: str, head: str, key: bytes = b"") -> ActorHandle:
     """A process without a connection, such as a spawned worker of a DataLoader, connects to the actor's cluster."""
     if not is_initialized():
         init(head, ignore_reinit_error=True)
-    return ActorHandle(_native.actor_with_id(actor), None, nonce)
+    return ActorHandle(_native.actor_with_id(actor, key), None, nonce)
 
 
 def _spawn(class_name: str, options: Options, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _native.Actor:
@@ -261,11 +267,18 @@ def method(**options: Any) -> Callable[[T], T]:
     return decorate
 
 
-def find(name: str, namespace: str | None = None) -> ActorHandle:
+def find(name: str, namespace: str | None = None, *, key: str | bytes | None = None) -> ActorHandle:
     """Returns the live Python or C++ actor with this name. Raises NotFoundError, a ValueError, if there is none.
 
-    The default namespace is the program's. That of C++ programs is the empty string."""
+    The default namespace is the program's. That of C++ programs is the empty string.
+
+    With `key`, it returns the durable actor of that key in a running C++ service that was spawned with by_key().
+    The default namespace is then that of C++ programs."""
     connect()
+    if key is not None:
+        if not isinstance(key, (str, bytes)):
+            raise TypeError(f"key must be a str or bytes, got {key!r}")
+        return ActorHandle(_native.find_key(full_name(name, namespace or ""), key.encode() if isinstance(key, str) else key))
     name = full_name(name, namespace)
     try:
         actor = _native.find(name)

@@ -59,7 +59,7 @@ class Host:
     def __init__(self, cls: type, description: str, is_async: bool, concurrency: int, /, *args: Any, **kwargs: Any) -> None:
         identity = _native.identity()
         own = Description(**json.loads(description))
-        _runtime.hosted_actor.update(identity, actor_name=own.name, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"]), own))
+        _runtime.hosted_actor.update(identity, actor_name=own.name, _handle=ActorHandle(_native.actor_with_id(identity["actor_id"], b""), own))
         self.methods = own.methods
         self.description = description
         self.concurrency = concurrency

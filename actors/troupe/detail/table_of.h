@@ -3,12 +3,15 @@
 
 #include <algorithm>
 #include <array>
+#include <span>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
 #include <utility>
+#include <vector>
 
+#include "core/codec/schema.h"
 #include "core/codec/structure.h"
 #include "runtime/call/class_table.h"
 #include "runtime/call/interface.h"
@@ -44,8 +47,6 @@ constexpr bool listed_once(MethodList<Listed...> list) {
 // The methods that every class has (actors/api/internal/built_in.h).
 Invocation* decode_ping(Reader& args);
 Invocation* decode_exit_watch(Reader& args);
-
-[[noreturn]] void no_such_constructor(const char* class_name, const std::string& structure);
 
 // ---- metadata for other builds ----
 
@@ -86,36 +87,51 @@ template <class... A>
 std::string structure_of(std::tuple<A...>*) {
   return Structure::of<A...>();
 }
-template <class... A>
-std::string structure_of(Constructor<A...>) {
-  return Structure::of<std::decay_t<A>...>();
-}
 
 template <class... A>
 member_names::Types names_in(std::tuple<A...>*) {
   return Structure::names_of<A...>();
 }
-template <class... A>
-member_names::Types names_in(Constructor<A...>) {
-  return Structure::names_of<std::decay_t<A>...>();
+
+template <class Arguments, class Value>
+MethodSignature signature_of_types(std::string_view name, bool streams) {
+  return {std::string(name), structure_of(static_cast<Arguments*>(nullptr)),
+          (streams ? kStreamPrefix : "") + Structure::of<Value>()};
+}
+
+template <class Arguments, class Value>
+void add_names(MethodSignature& signature) {
+  signature.takes_names = names_in(static_cast<Arguments*>(nullptr));
+  signature.gives_names = Structure::names_of<Value>();
+  signature.takes_schema = codec_internal::schema_of<Arguments>(signature.takes_names);
+  signature.gives_schema = codec_internal::schema_of<std::remove_cv_t<Value>>(signature.gives_names);
 }
 
 template <auto M>
 MethodSignature signature_of() {
   using Traits = MethodTraits<decltype(M)>;
   using Given = Outcome<typename Traits::Returned>;
-  return {std::string(method_name<M>()), structure_of(static_cast<typename Traits::Arguments*>(nullptr)),
-          (Given::streams ? "a stream of " : "") + Structure::of<typename Given::Value>()};
+  return signature_of_types<typename Traits::Arguments, typename Given::Value>(method_name<M>(),
+                                                                               Given::streams);
 }
 
 template <auto M>
 MethodSignature named_signature_of() {
   using Traits = MethodTraits<decltype(M)>;
-  using Given = Outcome<typename Traits::Returned>;
   MethodSignature signature = signature_of<M>();
-  signature.takes_names = names_in(static_cast<typename Traits::Arguments*>(nullptr));
-  signature.gives_names = Structure::names_of<typename Given::Value>();
+  add_names<typename Traits::Arguments, typename Outcome<typename Traits::Returned>::Value>(signature);
   return signature;
+}
+
+template <class... A>
+const MethodSignature& constructor_signature(Constructor<A...>) {
+  using Arguments = std::tuple<std::decay_t<A>...>;
+  static const MethodSignature& kept = []() -> const MethodSignature& {
+    MethodSignature signature = signature_of_types<Arguments, void>("", false);
+    add_names<Arguments, void>(signature);
+    return keep_signature(signature);
+  }();
+  return kept;
 }
 
 template <class T, auto... M>
@@ -149,38 +165,37 @@ inline constexpr ClassFace face_of{actor<T>.name, shared_interface<T>()};
 
 // A constructor's arguments stay in the control store while the actor lives, and a later build may read them.
 // For shared classes, they therefore begin with this flag and their structure. The lower bits give the size
-// of the member names, which follow the arguments.
+// of the member names and the schema, which follow the arguments.
 inline constexpr std::uint16_t kByStructure = 0x8000;
 
 // Writes what precedes the arguments, and returns what must follow them.
-std::string begin_shared_arguments(Writer& args, const std::string& structure,
-                                   const member_names::Types& names);
+std::string begin_shared_arguments(Writer& args, const MethodSignature& constructor);
 
-struct WantedConstructor {
-  explicit WantedConstructor(Reader& args);
-  ~WantedConstructor();
-  // Throws DecodeError if a field or enumerator has moved since the arguments were written.
-  void check_names(const member_names::Types& here) const;
-  std::uint16_t number = 0;
-  std::string structure;
-  std::string names;  // Encoded.
-};
+// Returns the index of the constructor that takes the stored arguments, and leaves `args` at their values. If
+// these need a conversion, `args` then refers to `converted`. Throws DecodeError.
+std::uint16_t choose_constructor(Reader& args, const char* class_name, std::size_t count,
+                                 std::span<const MethodSignature* const> shared_constructors,
+                                 std::vector<std::byte>& converted);
+
+template <class T, class... C>
+std::uint16_t choose_constructor(Reader& args, std::vector<std::byte>& converted, std::tuple<C...>*) {
+  if constexpr (is_shared<T>) {
+    const std::array<const MethodSignature*, sizeof...(C)> all{&constructor_signature(C{})...};
+    return choose_constructor(args, actor<T>.name, sizeof...(C), all, converted);
+  } else {
+    return choose_constructor(args, actor<T>.name, sizeof...(C), {}, converted);
+  }
+}
 
 template <class T>
 void* construct_nth(Reader& args) {
-  const WantedConstructor wanted(args);
+  constexpr auto kConstructors = static_cast<typename DescriptionOf<T>::ConstructorList*>(nullptr);
+  std::vector<std::byte> converted;
+  const std::uint16_t wanted = choose_constructor<T>(args, converted, kConstructors);
   void* made = nullptr;
   std::uint16_t at = 0;
   auto consider = [&]<class... A>(Constructor<A...>) {
-    if (made != nullptr) return;
-    if constexpr (is_shared<T>) {
-      if (wanted.number & kByStructure ? wanted.structure != structure_of(Constructor<A...>{})
-                                       : at++ != wanted.number)
-        return;
-      wanted.check_names(names_in(Constructor<A...>{}));
-    } else {
-      if (at++ != wanted.number) return;
-    }
+    if (at++ != wanted) return;
     auto values = decode_tuple<std::tuple<std::decay_t<A>...>>(args);
     made = std::apply(
         [](auto&... value) -> void* {
@@ -191,10 +206,7 @@ void* construct_nth(Reader& args) {
         },
         values);
   };
-  [&]<class... C>(std::tuple<C...>*) {
-    (consider(C{}), ...);
-  }(static_cast<typename DescriptionOf<T>::ConstructorList*>(nullptr));
-  if (made == nullptr) no_such_constructor(actor<T>.name, wanted.structure);
+  [&]<class... C>(std::tuple<C...>*) { (consider(C{}), ...); }(kConstructors);
   return made;
 }
 

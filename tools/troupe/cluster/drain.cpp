@@ -33,15 +33,16 @@ std::optional<unsigned> actors_on(HeadClient& client, const std::string& name) {
 }
 
 // Returns nothing if the head is of a release before 0.4.
-std::optional<Vacancy> vacate(HeadClient& client, const std::string& name) {
+std::optional<capnp::Response<wire::Admin::VacateResults>> ask_to_vacate(HeadClient& client,
+                                                                         const std::string& name) {
   auto request = client.admin().vacateRequest();
   request.setNode(name);
-  auto read = [](auto&& reply) { return std::optional(Vacancy{reply.getLeft(), reply.getHeld()}); };
-  auto unless_unknown = [](kj::Exception&& failure) -> std::optional<Vacancy> {
-    if (failure.getType() != kj::Exception::Type::UNIMPLEMENTED) kj::throwFatalException(kj::mv(failure));
-    return std::nullopt;
-  };
-  return client.wait(request.send().then(kj::mv(read), kj::mv(unless_unknown)));
+  try {
+    return client.wait(request.send());
+  } catch (const HeadFailed& failure) {
+    if (failure.is_unimplemented) return std::nullopt;
+    throw;
+  }
 }
 
 // Returns what remains on the node, or nothing. The wait ends when no object has moved for a while.
@@ -53,25 +54,46 @@ std::optional<std::string> move_objects(HeadClient& client, const std::string& n
   auto progress = begin;
   for (std::uint64_t before = 0; actors_on(client, node);
        std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
-    std::optional<Vacancy> vacancy = vacate(client, node);
-    if (!vacancy) return "a head before release 0.4 cannot move its objects";
+    auto reply = ask_to_vacate(client, node);
+    if (!reply) return "a head before release 0.4 cannot move its objects";
+    Vacancy vacancy{reply->getLeft(), reply->getHeld()};
     auto now = Clock::now();
-    if (vacancy->left == 0 && vacancy->held == 0) break;
-    if (vacancy->left == 0 && now - begin >= kReleaseTime)
+    if (vacancy.left == 0 && vacancy.held == 0) break;
+    if (vacancy.left == 0 && now - begin >= kReleaseTime)
       return fmt::format("programs on its machine still use {} of its store",
-                         count_of(vacancy->held, "object", "objects"));
-    if (before == 0 && vacancy->left > 0)
-      std::fprintf(stderr, "moving %s from %s\n", count_of(vacancy->left, "object", "objects").c_str(),
+                         count_of(vacancy.held, "object", "objects"));
+    if (before == 0 && vacancy.left > 0)
+      std::fprintf(stderr, "moving %s from %s\n", count_of(vacancy.left, "object", "objects").c_str(),
                    node.c_str());
-    if (std::exchange(before, vacancy->left) != vacancy->left) progress = now;
+    if (std::exchange(before, vacancy.left) != vacancy.left) progress = now;
     if (now - progress > kStall) {
       throw Failed(
           fmt::format("node {} still has the only copy of {}; the other nodes may lack disk space, which "
                       "`troupe memory` shows",
-                      node, count_of(vacancy->left, "object", "objects")));
+                      node, count_of(vacancy.left, "object", "objects")));
     }
   }
   return std::nullopt;
+}
+
+// The head moves the journals by itself. The wait ends when none has moved for a while.
+void wait_for_journals(HeadClient& client, const std::string& node) {
+  constexpr std::chrono::minutes kStall{2};
+  auto progress = std::chrono::steady_clock::now();
+  for (std::uint64_t before = 0;; std::this_thread::sleep_for(std::chrono::milliseconds(100))) {
+    auto reply = ask_to_vacate(client, node);
+    if (!reply || reply->getJournals() == 0) return;
+    std::string journals = count_of(reply->getJournals(), "durable actor", "durable actors");
+    auto now = std::chrono::steady_clock::now();
+    if (before == 0 && !reply->getIsStuck())
+      std::fprintf(stderr, "moving the journals of %s from %s\n", journals.c_str(), node.c_str());
+    if (std::exchange(before, reply->getJournals()) != reply->getJournals()) progress = now;
+    if (!reply->getIsStuck() && now - progress < kStall) continue;
+    throw Failed(fmt::format(
+        "node {0} still has the only copy of the state of {1}{2}{3}. Such actors do not run "
+        "until their journals have moved, or until `troupe drain {0} --undo`",
+        node, journals, reply->hasJournalProblem() ? "; " : "", reply->getJournalProblem().cStr()));
+  }
 }
 
 int drain(const DrainOptions& options) {
@@ -109,7 +131,9 @@ int drain(const DrainOptions& options) {
                       "`troupe job list --active --node {0}`",
                       options.node));
   }
-  if (auto remainder = move_objects(client, options.node))
+  std::optional<std::string> remainder = move_objects(client, options.node);
+  wait_for_journals(client, options.node);
+  if (remainder)
     std::printf("node %s has no work and accepts no new work, but %s; stopping it loses them\n", node,
                 remainder->c_str());
   else

@@ -1,5 +1,7 @@
-// troupe durable list|export|restore|resume|delete
+// troupe durable list|export|restore|resume|delete|retry|discard
 #include <fmt/core.h>
+
+#include <filesystem>
 
 #include "core/os/files.h"
 #include "runtime/durable/state_file.h"
@@ -22,13 +24,13 @@ struct DurableOptions {
 constexpr auto kTransferTimeout = 6 * kj::MINUTES;
 
 template <class Request>
-auto send_for_actor(HeadClient& client, Request request, const DurableOptions& options,
+auto send_for_actor(HeadClient& client, Request request, const std::string& actor,
                     kj::Duration timeout = HeadClient::kTimeout) {
-  request.setTarget(options.actor);
+  request.setTarget(actor);
   try {
     return client.wait(request.send(), timeout);
   } catch (const HeadFailed& failure) {
-    if (failure.is_unimplemented) throw Failed("the head has a release before 0.4, which lacks this command");
+    if (failure.is_unimplemented) throw Failed("the head has an older release, which lacks this command");
     throw;
   }
 }
@@ -42,11 +44,34 @@ std::string describe_journal(wire::ActorView::Reader actor) {
   return fmt::format("node:{}", actor.getJournalNode().cStr());
 }
 
-int list_durable(const DurableOptions& options) {
-  HeadClient client(options.head);
+capnp::Response<wire::Admin::ActorsResults> durable_actors(HeadClient& client) {
   auto request = client.admin().actorsRequest();
   request.setOnlyDurable(true);
-  auto answer = client.wait(request.send());
+  return client.wait(request.send());
+}
+
+// Returns the IDs of a keyed service's partitions if `target` is its name, and otherwise nothing.
+std::vector<std::string> partitions_of(HeadClient& client, const std::string& target) {
+  std::vector<std::string> partitions;
+  auto answer = durable_actors(client);
+  for (auto actor : answer.getActors()) {
+    bool is_outdated = actor.getState().getStopped() && !partitions.empty();  // A running actor has the name.
+    if (actor.getName() != target.c_str() || is_outdated) continue;
+    partitions.clear();
+    for (std::uint16_t i = 0; i < actor.getState().getPartitions(); ++i)
+      partitions.push_back(to_string(ActorId{actor.getState().getActor() + i}));
+    if (!actor.getState().getStopped()) break;
+  }
+  return partitions;
+}
+
+std::string partition_file(const std::string& directory, std::size_t index, std::size_t count) {
+  return fmt::format("{}/partition-{}-of-{}.state", directory, index, count);
+}
+
+int list_durable(const DurableOptions& options) {
+  HeadClient client(options.head);
+  auto answer = durable_actors(client);
   auto rows = nlohmann::json::array();
   Table table({"ACTOR", "NAME", "CLASS", "STATE", "JOB", "JOURNAL", "NOTE"});
   for (auto actor : answer.getActors()) {
@@ -56,8 +81,22 @@ int list_durable(const DurableOptions& options) {
     nlohmann::json& row = rows.emplace_back(to_json(actor));
     row["state"] = phase;
     row["journal"] = describe_journal(actor);
-    table.add({actor_id_text(actor), actor.getName().cStr(), state.getClassName().cStr(), phase,
-               std::to_string(actor.getJob()), describe_journal(actor), actor_note(actor)});
+    row["kept_messages"] = actor.getKeptMessages();
+    std::string name = actor.getName().cStr();
+    if (auto keys = actor.getPartitioning(); keys.getCount() > 0) {
+      row["service"] = keys.getService().cStr();
+      row["partition"] = keys.getIndex();
+      name =
+          fmt::format("{} (partition {} of {})", keys.getService().cStr(), keys.getIndex(), keys.getCount());
+    }
+    std::string note = actor_note(actor);
+    if (actor.getKeptMessages() > 0) {
+      row["why_kept"] = actor.getWhyKept().cStr();
+      note = fmt::format("keeps {}, because {}", count_of(actor.getKeptMessages(), "message", "messages"),
+                         one_line(actor.getWhyKept().cStr()));
+    }
+    table.add({actor_id_text(actor), name, state.getClassName().cStr(), phase, std::to_string(actor.getJob()),
+               describe_journal(actor), note});
   }
   if (options.json)
     print_json(rows);
@@ -66,39 +105,99 @@ int list_durable(const DurableOptions& options) {
   return kOk;
 }
 
-int export_durable(const DurableOptions& options) {
-  HeadClient client(options.head);
-  auto file = FileReplacement::begin(options.file);
+// Returns the size of the state.
+std::size_t export_to_file(HeadClient& client, const std::string& actor, const std::string& path) {
+  auto file = FileReplacement::begin(path);
   if (!file) throw Failed(file.error());
-  auto answer = send_for_actor(client, client.admin().exportStateRequest(), options, kTransferTimeout);
+  auto answer = send_for_actor(client, client.admin().exportStateRequest(), actor, kTransferTimeout);
   Bytes state = client.wait(read_state(answer.getSource()), kTransferTimeout);
   if (auto checked = decode_state_file(state); !checked)
     throw Failed("the exported state " + checked.error().message);
   if (auto written = file->append({reinterpret_cast<const char*>(state.data()), state.size()}); !written)
     throw Failed(written.error());
-  if (auto written = file->commit(options.file); !written) throw Failed(written.error());
-  fmt::print("exported {} to {} ({} bytes)\n", one_line(options.actor), options.file, state.size());
+  if (auto written = file->commit(path); !written) throw Failed(written.error());
+  return state.size();
+}
+
+int export_durable(const DurableOptions& options) {
+  HeadClient client(options.head);
+  std::vector<std::string> partitions = partitions_of(client, options.actor);
+  std::size_t size = partitions.empty() ? export_to_file(client, options.actor, options.file) : 0;
+  // An export that fails halfway must not leave a mixture of old and new files.
+  std::error_code failure;
+  if (!partitions.empty() && !std::filesystem::create_directory(options.file, failure)) {
+    throw Failed(fmt::format("{} has keys, so its export is a new directory, and {} cannot be created: {}",
+                             one_line(options.actor), options.file,
+                             failure ? failure.message() : "it exists"));
+  }
+  try {
+    for (std::size_t i = 0; i < partitions.size(); ++i)
+      size += export_to_file(client, partitions[i], partition_file(options.file, i, partitions.size()));
+  } catch (...) {
+    std::filesystem::remove_all(options.file, failure);
+    throw;
+  }
+  fmt::print("exported {} to {} ({} bytes)\n", one_line(options.actor), options.file, size);
   return kOk;
 }
 
-int restore_durable(const DurableOptions& options) {
-  auto content = read_file(options.file);
+Bytes read_exported_state(const std::string& path) {
+  auto content = read_file(path);
   if (!content) throw Failed(content.error());
   auto bytes = std::as_bytes(std::span(*content));
-  if (auto checked = decode_state_file(bytes); !checked)
-    throw Failed(options.file + " " + checked.error().message);
-  HeadClient client(options.head);
+  if (auto checked = decode_state_file(bytes); !checked) throw Failed(path + " " + checked.error().message);
+  return {bytes.begin(), bytes.end()};
+}
+
+void restore_state(HeadClient& client, const std::string& actor, const std::string& path, bool discards) {
   auto request = client.admin().restoreStateRequest();
-  request.setSource(serve_state({bytes.begin(), bytes.end()}));
-  request.initConsent().setDiscards(options.discards);
-  send_for_actor(client, kj::mv(request), options, kTransferTimeout);
-  fmt::print("restored {} from {}\n", one_line(options.actor), options.file);
+  request.setSource(serve_state(read_exported_state(path)));
+  request.initConsent().setDiscards(discards);
+  auto answer = send_for_actor(client, kj::mv(request), actor, kTransferTimeout);
+  fmt::print("restored {} from {}{}{}\n", one_line(actor), path, answer.getNote().size() > 0 ? "; " : "",
+             answer.getNote().cStr());
+}
+
+int restore_durable(const DurableOptions& options) {
+  std::error_code unknown;
+  bool is_directory = std::filesystem::is_directory(options.file, unknown);
+  if (!is_directory) read_exported_state(options.file);
+  HeadClient client(options.head);
+  std::vector<std::string> partitions = partitions_of(client, options.actor);
+  if (partitions.empty() == is_directory) {
+    throw Failed(is_directory
+                     ? fmt::format("{} is a directory, but {} is not the name of a service with keys",
+                                   options.file, one_line(options.actor))
+                     : fmt::format("{} has keys, so {} must be the directory of its export",
+                                   one_line(options.actor), options.file));
+  }
+  if (partitions.empty()) restore_state(client, options.actor, options.file, options.discards);
+  for (std::size_t i = 0; i < partitions.size(); ++i)
+    read_exported_state(partition_file(options.file, i, partitions.size()));
+  for (std::size_t i = 0; i < partitions.size(); ++i)
+    restore_state(client, partitions[i], partition_file(options.file, i, partitions.size()),
+                  options.discards);
+  return kOk;
+}
+
+int settle_messages(const DurableOptions& options, bool discards) {
+  HeadClient client(options.head);
+  std::vector<std::string> actors = partitions_of(client, options.actor);
+  if (actors.empty()) actors.push_back(options.actor);
+  for (const std::string& actor : actors) {
+    auto request = client.admin().settleMessagesRequest();
+    request.setDiscards(discards);
+    send_for_actor(client, kj::mv(request), actor, kTransferTimeout);
+  }
+  fmt::print(
+      "{} {}\n", one_line(options.actor),
+      discards ? "discards the messages that their receivers cannot take" : "sends its kept messages again");
   return kOk;
 }
 
 int resume_durable(const DurableOptions& options) {
   HeadClient client(options.head);
-  send_for_actor(client, client.admin().resumeRequest(), options);
+  send_for_actor(client, client.admin().resumeRequest(), options.actor);
   fmt::print("{} is starting as a detached actor; `troupe durable list` shows its state\n",
              one_line(options.actor));
   return kOk;
@@ -106,7 +205,7 @@ int resume_durable(const DurableOptions& options) {
 
 int delete_durable(const DurableOptions& options) {
   HeadClient client(options.head);
-  send_for_actor(client, client.admin().deleteStateRequest(), options);
+  send_for_actor(client, client.admin().deleteStateRequest(), options.actor);
   fmt::print("deleted {} and its state\n", one_line(options.actor));
   return kOk;
 }
@@ -128,7 +227,8 @@ Run add_durable_list(App& app) {
 
 Run add_durable_export(App& app) {
   auto options = add_actor_options(app);
-  app.add_option("FILE", options->file, "file to write")->required();
+  app.add_option("FILE", options->file, "file to write, or a new directory for a service with keys")
+      ->required();
   set_help(app, {.notes = {"The file includes every call that was acknowledged before the command started."},
                  .examples = {"troupe durable export account account.state"}});
   return [options] { return export_durable(*options); };
@@ -136,7 +236,7 @@ Run add_durable_export(App& app) {
 
 Run add_durable_restore(App& app) {
   auto options = add_actor_options(app);
-  app.add_option("FILE", options->file, "file that `troupe durable export` wrote")->required();
+  app.add_option("FILE", options->file, "file or directory that `troupe durable export` wrote")->required();
   app.add_flag("--discard-unread-state", options->discards,
                "allow the actor's build to load only a part of the file");
   set_help(
@@ -159,6 +259,22 @@ Run add_durable_delete(App& app) {
   return [options] { return delete_durable(*options); };
 }
 
+Run add_durable_retry(App& app) {
+  auto options = add_actor_options(app);
+  set_help(
+      app,
+      {.notes = {"Messages that only wait for an upgrade of their receiver are sent again by themselves."},
+       .examples = {"troupe durable retry account"}});
+  return [options] { return settle_messages(*options, false); };
+}
+
+Run add_durable_discard(App& app) {
+  auto options = add_actor_options(app);
+  set_help(app, {.notes = {"`troupe durable list` shows which actors keep messages, and why."},
+                 .examples = {"troupe durable discard account"}});
+  return [options] { return settle_messages(*options, true); };
+}
+
 }  // namespace
 
 Run add_durable(App& app) {
@@ -168,6 +284,8 @@ Run add_durable(App& app) {
       {"restore", "replace the state of a durable actor with that in a file", add_durable_restore},
       {"resume", "run a stopped durable actor again, with the build that ran it last", add_durable_resume},
       {"delete", "terminate a durable actor and delete its state", add_durable_delete},
+      {"retry", "send the undelivered messages that a durable actor keeps again", add_durable_retry},
+      {"discard", "discard the undelivered messages that a durable actor keeps", add_durable_discard},
   };
   set_help(app, {.examples = {"troupe durable list", "troupe durable export account account.state"}});
   return add_command_group(app, kCommands);

@@ -208,11 +208,16 @@ TEST(Layout, LargeEnumeratorsKeepTheirNumbers) {
   EXPECT_THAT(load_as<MovedFlag>(Status::flag), HasSubstr("flag"));
 }
 
-TEST(Layout, AnObjectThatWouldBeSplitIsReported) {
+TEST(Layout, AnObjectThatTwoValuesShareStaysShared) {
   auto shared = std::make_shared<int>(1);
-  testing::internal::CaptureStderr();
-  EXPECT_EQ((load_as<std::shared_ptr<int>, std::shared_ptr<int>>(shared, shared)), "loaded");
-  EXPECT_THAT(testing::internal::GetCapturedStderr(), HasSubstr("encode the pointers together"));
+  Writer bytes;
+  std::string layout = save_with_layout(bytes, encoding(shared, shared));
+  std::shared_ptr<int> first;
+  std::shared_ptr<int> second;
+  Reader from(bytes.bytes());
+  load_with_layout(from, layout, decoding(first, second));
+  EXPECT_EQ(first, second);
+  EXPECT_EQ(*second, 1);
 }
 
 TEST(Layout, ARefusalCannotBeCaught) {

@@ -67,9 +67,15 @@ class Disk {
       case Table::actors:
         actors_.erase(what.id);
         if (const ActorRecord* r = core.actor({what.id})) {
-          actors_[what.id] = {r->spec,    r->job,     r->incarnation, r->phase,   r->node,
-                              r->process, r->gpus,    r->restarts,    r->failure, r->served,
-                              r->home,    r->history, r->heir,        r->bundle};
+          actors_[what.id] = {r->spec, r->job,      r->incarnation, r->phase,     r->node, r->process,
+                              r->gpus, r->restarts, r->failure,     r->served,    r->home, r->history,
+                              r->heir, r->bundle,   r->is_stopped,  r->resumed_as};
+          StoredActor& stored = actors_[what.id];
+          stored.next_spec = r->next_spec;
+          if (const Upgrade* upgrade = r->upgrade.get()) {
+            stored.upgrade = {upgrade->from,      upgrade->to,      upgrade->consent,  upgrade->is_trial,
+                              upgrade->from_spec, upgrade->to_spec, upgrade->from_home};
+          }
         }
         break;
       case Table::counters:

@@ -15,6 +15,7 @@ struct Reached {
   int alive = 0, restarting = 0, dead = 0, infeasible = 0, returned_nodes = 0, destroyed = 0, dangling = 0;
   int placed_gangs = 0, moved_gangs = 0, warned = 0, seated = 0;
   int hand_overs = 0, trials = 0, resumed = 0;
+  int followers = 0, changed_journals = 0, journal_moves = 0;
 };
 
 // A cluster of agents that carry out orders late, twice, or never, beside requests drawn at random.
@@ -100,6 +101,12 @@ class History {
         newest_[place->spec->actor] = place->incarnation;
         places_.push_back(*place);
         reached_.trials += place->recovery.is_trial;
+        reached_.followers += place->spec->follows_owner;
+        reached_.changed_journals += place->recovery.previous_journal.has_value();
+      }
+      if (const auto* move = std::get_if<MoveJournal>(&action.what)) {
+        ++reached_.journal_moves;
+        moves_.push_back(move->actor);
       }
       reached_.hand_overs += std::holds_alternative<HandOver>(action.what);
       if (const auto* notify = std::get_if<Notify>(&action.what)) {
@@ -208,17 +215,50 @@ class History {
     return sessions_.empty() ? ProcessId{1} : sessions_[pick(sessions_.size())];
   }
 
+  Event draw_for_services() {
+    const PlaceActor& place = places_[places_.size() - 1 - pick(std::min<std::size_t>(places_.size(), 4))];
+    auto spec = std::make_shared<ActorSpec>(*place.spec);
+    const ActorRecord* moving = moves_.empty() ? nullptr : core_->actor(moves_[pick(moves_.size())]);
+    std::uint64_t kind = pick(7);
+    if (kind < 3 && spec->durability) {
+      spec->owner = std::exchange(spec->actor, actor_of(place.process, ++next_[place.process]));
+      spec->name = pick(3) == 0 ? "child" : "";
+      spec->get_or_create = !spec->name.empty();
+      spec->detached = false;
+      spec->follows_owner = true;
+      spec->seat = {};
+      spec->partitioning = {};
+      spec->durability->key = 100 + pick(3);
+      spawned_.push_back(spec->actor);
+      return Spawn{request(), place.process, {spec}};
+    }
+    if (kind == 3) return NodeDrain{request(), "n" + std::to_string(pick(4)), pick(2) == 0, 0, true};
+    if (kind == 4 && moving != nullptr)
+      return JournalMoved{request(), moving->spec->actor, moving->incarnation, moving->home,
+                          "n" + std::to_string(pick(4))};
+    if (!spec->durability) spec->durability.emplace();
+    spec->durability->place = pick(2) == 0 ? Durability::Place::store : Durability::Place::node;
+    (void)spec->resources.set("cpu", static_cast<double>(pick(2)) / 2);
+    return TakeOver{request(), some_session(), spec->actor, {}, 2000, spec};
+  }
+
   Event draw_for_durable_actors() {
     if (places_.empty() || pick(4) == 0) {
       ProcessId session = some_session();
       ActorSpec spec = *some_spec(session);
-      spec.durability.emplace().place = Durability::Place::store;
+      spec.durability.emplace().place = pick(2) == 0 ? Durability::Place::store : Durability::Place::node;
+      spec.durability->key = 10 * pick(3);
       spec.name = std::string(1, static_cast<char>('a' + pick(4)));
       spec.get_or_create = true;
       spec.detached = pick(2) == 0;
       spec.resources = {};
+      if (spec.name == "a") {
+        spec.partitioning = {"a", 2};
+        ++next_[session];
+      }
       return Spawn{request(), session, {std::make_shared<ActorSpec>(spec)}};
     }
+    if (pick(4) == 0) return draw_for_services();
     const PlaceActor& place = places_[places_.size() - 1 - pick(std::min<std::size_t>(places_.size(), 3))];
     ActorId actor = place.spec->actor;
     Cause fault = pick(3) == 0 ? std::make_shared<Error>(ErrorKind::mismatch, "wrong") : nullptr;
@@ -348,6 +388,7 @@ class History {
   std::map<ProcessId, std::uint64_t> next_;
   std::map<ActorId, std::uint32_t> newest_;
   std::vector<PlaceActor> places_;
+  std::vector<ActorId> moves_;
   std::vector<Destroy> destroys_;
   std::vector<EndJob> ends_;
 };
@@ -370,6 +411,9 @@ TEST(ControlStoreRandomEvents, InvariantsHoldThroughUpgradesAndStops) {
   EXPECT_GT(reached.hand_overs, 200);
   EXPECT_GT(reached.trials, 200);
   EXPECT_GT(reached.resumed, 200);
+  EXPECT_GT(reached.followers, 100);
+  EXPECT_GT(reached.changed_journals, 5);
+  EXPECT_GT(reached.journal_moves, 20);
 }
 
 TEST(ControlStoreRandomEvents, InvariantsHoldAfterEachAndNothingIsLeft) {

@@ -40,6 +40,11 @@ class JournalFileTest : public ::testing::Test {
   void write(const char* name, const std::string& content) {
     std::ofstream(folder_ + "/" + name, std::ios::binary | std::ios::trunc) << content;
   }
+  // Leaves the journal as a crash in the middle of a write does, so its end was never acknowledged.
+  void interrupt_write(const std::string& journal) {
+    write("journal", journal);
+    write("lock", read("lock").substr(0, sizeof(std::uint32_t)));
+  }
   // Writes three blocks of 1, 2 and 3 calls; the size after each.
   std::vector<std::size_t> three_blocks() {
     Recovered none;
@@ -88,7 +93,7 @@ TEST_F(JournalFileTest, ATornTailIsCutWhereverItWasTorn) {
   auto sizes = three_blocks();
   std::string whole = read("journal");
   for (std::size_t size = sizes[2] + 1; size < sizes[3]; size += 7) {
-    write("journal", whole.substr(0, size));
+    interrupt_write(whole.substr(0, size));
     Recovered found;
     auto file = JournalFile::open(folder_, owner(2), found);
     ASSERT_TRUE(file) << file.error().describe();
@@ -100,12 +105,25 @@ TEST_F(JournalFileTest, ATornTailIsCutWhereverItWasTorn) {
   }
 }
 
+TEST_F(JournalFileTest, TheLossOfAcknowledgedRecordsIsAnErrorAndChangesNothing) {
+  auto sizes = three_blocks();
+  std::string whole = read("journal");
+  for (std::size_t size : {sizes[0], sizes[2], sizes[3] - 20}) {
+    write("journal", whole.substr(0, size));
+    Recovered found;
+    auto file = JournalFile::open(folder_, owner(2), found);
+    ASSERT_FALSE(file);
+    EXPECT_NE(file.error().message.find("records up to 6 were acknowledged"), std::string::npos);
+    EXPECT_EQ(read("journal").size(), size);
+  }
+}
+
 TEST_F(JournalFileTest, ABlockWhosePagesCameOutOfOrderIsATornTail) {
   auto sizes = three_blocks();
   std::string torn = read("journal");
   // The beginning of the last block is not there, its end is.
   for (std::size_t i = sizes[2]; i < sizes[2] + 60; ++i) torn[i] = 0;
-  write("journal", torn);
+  interrupt_write(torn);
   Recovered found;
   auto file = JournalFile::open(folder_, owner(2), found);
   ASSERT_TRUE(file) << file.error().describe();
@@ -150,7 +168,7 @@ TEST_F(JournalFileTest, ASnapshotReplacesTheJournal) {
   ASSERT_EQ(found.blocks.size(), 1u);
   next = Error();
   // The process died before the journal was replaced: the old one is read from where the snapshot ends.
-  write("journal", old);
+  interrupt_write(old);
   Recovered between;
   auto third = JournalFile::open(folder_, owner(3, true), between);
   ASSERT_TRUE(third) << third.error().describe();

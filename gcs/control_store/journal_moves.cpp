@@ -1,0 +1,81 @@
+// Moves the journals of durable actors off a node that an operator empties. The head copies a journal while
+// its actor has no process, and the actor's home changes only if no incarnation has started meanwhile.
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <tuple>
+
+#include "gcs/control_store/control_store.h"
+
+namespace troupe::gcs {
+namespace {
+
+// A trial may have been placed on a node that does not have the actor's state.
+bool has_state_at_home(const ActorRecord& record) {
+  bool is_trial = record.upgrade && record.upgrade->is_trial;
+  return record.served && !record.is_deleted() && (!is_trial || record.upgrade->from_home == record.home);
+}
+
+}  // namespace
+
+bool ControlStore::must_leave_home(const ActorRecord& record) const {
+  if (record.home.empty() || record.node || record.is_deleted() || ending_) return false;
+  const NodeRecord* home = node(node_named(record.home));
+  return home != nullptr && home->drain && home->drain->empty_by != 0;
+}
+
+bool ControlStore::wants(const MoveJournal& move) const {
+  const ActorRecord* record = actor(move.actor);
+  return record != nullptr && must_leave_home(*record) && has_state_at_home(*record);
+}
+
+void ControlStore::request_journal_move(ActorRecord& record, Actions& out) {
+  if (!must_leave_home(record)) return;
+  if (has_state_at_home(record)) return out.push_back({turn_, MoveJournal{record.spec->actor}});
+  record.home.clear();
+  persist(record, out);
+  enqueue_anew(record);
+}
+
+std::vector<const ActorRecord*> ControlStore::journals_on(const std::string& node) const {
+  std::vector<const ActorRecord*> all;
+  for (const auto& [id, record] : actors_)
+    if (record.home == node && has_state_at_home(record)) all.push_back(&record);
+  return all;
+}
+
+Result<std::vector<NodeId>> ControlStore::journal_destinations(const ActorRecord& record) const {
+  const ActorSpec& spec = *record.spec;
+  if (!spec.node.empty())
+    return Error(ErrorKind::infeasible, fmt::format("the actor has the option node(\"{}\")", spec.node));
+  const NodeRecord* home = node(node_named(record.home));
+  if (home == nullptr) return Error(ErrorKind::infeasible, "the node is not running");
+  std::vector<NodeId> found;
+  for (const auto& [id, node] : nodes_) {
+    bool is_lasting = !is_autoscaled(node) && node.info.expires == 0;
+    if (node.phase != NodePhase::alive || !accepts_work(node) || !is_lasting) continue;
+    bool runs_program =
+        !jobs_.at(record.job).refusing_nodes.contains(id) && (spec.user.empty() || node.info.supports_users);
+    if (runs_program && placement_.node(id)->could_hold(spec.resources)) found.push_back(id);
+  }
+  if (found.empty()) return Error(ErrorKind::infeasible, "no other permanent node can hold the actor");
+  std::ranges::sort(found, {}, [&](NodeId id) {
+    return std::tuple(!placement_.node(id)->free().covers(spec.resources), placement_.live(id), id);
+  });
+  return found;
+}
+
+void ControlStore::on(JournalMoved& e, Actions& out) {
+  bool is_current = wants(MoveJournal{e.actor}) && actors_.at(e.actor).incarnation == e.incarnation &&
+                    actors_.at(e.actor).home == e.from;
+  if (!is_current) return reply(e.request, Error(ErrorKind::cancelled, "the copy is out of date"), 0, out);
+  ActorRecord& record = actors_.at(e.actor);
+  record.home = e.to;
+  if (record.upgrade && record.upgrade->is_trial) record.upgrade->from_home = e.to;
+  persist(record, out);
+  enqueue_anew(record);
+  request_journal_move(record, out);  // The new node may have been drained meanwhile.
+  reply(e.request, Done{"actor " + to_string(e.actor)}, record.written, out);
+}
+
+}  // namespace troupe::gcs
