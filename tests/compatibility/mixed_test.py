@@ -257,6 +257,13 @@ class Release03Serving(Release02Serving):
 class Release04(Release03):
     release = "0.4"
 
+    def test_an_old_program_calls_an_upgraded_service(self) -> None:
+        self.head_of(CURRENT)
+        self.node_of(CURRENT)
+        self.assertEqual(self.result(accounts(self.release), "open", "account", "n1"), "1050")
+        self.assertEqual(self.result(accounts(CURRENT), "take-over", "account"), "done")
+        self.assertEqual(self.result(accounts(self.release), "deposit", "account"), "1060")
+
 
 class Release04Serving(Release02Serving):
     release = "0.4"

@@ -1,24 +1,11 @@
 // The durable service of the tests in this directory, and its client. It is built three times: builds 1 and 2
 // charge different fees, and build 3 cannot recover the state of the others.
-//
-// Each line of the input is `TAG COMMAND ARGUMENT…`. Commands run concurrently, and each prints one line with
-// its tag and its results. A result is `ok:VALUE` or `error:KIND:MESSAGE`, and tabs separate them.
-#include <fmt/format.h>
 #include <sys/resource.h>
-#include <troupe/troupe.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <atomic>
-#include <cstdio>
-#include <cstdlib>
-#include <iostream>
 #include <map>
-#include <mutex>
-#include <sstream>
-#include <string>
-#include <thread>
-#include <vector>
+
+#include "tests/operations/commands.h"
 
 using namespace std::chrono_literals;
 
@@ -137,18 +124,6 @@ inline constexpr auto troupe::actor<Owner> =
 
 namespace {
 
-template <class Work>
-std::string result_of(Work work) {
-  try {
-    return fmt::format("\tok:{}", fmt::join(std::vector<long>{work()}, ","));
-  } catch (const troupe::Failure& failure) {
-    std::string message = failure.what();
-    std::ranges::replace_if(
-        message, [](char letter) { return letter == '\n' || letter == '\t'; }, ' ');
-    return fmt::format("\terror:{}:{}", to_string(failure.error().kind), message);
-  }
-}
-
 // Sends calls without waiting in between. Each is `METHOD ID AMOUNT RECEIVER`.
 std::string run_calls(const troupe::Handle<Account>& account, std::istream& words) {
   std::vector<troupe::Future<long>> replies;
@@ -210,22 +185,5 @@ std::string run(const std::string& command, std::istream& words) {
 int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Account, Owner>);
   troupe::on_failure([](const troupe::ActorFailure&) {});  // The test finds lost messages in the state.
-  std::mutex output;
-  std::atomic<int> running = 0;
-  for (std::string line; std::getline(std::cin, line);) {
-    ++running;
-    std::thread([line, &output, &running] {
-      std::istringstream words(line);
-      std::string tag;
-      std::string command;
-      words >> tag >> command;
-      std::string results = run(command, words);
-      std::lock_guard lock(output);
-      --running;
-      std::printf("@%s%s\n", tag.c_str(), results.c_str());
-      std::fflush(stdout);
-    }).detach();
-  }
-  std::lock_guard lock(output);
-  if (running > 0) std::_Exit(0);  // These commands would use the runtime after its end.
+  serve_commands(run);
 }

@@ -3,36 +3,23 @@
 A seed generates a history of calls, transfers, crashing calls, kills, upgrades and rollbacks for three accounts. Each reply
 and each state is compared with a plain object that ran the same calls. The histories of a round share a cluster, whose head
 and one of whose nodes are killed meanwhile.
-
-TROUPE_TEST_SEEDS=FIRST..LAST selects the seeds. A seed determines the history, but not the timing of the processes.
 """
 
 import collections
 import concurrent.futures
 import contextlib
-import os
 import random
-import signal
-import sys
 import time
 import unittest
 from dataclasses import dataclass, field
 
 from bank import Client
-from support.cluster import ClusterCase
+from rounds import STEPS, TIMEOUT_SECONDS, RoundsCase, Violation
 
-FIRST_SEED, LAST_SEED = map(int, os.environ.get("TROUPE_TEST_SEEDS", "1..24").split(".."))
-ROUND = 24
-STEPS = 7
-TIMEOUT_SECONDS = int(os.environ.get("TROUPE_TEST_TIMEOUT", "120"))
 FEES = {1: 1, 2: 5}
 BAD_BUILD = 3
 TRANSFERS = ("send", "send_unless_replaying", "send_and_wait")
 CRASHES = ("crash", "crash_reading")
-
-
-class Violation(Exception):
-    pass
 
 
 @dataclass
@@ -208,59 +195,10 @@ class History:
             time.sleep(0.05)
 
 
-class Histories(ClusterCase):
-    def setUp(self):
-        super().setUp()
-        self.start_head()
-        self.nodes = {name: self.start_node("--name", name) for name in ("n1", "n2")}
-        self.clients = {build: Client(self, build) for build in (*FEES, BAD_BUILD)}
-        self.node_epoch = self.finished_steps = 0  # The epoch is odd while a node is down.
-
-    def lost_node_since(self, epoch):
-        return epoch % 2 == 1 or self.node_epoch != epoch
-
-    def kill_worker(self, pid):
-        with contextlib.suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
-
-    def wait_for_exit(self, pid):
-        while os.path.exists(f"/proc/{pid}"):
-            time.sleep(0.005)
-
-    def restart_head(self, _):
-        port = self.head.address.rpartition(":")[2]
-        self.kill_head()
-        self.start_head("--port", port)
-
-    def restart_node(self, name):
-        self.node_epoch += 1
-        self.nodes[name].kill()
-        self.nodes[name].wait()
-        self.nodes[name] = self.start_node("--name", name)
-        self.node_epoch += 1
-
-    def run_round(self, seeds):
-        draw = random.Random(seeds[0])
-        self.finished_steps = 0
-        faults = draw.sample([self.restart_head, self.restart_node], 2)
-        with concurrent.futures.ThreadPoolExecutor(len(seeds)) as pool:
-            running = [pool.submit(History(self, seed).run) for seed in seeds]
-            for fault, step in zip(faults, sorted(draw.sample(range(STEPS * len(seeds)), 2)), strict=True):
-                while self.finished_steps < step and concurrent.futures.wait(running, 0.01).not_done:
-                    pass
-                fault(draw.choice(list(self.nodes)))
-            return [history for future in running if (history := future.result()).violations]
-
+class Histories(RoundsCase):
     def test_replies_and_states_equal_those_of_a_plain_object(self):
-        failed = []
-        for first in range(FIRST_SEED, LAST_SEED + 1, ROUND):
-            seeds = range(first, min(first + ROUND, LAST_SEED + 1))
-            for history in self.run_round(seeds):
-                failed.append(history.seed)
-                print(f"seed {history.seed}:", *history.steps, *history.violations, sep="\n  ", file=sys.stderr)
-            print(f"{seeds[-1] - FIRST_SEED + 1} seeds, {len(failed)} failed", file=sys.stderr)
-        self.call("troupe", "down", "--forget")
-        self.assertEqual(failed, [])
+        self.clients = {build: Client(self, build) for build in (*FEES, BAD_BUILD)}
+        self.check_histories(History, [self.restart_head, self.restart_node])
 
 
 if __name__ == "__main__":

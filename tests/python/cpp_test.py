@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import json
 import os
+import pickle
 import signal
 import subprocess
 import unittest
@@ -155,6 +156,14 @@ class Cpp(PeerCase):
         refs = [account.deposit.remote(1) for _ in range(500)]
         troupe.kill(account, no_restart=False)
         self.assertEqual(troupe.get(refs, timeout=TIMEOUT), list(range(1, 501)))
+
+    def test_each_key_has_its_own_actor(self):
+        accounts = [troupe.find("accounts", key=key) for key in ("ada", "bob", "cy", b"ada")]
+        self.assertEqual(len(set(accounts)), 3)
+        accounts += [troupe.get(troupe.put(accounts[0])), pickle.loads(pickle.dumps(accounts[0]))]
+        self.assertEqual([troupe.get(account.deposit.remote(1), timeout=TIMEOUT) for account in accounts], [1, 1, 1, 2, 3, 4])
+        with self.assertRaisesRegex(troupe.exceptions.TroupeError, "handle of one key"):
+            troupe.kill(accounts[0])
 
     def test_cpp_calls_python(self):
         for index, cls in enumerate(POLICIES):

@@ -126,6 +126,8 @@ int main(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Counter, Account, Toolbox>);
   troupe::spawn<Counter>(troupe::ActorOptions().name("counter").light());
   troupe::spawn<Account>(troupe::ActorOptions().name("account").durable(troupe::Durable()));
+  troupe::spawn<Account>(
+      troupe::ActorOptions().name("accounts").light().durable(troupe::Durable().by_key(2)));
   troupe::spawn<Toolbox>(troupe::ActorOptions().name("toolbox").max_restarts(-1));
   std::puts("ready");
   std::fflush(stdout);

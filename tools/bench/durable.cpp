@@ -65,6 +65,43 @@ double transfer_rate(int calls) {
   return calls / (seconds_now() - begin);
 }
 
+double keys_rate() {
+  constexpr int kKeys = 10'000;
+  constexpr int kCalls = 300'000;
+  std::string name = "active keys " + std::to_string(::getpid());
+  auto service = spawn<Saved>(ActorOptions().name(name).durable(Durable().by_key(4)));
+  std::vector<Handle<Saved>> keys;
+  keys.reserve(kKeys);
+  for (int i = 0; i < kKeys; ++i) keys.push_back(find<Saved>(name, std::to_string(i)));
+  int next = 0;
+  auto call = [&] { return keys[next++ % kKeys].call<&Saved::add>(1); };
+  make_calls(2 * kKeys, 1000, call);
+  double begin = seconds_now();
+  make_calls(kCalls, 1000, call);
+  double seconds = seconds_now() - begin;
+  service.kill().get();
+  return kCalls / seconds;
+}
+
+// Each call finds a key that is not in memory: the first half creates keys, and the second half loads them.
+double activation_rate() {
+  constexpr int kKeys = 100'000;
+  std::string name = "idle keys " + std::to_string(::getpid());
+  auto service = spawn<Saved>(ActorOptions().name(name).durable(Durable().by_key()));
+  double seconds = 0;
+  for (int half = 0; half < 2; ++half) {
+    if (half == 1) service.restart().get();
+    int next = 0;
+    auto call = [&] { return find<Saved>(name, std::to_string(next++)).call<&Saved::add>(1); };
+    make_calls(100, 100, call);
+    double begin = seconds_now();
+    make_calls(kKeys, 1000, call);
+    seconds += seconds_now() - begin;
+  }
+  service.kill().get();
+  return 2 * kKeys / seconds;
+}
+
 double sync_us(Handle<Saved>& to, int calls) {
   double begin = seconds_now();
   for (int i = 0; i < calls; ++i) to.call<&Saved::add>(1).get();
@@ -106,6 +143,13 @@ std::vector<Case> durable_cases() {
                    return transfer_rate(150'000);
                  },
                  async_rate});
+  out.push_back(
+      {"durable_keys", "1/s", "1,000 calls in flight to 10,000 keys in 4 partitions", keys_rate, async_rate});
+  out.push_back({"durable_activations",
+                 "1/s",
+                 "calls that create or load their key, 1,000 in flight",
+                 activation_rate,
+                 {}});
   out.push_back({"durable_upgrade", "ms", "longest call during an upgrade with 100 MB of state",
                  durable_upgrade_ms, save_and_load_ms});
   out.push_back({"durable_async_store",

@@ -49,6 +49,8 @@ ROWS = [
     Row("worker_death", "Time until a caller detects a killed worker"),
     Row("durable_sync", "Latency of a durable call", "append and sync"),
     Row("durable_async", "Durable calls, 1,000 in flight"),
+    Row("durable_keys", "Calls to 10,000 active keys in 4 partitions, 1,000 in flight", "`durable_async`"),
+    Row("durable_activations", "Calls that create or load their key, 1,000 in flight"),
     Row("durable_transfer", "Transfers between two durable actors, 1,000 in flight", "`durable_async`"),
     Row("durable_upgrade", "Longest call during an upgrade with 100 MB of state", "saving to a file and loading"),
     Row("object_put", "Storing an 800 MB object", "memcpy"),
