@@ -132,7 +132,8 @@ void ProgramRunner::run(const Plan& plan, const std::string& directory, const As
   std::string own = create_trial_directory(directory, trial.trial);
   BoundedLog log(own + "/log");
   ReportSources sources(plan, own, trial, link);
-  if (!port_ || !port_->is_free()) port_.emplace();
+  // The last trial's processes on other nodes may still be running, and would join this one at the same port.
+  if (!port_ || !followers_.empty() || !port_->is_free()) port_.emplace();
   Rendezvous rendezvous{followers_.empty() ? "" : node_address(), port_->number()};
   std::optional<ChildProgram> program;
   try {
