@@ -6,7 +6,7 @@ set(quick_tests
     Lint.Docs Lint.Layers Lint.Registered Lint.Runs Lint.Vocabulary Lint.Wording Snippets.AreInTheDocs
     # Generated tests.
     Data.RoundTrip Graphs.RandomGraphs Health.Stalls Jobs.Chaos Jobs.WorkflowChaos Jobs.WorkflowGenerated
-    Operations.DurableHistories Operations.ServiceHistories Python.Generated Sweep.Readings Train.Crashes
+    Operations.DurableHistories Python.Generated Sweep.Readings Train.Crashes
     # From end to end.
     Cli.Help
     Compatibility.Sweeps
