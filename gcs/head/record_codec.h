@@ -15,7 +15,7 @@ Batch encode_all(const ControlStore& core);
 // The field of that mark. It goes with the next snapshot, which does not need what was before.
 inline constexpr const char* kIncompleteJournal = "incomplete";
 
-// Whether the actor's journal lies in the store, or an upgrade is moving it there or from there.
+// Whether the actor's journal is in the store, or an upgrade is moving it there or from there.
 bool journal_in_store(const ActorRecord& actor);
 
 // Moves what cannot be used to the quarantine, for people.

@@ -25,7 +25,7 @@ __all__ = ["Pool", "TimeoutError"]
 
 
 def _sent_globals(function: Any) -> dict[str, Any] | None:
-    """Returns the globals of a function of the script, which each pickle has anew."""
+    """Returns the globals of a function of the script, which each pickle copies."""
     while hasattr(function, "func"):  # It is a partial function.
         function = function.func
     found: dict[str, Any] | None = getattr(function, "__globals__", None) or getattr(type(function).__call__, "__globals__", None)
