@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "actors/data/curate/near_duplicates.h"
-#include "actors/data/run/flow.h"
+#include "actors/data/records/record_run.h"
 #include "actors/support/checked.h"
 #include "troupe/data.h"
 
@@ -68,10 +68,10 @@ Texts Texts::depends_on_value(const std::string& value) const {
 }
 
 Report Texts::for_each(const std::function<void(std::string_view)>& use) const {
-  Flow flow(chain_, find_inputs(chain_.places, chain_.settings), nullptr);
-  while (auto block = flow.next())
-    each_text(*block, block->text, [&](const char* text, std::size_t size) { use({text, size}); });
-  return flow.report();
+  RecordRun run(pipeline_of_texts(chain_));
+  while (std::optional<Block> block = run.next())
+    for (std::size_t i = 0; i < block->ends.size(); ++i) use(text_at(*block, i));
+  return run.report();
 }
 
 Tokeniser Texts::learn_tokeniser(std::uint32_t size) const {

@@ -33,8 +33,8 @@ nanobind_add_module(troupe_python ${abi} NB_DOMAIN troupe NB_SUPPRESS_WARNINGS N
 get_target_property(nanobind_library troupe_python LINK_LIBRARIES)
 list(FILTER nanobind_library INCLUDE REGEX "^nanobind")
 set_target_properties(${nanobind_library} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-target_link_libraries(troupe_python PRIVATE troupe_jobs troupe_actors fmt::fmt)
-target_include_directories(troupe_python SYSTEM PRIVATE ${DLPACK_INCLUDE})
+target_link_libraries(troupe_python PRIVATE troupe_data troupe_jobs troupe_actors fmt::fmt)
+target_include_directories(troupe_python SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
 # Other extensions, such as PyTorch, have their own copies of the same libraries.
 target_link_options(troupe_python PRIVATE LINKER:--exclude-libs,ALL)
 if(TROUPE_TOOLCHAIN)
@@ -46,6 +46,7 @@ set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPU
 troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp
              native/uploaded_directory.cpp)
 troupe_batch(troupe_python cluster LIGHT FILES native/bind_cluster.cpp)
+troupe_batch(troupe_python data LIGHT FILES native/bind_data.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
 add_library(troupe_python_headers INTERFACE)  # For tools/lint.
@@ -58,6 +59,7 @@ foreach(script ${scripts})
   file(MAKE_DIRECTORY ${package}/${directory})
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/troupe/${script} ${package}/${script} SYMBOLIC)
 endforeach()
+file(CREATE_LINK ${troupe_SOURCE_DIR}/actors/data/python/_troupe_data ${package}/../_troupe_data SYMBOLIC)
 file(CREATE_LINK ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${package}/bin SYMBOLIC)
 
 install(TARGETS troupe_python LIBRARY DESTINATION troupe COMPONENT wheel EXCLUDE_FROM_ALL)

@@ -100,9 +100,11 @@ class ReadOptions {
     return *this;
   }
   // Fails a run that drops a larger share of its records as malformed, or because they cannot become rows
-  // (default: 0.5). Records that a filter removes do not count.
+  // (default: 0.5). Records that a filter removes do not count. Unless you set this limit, the first exception
+  // of a function fails the run. With it, the function's record counts as malformed.
   ReadOptions& max_dropped_fraction(double value) {
     settings_.max_dropped_fraction = value;
+    settings_.allows_failures = value > 0;
     return *this;
   }
   // Selects one split of a dataset directory, such as "train". With "all", all data files are read together.
@@ -277,8 +279,8 @@ class Texts {
  public:
   Texts(std::vector<std::string> places, const ReadOptions& options);
 
-  // F takes a string and returns a string or an optional string; an empty optional drops the record. An
-  // exception marks the record as malformed. F must depend only on its argument.
+  // F takes a string and returns a string or an optional string; an empty optional drops the record. For
+  // exceptions, see ReadOptions::max_dropped_fraction(). F must depend only on its argument.
   template <auto F>
   Texts map() const {
     return with(detail::known<&detail::bind_nothing<&detail::map_text<F>>>.step());

@@ -51,10 +51,13 @@ struct PythonFunction {
 };
 
 struct BatchOptions {
-  std::size_t batch_size = 64;  // The last batch of a file can be smaller, as can a batch of 16 MiB.
+  std::size_t batch_size = 64;  // The last batch of a file can be smaller.
   std::size_t concurrency = 1;  // The number of actors.
   double cpus = 1, gpus = 0;    // Of each actor.
 };
+
+// How a Python function gets a batch: as a dict of lists or of NumPy arrays, a DataFrame, or a Table.
+enum class BatchFormat : std::uint8_t { lists, numpy, pandas, pyarrow };
 
 // What happens to a record that is longer than a row, unless the packing is `concatenate`.
 enum class Overflow : std::uint8_t { truncate, truncate_left, drop };
@@ -78,10 +81,10 @@ struct TokenizeOptions {
 
 struct WriteOptions {
   Format format = Format::parquet;          // Or json_lines.
-  std::uint64_t shard_size = 256ULL << 20;  // Measured as uncompressed JSON Lines.
+  std::uint64_t shard_size = 256ULL << 20;  // Measured in memory, without compression.
   bool gzip = false;                        // For JSON Lines. Parquet always uses zstd.
   bool overwrite = false;                   // Replaces the output of an earlier write() in the directory.
-  bool resume = true;                       // Reuses the map_batches results of an interrupted run.
+  bool resume = true;                       // Reuses what the functions of an interrupted run returned.
 };
 
 struct SplitOptions {
@@ -121,14 +124,15 @@ class Records {
   Records rename(const std::string& from, const std::string& to) const;
   Records cast(const std::string& field, FieldType type) const;
   Records filter(const FieldCondition& condition) const;
-  // These limits replace those of the condition unless they are null. They can be any 64-bit integers.
+  // These limits replace those of the condition unless they are null. They can be any 64-bit integers, or
+  // strings such as "2026-07-26" for dates and times.
   Records filter(const FieldCondition& condition, const Record& min, const Record& max) const;
   Records normalize(const std::string& field) const;  // As Texts::normalize().
   // Replaces the fields of the ShareGPT or Alpaca layout by "messages".
   Records to_messages() const;
 
-  // These call F(record, arguments...). An exception marks the record as malformed. For map(), F returns a
-  // Record or an optional one. For flat_map(), it returns a range of records.
+  // These call F(record, arguments...). For map(), F returns a Record or an optional one. For flat_map(), it
+  // returns a range of records. An exception fails the run, unless ReadOptions::max_dropped_fraction() is set.
   template <auto F, class... Args>
   Records map(const Args&... arguments) const {
     return with(detail::per_record_step<F, detail::RecordRole::map>("map", arguments...));
@@ -147,16 +151,18 @@ class Records {
   Records python_flat_map(const PythonFunction& function) const;
 
   // Each actor of a pool constructs the method's class from the arguments. The method takes and returns a
-  // std::vector<Record>. An exception fails the run. A batch is repeated if its actor dies.
+  // std::vector<Record>. Or it takes an ArrowBatch, and returns one with the columns to add or replace, which
+  // needs pyarrow. A batch is repeated if its actor dies. If exceptions are allowed, a batch that fails is
+  // halved until the records at fault are found.
   template <auto Method, class... Args>
   Records map_batches(const BatchOptions& options, const Args&... arguments) const {
     using Arguments = std::tuple<detail::StoredArgument<Args>...>;
-    return on_pool(detail::function_step<&detail::bind_per_batch<Method, Arguments>>("map_batches",
-                                                                                     Arguments(arguments...)),
-                   options);
+    return on_pool(detail::per_batch_step<Method>(Arguments(arguments...)), options);
   }
   // The function takes a dict of lists. It returns a dict of columns to add or replace, or a list of records.
   Records python_map_batches(const PythonFunction& function, const BatchOptions& options = {}) const;
+  Records python_map_batches(const PythonFunction& function, const BatchOptions& options,
+                             BatchFormat format) const;
 
   // Drops records whose field equals that of an earlier record. Without a field, whole records are compared.
   Records deduplicate(const std::string& field = {}) const;
@@ -224,6 +230,9 @@ class TokenizedRecords {
   TokenizedRecords eos(std::string token) const;
   // Sets the day, as YYYY-MM-DD, that the chat template prints instead of today's date.
   TokenizedRecords date(std::string day) const;
+  // Puts only the last answer of a conversation in the loss. Otherwise, an earlier answer that the chat
+  // template rewrites, as that of Qwen 3 does, gets a row of its own.
+  TokenizedRecords last_turn_only(bool value = true) const;
 
  private:
   friend class Records;
@@ -233,6 +242,7 @@ class TokenizedRecords {
   std::shared_ptr<const detail::RecordPipeline> pipeline_;
   TokenizeOptions options_;
   std::string eos_, date_;
+  bool is_last_turn_only_ = false;
 };
 
 // Reads the same inputs as read(). A line of plain text becomes a record with the field "text", and all CSV

@@ -13,7 +13,6 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/fields.h"
 #include "actors/data/text/utf8.h"
-#include "actors/data/write/column_shapes.h"
 #include "tests/fuzz/memory_file.h"
 #include "tests/fuzz/target.h"
 #include "troupe/errors.h"
@@ -127,9 +126,6 @@ void check_fields(const std::string& json, Format format) {
   require(data::dump_json(data::parse_json(written)) == written, "a written record reads back unchanged");
   if (!record.is_object()) return;
   apply_field_steps(record);
-  data::ColumnShapes columns;
-  columns.add(written);
-  require(columns.describe().size() <= record.size(), "a field is one column");
 }
 
 void append_records(std::string_view text, const data::Layout& layout, std::uint64_t first_line,

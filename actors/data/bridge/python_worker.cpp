@@ -26,6 +26,8 @@ using nlohmann::ordered_json;
 
 constexpr int kMaxPythonAttempts = 3;
 
+constinit PythonWorker::Interpreter own_interpreter = nullptr;
+
 void write_python_files(const std::filesystem::path& directory) {
   for (auto [name, content] : python_files()) {
     std::filesystem::path path = directory / name;
@@ -55,17 +57,21 @@ class PythonWorker::Process {
     channel_.remove_directory();
   }
 
-  PythonReply call(std::string_view operation, const std::string& line, std::string_view payload) {
+  PythonParts call(std::string_view operation, const std::string& line, std::span<const Buffer> parts) {
     auto on_idle = watch(operation);
-    if (!channel_.send(line, on_idle) || !channel_.send(payload, on_idle)) await_exit(on_idle);
+    if (!channel_.send(line, on_idle)) await_exit(on_idle);
+    for (const Buffer& part : parts)
+      if (!channel_.send(part.bytes, on_idle)) await_exit(on_idle);
     std::optional<std::string> header = channel_.receive_line(on_idle);
     if (!header) await_exit(on_idle);
-    ordered_json sizes = ordered_json::parse(*header);
-    std::optional<std::string> fields = channel_.receive(sizes.at(0), on_idle);
-    std::optional<std::string> body = fields ? channel_.receive(sizes.at(1), on_idle) : std::nullopt;
-    if (!body) await_exit(on_idle);
+    std::vector<Buffer> received;
+    for (std::size_t size : ordered_json::parse(*header)) {
+      std::optional<std::string> bytes = channel_.receive(size, on_idle);
+      if (!bytes) await_exit(on_idle);
+      received.push_back(Buffer::of(std::move(*bytes)));
+    }
     (void)runs();
-    return {ordered_json::parse(*fields), std::move(*body)};
+    return {ordered_json::parse(received.at(0).bytes), {received.begin() + 1, received.end()}};
   }
 
   bool is_inherited() const { return creator_ != ::getpid(); }
@@ -116,21 +122,20 @@ PythonWorker& PythonWorker::shared() {
   return *worker;
 }
 
-PythonReply PythonWorker::call(std::string_view operation, ordered_json request, std::string_view payload) {
-  request["operation"] = operation;
-  request["size"] = payload.size();
-  std::string line = request.dump(-1, ' ', true, ordered_json::error_handler_t::replace) + "\n";
+void PythonWorker::use_own_interpreter(Interpreter interpreter) { own_interpreter = interpreter; }
+
+PythonParts PythonWorker::ask_process(std::string_view operation, const std::string& line,
+                                      std::span<const Buffer> parts) {
   std::lock_guard lock(mutex_);
   if (process_ && process_->is_inherited()) {
     // The parent of this forked process still uses the Python process.
     [[maybe_unused]] static Process* volatile inherited = nullptr;
     inherited = process_.release();
   }
-  std::optional<PythonReply> reply;
-  for (int attempt = 1; !reply; ++attempt) {
+  for (int attempt = 1;; ++attempt) {
     try {
       if (!process_) process_ = std::make_unique<Process>();
-      reply = process_->call(operation, line, payload);
+      return process_->call(operation, line, parts);
     } catch (const ActorDied& death) {
       process_.reset();
       if (attempt == kMaxPythonAttempts)
@@ -143,11 +148,27 @@ PythonReply PythonWorker::call(std::string_view operation, ordered_json request,
       throw;
     }
   }
-  if (reply->fields.contains("error"))
+}
+
+PythonParts PythonWorker::exchange(std::string_view operation, ordered_json request,
+                                   std::span<const Buffer> parts, const PythonCode* code) {
+  request["operation"] = operation;
+  request["sizes"] = ordered_json::array();
+  for (const Buffer& part : parts) request["sizes"].push_back(part.bytes.size());
+  std::string line = request.dump(-1, ' ', true, ordered_json::error_handler_t::replace) + "\n";
+  PythonParts reply =
+      own_interpreter != nullptr ? own_interpreter(line, parts, code) : ask_process(operation, line, parts);
+  if (reply.fields.contains("error"))
     throw_failure(
-        Error(reply->fields.value("is_missing", false) ? ErrorKind::not_found : ErrorKind::invalid_argument,
-              reply->fields["error"].get<std::string>()));
-  return std::move(*reply);
+        Error(reply.fields.value("is_missing", false) ? ErrorKind::not_found : ErrorKind::invalid_argument,
+              reply.fields["error"].get<std::string>()));
+  return reply;
+}
+
+PythonReply PythonWorker::call(std::string_view operation, ordered_json request, std::string_view payload) {
+  const Buffer part{payload};
+  PythonParts reply = exchange(operation, std::move(request), {&part, 1});
+  return {std::move(reply.fields), std::string(reply.parts.at(0).bytes)};
 }
 
 }  // namespace troupe::data

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <fstream>
+#include <numeric>
 #include <span>
 #include <vector>
 
@@ -22,13 +23,27 @@ namespace fs = std::filesystem;
 
 constexpr std::uint64_t kMinFreeBytes = std::uint64_t{1} << 30;
 
-std::string block_header(const std::string& key, std::string_view content) {
-  return fmt::format("troupe block 1 {}\n", Hash().add(key).add(content).end());
+// Blocks that are computed faster than this are not worth the driver's time and disk.
+constexpr double kStoredBytesPerSecond = 20e6, kAlwaysStoredBytes = 64 << 10;
+
+std::string block_header(int version, const std::string& key, std::string_view content) {
+  return fmt::format("troupe block {} {}\n", version, Hash().add(key).add(content).end());
+}
+
+// Version 1 is found only for pipelines of texts, and starts with these members.
+Block decode_version_1(troupe::Reader& reader) {
+  Block block;
+  std::vector<BrokenRecord> broken;
+  std::apply([&](auto&... member) { (troupe::decode(reader, member), ...); },
+             std::tie(block.text, block.tokens, block.ends, block.digests, block.left_out, block.records,
+                      block.filtered, block.lines, broken, block.input_bytes, block.ends_file, block.warnings));
+  for (BrokenRecord& one : broken) block.broken.push_back({{0, one.line}, std::move(one.problem), std::move(one.text)});
+  return block;
 }
 
 }  // namespace
 
-BlockCache::BlockCache(Mode mode) : mode_(mode) {
+BlockCache::BlockCache(Mode mode, Scope scope) : mode_(mode), scope_(scope) {
   if (!is_on()) return;
   if (const char* size = std::getenv("TROUPE_DATA_CACHE_SIZE"); size != nullptr && *size != 0) {
     try {
@@ -46,37 +61,53 @@ BlockCache::~BlockCache() {
   if (stored_bytes_ > 0 || max_other_bytes_ == 0) evict();
 }
 
-std::optional<Block> BlockCache::find(const std::string& key) {
+std::optional<Block> BlockCache::read(const std::string& key, bool stores_rows) {
   // When blocks are replaced, a block that this run has stored is still valid.
   if (mode_ != Mode::reuse && !used_keys_.contains(key)) return std::nullopt;
   std::error_code missing;
   std::uint64_t size = fs::file_size(path_of(key), missing);
-  std::size_t header_size = block_header(key, {}).size();
+  std::size_t header_size = block_header(2, key, {}).size();
   if (missing || size < header_size) return std::nullopt;
   std::string bytes(size, 0);
   std::ifstream(path_of(key), std::ios::binary).read(bytes.data(), static_cast<std::streamsize>(size));
   std::string_view content = std::string_view(bytes).substr(header_size);
-  if (!bytes.starts_with(block_header(key, content))) return std::nullopt;
+  const bool is_old = bytes.starts_with("troupe block 1 ");
+  if (!bytes.starts_with(block_header(is_old ? 1 : 2, key, content))) return std::nullopt;
   fs::last_write_time(path_of(key), fs::file_time_type::clock::now(), missing);
   used_keys_.insert(key);
   Block block;
   troupe::Reader reader(std::as_bytes(std::span(content)));
+  if (is_old) return decode_version_1(reader);
   troupe::decode(reader, block);
   if (!std::ranges::all_of(block.opened_files, is_unchanged)) return std::nullopt;
+  for (std::string rows; stores_rows && reader.remaining() > 0;) {
+    troupe::decode(reader, rows);
+    const StoredRows stored = store_encoded(rows);
+    block.rows.add(stored, 0, stored.rows);
+  }
   return block;
 }
 
 // After a power loss, the checksum rejects an incomplete file.
-void BlockCache::store(const std::string& key, const Block& block) {
-  if (!is_on() || is_full_ || block.has_failures) return;
+void BlockCache::store(const std::string& key, Block& block, bool is_costly) {
+  if (!is_on() || is_full_ || block.failure || !block.shard_contents.empty()) return;
+  const double seconds = std::accumulate(block.seconds.begin(), block.seconds.end(), 0.0);
+  if (scope_ == Scope::costly && !is_costly && block.rows.bytes > kAlwaysStoredBytes + seconds * kStoredBytesPerSecond)
+    return;
   troupe::Writer encoded;
+  Block references;
+  swap_references(block, references);
   troupe::encode(encoded, block);
+  swap_references(block, references);
+  // A task's rows are whole blocks.
+  for (const RowRange& range : block.rows.ranges)
+    troupe::encode(encoded, std::string(open_bytes(block.rows.blocks[range.block].object).bytes));
   std::string_view content(reinterpret_cast<const char*>(encoded.bytes().data()), encoded.size());
   std::error_code error;
   fs::create_directories(path_of(key).parent_path(), error);
   // The result of the run needs about as much space as its blocks.
   bool has_space = !error && fs::space(directory_, error).available > kMinFreeBytes + stored_bytes_;
-  if (has_space && replace_file(path_of(key), block_header(key, content).append(content),
+  if (has_space && replace_file(path_of(key), block_header(2, key, content).append(content),
                                 {.mode = kSharedFileMode, .syncs = false})) {
     stored_bytes_ += content.size();
     used_keys_.insert(key);

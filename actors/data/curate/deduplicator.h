@@ -1,6 +1,6 @@
 // Detects duplicates. It receives the digests of all texts, in their order.
 //
-// Owner and thread: the flow.
+// A stage of the run owns it, on one thread.
 #pragma once
 
 #include <span>

@@ -17,7 +17,7 @@ namespace troupe::data {
 
 class Hash {
  public:
-  // Change the version when the same pipeline would give another result, or when Block changes.
+  // Change the version when the same pipeline of texts would give another result. Records also have theirs.
   Hash() {
     XXH3_128bits_reset(&state_);
     add("troupe data 6");
@@ -44,7 +44,8 @@ class Hash {
         .add(static_cast<int>(settings.unit))
         .add(static_cast<int>(settings.quoting));
     add(settings.column).add(settings.encoding).add(settings.column_names).add(settings.has_fields);
-    add(settings.field).add(settings.is_for_templates);
+    add(settings.field).add(false);  // A removed option keeps its place in the keys of texts.
+    if (!settings.is_plain) add(settings.separator);
     return add(settings.needed_fields).add(settings.optional_fields);
   }
   std::string end() const {  // Returns 32 hexadecimal digits.

@@ -6,30 +6,8 @@ import select
 import socket
 import sys
 import threading
-import traceback
 
-from _troupe_data import fingerprint, hub_datasets, model_files, model_tokenizer, table_reader, table_writer, tokenizer_file, user_steps
-from _troupe_data.messages import InputError, MissingPackageError, Operation, Reply, Request, printable
-
-OPERATIONS: dict[str, Operation] = {
-    "read_table": table_reader.read_table,
-    "check_input_types": table_writer.check_input_types,
-    "write_parquet": table_writer.write_parquet,
-    "fingerprint": fingerprint.fingerprint,
-    "run_step": user_steps.run_step,
-    "map_batch": user_steps.map_batch,
-    "describe_model": model_tokenizer.describe,
-    "render": model_tokenizer.render,
-    "tokenize": model_tokenizer.tokenize,
-    "decode_model": model_tokenizer.decode,
-    "download_model": model_files.download,
-    "find_token": model_files.find_token,
-    "save_tokenizer": model_files.save_tokenizer,
-    "list_hub_dataset": hub_datasets.list_files,
-    "download_hub_dataset": hub_datasets.download,
-    "describe_environment": model_files.describe_environment,
-    "use_tokenizer_file": tokenizer_file.use,
-}
+from _troupe_data.operations import answer
 
 
 def exit_with_parent(connection: socket.socket) -> None:
@@ -38,17 +16,6 @@ def exit_with_parent(connection: socket.socket) -> None:
     poller.register(connection, select.POLLRDHUP)
     poller.poll()
     os._exit(0)
-
-
-def answer(request: Request, payload: bytes) -> Reply:
-    try:
-        return OPERATIONS[request["operation"]](request, payload)
-    except MissingPackageError as error:
-        return {"error": printable(str(error)), "is_missing": True}, b""
-    except InputError as error:
-        return {"error": printable(str(error))}, b""
-    except Exception:
-        return {"error": printable(traceback.format_exc().strip())}, b""
 
 
 def main() -> None:
@@ -61,10 +28,14 @@ def main() -> None:
     with connection.makefile("rb") as incoming:
         for line in incoming:
             request = json.loads(line)
-            fields, payload = answer(request, incoming.read(request["size"]))
+            parts = map(incoming.read, request["sizes"])
+            fields, buffers = answer(request, parts)
+            for _ in parts:  # An operation that has failed has not read all of them.
+                pass
             encoded = json.dumps(fields).encode()
-            connection.sendall(json.dumps([len(encoded), len(payload)]).encode() + b"\n" + encoded)
-            connection.sendall(payload)
+            connection.sendall(json.dumps([len(encoded), *map(len, buffers)]).encode() + b"\n" + encoded)
+            for buffer in buffers:
+                connection.sendall(buffer)
 
 
 if __name__ == "__main__":

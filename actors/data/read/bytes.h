@@ -23,7 +23,6 @@ class Bytes {
   // Returns whether these are the bytes at the file's path, so that other processes can read them there.
   virtual bool is_local_file() const { return false; }
   virtual std::uint64_t position() const = 0;        // In the stored file.
-  virtual std::string schema() const { return {}; }  // The Arrow schema of a table, after the first read.
 
   // Returns fewer than `size` bytes only at the end.
   std::string read_up_to(std::size_t size);

@@ -1,4 +1,4 @@
-// Converts the formats that are not text to JSON Lines, with one line for each record. A conversion starts at
+// Converts archives of records to JSON Lines, with one line for each record. A conversion starts at
 // the first read. Ownership, threads and errors are those of Bytes.
 #pragma once
 
@@ -33,9 +33,6 @@ class Container : public Bytes {
   bool has_ended_ = false;
 };
 
-// Reads Parquet or Arrow with pyarrow.
-std::unique_ptr<Bytes> open_table(const File& file, Format format, const detail::Settings& settings,
-                                  std::unique_ptr<Bytes> source);
 // Consecutive members with the same name up to the first dot form a record, with one field per extension.
 std::unique_ptr<Bytes> open_webdataset(const File& file, const detail::Settings& settings,
                                        std::unique_ptr<Bytes> source);

@@ -72,6 +72,7 @@ void choose_separator(std::string_view text, Layout& layout) {
   Layout candidate = layout;
   std::pair<std::size_t, std::size_t> best{0, 1};  // The number of rows, and their width.
   for (char separator : {layout.separator, ',', ';', '\t', '|'}) {
+    if (layout.has_fixed_separator && separator != layout.separator) continue;
     candidate.separator = separator;
     std::map<std::size_t, std::size_t> rows_by_width;
     std::vector<std::string> cells;

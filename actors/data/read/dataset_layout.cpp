@@ -52,7 +52,13 @@ class DirectoryLayout {
       : listing_(listing), settings_(settings), are_documents_(settings.unit == Unit::document) {
     if (!listing.configs.empty() || !settings.config.empty())
       config_ = &select_config(listing.configs, settings.config, listing.path);
-    find_candidates();
+    find_candidates(find_companion_files(listing_.names, are_documents_));
+    if (settings.has_fields && (settings.format == Format::media || has_only_media())) select_media();
+    if (files_.empty())
+      throw_failure(
+          Error(ErrorKind::not_found,
+                fmt::format("no input files found at {}: it has only companion or ignored files, such as {}",
+                            listing_.path, listing_.names.back().string())));
     choose_format();
     assign_splits();
     remove_other_formats();
@@ -122,8 +128,29 @@ class DirectoryLayout {
     return std::ranges::any_of(files_, [](const Candidate& file) { return !file.splits.empty(); });
   }
 
-  void find_candidates() {
-    std::vector<bool> is_companion = find_companion_files(listing_.names, are_documents_);
+  bool has_only_media() const {
+    auto is_media = [&](std::size_t index) { return !media_kind(listing_.names[index]).empty(); };
+    // A logo beside documentation or source code makes no dataset of images.
+    auto media = static_cast<std::size_t>(std::ranges::count_if(result_.skipped, is_media));
+    return settings_.format == Format::by_name && !are_documents_ && media > files_.size() &&
+           std::ranges::all_of(files_, [](const Candidate& file) { return is_script_or_log(file.name); });
+  }
+
+  // Each file of the most frequent kind is a record, and is named as freely as a document.
+  void select_media() {
+    std::map<std::string, std::size_t> counts;
+    for (const fs::path& name : listing_.names) counts[media_kind(name)] += media_kind(name).empty() ? 0 : 1;
+    const std::string kind = std::ranges::max_element(counts, {}, [](auto& count) { return count.second; })->first;
+    std::vector<bool> is_companion;
+    for (const fs::path& name : listing_.names)
+      is_companion.push_back(kind.empty() || media_kind(name) != kind || is_reserved(name, true));
+    are_documents_ = true;
+    files_.clear();
+    result_.skipped.clear();
+    find_candidates(is_companion);
+  }
+
+  void find_candidates(const std::vector<bool>& is_companion) {
     for (std::size_t i = 0; i < listing_.names.size(); ++i) {
       const fs::path& name = listing_.names[i];
       if (std::ranges::any_of(settings_.ignored,
@@ -142,11 +169,6 @@ class DirectoryLayout {
       else if (config_ == nullptr || has_file(*config_) || std::ranges::none_of(listing_.configs, has_file))
         files_.push_back({i, name, are_documents_ ? "" : data_extension(name)});
     }
-    if (files_.empty())
-      throw_failure(
-          Error(ErrorKind::not_found,
-                fmt::format("no input files found at {}: it has only companion or ignored files, such as {}",
-                            listing_.path, listing_.names.back().string())));
   }
 
   // Leaves the format empty for a corpus, in which each file without another format is a document.
@@ -289,7 +311,7 @@ class DirectoryLayout {
 
   const DatasetListing& listing_;
   const detail::Settings& settings_;
-  const bool are_documents_;
+  bool are_documents_;
   const CardConfig* config_ = nullptr;
   std::string format_;  // The extension of the data files.
   Candidates files_;

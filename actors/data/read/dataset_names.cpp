@@ -19,8 +19,9 @@ constexpr std::string_view kDocumentExtensions[] = {"", ".md", ".txt", ".rst", "
 constexpr std::string_view kMetadata[] = {"_success",          "_metadata",          "_common_metadata",
                                           "dataset_info.json", "dataset_infos.json", "dataset_dict.json",
                                           "md5sums",           "sha256sums"};
-constexpr std::string_view kMediaExtensions[] = {".png",  ".jpg", ".jpeg", ".gif", ".webp", ".bmp", ".tif",
-                                                 ".tiff", ".ico", ".wav",  ".mp3", ".flac", ".ogg", ".mp4"};
+constexpr std::string_view kImageExtensions[] = {".png", ".jpg", ".jpeg", ".gif", ".webp", ".bmp", ".tif", ".tiff", ".ico", ".avif"};
+constexpr std::string_view kAudioExtensions[] = {".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aiff"};
+constexpr std::string_view kVideoExtensions[] = {".mp4", ".mkv", ".mov", ".avi", ".webm"};
 // Beside tables, these are the loading script and the documentation, but elsewhere they can be a corpus.
 constexpr std::string_view kScriptExtensions[] = {".py",   ".ipynb", ".sh",   ".md",
                                                   ".yaml", ".yml",   ".toml", ".pdf"};
@@ -44,15 +45,6 @@ std::string shard_prefix(const std::string& name) {
   return after_number != hyphen + 1 && after_number == name.find("-of-") && after_number != name.npos
              ? name.substr(0, hyphen)
              : "";
-}
-
-// Spark ignores names that begin with an underscore, such as _temporary, and datasets ignores __MACOSX.
-bool is_reserved(const std::filesystem::path& relative, bool are_documents) {
-  auto is_marked = [&](const std::filesystem::path& name) {
-    return name.string().starts_with(are_documents ? "__" : "_") &&
-           name.string().find('=') == std::string::npos;
-  };
-  return std::ranges::any_of(are_documents ? relative.parent_path() : relative, is_marked);
 }
 
 std::vector<std::string> words_in(std::string name) {
@@ -106,6 +98,21 @@ std::vector<std::string> components_of(const std::filesystem::path& path) {
 
 }  // namespace
 
+// Spark ignores names that begin with an underscore, such as _temporary, and datasets ignores __MACOSX.
+bool is_reserved(const std::filesystem::path& relative, bool are_documents) {
+  auto is_marked = [&](const std::filesystem::path& name) {
+    return name.string().starts_with(are_documents ? "__" : "_") &&
+           name.string().find('=') == std::string::npos;
+  };
+  return std::ranges::any_of(are_documents ? relative.parent_path() : relative, is_marked);
+}
+
+std::string media_kind(const std::filesystem::path& name) {
+  std::string extension = text::lowercase(name.extension().string());
+  if (is_listed(kImageExtensions, extension)) return "image";
+  return is_listed(kAudioExtensions, extension) ? "audio" : is_listed(kVideoExtensions, extension) ? "video" : "";
+}
+
 bool is_dataset_document(const std::filesystem::path& relative) {
   std::filesystem::path name = uncompressed_name(relative);
   // Deeper in the tree, a README can be a document of a source code corpus.
@@ -123,7 +130,7 @@ std::vector<bool> find_companion_files(const RelativePaths& relative, bool are_d
     bool accompanies_tables = name == "state.json" || name == "requirements.txt" ||
                               is_listed(kScriptExtensions, extension) ||
                               (extension == ".arrow" && name.string().starts_with("cache-"));
-    found.push_back(is_listed(kMetadata, name.string()) || is_listed(kMediaExtensions, extension) ||
+    found.push_back(is_listed(kMetadata, name.string()) || !media_kind(path).empty() ||
                     is_dataset_document(path) || (has_tables && accompanies_tables) ||
                     is_reserved(path, are_documents) ||
                     (!are_documents && is_listed(kNamesThatDatasetsIgnores, name.string())));

@@ -13,6 +13,9 @@ namespace troupe::data {
 // The paths are relative to the dataset's directory.
 using RelativePaths = std::vector<std::filesystem::path>;
 
+// Returns image, audio or video, which is the field that has such a file, or an empty string.
+std::string media_kind(const std::filesystem::path& name);
+bool is_reserved(const std::filesystem::path& relative, bool are_documents);  // Such as _SUCCESS.
 // Returns whether a file is the README, license or citation of the dataset.
 bool is_dataset_document(const std::filesystem::path& relative);
 // Returns, for each file, whether it describes the dataset or holds media instead of records. Where each file
@@ -36,8 +39,9 @@ std::vector<std::string> configurations_of(const RelativePaths& relative);
 // Returns two files of one directory that belong to different numberings, such as data-00000-of-00001 and
 // data-00000-of-00003, or nothing.
 RelativePaths conflicting_shards(const RelativePaths& relative);
-// Returns File::partition for each file. As in pyarrow, a key has integers if all its values are integers.
-std::vector<std::string> partitions_of(const RelativePaths& relative);
+// Returns File::partition for each file. As in pyarrow, a key has integers if all its values are integers,
+// unless all values stay strings, as in Ray.
+std::vector<std::string> partitions_of(const RelativePaths& relative, bool are_strings = false);
 
 // Matches a glob pattern, in which ** stands for any number of directories. Wildcards skip hidden names.
 bool matches_path(const std::filesystem::path& pattern, const std::filesystem::path& relative);

@@ -13,7 +13,9 @@
 
 #include "actors/data/read/bytes.h"
 #include "actors/data/read/dataset_layout.h"
+#include "actors/data/read/formats.h"
 #include "actors/data/read/hub_dataset.h"
+#include "actors/data/read/record_json.h"
 #include "actors/data/read/s3_inputs.h"
 #include "actors/support/checked.h"
 #include "core/text/strings.h"
@@ -173,31 +175,71 @@ DatasetListing listing_of(const fs::path& directory, const std::vector<File>& fi
   return listing;
 }
 
-void add_with_partitions(std::vector<File> files, const RelativePaths& names, Inputs& inputs) {
-  std::vector<std::string> partitions = partitions_of(names);
+void add_field(File& file, const std::string& name, const std::string& value) {
+  Record fields = file.partition.empty() ? Record::object() : parse_json(file.partition);
+  fields[name] = value;
+  file.partition = text::dump_json(fields);
+}
+
+// As in the datasets library, the directory of a media file is its label, unless it names a split.
+void add_label(File& file, const fs::path& name) {
+  std::string label = name.parent_path().filename();
+  if (!media_kind(name).empty() && !label.empty() && split_of_keyword(label).empty() && label.find('=') == label.npos)
+    add_field(file, "label", label);
+}
+
+void add_with_partitions(std::vector<File> files, const RelativePaths& names, const detail::Settings& settings,
+                         Inputs& inputs) {
+  std::vector<std::string> partitions =
+      settings.has_partitions ? partitions_of(names, !settings.is_plain) : std::vector<std::string>(names.size());
   auto has_partition = [&](std::string_view value) {
     return std::ranges::any_of(partitions,
                                [&](const std::string& json) { return json.find(value) != json.npos; });
   };
-  if (has_partition(":\"train\"") && (has_partition(":\"test\"") || has_partition(":\"validation\"")))
+  if (settings.is_plain && has_partition(":\"train\"") && (has_partition(":\"test\"") || has_partition(":\"validation\"")))
     inputs.warnings.emplace_back(
         "data: warning: partitions such as KEY=train and KEY=test are read together; filter by that field");
   for (std::size_t i = 0; i < files.size(); ++i) {
     files[i].partition = std::move(partitions[i]);
+    if (settings.is_plain) add_label(files[i], names[i]);
+    if (!settings.path_field.empty()) add_field(files[i], settings.path_field, files[i].path);
     inputs.files.push_back(std::move(files[i]));
   }
+}
+
+// troupe.data reads all files with its extensions, unless it asks for a split.
+DatasetSelection select_files(const DatasetListing& listing, const detail::Settings& settings) {
+  if (settings.is_plain || !settings.split.empty() || !settings.config.empty()) return select_split(listing, settings);
+  DatasetSelection selection;
+  for (std::size_t i = 0; i < listing.names.size(); ++i) {
+    const fs::path& name = listing.names[i];
+    if (name.filename() == kIncompleteFile)
+      throw_invalid("{} is incomplete: the run that writes {} has not finished", listing.path, name.string());
+    auto has_extension = [&](const std::string& extension) {
+      return uncompressed_name(name).ends_with(extension) || text::lowercase(name.string()).ends_with(extension);
+    };
+    // The name of a photo can start with an underscore.
+    if (name.filename() == "_SUCCESS" || is_reserved(name, settings.format == Format::media)) continue;
+    bool is_read = settings.extensions.empty() || std::ranges::any_of(settings.extensions, has_extension);
+    (is_read ? selection.files : selection.skipped).push_back(i);
+  }
+  if (selection.files.empty())
+    throw_failure(Error(ErrorKind::not_found,
+                        fmt::format("no input files found at {}: none has one of the file_extensions {}",
+                                    listing.path, fmt::join(settings.extensions, ", "))));
+  return selection;
 }
 
 // `fetch` returns the files of a selection, given their indices and names.
 template <class Fetch>
 void add_dataset(const DatasetListing& listing, const detail::Settings& settings, Fetch fetch,
                  Inputs& inputs) {
-  DatasetSelection selection = select_split(listing, settings);
+  DatasetSelection selection = select_files(listing, settings);
   for (std::size_t i : selection.skipped) inputs.skipped.push_back(fs::path(listing.path) / listing.names[i]);
   inputs.warnings.insert(inputs.warnings.end(), selection.warnings.begin(), selection.warnings.end());
   RelativePaths names;
   for (std::size_t i : selection.files) names.push_back(listing.names[i]);
-  add_with_partitions(fetch(selection.files, names), names, inputs);
+  add_with_partitions(fetch(selection.files, names), names, settings, inputs);
 }
 
 void add_matches_of_pattern(const std::string& place, std::vector<File> files,
@@ -215,10 +257,10 @@ void add_matches_of_pattern(const std::string& place, std::vector<File> files,
   RelativePaths names = names_below(directory, files);
   std::set<std::string> splits;
   for (std::set<std::string>& some : splits_by_name(names)) splits.merge(some);
-  if (splits.size() > 1 && files.size() > 1)
+  if (settings.is_plain && splits.size() > 1 && files.size() > 1)
     inputs.warnings.push_back(fmt::format("data: {} matches several splits ({}), which are read together",
                                           place, fmt::join(splits, ", ")));
-  add_with_partitions(std::move(files), names, inputs);
+  add_with_partitions(std::move(files), names, settings, inputs);
 }
 
 void add_inputs(const std::string& place, const detail::Settings& settings, Inputs& inputs) {
@@ -230,6 +272,7 @@ void add_inputs(const std::string& place, const detail::Settings& settings, Inpu
       for (const std::string& path : hub->download(names)) files.push_back(described(path));
       return files;
     };
+    if (!hub->warning().empty()) inputs.warnings.push_back(hub->warning());
     return add_dataset(hub->listing(), settings, download, inputs);
   }
   std::vector<File> files = expand_to_files(place, settings.aside);
@@ -251,6 +294,12 @@ Inputs find_inputs(const std::vector<std::string>& places, const detail::Setting
     throw_failure(Error(ErrorKind::not_found, "no input files: the list of paths is empty"));
   Inputs inputs;
   for (const std::string& place : places) add_inputs(place, settings, inputs);
+  auto is_media = [](const File& file) { return !media_kind(file.path).empty(); };
+  inputs.are_whole_files =
+      settings.format == Format::media ||
+      (settings.has_fields && settings.format == Format::by_name && std::ranges::all_of(inputs.files, is_media));
+  if (inputs.are_whole_files && !settings.has_fields)
+    throw_invalid("the format media has no texts; read such files with read_records()");
   return inputs;
 }
 

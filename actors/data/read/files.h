@@ -21,6 +21,7 @@ struct Inputs {
   std::vector<File> files;           // In the order of the list, and by name in each directory and pattern.
   std::vector<std::string> skipped;  // Companion files, such as a README.
   std::vector<std::string> warnings;
+  bool are_whole_files = false;  // Each file is a record.
 };
 
 // Hidden files and the file for bad records are not inputs. Any thread. Throws NotFound if a path has no

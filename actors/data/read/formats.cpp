@@ -19,7 +19,7 @@ struct Signature {
   const char* problem;
 };
 
-constexpr const char* kMediaProblem = "is an image, audio or video file, but only text can be read";
+constexpr const char* kMediaProblem = "is an image, audio or video file; to read such files as records, set the format to media";
 constexpr Signature kSignatures[] = {
     {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
     {"7z\xBC\xAF", "is a 7-Zip archive; extract it"},
@@ -68,7 +68,7 @@ std::optional<Format> detect_container(std::string_view head) {
 
 const char* format_name(Format format) {
   constexpr const char* kNames[] = {"unknown", "text",  "JSON",       "CSV",
-                                    "Parquet", "Arrow", "WebDataset", "WET"};
+                                    "Parquet", "Arrow", "WebDataset", "WET", "media"};
   return kNames[static_cast<std::size_t>(format)];
 }
 
@@ -84,6 +84,8 @@ Layout detect_layout(const std::string& path, std::string_view head, const detai
   layout.quoting = settings.quoting;
   layout.has_fields = settings.has_fields;
   layout.names = settings.column_names;
+  layout.has_fixed_separator = settings.separator != 0;
+  if (layout.has_fixed_separator) layout.separator = settings.separator;
   if (layout.format != Format::by_name) return layout;
   if (layout.unit == Unit::document && layout.names.empty()) {
     layout.format = Format::text;

@@ -33,18 +33,23 @@ bool looks_local(const std::filesystem::path& path) {
 std::optional<HubDataset> HubDataset::find(const std::string& place) {
   bool is_url = place.starts_with(kHubPrefix);
   std::string name = place.substr(is_url ? kHubPrefix.size() : 0);
-  std::string revision;
+  std::string revision, inner_path;
+  // A revision such as refs/convert/parquet has slashes of its own.
+  if (std::size_t end = name.find('/', name.find('/') + 1); is_url && end != name.npos && name.find("@refs/") == name.npos) {
+    inner_path = name.substr(end + 1);
+    name.resize(end);
+  }
   if (std::size_t at = name.find('@'); at != name.npos) {
     revision = name.substr(at + 1);
     name.resize(at);
   }
   if (place.starts_with("hf://") && !(is_url && is_hub_name(name)))
     throw_invalid(
-        "a dataset on the Hub must be named hf://datasets/OWNER/NAME, with an optional @REVISION, got {}",
+        "a dataset on the Hub must be named hf://datasets/OWNER/NAME, with an optional @REVISION and /PATH, got {}",
         place);
   if (!is_url && (!is_hub_name(name) || looks_local(name))) return std::nullopt;
   try {
-    return HubDataset(name, revision);
+    return HubDataset(name, revision, inner_path);
   } catch (const Failure& failure) {
     if (is_url || failure.error().kind == ErrorKind::cancelled) throw;
     throw_failure(Error(ErrorKind::not_found,
@@ -52,17 +57,20 @@ std::optional<HubDataset> HubDataset::find(const std::string& place) {
   }
 }
 
-HubDataset::HubDataset(const std::string& name, const std::string& revision) : name_(name) {
+HubDataset::HubDataset(const std::string& name, const std::string& revision, const std::string& inner_path) : name_(name) {
   PythonReply reply =
       PythonWorker::shared().call("list_hub_dataset", {{"name", name}, {"revision", revision}});
   commit_ = reply.fields.at("commit");
   listing_.path = name;
+  if (reply.fields.contains("problem"))
+    warning_ = fmt::format("data: warning: using the cached commit {} of {}, because the Hub cannot be reached: {}",
+                           commit_, name, reply.fields["problem"].get<std::string>());
   for (const auto& [file, size] : reply.fields.at("files").get<std::map<std::string, std::uint64_t>>()) {
-    if (!matches_path("**", file)) continue;
+    if (!matches_path("**", file) || !selects_path(inner_path, file)) continue;
     listing_.names.emplace_back(file);
     listing_.sizes.push_back(size);
   }
-  if (listing_.names.empty()) throw_invalid("the dataset {} has no files", name);
+  if (listing_.names.empty()) throw_invalid("the dataset {} has no files{}{}", name, inner_path.empty() ? "" : " at ", inner_path);
   if (std::ranges::count(listing_.names, kCardFile) > 0)
     listing_.configs = parse_dataset_card(
         checked(read_file_part(download({kCardFile}).at(0), 0, kMaxCardBytes)), name + "/" + kCardFile);

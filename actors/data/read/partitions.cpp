@@ -31,11 +31,11 @@ std::string as_json_integer(const std::string& text) {
 
 }  // namespace
 
-std::vector<std::string> partitions_of(const RelativePaths& relative) {
+std::vector<std::string> partitions_of(const RelativePaths& relative, bool are_strings) {
   std::set<std::string> string_keys;
   for (const std::filesystem::path& file : relative)
     for (const auto& [key, value] : partition_values(file))
-      if (value != kNullPartition && as_json_integer(value).empty()) string_keys.insert(key);
+      if (are_strings || (value != kNullPartition && as_json_integer(value).empty())) string_keys.insert(key);
   std::vector<std::string> partitions;
   for (const std::filesystem::path& file : relative) {
     std::vector<std::string> fields;

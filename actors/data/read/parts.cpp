@@ -96,7 +96,6 @@ Part Parts::next() {
   out.text = text_.substr(0, end);
   text_.erase(0, end);
   out.read = file_.position();
-  out.schema = file_.schema();
   out.is_last = has_ended_ && text_.empty();
   if (layout_.format != Format::csv || std::exchange(has_begun_, true) || is_blank(out.text)) return out;
   std::size_t header = parse_header(out.text, layout_);

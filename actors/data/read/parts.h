@@ -23,7 +23,6 @@ struct Part {
   std::uint64_t lines_before = 0;  // The lines skipped since the previous part, such as titles and headers.
   bool is_last = false;
   std::uint64_t read = 0;  // The bytes of the file that have been read so far.
-  std::string schema;      // The Arrow schema of a table.
   std::vector<std::string> warnings;
 };
 
@@ -32,9 +31,10 @@ class Parts {
   Parts(const File& file, const detail::Settings& settings);
   // Throws if the first lines show that a CSV file lacks the column. Call it before next().
   void check_header() const;
-  Part next();  // Returns an empty part after the last one.
+  Part next();  // Returns an empty part after the last one. Tables have no parts.
   // Returns whether the file can be split at any offset, so that each node can read its own piece.
   bool has_free_lines() const;
+  bool is_local_table() const { return file_.is_local_table(); }
   const Layout& layout() const { return layout_; }
   Format stored_format() const { return file_.container().value_or(layout_.format); }
 

@@ -26,6 +26,7 @@ struct Layout {
   bool has_fields = false;         // CSV and JSON give whole JSON objects instead of one column.
   std::vector<std::string> names;  // The CSV columns, from the header or from the settings.
   std::string partition;           // File::partition
+  bool has_fixed_separator = false;
 };
 
 struct RawRecord {

@@ -3,6 +3,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <fstream>
 #include <utility>
 
 #include "actors/data/read/containers.h"
@@ -14,11 +15,11 @@ namespace {
 
 constexpr std::size_t kReadSize = 1 << 16;
 
-std::unique_ptr<Bytes> open_container(Format format, const File& file, const detail::Settings& settings,
-                                      std::unique_ptr<Bytes> source) {
-  if (format == Format::webdataset) return open_webdataset(file, settings, std::move(source));
-  if (format == Format::wet) return open_wet(file, std::move(source));
-  return open_table(file, format, settings, std::move(source));
+void check_parquet_footer(const File& file) {
+  std::ifstream in(file.path, std::ios::binary);
+  std::string footer(4, 0);
+  in.seekg(-4, std::ios::end).read(footer.data(), 4);
+  if (footer != "PAR1") reject_file(file.path, "is a truncated or corrupt Parquet file: it has no footer");
 }
 
 // Without this check, a failed download named train.parquet would be read as text.
@@ -44,7 +45,9 @@ TextFile::TextFile(const File& file, const detail::Settings& settings) {
   bytes_ = std::move(peeked);
   if (container_) {
     check_expected_container(file, settings.format, container_);
-    bytes_ = open_container(*container_, file, settings, std::move(bytes_));
+    if (container_ == Format::webdataset) bytes_ = open_webdataset(file, settings, std::move(bytes_));
+    if (container_ == Format::wet) bytes_ = open_wet(file, std::move(bytes_));
+    if (container_ == Format::parquet && is_local_table()) check_parquet_footer(file);
     return;
   }
   const std::string begin = bytes_->read_up_to(kReadSize);

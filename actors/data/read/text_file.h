@@ -18,7 +18,8 @@ class TextFile {
  public:
   TextFile(const File& file, const detail::Settings& settings);
   const std::optional<Format>& container() const { return container_; }
-  std::string schema() const { return bytes_->schema(); }
+  // Python reads a table, and needs a copy of one that is compressed or remote.
+  bool is_local_table() const { return container_ && bytes_->is_local_file(); }
   std::string_view head() const { return begin_; }  // The first text, until read() is called.
   bool read(std::string& to);                       // Appends more text. Returns false at the end.
   // Returns whether the stored bytes are the text, apart from a BOM, so that reading can start at any line.

@@ -1,4 +1,6 @@
 // <troupe/records.h>: the calls that run a pipeline.
+#include "actors/data/records/outputs.h"
+
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -9,6 +11,7 @@
 #include "actors/data/fingerprint/hash.h"
 #include "actors/data/read/dataset_card.h"
 #include "actors/data/read/record_json.h"
+#include "actors/data/read/s3_inputs.h"
 #include "actors/data/records/record_run.h"
 #include "actors/data/records/tokenize_setup.h"
 #include "actors/data/report/progress.h"
@@ -34,13 +37,25 @@ void check_not_an_input(const ShardWriter& writer, const detail::RecordPipeline&
   for (const auto& [index, reference] : pipeline.references) check_not_an_input(writer, *reference);
 }
 
-void add_type_edits(const detail::RecordPipeline& pipeline, InputTypes& types) {
-  for (const detail::RecordPipeline& input : pipeline.mixed) add_type_edits(input, types);
-  for (const detail::RecordStep& step : pipeline.steps) {
-    if (step.kind != detail::RecordStepKind::rename && step.kind != detail::RecordStepKind::cast) continue;
-    Record settings = parse_json(step.settings);
-    types.edits.push_back({settings.value("field", ""), settings.value("to", "")});
+// The input could be read, but a run that fails in commit() would leave neither version.
+void check_not_replaced(const detail::RecordPipeline& pipeline, const std::string& directory) {
+  auto normal = [](const std::string& path) {
+    return is_s3_url(path) ? path : std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string();
+  };
+  const std::string prefix = (std::filesystem::path(normal(directory)) / "").string();
+  for (const File& file : pipeline.inputs.files)
+    if (normal(file.path).starts_with(prefix))
+      throw_invalid("the output directory {} must not contain an input file, but has {}", directory, file.path);
+  for (const detail::RecordPipeline& input : pipeline.mixed) check_not_replaced(input, directory);
+}
+
+RunHistory run_into(ShardWriter& writer, const detail::RecordPipeline& pipeline, BlockCache& cache) {
+  RecordRun run(pipeline, &cache);
+  while (std::optional<Block> block = run.next()) {
+    writer.add(*block);
   }
+  writer.finish();
+  return run.history();
 }
 
 // Files of an earlier run with other splits would be read along with the new ones.
@@ -58,16 +73,16 @@ void pack_block(const Block& block, ExamplePacker& packer) {
   std::uint64_t begin = 0;
   for (std::size_t i = 0; i < block.token_ends.size(); begin = block.token_ends[i++]) {
     std::size_t count = block.token_ends[i] - begin;
-    Example example{std::span(block.tokens).subspan(begin, count), {}, line_at(block, i)};
+    Example example{std::span(block.tokens).subspan(begin, count), {}, text_at(block, i)};
     if (!block.loss_mask.empty()) example.loss_mask = std::span(block.loss_mask).subspan(begin, count);
     packer.add(example);
   }
 }
 
-Record metadata_of(Record description, Packing packing, const Report& report, std::uint64_t loss_tokens) {
+Record metadata_of(Record description, Packing packing, const Report& report, std::uint64_t documents, std::uint64_t loss_tokens) {
   constexpr const char* kPackingNames[] = {"none", "best_fit", "concatenate"};
   description.update({{"packing", kPackingNames[static_cast<std::size_t>(packing)]},
-                      {"documents", report.steps.back().output},
+                      {"documents", documents},
                       {"tokens", report.tokens},
                       {"loss_tokens", loss_tokens},
                       {"mask_version", kMaskVersion}});
@@ -80,11 +95,33 @@ Record metadata_of(Record description, Packing packing, const Report& report, st
 
 }  // namespace
 
+RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& directory, OutputOptions options) {
+  const bool replaces = options.mode == OutputMode::replace_all;
+  ShardWriter writer(directory, std::move(options));
+  detail::RecordStep write = writer.begin();
+  // Only this run's own results are reused, so deleting the directory starts it afresh.
+  pipeline.value_dependencies.push_back(writer.staging().filename());
+  std::error_code unreadable;
+  writer.directory().keep_staged_files(!std::filesystem::is_empty(writer.staging(), unreadable));
+  pipeline = resolve(std::move(pipeline));
+  if (replaces) check_not_replaced(pipeline, directory);
+  pipeline.steps.push_back(std::move(write));
+  BlockCache cache(BlockCache::Mode::reuse, BlockCache::Scope::costly);
+  try {
+    RunHistory history = run_into(writer, pipeline, cache);
+    writer.commit();
+    cache.remove_used_blocks();
+    return history;
+  } catch (...) {
+    if (cache.has_stored()) writer.directory().keep_staged_files(true);
+    throw;
+  }
+}
+
 Report Records::for_each(const std::function<void(Record)>& use) const {
-  BlockCache none(BlockCache::Mode::off);
-  RecordRun run(resolve(*pipeline_), none, none);
+  RecordRun run(resolve(*pipeline_));
   while (std::optional<Block> block = run.next())
-    for (std::size_t i = 0; i < block->ends.size(); ++i) use(parse_json(line_at(*block, i)));
+    for (NumberedRecord& item : run.records_of(*block)) use(std::move(item.record));
   return run.report();
 }
 
@@ -106,33 +143,27 @@ std::vector<Report> Records::write_splits(const std::vector<NamedRecords>& split
     pipelines.push_back(resolve(*split.records.pipeline_));
     writers.emplace_back(
         split.name.empty() ? directory : directory + (directory.ends_with('/') ? "" : "/") + split.name,
-        options);
+        OutputOptions::of(options, directory));
     check_not_an_input(writers.back(), pipelines.back());
   }
-  for (ShardWriter& writer : writers) writer.begin();
-  BlockCache none(BlockCache::Mode::off);
-  BlockCache batches(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
+  for (std::size_t i = 0; i < splits.size(); ++i) pipelines[i].steps.push_back(writers[i].begin());
+  BlockCache cache(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace, BlockCache::Scope::costly);
   std::vector<Report> reports;
   for (std::size_t i = 0; i < splits.size(); ++i) {
     if (splits.size() > 1 && !pipelines[i].on_progress)
       fmt::print(stderr, "data: writing the split {}\n", splits[i].name);
-    RecordRun run(pipelines[i], none, batches);
-    while (std::optional<Block> block = run.next())
-      for (std::size_t record = 0; record < block->ends.size(); ++record)
-        writers[i].add(line_at(*block, record));
-    require_output(reports.emplace_back(run.report()));
-    InputTypes types{run.history().schemas};
-    add_type_edits(pipelines[i], types);
-    writers[i].finish(types);
+    Report& report = reports.emplace_back(run_into(writers[i], pipelines[i], cache).report);
+    report.steps.pop_back();  // The caller has not added the step that writes.
+    require_output(report);
   }
   for (ShardWriter& writer : writers) writer.commit();
   if (!card.empty()) open_output_directory(directory)->write_file(kCardFile, card);
-  batches.remove_used_blocks();
+  cache.remove_used_blocks();
   return reports;
 }
 
 Prepared TokenizedRecords::build(bool may_use_cache) const {
-  ResolvedTokenizer tokenizer = resolve_tokenizer(options_, eos_, date_);
+  ResolvedTokenizer tokenizer = resolve_tokenizer(options_, {eos_, date_, is_last_turn_only_});
   detail::RecordPipeline pipeline = *pipeline_;
   pipeline.steps.push_back(tokenizer.step);
   pipeline = resolve(std::move(pipeline));
@@ -147,12 +178,13 @@ Prepared TokenizedRecords::build(bool may_use_cache) const {
     if (auto cached = dataset_cache.find(key, describe_source(pipeline))) return *cached;
 
   BlockCache cache(may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
-  RecordRun run(std::move(pipeline), cache, cache, tokenizer.native_json);
+  RecordRun run(std::move(pipeline), &cache, tokenizer.native_json);
   ExampleRowsWriter writer(options_.length, tokenizer.vocab_size, tokenizer.padding, !options_.keep.empty());
   ExamplePacker packer(options_.length, options_.packing, [&](const ExampleRow& row) { writer.add(row); });
-  std::uint64_t loss_tokens = 0;
+  std::uint64_t documents = 0, loss_tokens = 0;
   while (std::optional<Block> block = run.next()) {
     pack_block(*block, packer);
+    documents += block->token_ends.size();
     loss_tokens += block->tokens.size() - static_cast<std::size_t>(std::ranges::count(block->loss_mask, 0));
   }
   require_output(run.report());
@@ -164,7 +196,7 @@ Prepared TokenizedRecords::build(bool may_use_cache) const {
     history.warnings.insert(warning);
   }
   packer.finish();
-  writer.finish(metadata_of(tokenizer.description, options_.packing, run.report(), loss_tokens)
+  writer.finish(metadata_of(tokenizer.description, options_.packing, run.report(), documents, loss_tokens)
                     .dump(-1, ' ', true, Record::error_handler_t::replace));
   return dataset_cache.add(key, writer.path(), history);
 }

@@ -4,13 +4,11 @@
 
 #include <algorithm>
 #include <optional>
-#include <set>
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/fingerprint/code_identity.h"
 #include "actors/data/fingerprint/hash.h"
 #include "actors/data/read/record_json.h"
-#include "actors/data/steps/conversations.h"
 #include "actors/data/steps/record_work.h"
 
 namespace troupe::data {
@@ -20,49 +18,17 @@ using detail::RecordPipeline;
 using detail::RecordStep;
 using detail::RecordStepKind;
 
-struct UsedFields {
-  std::set<std::string> needed;
-  std::set<std::string> optional;
-};
-
-UsedFields fields_used_by_tokenize(const Record& settings) {
-  UsedFields used;
-  used.needed = settings.at("keep").get<std::set<std::string>>();
-  for (const Record& field : settings.at("fields")) used.needed.insert(field.get<std::string>());
-  if (settings.at("fields").empty()) {
-    used.optional = {"messages", "prompt", "completion", "text"};
-    used.optional.insert(kConversationFields.begin(), kConversationFields.end());
-  }
-  if (!settings.at("fields").contains("text")) used.optional.insert({"tools", "chat_template_kwargs"});
-  return used;
-}
-
-// Returns the fields that a step and its successors use. Nothing means that they can use every field.
-std::optional<UsedFields> fields_used_from(const RecordStep& step, std::optional<UsedFields> later) {
-  Record settings = parse_json(step.settings);
-  if (step.kind == RecordStepKind::tokenize) return fields_used_by_tokenize(settings);
-  if (step.kind == RecordStepKind::select)
-    return UsedFields{settings.at("fields").get<std::set<std::string>>(), {}};
-  if (!later || runs_in_driver(step)) return later;
-  if (step.kind == RecordStepKind::drop || step.kind == RecordStepKind::sort) {
-    for (const Record& field : settings.at("fields")) later->needed.insert(field.get<std::string>());
-    return later;
-  }
-  std::string field = settings.value("field", "");
-  if (field.empty()) return std::nullopt;
-  if (std::string to = settings.value("to", ""); !to.empty()) {
-    later->needed.erase(to);
-    later->optional.insert(to);
-  }
-  later->needed.insert(field);
-  return later;
-}
+// It enters only the keys of records, so that the cached texts of earlier releases stay valid.
+constexpr int kRecordsCacheVersion = 2;
 
 bool has_function_without_arguments(const RecordPipeline& pipeline) {
   auto lacks_arguments = [](const RecordStep& step) {
     return step.kind == RecordStepKind::function && step.arguments.empty();
   };
-  return std::ranges::any_of(pipeline.steps, lacks_arguments) ||
+  auto is_bare = [](const detail::Step& step) {
+    return step.kind == detail::StepKind::function && step.arguments.empty();
+  };
+  return std::ranges::any_of(pipeline.steps, lacks_arguments) || std::ranges::any_of(pipeline.text_steps, is_bare) ||
          std::ranges::any_of(pipeline.mixed, has_function_without_arguments);
 }
 
@@ -70,7 +36,7 @@ void resolve_in_place(RecordPipeline& pipeline, const RecordPipeline& root, std:
   pipeline.dependency_key = root.dependency_key;
   for (auto step = pipeline.steps.rbegin(); step != pipeline.steps.rend(); ++step) {
     used = fields_used_from(*step, std::move(used));
-    if (step->kind != RecordStepKind::python) continue;
+    if (step->kind != RecordStepKind::python || !pipeline.settings.is_plain) continue;
     Record settings = parse_json(step->settings);
     settings.update(PythonWorker::shared().call("fingerprint", settings).fields);
     step->settings = dump_json(settings);
@@ -78,10 +44,8 @@ void resolve_in_place(RecordPipeline& pipeline, const RecordPipeline& root, std:
   for (auto& [index, reference] : pipeline.references)
     reference = std::make_shared<const RecordPipeline>(resolve(*reference));
   for (RecordPipeline& input : pipeline.mixed) resolve_in_place(input, root, used);
-  if (!pipeline.mixed.empty()) return;
+  if (!pipeline.mixed.empty() || pipeline.stored) return;
   pipeline.settings.aside = root.settings.aside;
-  pipeline.settings.is_for_templates =
-      !root.steps.empty() && root.steps.back().kind == RecordStepKind::tokenize;
   pipeline.inputs = find_inputs(pipeline.places, pipeline.settings);
   if (!used) return;
   pipeline.settings.needed_fields.assign(used->needed.begin(), used->needed.end());
@@ -97,8 +61,27 @@ RecordPipeline resolve(RecordPipeline pipeline) {
   return pipeline;
 }
 
-std::string key_of_record_steps(const RecordPipeline& pipeline, const std::vector<RecordStep>& steps) {
+RecordPipeline pipeline_of_texts(const detail::Chain& chain) {
+  RecordPipeline pipeline{chain.places, chain.settings, chain.on_progress};
+  pipeline.steps = {{RecordStepKind::texts}};
+  pipeline.text_steps = chain.steps;
+  pipeline.file_dependencies = chain.file_dependencies;
+  pipeline.value_dependencies = chain.value_dependencies;
+  return resolve(std::move(pipeline));
+}
+
+std::string key_of_text_steps(const RecordPipeline& pipeline, const std::string& tokenizer) {
   Hash hash;
+  for (const detail::Step& step : pipeline.text_steps) {
+    hash.add(static_cast<int>(step.kind)).add(step.bands).add(step.rows).add(step.words).add(step.equal);
+    if (step.kind == detail::StepKind::function) hash.add(program_identity()).add(step.function).add(step.arguments);
+  }
+  return hash.add(pipeline.dependency_key).add(tokenizer).end();
+}
+
+std::string key_of_record_steps(const RecordPipeline& pipeline, std::span<const RecordStep> steps) {
+  Hash hash;
+  hash.add(kRecordsCacheVersion);
   for (const RecordStep& step : steps) {
     hash.add(static_cast<int>(step.kind)).add(step.settings);
     if (step.kind == RecordStepKind::function)

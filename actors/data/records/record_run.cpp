@@ -6,10 +6,10 @@
 
 #include "actors/data/fingerprint/hash.h"
 #include "actors/data/read/record_json.h"
-#include "actors/data/records/reordering.h"
+#include "actors/data/records/exchange.h"
+#include "actors/data/run/sources.h"
 #include "actors/data/steps/contamination.h"
 #include "actors/data/steps/fields.h"
-#include "actors/data/steps/record_work.h"
 #include "actors/support/checked.h"
 #include "troupe/runtime.h"
 
@@ -18,44 +18,6 @@ namespace {
 
 using detail::RecordPipeline;
 using detail::RecordStepKind;
-
-// Returns the end of the steps that one remote function can run on a block.
-std::size_t end_of_fused_steps(const RecordPipeline& pipeline, std::size_t begin) {
-  for (std::size_t end = begin; end < pipeline.steps.size(); ++end) {
-    const detail::RecordStep& step = pipeline.steps[end];
-    if (step.runs_on_pool || runs_in_driver(step)) return end;
-    if (needs_keys_in_driver(step)) return end + 1;
-  }
-  return pipeline.steps.size();
-}
-
-void add_pools(const RecordPipeline& pipeline, std::vector<Record>& pools) {
-  for (const RecordPipeline& input : pipeline.mixed) add_pools(input, pools);
-  for (const detail::RecordStep& step : pipeline.steps)
-    if (step.runs_on_pool) pools.push_back(parse_json(step.placement));
-}
-
-// A pool keeps its resources until its input ends, so another pool of the run could wait forever.
-void check_that_pools_fit(const RecordPipeline& pipeline) {
-  std::vector<Record> pools;
-  add_pools(pipeline, pools);
-  for (std::string resource : {"cpu", "gpu"}) {
-    double requested = 0;
-    std::size_t users = 0;
-    for (const Record& pool : pools) {
-      requested += pool.at("concurrency").get<double>() * pool.at(resource + "s").get<double>();
-      users += pool.at(resource + "s") > 0 ? 1 : 0;
-    }
-    if (users < 2) continue;
-    double total = 0;
-    for (const NodeDescription& node : nodes()) total += node.alive ? node.total.amount(resource) : 0;
-    if (total > 0 && requested > total + 1e-6)
-      throw_invalid(
-          "the {} map_batches steps run at the same time and need {} {}s, but the cluster has {}; "
-          "lower their concurrency, or set {}s to a fraction",
-          users, requested, resource, total, resource);
-  }
-}
 
 // Both sides of the split at this index get the same key.
 std::string key_through_split(RecordPipeline pipeline, std::size_t index) {
@@ -91,18 +53,17 @@ double kept_fraction(const StepReport& report, bool is_tokenize) {
 
 }  // namespace
 
-RecordRun::RecordRun(RecordPipeline pipeline, BlockCache& cache, BlockCache& pool_cache,
-                     const std::string& native_tokenizer)
+RecordRun::RecordRun(RecordPipeline pipeline, BlockCache* cache, const std::string& native_tokenizer)
     : pipeline_(std::move(pipeline)),
-      cache_(cache),
-      pool_cache_(pool_cache),
+      cache_(cache != nullptr ? *cache : no_cache_),
+      rules_(pipeline_),
       references_(read_references()),
       earlier_(find_pass(pipeline_)),
       report_builder_(pipeline_.settings, pipeline_.on_progress,
                       earlier_ ? earlier_->pass->history : RunHistory()) {
-  check_that_pools_fit(pipeline_);
   if (!native_tokenizer.empty()) native_tokenizer_ = put(native_tokenizer);
-  register_steps(pipeline_, "");
+  if (!has_texts()) register_steps(pipeline_, "");
+  if (has_texts() && cache_.is_on()) key_of_texts_ = key_of_text_steps(pipeline_, native_tokenizer);
   RunHistory& history = report_builder_.history();
   for (const auto& [step, reference] : references_) {
     history.opened_files.insert(reference.history.opened_files.begin(), reference.history.opened_files.end());
@@ -113,10 +74,11 @@ RecordRun::RecordRun(RecordPipeline pipeline, BlockCache& cache, BlockCache& poo
     return;
   }
   const detail::RecordStep& split = pipeline_.steps[earlier_->step];
-  std::shared_ptr<SplitSide> side = earlier_->pass->sides[is_validation_side(split) ? 1 : 0];
+  const std::vector<Selection>& side = earlier_->pass->sides[is_validation_side(split) ? 1 : 0];
   pipeline_.shared_passes.at(earlier_->step)->note_use(is_validation_side(split));
-  counts_of(&split)->output = side->records();
-  stream_ = open(pipeline_, SplitSide::read(side), earlier_->step + 1);
+  counts_of(&split)->output = 0;
+  for (const Selection& rows : side) counts_of(&split)->output += rows.rows;
+  stream_ = open(pipeline_, stream_of(side), earlier_->step + 1);
 }
 
 std::optional<RecordRun::EarlierPass> RecordRun::find_pass(const RecordPipeline& pipeline) {
@@ -133,13 +95,13 @@ void RecordRun::read_references(const RecordPipeline& pipeline, References& refe
   for (const auto& [index, source] : pipeline.references) {
     if (!pipeline_.on_progress) fmt::print(stderr, "data: reading a reference for decontaminate\n");
     ReferenceBuilder builder(decontaminate_options_of(parse_json(pipeline.steps[index].settings)));
-    RecordRun run(*source, cache_, pool_cache_);
+    RecordRun run(*source, &cache_);
     while (std::optional<Block> block = run.next()) {
-      for (std::size_t i = 0; i < block->ends.size(); ++i) {
+      for (const NumberedRecord& item : run.records_of(*block)) {
         try {
-          builder.add(parse_json(line_at(*block, i)));
+          builder.add(item.record);
         } catch (const MalformedRecord& error) {
-          throw_invalid("decontaminate: {}: {}", run.report_builder_.describe(block->origins[i]),
+          throw_invalid("decontaminate: {}: {}", run.report_builder_.describe(item.origin),
                         error.what());
         }
       }
@@ -167,26 +129,49 @@ void RecordRun::register_steps(const RecordPipeline& pipeline, const std::string
     indices_[step] = index;
     steps.resize(std::max(steps.size(), index + 1));  // An earlier pass has reported the first steps.
     steps[index].name = prefix + name;
+    report_builder_.history().seconds.resize(steps.size());
   };
   for (std::size_t i = 0; i < pipeline.mixed.size(); ++i)
     register_steps(pipeline.mixed[i], fmt::format("{}input {}: ", prefix, i + 1));
-  add(&pipeline, pipeline.mixed.empty() ? "read" : "mix");
+  add(&pipeline, pipeline.mixed.empty() ? "read" : pipeline.weights.empty() ? "union" : "mix");
   for (const detail::RecordStep& step : pipeline.steps) add(&step, step.name);
 }
 
+StepCounts RecordRun::counts_of(const void* step) {
+  return has_texts() ? StepCounts() : StepCounts{&report_builder_, indices_.at(step)};
+}
+
+Plan RecordRun::plan_without_steps(const RecordPipeline& pipeline) const {
+  Plan plan{pipeline.settings};
+  plan.settings.allows_failures = pipeline_.settings.allows_failures;
+  return plan;
+}
+
+std::unique_ptr<BlockQueue> RecordRun::copying_queue(const RecordPipeline& pipeline) {
+  return std::make_unique<BlockQueue>(plan_without_steps(pipeline), rules_.placement_of(pipeline, 0, 0), report_builder_);
+}
+
 StagePlan RecordRun::plan_stage(const RecordPipeline& pipeline, std::size_t begin, std::size_t end) {
-  bool uses_pool_cache = begin < end && pipeline.steps[begin].runs_on_pool;
-  StagePlan stage{{}, {}, {}, report_builder_, uses_pool_cache ? pool_cache_ : cache_};
+  const auto steps = std::span(pipeline.steps).subspan(begin, end - begin);
+  // The shards of troupe.data stay in their staging directory, so the cache needs only their names.
+  const bool writes = !steps.empty() && steps.back().kind == RecordStepKind::write && !pipeline.settings.is_plain;
+  const bool is_cached = cache_.scope() == BlockCache::Scope::all ? !steps.empty()
+                                                                  : writes || std::ranges::any_of(steps, calls_a_function);
+  StagePlan stage{plan_without_steps(pipeline), rules_.placement_of(pipeline, begin, end), key_of_texts_, {},
+                  report_builder_, is_cached ? cache_ : no_cache_};
+  stage.plan.text_steps = pipeline.text_steps;
+  stage.plan.is_cached = stage.cache.is_on();
   for (std::size_t i = begin; i < end; ++i) {
     const detail::RecordStep& step = pipeline.steps[i];
-    stage.plan.record_steps.push_back(step);
-    stage.counts.push_back(counts_of(&step));
-    if (step.kind == RecordStepKind::tokenize) stage.plan.tokenizer = native_tokenizer_;
+    PlannedStep& planned = stage.plan.steps.emplace_back(PlannedStep{step});
+    if (!has_texts()) stage.counts.push_back(counts_of(&step));
+    if (step.kind == RecordStepKind::tokenize || has_texts()) stage.plan.tokenizer = native_tokenizer_;
+    if (pipeline.code.contains(i)) planned.code = pipeline.code.at(i);
     if (step.kind != RecordStepKind::decontaminate) continue;
-    stage.plan.references.push_back(references_.at(&step).grams);
+    planned.reference = references_.at(&step).grams;
     stage.key += references_.at(&step).digest;
   }
-  if (stage.cache.is_on()) stage.key += key_of_record_steps(pipeline, stage.plan.record_steps);
+  if (stage.cache.is_on() && !has_texts()) stage.key += key_of_record_steps(pipeline, steps);
   return stage;
 }
 
@@ -200,47 +185,82 @@ StreamPointer RecordRun::apply_in_driver(StreamPointer input, const RecordPipeli
       return take_first(std::move(input), placement.at("count"), counts);
     case RecordStepKind::sample:
       return take_fraction(std::move(input), placement.at("fraction"), placement.at("seed"), counts);
-    case RecordStepKind::shuffle:
-      return shuffle_records(
-          std::move(input), placement.at("seed"),
-          placement.contains("count") ? std::optional(placement["count"].get<std::uint64_t>()) : std::nullopt,
-          counts);
-    case RecordStepKind::sort:
-      return sort_by_keys(std::move(input), counts);
+    case RecordStepKind::repartition:
+      return repartition(std::move(input), placement.at("count"), counts);
     case RecordStepKind::deduplicate:
       return drop_duplicates(std::move(input), step, counts);
     default:
       // The history of a pass has the step numbers of a whole run, so an input of a mixture shares none.
       if (&pipeline != &pipeline_ || !pipeline.shared_passes.contains(index))
-        return select_side(std::move(input), step, counts, nullptr, {});
+        return select_side(std::move(input), step, counts, nullptr, {}, nullptr);
       return select_side(std::move(input), step, counts, pipeline.shared_passes.at(index),
-                         key_through_split(pipeline, index));
+                         key_through_split(pipeline, index), copying_queue(pipeline));
   }
 }
 
+StreamPointer RecordRun::open_source(const RecordPipeline& pipeline, std::size_t fused_steps) {
+  const StepCounts counts = counts_of(&pipeline);
+  auto open_input = [this, &pipeline](std::size_t index) { return open(pipeline.mixed[index]); };
+  if (!pipeline.weights.empty()) return mix_streams(open_input, pipeline.weights, pipeline.repeats, counts);
+  if (!pipeline.mixed.empty()) return join_streams(open_input, pipeline.mixed.size(), counts);
+  if (pipeline.stored) {
+    for (const Selection& rows : *pipeline.stored) counts->input = counts->output += rows.rows;
+    report_builder_.report().records += counts->input;
+    return stream_of(*pipeline.stored);
+  }
+  StagePlan stage = plan_stage(pipeline, 0, fused_steps);
+  if (!has_texts()) stage.counts.insert(stage.counts.begin(), counts);
+  return read_and_process(pipeline, std::move(stage));
+}
+
 StreamPointer RecordRun::open(const RecordPipeline& pipeline, StreamPointer stream, std::size_t first) {
-  if (!stream && !pipeline.mixed.empty())
-    stream = mix_streams([this, &pipeline](std::size_t index) { return open(pipeline.mixed[index]); },
-                         pipeline.weights, pipeline.repeats, counts_of(&pipeline));
-  for (std::size_t begin = first; begin < pipeline.steps.size() || !stream;) {
-    std::size_t end = end_of_fused_steps(pipeline, begin);
-    if (!stream) {
-      stream = read_and_process(pipeline, plan_stage(pipeline, begin, end), counts_of(&pipeline));
+  std::uint64_t shares = stream ? 1 : rules_.shares_of_source(pipeline);
+  std::unique_ptr<PieceSource> exchanged;  // Unless it is null, it has taken the place of the stream.
+  for (std::size_t begin = first, end = 0; begin < pipeline.steps.size() || !stream; begin = end) {
+    const StepCounts earlier = begin == 0 ? counts_of(&pipeline) : counts_of(&pipeline.steps[begin - 1]);
+    if (exchanged) {
+      // A partition is too large for the steps that parse each record.
+      end = pipeline.settings.is_plain ? begin : end_of_stage(pipeline, begin, true);
+      stream = process_in_workers(std::exchange(exchanged, {}), plan_stage(pipeline, begin, end), earlier);
+    } else if (!stream) {
+      const bool reads_files = pipeline.mixed.empty() && !pipeline.stored;
+      const bool is_fused = reads_files && shares == 1 && !has_tables(pipeline.inputs, pipeline.settings);
+      end = is_fused ? end_of_stage(pipeline, 0, true) : 0;
+      stream = open_source(pipeline, end);
     } else if (runs_in_driver(pipeline.steps[begin])) {
-      stream = apply_in_driver(std::move(stream), pipeline, end++);
+      end = begin + 1;
     } else {
-      if (pipeline.steps[begin].runs_on_pool) ++end;
-      stream =
-          process_in_workers(std::move(stream), plan_stage(pipeline, begin, end), pipeline.settings.cpus);
+      end = end_of_stage(pipeline, begin, false);
+      stream = process_in_workers(group_rows(std::move(stream), group_rule_of(pipeline, begin, std::exchange(shares, 1))),
+                                  plan_stage(pipeline, begin, end), earlier);
     }
-    if (end > begin && needs_keys_in_driver(pipeline.steps[end - 1]))
+    if (end == begin) continue;
+    const detail::RecordStep& last = pipeline.steps[end - 1];
+    if (last.kind == RecordStepKind::texts) {
+      stream = drop_duplicate_texts(std::move(stream), pipeline.text_steps, report_builder_.report());
+    } else if (last.kind == RecordStepKind::shuffle || last.kind == RecordStepKind::sort) {
+      shares = 1;
+      exchanged = exchange_rows(std::exchange(stream, {}), last, copying_queue(pipeline), rules_.min_blocks(pipeline),
+                                pipeline.settings.is_plain, counts_of(&last));
+    } else if (runs_in_driver(last) || needs_keys_in_driver(last)) {
+      if (last.kind == RecordStepKind::take) shares = rules_.min_blocks(pipeline);
       stream = apply_in_driver(std::move(stream), pipeline, end - 1);
-    begin = end;
+    }
   }
   return stream;
 }
 
+NumberedRecords RecordRun::records_of(const Block& block) const {
+  RowSet rows(true);
+  rows.add_stored(block.rows);
+  return read_records_of(rows, {}, false);
+}
+
 double RecordRun::check_steps(const RecordPipeline& pipeline) {
+  if (has_texts()) {
+    if (report().records > 0 && report().broken == report().records) fail_all_malformed(report().examples.front());
+    return 1 - static_cast<double>(report().broken) / static_cast<double>(std::max<std::uint64_t>(report().records, 1));
+  }
   double kept = kept_fraction(report().steps[indices_.at(&pipeline)], false);
   for (const RecordPipeline& input : pipeline.mixed) kept = std::min(kept, check_steps(input));
   for (const detail::RecordStep& step : pipeline.steps) {
@@ -259,6 +279,7 @@ double RecordRun::check_steps(const RecordPipeline& pipeline) {
 }
 
 std::optional<Block> RecordRun::next() {
+  if (!stream_) return std::nullopt;
   std::optional<Block> block = stream_->next();
   if (block) {
     report_builder_.report().tokens += block->tokens.size();

@@ -1,4 +1,4 @@
-// One run of a resolved pipeline of records. It fuses consecutive steps into stages, and owns the stages.
+// One run of a resolved pipeline of records or texts. It fuses consecutive steps into stages, and owns the stages.
 //
 // The caller owns the run and uses it from one thread. Errors: those of the stages, and InvalidArgument if a
 // step has found none of its fields, or if too many records have been dropped.
@@ -9,18 +9,20 @@
 #include <string>
 
 #include "actors/data/records/shared_pass.h"
+#include "actors/data/records/stage_rules.h"
 #include "actors/data/records/worker_stages.h"
+#include "actors/data/steps/record_work.h"
 
 namespace troupe::data {
 
 class RecordRun {
  public:
-  // The caches for remote functions and for map_batches can be the same, and must outlive the run.
-  // `native_tokenizer` is for the tokenize step.
-  RecordRun(detail::RecordPipeline pipeline, BlockCache& cache, BlockCache& pool_cache,
-            const std::string& native_tokenizer = {});
+  // The cache must outlive the run, and may be null. `native_tokenizer` is for the step tokenize or texts.
+  explicit RecordRun(detail::RecordPipeline pipeline, BlockCache* cache = nullptr,
+                     const std::string& native_tokenizer = {});
 
   std::optional<Block> next();  // At the end, this shows the summary, checks the run and returns nothing.
+  NumberedRecords records_of(const Block& block) const;  // Reads the rows in this process.
   const Report& report() const { return report_builder_.report(); }
   const RunHistory& history() const { return report_builder_.history(); }
 
@@ -45,7 +47,11 @@ class RecordRun {
   void read_references(const detail::RecordPipeline& pipeline, References& references);
   References read_references();
   void register_steps(const detail::RecordPipeline& pipeline, const std::string& prefix);
-  StepCounts counts_of(const void* step) { return {&report_builder_, indices_.at(step)}; }
+  bool has_texts() const { return !pipeline_.settings.has_fields; }
+  StepCounts counts_of(const void* step);  // It is empty for a pipeline of texts.
+  Plan plan_without_steps(const detail::RecordPipeline& pipeline) const;
+  std::unique_ptr<BlockQueue> copying_queue(const detail::RecordPipeline& pipeline);
+  StreamPointer open_source(const detail::RecordPipeline& pipeline, std::size_t fused_steps);
   StagePlan plan_stage(const detail::RecordPipeline& pipeline, std::size_t begin, std::size_t end);
   StreamPointer apply_in_driver(StreamPointer input, const detail::RecordPipeline& pipeline,
                                 std::size_t index);
@@ -55,12 +61,14 @@ class RecordRun {
   double check_steps(const detail::RecordPipeline& pipeline);  // Returns the share of records not dropped.
 
   const detail::RecordPipeline pipeline_;
+  BlockCache no_cache_{BlockCache::Mode::off};
   BlockCache& cache_;
-  BlockCache& pool_cache_;
+  const StageRules rules_;
   const References references_;  // A reference can be the other side of a split, so these are read first.
   const std::optional<EarlierPass> earlier_;
   ReportBuilder report_builder_;
   ObjectRef<std::string> native_tokenizer_;
+  std::string key_of_texts_;
   std::map<const void*, std::size_t> indices_;  // Of each pipeline's source and each step in the report.
   StreamPointer stream_;
 };

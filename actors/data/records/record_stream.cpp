@@ -15,59 +15,77 @@
 namespace troupe::data {
 namespace {
 
-template <class Predicate>
-Block records_where(const Block& block, Predicate is_kept) {
-  Block kept;
-  kept.ends_file = block.ends_file;
-  for (std::size_t i = 0; i < block.ends.size(); ++i)
-    if (is_kept(i)) copy_record(block, i, kept);
-  return kept;
+// Makes a stream of a function, which may hold what cannot be copied.
+template <class Next>
+class GeneratedStream final : public RecordStream {
+ public:
+  explicit GeneratedStream(Next next) : next_(std::move(next)) {}
+  std::optional<Block> next() override { return next_(); }
+
+ private:
+  Next next_;
+};
+
+template <class Next>
+StreamPointer generate(Next next) {
+  return std::make_unique<GeneratedStream<Next>>(std::move(next));
+}
+
+Block block_of(Selection rows, bool ends_file = false) {
+  Block block;
+  block.rows = std::move(rows);
+  block.ends_file = ends_file;
+  return block;
+}
+
+Block counted(Block block, StepCounts counts) {
+  counts->input += block.rows.rows;
+  counts->output += block.rows.rows;
+  return block;
+}
+
+// The texts or the tokens are moved to the front.
+void remove_duplicate_texts(Block& block, Deduplicator& deduplicator, Report& report) {
+  const bool has_tokens = block.text.empty();
+  std::uint64_t begin = 0, to = 0;
+  std::size_t left = 0, gone = 0;
+  std::span<const Digest> digests = block.digests;
+  for (std::size_t i = 0; i < block.ends.size(); ++i) {
+    std::uint64_t end = block.ends[i];
+    bool is_new = deduplicator.passes(digests.subspan(i * deduplicator.width(), deduplicator.width()));
+    if (gone < block.left_out.size() && block.left_out[gone] == i) {
+      ++gone;
+    } else if (is_new) {
+      auto move = [&](auto& all) {
+        auto at = [&](std::uint64_t place) { return all.begin() + static_cast<std::ptrdiff_t>(place); };
+        if (to < begin) std::copy(at(begin), at(end), at(to));
+      };
+      has_tokens ? move(block.tokens) : move(block.text);
+      block.ends[left++] = to += end - begin;
+    } else {
+      ++report.duplicates;
+    }
+    begin = end;
+  }
+  block.ends.resize(left);
+  has_tokens ? block.tokens.resize(to) : block.text.resize(to);
 }
 
 bool is_below(std::uint64_t hash, double fraction) {
   return fraction >= 1 || static_cast<double>(hash) * 0x1p-64 < fraction;
 }
 
-class Deduplication final : public RecordStream {
- public:
-  Deduplication(StreamPointer input, const detail::RecordStep& step, StepCounts counts)
-      : input_(std::move(input)),
-        counts_(counts),
-        deduplicator_({deduplication_rule(parse_json(step.settings))}) {}
-
-  std::optional<Block> next() override {
-    std::optional<Block> block = input_->next();
-    if (!block) return std::nullopt;
-    std::size_t width = deduplicator_.width();
-    Block kept = records_where(*block, [&](std::size_t i) {
-      return deduplicator_.passes(std::span(block->digests).subspan(i * width, width));
-    });
-    std::size_t dropped = block->ends.size() - kept.ends.size();
-    counts_->output -= dropped;
-    counts_.report_builder->report().duplicates += dropped;
-    return kept;
-  }
-
- private:
-  StreamPointer input_;
-  StepCounts counts_;
-  Deduplicator deduplicator_;
-};
-
 class SplitSelection final : public RecordStream {
  public:
   SplitSelection(StreamPointer input, const detail::RecordStep& step, StepCounts counts,
-                 std::shared_ptr<SharedPass> shared, std::string key)
+                 std::shared_ptr<SharedPass> shared, std::string key, std::unique_ptr<BlockQueue> copying)
       : input_(std::move(input)),
         counts_(counts),
         fraction_(parse_json(step.placement).at("fraction")),
         is_validation_(is_validation_side(step)),
-        shared_(std::move(shared)) {
-    if (!shared_) return;
-    pass_.key = std::move(key);
-    pass_.sides[1] = std::make_shared<SplitSide>();
-    if (is_validation_) pass_.sides[0] = std::make_shared<SplitSide>();
-  }
+        shared_(std::move(shared)),
+        pass_{std::move(key)},
+        copying_(std::move(copying)) {}
 
   std::optional<Block> next() override {
     std::optional<Block> block = input_->next();
@@ -75,22 +93,24 @@ class SplitSelection final : public RecordStream {
       if (shared_) share();
       return std::nullopt;
     }
-    Block sides[2];
-    for (std::size_t side : {0U, 1U}) {
-      if (!pass_.sides[side] && (side == 1) != is_validation_) continue;
-      sides[side] = records_where(
-          *block, [&](std::size_t i) { return is_below(block->digests[i][0], fraction_) == (side == 1); });
-      if (pass_.sides[side]) pass_.sides[side]->add(sides[side]);
+    auto side = [&](bool is_validation) {
+      return rows_where(block->rows,
+                        [&](std::size_t i) { return is_below(block->digests[i][0], fraction_) == is_validation; });
+    };
+    if (shared_ && is_validation_) pass_.sides[0].push_back(side(false));
+    // A copy lets the stores drop the training rows of the same block.
+    if (Selection validation = shared_ ? side(true) : Selection(); validation.rows > 0) {
+      while (!copying_->has_room()) pass_.sides[1].push_back(copying_->pop().rows);
+      copying_->push({.rows = std::move(validation)});
     }
-    Block& kept = sides[is_validation_ ? 1 : 0];
-    counts_->output -= block->ends.size() - kept.ends.size();
-    return std::move(kept);
+    Selection kept = side(is_validation_);
+    counts_->output -= block->rows.rows - kept.rows;
+    return block_of(std::move(kept), block->ends_file);
   }
 
  private:
   void share() {
-    for (const std::shared_ptr<SplitSide>& side : pass_.sides)
-      if (side) side->finish();
+    while (copying_->size() > 0) pass_.sides[1].push_back(copying_->pop().rows);
     pass_.history = counts_.report_builder->history();
     pass_.history.report.steps.resize(counts_.index + 1);
     pass_.history.report.tokens = 0;
@@ -104,55 +124,7 @@ class SplitSelection final : public RecordStream {
   bool is_validation_;
   std::shared_ptr<SharedPass> shared_;
   Pass pass_;
-};
-
-class RandomFraction final : public RecordStream {
- public:
-  RandomFraction(StreamPointer input, double fraction, std::uint64_t seed, StepCounts counts)
-      : input_(std::move(input)), fraction_(fraction), seed_(order::mix(seed, 1)), counts_(counts) {}
-
-  std::optional<Block> next() override {
-    std::optional<Block> block = input_->next();
-    if (!block) return std::nullopt;
-    Block kept =
-        records_where(*block, [&](std::size_t) { return is_below(order::mix(seed_, seen_++), fraction_); });
-    counts_->input += block->ends.size();
-    counts_->output += kept.ends.size();
-    return kept;
-  }
-
- private:
-  StreamPointer input_;
-  double fraction_;
-  std::uint64_t seed_;
-  StepCounts counts_;
-  std::uint64_t seen_ = 0;
-};
-
-class FirstRecords final : public RecordStream {
- public:
-  FirstRecords(StreamPointer input, std::uint64_t count, StepCounts counts)
-      : input_(std::move(input)), left_(count), counts_(counts) {}
-
-  std::optional<Block> next() override {
-    std::optional<Block> block = input_ ? input_->next() : std::nullopt;
-    if (!block) return std::nullopt;
-    counts_->input += block->ends.size();
-    if (block->ends.size() >= left_) {
-      block->ends.resize(left_);
-      block->origins.resize(left_);
-      block->text.resize(block->ends.back());
-      input_.reset();
-    }
-    left_ -= block->ends.size();
-    counts_->output += block->ends.size();
-    return block;
-  }
-
- private:
-  StreamPointer input_;
-  std::uint64_t left_;
-  StepCounts counts_;
+  std::unique_ptr<BlockQueue> copying_;
 };
 
 class Mixture final : public RecordStream {
@@ -165,8 +137,8 @@ class Mixture final : public RecordStream {
 
   std::optional<Block> next() override {
     if (inputs_.empty()) return std::nullopt;
-    Block mixed;
-    while (mixed.text.size() < kPart / 2) {
+    Selection mixed;
+    while (mixed.bytes < kPart / 2 && mixed.rows < kMaxMixedRows) {
       // The next record comes from the input that is furthest behind its share.
       auto progress = [](const Input& input) {
         return (static_cast<double>(input.taken) + 0.5) / input.weight;
@@ -178,55 +150,46 @@ class Mixture final : public RecordStream {
         break;
       }
       Input& input = inputs_[index];
-      copy_record(input.block, input.at++, mixed);
+      input.rows.move_to(&mixed, 1);
       ++input.taken;
     }
-    counts_->input += mixed.ends.size();
-    counts_->output += mixed.ends.size();
     for (std::size_t i = 0; i < inputs_.size(); ++i) counts_->notes[share_note(i)] = inputs_[i].taken;
-    return mixed;
+    return counted(block_of(std::move(mixed)), counts_);
   }
 
  private:
   struct Input {
     StreamPointer stream;
     double weight = 0;
-    Block block;
-    std::size_t at = 0;
+    SelectionReader rows;
     std::uint64_t taken = 0;
     bool has_run_out = false;
-    Block all;  // A small input is repeated from memory.
+    Selection all;  // A small input is repeated from the object stores.
   };
 
-  static constexpr std::size_t kMaxRepeatedBytes = 16 << 20;
+  static constexpr double kMaxRepeatedBytes = 16 << 20;
+  static constexpr std::uint64_t kMaxMixedRows = 1 << 16;
 
   static std::string share_note(std::size_t index) { return fmt::format("from input {}", index + 1); }
 
   // Returns false if the mixture ends.
   bool advance(std::size_t index) {
     Input& input = inputs_[index];
-    while (input.at == input.block.ends.size()) {
+    while (input.rows.left() == 0) {
       std::optional<Block> block = input.stream ? input.stream->next() : std::nullopt;
-      input.at = 0;
       if (block) {
-        input.block = std::move(*block);
-        remember(input);
+        if (repeats_ && input.all.bytes <= kMaxRepeatedBytes) input.all.add(block->rows);
+        input.rows = SelectionReader(std::move(block->rows));
         continue;
       }
       if (input.taken == 0) throw_invalid("mix: input {} has no records", index + 1);
       input.has_run_out = true;
       if (!repeats_ || std::ranges::all_of(inputs_, &Input::has_run_out)) return false;
-      bool is_small = input.all.text.size() <= kMaxRepeatedBytes;
-      if (input.stream) input.block = is_small ? std::exchange(input.all, {}) : Block();
+      bool is_small = input.all.bytes <= kMaxRepeatedBytes;
+      if (is_small) input.rows = SelectionReader(input.all);
       input.stream = is_small ? nullptr : open_(index);
     }
     return true;
-  }
-
-  void remember(Input& input) const {
-    for (std::size_t i = 0;
-         repeats_ && i < input.block.ends.size() && input.all.text.size() <= kMaxRepeatedBytes; ++i)
-      copy_record(input.block, i, input.all);
   }
 
   void finish(std::size_t last) {
@@ -250,21 +213,95 @@ bool is_validation_side(const detail::RecordStep& step) {
   return parse_json(step.placement).at("is_validation");
 }
 
+StreamPointer stream_of(std::vector<Selection> blocks) {
+  return generate([blocks = std::move(blocks), next = std::size_t{0}]() mutable -> std::optional<Block> {
+    if (next == blocks.size()) return std::nullopt;
+    return block_of(std::move(blocks[next++]));
+  });
+}
+
+StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps, Report& report) {
+  return generate([input = std::move(input), deduplicator = std::make_unique<Deduplicator>(steps), &report] {
+    std::optional<Block> block = input->next();
+    if (block && deduplicator->width() > 0) remove_duplicate_texts(*block, *deduplicator, report);
+    return block;
+  });
+}
+
 StreamPointer drop_duplicates(StreamPointer input, const detail::RecordStep& step, StepCounts counts) {
-  return std::make_unique<Deduplication>(std::move(input), step, counts);
+  auto deduplicator = std::make_unique<Deduplicator>(std::vector{deduplication_rule(parse_json(step.settings))});
+  return generate([input = std::move(input), deduplicator = std::move(deduplicator), counts]() -> std::optional<Block> {
+    std::optional<Block> block = input->next();
+    if (!block) return std::nullopt;
+    const std::size_t width = deduplicator->width();
+    Selection kept = rows_where(block->rows, [&](std::size_t i) {
+      return deduplicator->passes(std::span(block->digests).subspan(i * width, width));
+    });
+    counts->output -= block->rows.rows - kept.rows;
+    counts.report_builder->report().duplicates += block->rows.rows - kept.rows;
+    return block_of(std::move(kept), block->ends_file);
+  });
 }
 
 StreamPointer select_side(StreamPointer input, const detail::RecordStep& step, StepCounts counts,
-                          std::shared_ptr<SharedPass> shared, std::string key) {
-  return std::make_unique<SplitSelection>(std::move(input), step, counts, std::move(shared), std::move(key));
+                          std::shared_ptr<SharedPass> shared, std::string key, std::unique_ptr<BlockQueue> copying) {
+  return std::make_unique<SplitSelection>(std::move(input), step, counts, std::move(shared), std::move(key),
+                                          std::move(copying));
 }
 
 StreamPointer take_fraction(StreamPointer input, double fraction, std::uint64_t seed, StepCounts counts) {
-  return std::make_unique<RandomFraction>(std::move(input), fraction, seed, counts);
+  return generate([=, input = std::move(input), seen = std::uint64_t{0}]() mutable -> std::optional<Block> {
+    std::optional<Block> block = input->next();
+    if (!block) return std::nullopt;
+    Selection kept = rows_where(
+        block->rows, [&](std::size_t) { return is_below(order::mix(order::mix(seed, 1), seen++), fraction); });
+    counts->input += block->rows.rows;
+    counts->output += kept.rows;
+    return block_of(std::move(kept), block->ends_file);
+  });
 }
 
 StreamPointer take_first(StreamPointer input, std::uint64_t count, StepCounts counts) {
-  return std::make_unique<FirstRecords>(std::move(input), count, counts);
+  return generate([input = std::move(input), left = count, counts]() mutable -> std::optional<Block> {
+    std::optional<Block> block = left > 0 ? input->next() : std::nullopt;
+    if (!block) return std::nullopt;
+    Selection kept;
+    SelectionReader(block->rows).move_to(&kept, std::min(left, block->rows.rows));
+    counts->input += block->rows.rows;
+    counts->output += kept.rows;
+    left -= kept.rows;
+    if (left == 0) input.reset();
+    return block_of(std::move(kept), block->ends_file);
+  });
+}
+
+StreamPointer repartition(StreamPointer input, std::uint64_t blocks, StepCounts counts) {
+  return generate([input = std::move(input), left = blocks, counts, rows = SelectionReader()]() mutable -> std::optional<Block> {
+    if (input) {
+      Selection all;
+      while (std::optional<Block> block = input->next()) all.add(block->rows);
+      input.reset();
+      rows = SelectionReader(std::move(all));
+    }
+    if (rows.left() == 0) return std::nullopt;
+    Block block;
+    block.is_whole = true;
+    rows.move_to(&block.rows, (rows.left() + left - 1) / left);
+    --left;
+    return counted(std::move(block), counts);
+  });
+}
+
+StreamPointer join_streams(std::function<StreamPointer(std::size_t)> open, std::size_t count, StepCounts counts) {
+  return generate([open = std::move(open), count, counts, index = std::size_t{0},
+                   input = StreamPointer()]() mutable -> std::optional<Block> {
+    for (; index < count; ++index) {
+      if (!input) input = open(index);
+      if (std::optional<Block> block = input->next()) return counted(block_of(std::move(block->rows)), counts);
+      input.reset();
+    }
+    return std::nullopt;
+  });
 }
 
 StreamPointer mix_streams(std::function<StreamPointer(std::size_t)> open, const std::vector<double>& weights,

@@ -79,7 +79,7 @@ std::uint16_t detail::register_record_function(BindRecordFunction bind) {
   return static_cast<std::uint16_t>(record_functions().size() - 1);
 }
 
-detail::RecordFunction detail::bind_record_function(const RecordStep& step) {
+detail::BoundFunction detail::bind_record_function(const RecordStep& step) {
   require_argument(step.function < record_functions().size(),
                    fmt::format("pipeline function {} is not registered in this program", step.function));
   return record_functions()[step.function](step.arguments);
@@ -99,6 +99,7 @@ Records Records::mix(const std::vector<MixInput>& inputs, bool repeats) {
   require_argument(!inputs.empty(), "mix: the list of inputs must not be empty");
   RecordPipeline mixture;
   mixture.repeats = repeats;
+  mixture.settings.has_fields = true;
   for (const MixInput& input : inputs) {
     require_argument(input.weight > 0 && std::isfinite(input.weight),
                      fmt::format("mix: weight must be > 0, got {}", input.weight));
@@ -108,6 +109,7 @@ Records Records::mix(const std::vector<MixInput>& inputs, bool repeats) {
     append_all(part.value_dependencies, mixture.value_dependencies);
     // These options apply to a whole run.
     mixture.settings.is_strict |= part.settings.is_strict;
+    mixture.settings.allows_failures |= part.settings.allows_failures;
     double& limit = mixture.settings.max_dropped_fraction;
     limit = std::min(mixture.mixed.size() == 1 ? 1 : limit, part.settings.max_dropped_fraction);
     require_argument(mixture.settings.aside.empty() || part.settings.aside.empty() ||
@@ -134,7 +136,7 @@ Records Records::on_pool(RecordStep step, const BatchOptions& options) const {
   step.settings = dump_json(settings);
   step.runs_on_pool = true;
   step.placement =
-      dump_json({{"concurrency", options.concurrency}, {"cpus", options.cpus}, {"gpus", options.gpus}});
+      dump_json({{"concurrency", options.concurrency}, {"resources", {{"cpu", options.cpus}, {"gpu", options.gpus}}}});
   return with(std::move(step));
 }
 
@@ -168,10 +170,13 @@ Records Records::filter(const FieldCondition& condition, const Record& min, cons
   if (condition.min) settings["min"] = *condition.min;
   if (condition.max) settings["max"] = *condition.max;
   for (const auto& [key, limit] : {std::pair("min", min), {"max", max}}) {
-    require_argument(limit.is_null() || limit.is_number(),
-                     fmt::format("filter: {} must be a number, got {}", key, dump_json(limit)));
+    require_argument(limit.is_null() || limit.is_number() || limit.is_string(),
+                     fmt::format("filter: {} must be a number or a date, got {}", key, dump_json(limit)));
     if (!limit.is_null()) settings[key] = limit;
   }
+  require_argument(!settings.contains("min") || !settings.contains("max") ||
+                       settings["min"].is_string() == settings["max"].is_string(),
+                   "filter: min and max must both be numbers, or both be dates");
   if (condition.min_length) settings["min_length"] = *condition.min_length;
   if (condition.max_length) settings["max_length"] = *condition.max_length;
   require_argument(
@@ -192,7 +197,16 @@ Records Records::python_flat_map(const PythonFunction& function) const {
   return with(python_step("flat_map", function));
 }
 Records Records::python_map_batches(const PythonFunction& function, const BatchOptions& options) const {
-  return on_pool(python_step("map_batches", function), options);
+  return python_map_batches(function, options, BatchFormat::lists);
+}
+Records Records::python_map_batches(const PythonFunction& function, const BatchOptions& options,
+                                    BatchFormat format) const {
+  constexpr const char* kFormatNames[] = {"lists", "numpy", "pandas", "pyarrow"};
+  RecordStep step = python_step("map_batches", function);
+  Record settings = parse_json(step.settings);
+  settings["batch_format"] = kFormatNames[static_cast<std::size_t>(format)];
+  step.settings = dump_json(settings);
+  return on_pool(std::move(step), options);
 }
 
 Records Records::deduplicate(const std::string& field) const {
@@ -284,6 +298,12 @@ TokenizedRecords Records::tokenize(const TokenizeOptions& options) const { retur
 TokenizedRecords TokenizedRecords::eos(std::string token) const {
   TokenizedRecords changed = *this;
   changed.eos_ = std::move(token);
+  return changed;
+}
+
+TokenizedRecords TokenizedRecords::last_turn_only(bool value) const {
+  TokenizedRecords changed = *this;
+  changed.is_last_turn_only_ = value;
   return changed;
 }
 

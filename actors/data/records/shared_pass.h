@@ -1,9 +1,8 @@
 // Lets both sides of a split come from one pass over the steps before it. A second pass could put a record on
 // the other side, because functions need not be deterministic. The run of one side therefore keeps the
-// validation records in a temporary file, and a validation run keeps the training records too.
+// validation records in the object stores, and a validation run keeps the training records too.
 //
-// The pipelines of both sides share a SharedPass, which is thread-safe. One run writes a SplitSide, after
-// which any thread may read it. Errors: Failure if TMPDIR is full.
+// The pipelines of both sides share a SharedPass, which is thread-safe.
 #pragma once
 
 #include <array>
@@ -12,29 +11,14 @@
 #include <string>
 #include <vector>
 
-#include "actors/data/base/unlinked_file.h"
 #include "actors/data/records/record_stream.h"
 
 namespace troupe::data {
 
-class SplitSide {
- public:
-  void add(const Block& block);
-  void finish() { file_.flush(); }
-  std::uint64_t records() const { return records_; }
-  static StreamPointer read(std::shared_ptr<const SplitSide> side);
-
- private:
-  class Stream;
-  UnlinkedFile file_{"troupe-split"};
-  std::vector<std::uint64_t> ends_;  // Of the encoded blocks.
-  std::uint64_t records_ = 0;
-};
-
 struct Pass {
   std::string key;     // Identifies the steps through the split, and their inputs.
-  RunHistory history;  // Through the split.
-  std::array<std::shared_ptr<SplitSide>, 2> sides;  // Train and validation. Each can be null.
+  RunHistory history = {};  // Through the split.
+  std::array<std::vector<Selection>, 2> sides = {};  // Train and validation.
 };
 
 class SharedPass {

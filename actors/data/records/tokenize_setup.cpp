@@ -102,10 +102,12 @@ std::string locate_tokenizer(const std::string& name) {
 
 }  // namespace
 
-ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const std::string& eos_name,
-                                    const std::string& date) {
+ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const MoreTokenizeOptions& more) {
+  const std::string& eos_name = more.eos;
   if (options.length == 0 || options.length > kMaxRowLength)
     reject_options(fmt::format("length must be from 1 to {}, got {}", kMaxRowLength, options.length));
+  if (more.is_last_turn_only && options.loss_on_all_tokens)
+    reject_options("the loss cannot cover both all tokens and only the last turn");
   Record fields = named_fields(options);
   std::string location = locate_tokenizer(options.tokenizer);
   ResolvedTokenizer resolved;
@@ -143,7 +145,7 @@ ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const std::s
                          : options.chat_template.find("strftime_now") != std::string::npos;
   settings.update({{"native", Hash().add(resolved.native_json).end()},
                    {"fields", fields},
-                   {"date", prints_date ? date : ""},
+                   {"date", prints_date ? more.date : ""},
                    {"bos", info["prefix"].size() == 1 ? info["prefix"][0] : info["bos"]},
                    {"prefix", info["prefix"]},
                    {"suffix", suffix},
@@ -155,7 +157,8 @@ ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const std::s
                    {"chat_template", options.chat_template},
                    {"template_arguments", options.template_arguments},
                    {"targets_only", !options.loss_on_all_tokens},
-                   {"keep", options.keep}});
+                   {"is_last_turn_only", more.is_last_turn_only},
+ {"keep", options.keep}});
   resolved.step = {detail::RecordStepKind::tokenize, "tokenize", dump_json(settings)};
   return resolved;
 }

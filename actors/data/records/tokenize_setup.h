@@ -11,7 +11,8 @@
 namespace troupe::data {
 
 // In the metadata of a dataset. Without it, the turns of conversations were found without being checked.
-inline constexpr int kMaskVersion = 2;
+// With version 2, an answer that the chat template rewrites in later turns was trained in that form.
+inline constexpr int kMaskVersion = 3;
 
 struct ResolvedTokenizer {
   detail::RecordStep step;
@@ -22,9 +23,13 @@ struct ResolvedTokenizer {
   Record description;  // For the metadata of the dataset.
 };
 
-// `eos_name` and `date` are as in TokenizedRecords, and may be empty.
-ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const std::string& eos_name,
-                                    const std::string& date);
+// The options that TokenizedRecords has besides TokenizeOptions.
+struct MoreTokenizeOptions {
+  std::string eos, date;  // Each may be empty.
+  bool is_last_turn_only = false;
+};
+
+ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const MoreTokenizeOptions& more);
 
 // Decodes each list of ids with the tokenizer that has this description.
 std::vector<std::string> decode_with(const Record& description, const std::vector<std::vector<Token>>& ids);

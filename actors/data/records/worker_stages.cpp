@@ -2,12 +2,10 @@
 
 #include <algorithm>
 #include <deque>
-#include <limits>
 #include <unordered_map>
 #include <utility>
 
 #include "actors/data/fingerprint/hash.h"
-#include "actors/data/read/record_json.h"
 #include "actors/data/run/source_blocks.h"
 #include "actors/data/steps/record_work.h"
 
@@ -23,21 +21,18 @@ class StageCounter {
 
   // The block's steps from `first` on are those of the stage.
   void add(const Block& block, std::size_t first) {
-    auto reports = std::span(block.steps).subspan(first);
-    std::span<const BrokenRecord> broken = block.broken;
     for (std::size_t i = 0; i < steps_.size(); ++i) {
       Step& step = steps_[i];
-      if (step.counts->input == 0 && first + i < block.field_names.size())
+      const StepReport& report = block.steps.at(first + i);
+      if (step.counts->input == 0)
         step.counts.report_builder->history().field_names[step.counts.index] = block.field_names[first + i];
-      step.counts->input += reports[i].input;
-      step.counts->output += reports[i].output;
-      for (const auto& [note, count] : reports[i].notes) step.counts->notes[note] += count;
-      auto found = reports[i].notes.find(kMalformedNote);
-      std::uint64_t malformed = found == reports[i].notes.end() ? 0 : found->second;
-      if (step.malformed == 0 && malformed > 0) step.first = broken.front();
-      broken = broken.subspan(malformed);
-      step.input += reports[i].input;
-      step.malformed += malformed;
+      step.counts->input += report.input;
+      step.counts->output += report.output;
+      step.counts.add_seconds(block.seconds[first + i]);
+      for (const auto& [note, count] : report.notes) step.counts->notes[note] += count;
+      step.input += report.input;
+      for (const BadRecord& bad : block.broken)
+        if (bad.step == first + i && step.malformed++ == 0) step.first = step.counts.report_builder->locate(bad);
     }
     check(kEnoughToJudge);
   }
@@ -64,8 +59,8 @@ class StageCounter {
 class FileStage final : public RecordStream {
  public:
   FileStage(const detail::RecordPipeline& pipeline, StagePlan stage)
-      : blocks_(pipeline.inputs, pipeline.settings, std::move(stage.plan), stage.key, stage.report_builder,
-                stage.cache),
+      : blocks_(pipeline.inputs, std::move(stage.plan), std::move(stage.placement), stage.key,
+                stage.report_builder, stage.cache),
         counter_(stage.counts) {}
 
   std::optional<Block> next() override {
@@ -79,56 +74,16 @@ class FileStage final : public RecordStream {
   StageCounter counter_;
 };
 
-// Regroups the records of a stream. A group ends with its file, so that a new file does not shift the groups
-// of other files, which are their cache keys. Only very small files share a group.
-class Grouper {
- public:
-  Grouper(StreamPointer input, std::size_t max_records, std::size_t max_bytes)
-      : input_(std::move(input)), max_records_(max_records), max_bytes_(max_bytes) {}
-
-  std::optional<Block> next() {
-    Block group;
-    while (input_) {
-      bool is_used_up = at_ == block_.ends.size();
-      if (is_used_up && std::exchange(block_.ends_file, false))
-        group.ends_file =
-            std::exchange(file_records_, 0) >= std::min(max_records_, kSmallFile) && !group.ends.empty();
-      if (group.ends_file || group.ends.size() >= max_records_ || group.text.size() >= max_bytes_) break;
-      if (is_used_up) {
-        pull();
-      } else {
-        copy_record(block_, at_++, group);
-        ++file_records_;
-      }
-    }
-    return group.ends.empty() ? std::nullopt : std::optional(std::move(group));
-  }
-
- private:
-  static constexpr std::size_t kSmallFile = 64;
-
-  void pull() {
-    std::optional<Block> block = input_->next();
-    block_ = block ? std::move(*block) : Block();
-    at_ = 0;
-    if (!block) input_.reset();
-  }
-
-  StreamPointer input_;
-  std::size_t max_records_;
-  std::size_t max_bytes_;
-  Block block_;
-  std::size_t at_ = 0;
-  std::size_t file_records_ = 0;
-};
-
 class WorkerStage final : public RecordStream {
  public:
-  WorkerStage(Grouper groups, std::unique_ptr<BlockQueue> queue, const StagePlan& stage)
-      : groups_(std::move(groups)),
-        queue_(std::move(queue)),
+  WorkerStage(std::unique_ptr<PieceSource> pieces, StagePlan stage, StepCounts earlier)
+      : pieces_(std::move(pieces)),
+        // A model's results are kept, however quick it is.
+        is_costly_(stage.placement.is_pool && stage.plan.settings.is_plain),
+        queue_(std::move(stage.plan), std::move(stage.placement), stage.report_builder),
         key_(stage.key),
         counter_(stage.counts),
+        earlier_(earlier),
         report_builder_(stage.report_builder),
         cache_(stage.cache) {}
 
@@ -140,61 +95,49 @@ class WorkerStage final : public RecordStream {
     }
     Pending pending = std::move(pending_.front());
     pending_.pop_front();
-    Block block = pending.cached ? std::move(*pending.cached)
-                                 : queue_->pop(report_builder_.describe(pending.origins.front()));
+    Block block = pending.cached ? std::move(*pending.cached) : queue_.pop();
     if (pending.cached)
       ++report_builder_.report().cached_blocks;
     else
-      cache_.store(pending.key, block);
-    report_builder_.add_side_results(block);
+      cache_.store(pending.key, block, is_costly_);
     block.ends_file = pending.ends_file;
-    for (Origin& origin : block.origins) origin = pending.origins.at(origin.line);
-    for (BrokenRecord& broken : block.broken)
-      report_builder_.add_malformed(pending.origins.at(broken.line), broken);
-    report_builder_.report().filtered += block.filtered;
-    // The first report is about parsing the group, which rejects only a record that a step has made too
-    // large.
-    if (!block.steps.front().notes.empty())
-      block.steps.at(1).notes[kMalformedNote] += block.records - block.steps[0].output;
+    block.is_whole = pending.is_whole;
+    report_builder_.add_results(block);
+    if (earlier_.report_builder != nullptr) earlier_.add_seconds(block.seconds.at(0));
     counter_.add(block, 1);
-    report_builder_.tick();
     return block;
   }
 
  private:
   struct Pending {
     std::string key;
-    std::vector<Origin> origins;
-    bool ends_file = false;
+    bool ends_file = false, is_whole = false;
     std::optional<Block> cached;
   };
 
   // Equal batches get their own results, because a model may sample.
-  std::string key_of(const Block& group) {
+  std::string key_of(const std::string& digest) {
     Hash hash;
-    hash.add(key_).add(group.text);
-    return hash.add(occurrences_[std::hash<std::string>()(hash.end())]++).end();
+    hash.add(key_).add(digest);
+    return hash.add(occurrences_[std::hash<std::string>()(digest)]++).end();
   }
 
   void fill() {
-    while (pending_.size() < queue_->window()) {
-      std::optional<Block> group = groups_.next();
-      if (!group) return;
-      std::string key = cache_.is_on() ? key_of(*group) : "";
-      pending_.push_back({key, std::move(group->origins), group->ends_file, cache_.find(key)});
-      if (pending_.back().cached) continue;
-      Piece piece;
-      piece.part.text = std::move(group->text);
-      piece.part.layout.format = Format::json_lines;
-      piece.part.layout.has_fields = true;
-      queue_->push(std::move(piece));
+    while (pieces_ && queue_.has_room(pending_.size() - queue_.size())) {
+      std::optional<PieceSource::Next> next = pieces_->next();
+      if (!next) return pieces_.reset();
+      std::string key = cache_.is_on() ? key_of(next->digest) : "";
+      pending_.push_back({key, next->ends_file, next->piece.is_whole, cache_.find(key)});
+      if (!pending_.back().cached) queue_.push(std::move(next->piece));
     }
   }
 
-  Grouper groups_;
-  std::unique_ptr<BlockQueue> queue_;
+  std::unique_ptr<PieceSource> pieces_;
+  bool is_costly_;
+  BlockQueue queue_;
   std::string key_;
   StageCounter counter_;
+  StepCounts earlier_;
   ReportBuilder& report_builder_;
   BlockCache& cache_;
   std::deque<Pending> pending_;
@@ -203,22 +146,12 @@ class WorkerStage final : public RecordStream {
 
 }  // namespace
 
-StreamPointer read_and_process(const detail::RecordPipeline& pipeline, StagePlan stage,
-                               StepCounts read_counts) {
-  stage.counts.insert(stage.counts.begin(), read_counts);
+StreamPointer read_and_process(const detail::RecordPipeline& pipeline, StagePlan stage) {
   return std::make_unique<FileStage>(pipeline, std::move(stage));
 }
 
-StreamPointer process_in_workers(StreamPointer input, StagePlan stage, double cpus) {
-  const detail::RecordStep& first = stage.plan.record_steps.front();
-  if (first.runs_on_pool) {
-    Grouper batches(std::move(input), parse_json(first.settings).at("batch_size"), kMaxRecordBytes);
-    return std::make_unique<WorkerStage>(std::move(batches), make_pool_queue(first, stage.report_builder),
-                                         stage);
-  }
-  Grouper groups(std::move(input), std::numeric_limits<std::size_t>::max(), kPart / 2);
-  return std::make_unique<WorkerStage>(std::move(groups),
-                                       make_task_queue(stage.plan, cpus, stage.report_builder), stage);
+StreamPointer process_in_workers(std::unique_ptr<PieceSource> pieces, StagePlan stage, StepCounts earlier) {
+  return std::make_unique<WorkerStage>(std::move(pieces), std::move(stage), earlier);
 }
 
 }  // namespace troupe::data

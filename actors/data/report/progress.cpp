@@ -28,14 +28,29 @@ std::string describe_skipped(const std::vector<std::string>& paths) {
       paths.size() > kMaxShown ? fmt::format(" and {} more", paths.size() - kMaxShown) : "");
 }
 
+double fraction_done(const Report& report) {
+  auto share = [](std::uint64_t part, std::uint64_t whole) {
+    return whole == 0 ? 1 : std::min(static_cast<double>(part) / static_cast<double>(whole), 1.0);
+  };
+  double fraction = share(report.bytes, report.all_bytes);
+  for (std::size_t i = 1; i < report.steps.size(); ++i)
+    fraction *= share(report.steps[i].input, report.steps[i - 1].output);
+  return fraction;
+}
+
 std::string describe_progress(const Report& report, double seconds, std::size_t readers) {
   auto done = static_cast<double>(report.bytes);
   std::string output = fmt::format("{} tokens", report.tokens);
   if (report.tokens == 0 && !report.steps.empty())
     output = fmt::format("{} after {}", report.steps.back().output, report.steps.back().name);
-  return fmt::format("data: {}/{}  {} records, {} malformed  {}  {}/s  {} readers", text::format_size(done),
+  constexpr std::size_t kBarWidth = 20;
+  const double fraction = fraction_done(report);
+  return fmt::format("data: [{:<{}}] {:3.0f}%  {}/{}  {} records, {} malformed  {}  {}/s{}",
+                     std::string(static_cast<std::size_t>(fraction * kBarWidth), '#'), kBarWidth, 100 * fraction,
+                     text::format_size(done),
                      text::format_size(static_cast<double>(report.all_bytes)), report.records, report.broken,
-                     output, text::format_size(done / std::max(seconds, 1e-3)), readers);
+                     output, text::format_size(done / std::max(seconds, 1e-3)),
+ readers > 0 ? fmt::format("  {} readers", readers) : "");
 }
 
 std::string describe_step(const StepReport& step) {

@@ -12,6 +12,7 @@ namespace troupe::data {
 
 std::string describe_inputs(const std::map<Format, std::size_t>& files_by_format);
 std::string describe_skipped(const std::vector<std::string>& paths);
+double fraction_done(const Report& report);  // Estimates the share of the input that has passed all steps.
 std::string describe_progress(const Report& report, double seconds, std::size_t readers);
 // Returns, for example, "filter score: 100 -> 80 records (2 malformed)".
 std::string describe_step(const StepReport& step);

@@ -21,48 +21,85 @@ constexpr std::size_t kMaxExamples = 10;
 
 ReportBuilder::ReportBuilder(const detail::Settings& settings, std::function<void(const Report&)> on_progress,
                              RunHistory earlier)
-    : is_strict_(settings.is_strict),
-      max_dropped_fraction_(settings.max_dropped_fraction),
-      bad_records_path_(settings.aside),
+    : settings_(settings),
       on_progress_(std::move(on_progress)),
       history_(std::move(earlier)) {
-  if (!(max_dropped_fraction_ >= 0 && max_dropped_fraction_ <= 1))
-    throw_invalid("max_dropped_fraction must be from 0 to 1, got {}", max_dropped_fraction_);
-  if (bad_records_path_.empty()) return;
-  bool continues = std::exchange(history_.bad_records_path, bad_records_path_) == bad_records_path_;
-  bad_records_.open(bad_records_path_, continues ? std::ios::app : std::ios::trunc);
-  if (!bad_records_) throw_failure(system_error(errno, "cannot write " + bad_records_path_));
+  if (!(settings_.max_dropped_fraction >= 0 && settings_.max_dropped_fraction <= 1))
+    throw_invalid("max_dropped_fraction must be from 0 to 1, got {}", settings_.max_dropped_fraction);
+  if (settings_.aside.empty()) return;
+  bool continues = std::exchange(history_.bad_records_path, settings_.aside) == settings_.aside;
+  bad_records_.open(settings_.aside, continues ? std::ios::app : std::ios::trunc);
+  if (!bad_records_) throw_failure(system_error(errno, "cannot write " + settings_.aside));
 }
 
-std::uint32_t ReportBuilder::add_file(const std::string& path) {
-  history_.files.push_back(path);
-  return static_cast<std::uint32_t>(history_.files.size() - 1);
+void ReportBuilder::add_piece(std::uint64_t id, const File& file, const std::vector<File>& group,
+                              std::uint64_t first_line) {
+  std::vector<std::string>& files = history_.files;
+  const bool is_new = !group.empty() || files.empty() || files.back() != file.path;
+  history_.pieces[id] = {files.size() - (is_new ? 0 : 1), first_line, !group.empty()};
+  if (is_new && group.empty()) files.push_back(file.path);
+  for (const File& member : group) files.push_back(member.path);
 }
 
-std::string ReportBuilder::describe(Origin origin) const {
-  return fmt::format("{} from line {}", history_.files.at(origin.file), origin.line + 1);
+BrokenRecord ReportBuilder::locate(const BadRecord& record) const {
+  const Origin origin = record.origin;
+  auto found = history_.pieces.find(origin.piece);
+  if (found == history_.pieces.end()) return {"<memory>", origin.line + 1, record.problem, record.text};
+  const RunHistory::PieceStart& start = found->second;
+  if (start.has_whole_files) return {history_.files.at(start.file + origin.line), 1, record.problem, record.text};
+  return {history_.files.at(start.file), start.line + origin.line + 1, record.problem, record.text};
 }
 
-void ReportBuilder::add_malformed(Origin origin, BrokenRecord& record) {
-  record.file = history_.files.at(origin.file);
-  record.line = origin.line + 1;
+std::string ReportBuilder::describe(Origin origin, std::string_view separator) const {
+  const BrokenRecord located = locate({origin});
+  return fmt::format("{}{}{}", located.file, separator, located.line);
+}
+
+std::string ReportBuilder::describe_first(const Selection& rows) const {
+  Selection first;
+  SelectionReader(rows).move_to(&first, 1);
+  RowSet opened(true);
+  opened.add_stored(first);
+  return describe(opened.tag(0).origin, " from line ");
+}
+
+void ReportBuilder::fail_for(const StepFailure& failure) const {
+  Error error(ErrorKind::invalid_argument,
+              fmt::format("{}: {}\n{}{}To set aside the records for which a function fails, set {}max_dropped_fraction.",
+                          describe(failure.origin), failure.problem, failure.traceback,
+                          failure.traceback.empty() ? "" : "\n", settings_.is_plain ? "" : "DataContext."));
+  error.exception = failure.pickle;
+  throw_failure(std::move(error));
+}
+
+void ReportBuilder::add_malformed(const BadRecord& bad) {
+  const BrokenRecord record = locate(bad);
   ++history_.report.broken;
-  if (is_strict_) throw_invalid("{}:{}: {}", record.file, record.line, record.problem);
+  if (settings_.is_strict) throw_invalid("{}:{}: {}", record.file, record.line, record.problem);
   if (bad_records_.is_open()) {
     nlohmann::ordered_json json = {
         {"file", record.file}, {"line", record.line}, {"problem", record.problem}, {"text", record.text}};
     bad_records_ << text::dump_json(json) << '\n';
-    if (!bad_records_) throw_failure(system_error(errno, "cannot write " + bad_records_path_));
+    if (!bad_records_) throw_failure(system_error(errno, "cannot write " + settings_.aside));
   }
   if (history_.report.examples.size() < kMaxExamples) history_.report.examples.push_back(record);
 }
 
-void ReportBuilder::add_side_results(const Block& block) {
-  for (const std::string& line : block.warnings)
-    if (history_.warnings.insert(line).second) warn(line);
-  if (!block.schema.empty()) history_.schemas.insert(block.schema);
-  history_.opened_files.insert(block.opened_files.begin(), block.opened_files.end());
-  history_.has_failures |= block.has_failures;
+void ReportBuilder::warn_once(const std::string& line) {
+  if (history_.warnings.insert(line).second) warn(line);
+}
+
+void ReportBuilder::add_results(const Block& block) {
+  for (const std::string& line : block.warnings) warn_once(line);
+  if (block.failure && !settings_.allows_failures) fail_for(*block.failure);
+  if (block.shards.empty()) history_.opened_files.insert(block.opened_files.begin(), block.opened_files.end());
+  history_.has_failures |= block.failure.has_value();
+  history_.report.filtered += block.filtered;
+  for (const BadRecord& bad : block.broken) add_malformed(bad);
+  if (!block.broken.empty() && settings_.max_bad_blocks >= 0 && ++bad_blocks_ > settings_.max_bad_blocks)
+    throw_invalid("{}: {}; {} blocks have errors, but max_errored_blocks is {}", describe(block.broken[0].origin),
+                  block.broken[0].problem, bad_blocks_, settings_.max_bad_blocks);
+  tick();
 }
 
 void ReportBuilder::announce(const std::string& line) {
@@ -87,7 +124,7 @@ void ReportBuilder::show(bool is_end) {
 
 void ReportBuilder::finish() {
   if (bad_records_.is_open() && !bad_records_.flush())
-    throw_failure(system_error(errno, "cannot write " + bad_records_path_));
+    throw_failure(system_error(errno, "cannot write " + settings_.aside));
   show(true);
   if (history_.report.cached_blocks > 0)
     warn(fmt::format("data: reused {} cached blocks", history_.report.cached_blocks));
@@ -98,7 +135,7 @@ void ReportBuilder::finish() {
 
 void ReportBuilder::check_kept_fraction(double kept) const {
   constexpr double kRounding = 1e-12;
-  if (1 - kept <= max_dropped_fraction_ + kRounding) return;
+  if (1 - kept <= settings_.max_dropped_fraction + kRounding) return;
   std::string example;
   if (const std::vector<BrokenRecord>& examples = report().examples; !examples.empty())
     example = fmt::format("; the first malformed record is {}:{}: {}", examples[0].file, examples[0].line,
@@ -106,7 +143,7 @@ void ReportBuilder::check_kept_fraction(double kept) const {
   throw_invalid(
       "{:.3g}% of the records were dropped for the reasons above, but max_dropped_fraction is {}; "
       "fix the cause, or raise that limit{}",
-      100 * (1 - kept), max_dropped_fraction_, example);
+      100 * (1 - kept), settings_.max_dropped_fraction, example);
 }
 
 void fail_all_malformed(const BrokenRecord& first) {

@@ -5,11 +5,10 @@
 #include <utility>
 
 #include "actors/data/cache/dataset_cache.h"
-#include "actors/data/fingerprint/code_identity.h"
 #include "actors/data/fingerprint/hash.h"
+#include "actors/data/records/record_run.h"
 #include "actors/data/rows/batch_tensors.h"
 #include "actors/data/rows/rows_file.h"
-#include "actors/data/run/flow.h"
 #include "actors/support/checked.h"
 #include "troupe/data.h"
 #include "troupe/order.h"
@@ -17,24 +16,10 @@
 namespace troupe::data {
 namespace {
 
-std::string key_of_steps(const detail::Chain& chain, const Tokeniser& tokenizer) {
-  Hash hash;
-  bool has_function_without_arguments = false;
-  for (const detail::Step& step : chain.steps) {
-    hash.add(static_cast<int>(step.kind)).add(step.bands).add(step.rows).add(step.words).add(step.equal);
-    if (step.kind != detail::StepKind::function) continue;
-    hash.add(program_identity()).add(step.function).add(step.arguments);
-    has_function_without_arguments |= step.arguments.empty();
-  }
-  hash.add(
-      dependency_identity(chain.file_dependencies, chain.value_dependencies, has_function_without_arguments));
-  return hash.add(tokenizer.json()).end();
-}
-
 // Packs the texts of a pipeline into rows.
 class RowFlow {
  public:
-  RowFlow(Flow& flow, Packer packer) : flow_(flow), packer_(std::move(packer)) {}
+  RowFlow(RecordRun& run, Packer packer) : run_(run), packer_(std::move(packer)) {}
   // Returns more rows, or none at the end.
   RowList next() {
     while (!is_over_ && packer_.tokens() < kTokensPerCall) {
@@ -43,7 +28,7 @@ class RowFlow {
         packer_.add(std::span(block_.tokens).subspan(begin, block_.ends[text_++] - begin));
       } else if (packer_.tokens() > 0) {
         break;  // The next block may take a long time.
-      } else if (auto block = flow_.next()) {
+      } else if (auto block = run_.next()) {
         block_ = std::move(*block);
         text_ = 0;
       } else {
@@ -57,7 +42,7 @@ class RowFlow {
  private:
   static constexpr std::size_t kTokensPerCall = 1 << 14;  // A padded block could take gigabytes.
 
-  Flow& flow_;
+  RecordRun& run_;
   Packer packer_;
   Block block_;
   std::size_t text_ = 0;  // The index of the next text in the block.
@@ -88,14 +73,13 @@ Prepared Rows::rebuild() const { return build(false); }
 
 Prepared Rows::build(bool may_use_cache) const {
   const detail::Settings& settings = chain_.settings;
-  Inputs inputs = find_inputs(chain_.places, settings);
-  std::string plan_key = key_of_steps(chain_, tokeniser_);
+  detail::RecordPipeline pipeline = pipeline_of_texts(chain_);
   std::string key = Hash()
-                        .add(plan_key)
+                        .add(key_of_text_steps(pipeline, tokeniser_.json()))
                         .add(settings)
                         .add(settings.is_strict)
                         .add(settings.max_dropped_fraction)
-                        .add(inputs.files)
+                        .add(pipeline.inputs.files)
                         .add(length_)
                         .add(pads_)
                         .end();
@@ -103,13 +87,13 @@ Prepared Rows::build(bool may_use_cache) const {
   // The file of bad records is written from the cached blocks.
   if (may_use_cache && settings.aside.empty())
     if (auto cached = dataset_cache.find(key, chain_.places.front())) return *cached;
-  Flow flow(chain_, inputs, &tokeniser_, may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace,
-            plan_key);
-  RowFlow row_flow(flow, {length_, tokeniser_.end(), pads_});
+  BlockCache cache(may_use_cache ? BlockCache::Mode::reuse : BlockCache::Mode::replace);
+  RecordRun run(std::move(pipeline), &cache, tokeniser_.json());
+  RowFlow row_flow(run, {length_, tokeniser_.end(), pads_});
   RowsWriter writer(length_, tokeniser_.size());
   for (RowList rows = row_flow.next(); rows.size() > 0; rows = row_flow.next()) writer.add(rows);
   writer.finish();
-  return dataset_cache.add(key, writer.path(), flow.history());
+  return dataset_cache.add(key, writer.path(), run.history());
 }
 
 struct Batches::Iterator::State {
@@ -117,7 +101,7 @@ struct Batches::Iterator::State {
     if (rows.is_shuffled_) {
       prepared.emplace(rows.prepare());
     } else {
-      blocks.emplace(rows.chain_, find_inputs(rows.chain_.places, rows.chain_.settings), &rows.tokeniser_);
+      blocks.emplace(pipeline_of_texts(rows.chain_), nullptr, rows.tokeniser_.json());
       flow.emplace(*blocks, Packer(rows.length_, rows.tokeniser_.end(), rows.pads_));
     }
     rest.length = rows.length_;
@@ -150,7 +134,7 @@ struct Batches::Iterator::State {
   std::uint32_t size;
   std::uint64_t seed, number = 0;
   std::optional<Prepared> prepared;
-  std::optional<Flow> blocks;  // Used if the dataset is not prepared.
+  std::optional<RecordRun> blocks;  // Used if the dataset is not prepared.
   std::optional<RowFlow> flow;
   RowList rest;  // The rows from `at` on have not been returned yet.
   std::size_t at = 0;

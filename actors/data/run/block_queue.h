@@ -1,34 +1,75 @@
-// Processes pieces elsewhere in the cluster, and returns their blocks in order.
+// Runs the tasks of one stage, as remote functions or on a pool of actors, and returns their blocks in order.
+// A block whose objects are lost is computed again when a process reads it.
 //
-// A stage of the pipeline owns a queue and uses it from one thread. The destructor cancels unfinished work.
-// Errors: those of the steps, and ActorDied if a piece kills every worker that processes it.
+// The stage owns the queue and uses it from one thread. The destructor cancels unfinished work. Errors: those
+// of the steps, and ActorDied if a piece kills every worker that processes it.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
+#include <deque>
+#include <map>
 #include <memory>
 #include <string>
 
 #include "actors/data/report/report_builder.h"
-#include "actors/data/steps/block.h"
+#include "actors/data/steps/work.h"
+#include "troupe/function.h"
 
 namespace troupe::data {
 
-class BlockQueue {
- public:
-  virtual ~BlockQueue() = default;
-  BlockQueue() = default;
-  BlockQueue(const BlockQueue&) = delete;
-  BlockQueue& operator=(const BlockQueue&) = delete;
+struct Placement {
+  static Placement of(const detail::RecordStep& step, double default_cpus);
 
-  virtual std::size_t workers() = 0;  // Returns how many pieces can be processed at a time.
-  std::size_t window() { return 2 * workers() + 2; }
-  virtual void push(Piece piece) = 0;
-  virtual Block pop(const std::string& location) = 0;  // `location` describes the oldest piece in errors.
+  std::map<std::string, double> resources;  // Of each task or actor.
+  std::map<std::string, std::string> variables = {};
+  bool is_pool = false;
+  std::size_t min_workers = 1;  // Of a pool. It grows to the maximum if there is enough work.
+  std::size_t max_workers = 0;  // 0 stands for as many as the cluster has room for.
+  bool reserves_cpus = true;    // It is false if the run's own pools hold all CPUs.
 };
 
-// Runs each piece as a remote function that reserves `cpus`. The report builder must outlive the queue.
-std::unique_ptr<BlockQueue> make_task_queue(Plan plan, double cpus, ReportBuilder& report_builder);
-// Runs the map_batches step on a pool of actors, which starts with the first piece.
-std::unique_ptr<BlockQueue> make_pool_queue(detail::RecordStep step, ReportBuilder& report_builder);
+double total_amount_of(const std::string& resource);  // On the nodes that are alive.
+
+class BlockQueue {
+ public:
+  // The report builder must outlive the queue. A pool starts with the first piece.
+  BlockQueue(Plan plan, Placement placement, ReportBuilder& report_builder);
+  ~BlockQueue();
+  BlockQueue(const BlockQueue&) = delete;
+
+  std::size_t workers();  // Returns how many pieces can be processed at a time.
+  // `others` counts the blocks that the stage holds besides those of the queue.
+  bool has_room(std::size_t others = 0);
+  std::size_t size() const { return tasks_.size(); }
+  void push(Piece piece);
+  Block pop();
+
+ private:
+  using Clock = std::chrono::steady_clock;
+  struct Launcher;
+  struct Pool;
+  struct Task {
+    Piece piece;
+    troupe::detail::LineageRequest lineage;
+    Future<Worked> result;
+    bool is_reserved = true;
+  };
+
+  void await_oldest();
+  bool are_all_cpus_held() const;
+  void run_unreserved();
+  std::string describe(const Piece& piece) const;
+
+  Placement placement_;
+  ReportBuilder& report_builder_;
+  std::shared_ptr<Launcher> launcher_;
+  std::shared_ptr<Pool> pool_;
+  std::deque<Task> tasks_;
+  std::size_t pushed_ = 0;
+  std::size_t workers_ = 1;
+  Clock::time_point counted_{};
+  bool has_stalled_ = false;
+};
 
 }  // namespace troupe::data

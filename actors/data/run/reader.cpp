@@ -1,5 +1,7 @@
 #include "actors/data/run/reader.h"
 
+#include <utility>
+
 #include "troupe/runtime.h"
 
 namespace troupe::data {
@@ -9,7 +11,7 @@ const LibraryClasses<Reader> known;
 
 }  // namespace
 
-Part Reader::read(const File& file, const detail::Settings& settings, std::uint64_t number) {
+StoredPart Reader::read(const File& file, const detail::Settings& settings, std::uint64_t number) {
   if (!parts_ || file.path != path_ || number < next_) {
     parts_ = std::make_unique<Parts>(file, settings);
     path_ = file.path;
@@ -17,7 +19,9 @@ Part Reader::read(const File& file, const detail::Settings& settings, std::uint6
   }
   for (; next_ < number; ++next_) (void)parts_->next();
   ++next_;
-  return parts_->next();
+  StoredPart stored{parts_->next()};
+  if (!stored.part.text.empty()) stored.text = put(std::exchange(stored.part.text, {}));
+  return stored;
 }
 
 }  // namespace troupe::data

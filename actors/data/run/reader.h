@@ -9,13 +9,19 @@
 
 #include "actors/data/read/parts.h"
 #include "troupe/actor.h"
+#include "troupe/object.h"
 
 namespace troupe::data {
+
+struct StoredPart {
+  Part part;  // Without its text.
+  ObjectRef<std::string> text = {};
+};
 
 class Reader {
  public:
   // Returns the part with that number. Consecutive requests do not read the file again.
-  Part read(const File& file, const detail::Settings& settings, std::uint64_t number);
+  StoredPart read(const File& file, const detail::Settings& settings, std::uint64_t number);
 
  private:
   std::string path_;

@@ -8,13 +8,13 @@
 
 namespace troupe::data {
 
-SourceBlocks::SourceBlocks(const Inputs& inputs, const detail::Settings& settings, Plan plan,
-                           const std::string& plan_key, ReportBuilder& report_builder, BlockCache& cache)
-    : key_(Hash().add(plan_key).add(settings).end()),
+SourceBlocks::SourceBlocks(const Inputs& inputs, Plan plan, Placement placement, const std::string& plan_key,
+                           ReportBuilder& report_builder, BlockCache& cache)
+    : key_(Hash().add(plan_key).add(plan.settings).end()),
       report_builder_(report_builder),
       cache_(cache),
-      sources_(inputs.files, settings, [this](const File& file) { return cached_progress(file); }),
-      queue_(make_task_queue(std::move(plan), settings.cpus, report_builder)) {
+      sources_(inputs, plan.settings, [this](const File& file) { return cached_progress(file); }),
+      queue_(std::move(plan), std::move(placement), report_builder) {
   Report& report = report_builder.report();
   report.all_bytes += sources_.bytes();
   report.skipped_files.insert(report.skipped_files.end(), inputs.skipped.begin(), inputs.skipped.end());
@@ -30,7 +30,7 @@ std::string SourceBlocks::key_of(const File& file, std::uint64_t number) const {
 Sources::Progress SourceBlocks::cached_progress(const File& file) {
   Sources::Progress progress;
   while (!progress.is_complete) {
-    std::optional<Block> block = cache_.find(key_of(file, progress.pieces));
+    std::optional<Block> block = cache_.peek(key_of(file, progress.pieces));
     if (!block) break;
     ++progress.pieces;
     progress.bytes += block->input_bytes;
@@ -40,21 +40,23 @@ Sources::Progress SourceBlocks::cached_progress(const File& file) {
   return progress;
 }
 
+void SourceBlocks::note_damage(std::string problem) {
+  report_builder_.warn("data: skipping the rest of a damaged file: " + problem);
+  report_builder_.report().damaged_files.push_back(std::move(problem));
+}
+
 void SourceBlocks::fill() {
-  while (pending_.size() < queue_->window()) {
-    std::optional<Sources::Next> next = sources_.next(queue_->workers());
+  while (queue_.has_room(pending_.size() - queue_.size())) {
+    std::optional<Sources::Next> next = sources_.next(queue_.workers());
     if (!next) break;
     std::string key = key_of(*next->file, next->number);
     // A block after one that is not cached has been read again, but need not be processed again.
-    next->is_done = next->is_done || (!next->is_damaged && cache_.find(key));
-    if (Piece piece = std::exchange(next->piece, {}); !next->is_done) queue_->push(std::move(piece));
+    next->is_done = next->is_done || (!next->is_damaged && cache_.peek(key));
+    if (Piece piece = std::exchange(next->piece, {.id = next->piece.id}); !next->is_done) queue_.push(std::move(piece));
     pending_.push_back({std::move(*next), std::move(key)});
   }
   report_builder_.set_readers(sources_.readers());
-  for (std::string& problem : sources_.take_damaged_files()) {
-    report_builder_.warn("data: skipping the rest of a damaged file: " + problem);
-    report_builder_.report().damaged_files.push_back(std::move(problem));
-  }
+  for (std::string& problem : sources_.take_damaged_files()) note_damage(std::move(problem));
 }
 
 Block SourceBlocks::take(const Pending& pending) {
@@ -67,31 +69,35 @@ Block SourceBlocks::take(const Pending& pending) {
     ++report_builder_.report().cached_blocks;
     return std::move(*cached);
   }
-  Block block = queue_->pop(report_builder_.describe(next_origin_));
+  Block block = queue_.pop();
   block.input_bytes = pending.piece.bytes;
   block.ends_file = pending.piece.ends_file;
-  if (!pending.piece.is_damaged) cache_.store(pending.key, block);
+  if (!pending.piece.is_damaged && block.damage.empty()) cache_.store(pending.key, block);
   return block;
 }
 
 std::optional<Block> SourceBlocks::next() {
-  fill();
-  if (pending_.empty()) return std::nullopt;
-  Pending pending = std::move(pending_.front());
-  pending_.pop_front();
-  if (pending.piece.number == 0) next_origin_ = {report_builder_.add_file(pending.piece.file->path), 0};
-  Block block = take(pending);
-  Report& report = report_builder_.report();
-  report_builder_.add_side_results(block);
-  report.bytes += block.input_bytes;
-  report.records += block.records;
-  report.filtered += block.filtered;
-  for (Origin& origin : block.origins) origin = {next_origin_.file, next_origin_.line + origin.line};
-  for (BrokenRecord& broken : block.broken)
-    report_builder_.add_malformed({next_origin_.file, next_origin_.line + broken.line}, broken);
-  next_origin_.line += block.lines;
-  report_builder_.tick();
-  return block;
+  for (fill(); !pending_.empty(); fill()) {
+    const Pending pending = std::move(pending_.front());
+    const Sources::Next& piece = pending.piece;
+    pending_.pop_front();
+    if (piece.number == 0) next_line_ = 0;
+    report_builder_.add_piece(piece.piece.id, *piece.file, *piece.group, next_line_);
+    Block block = take(pending);
+    Report& report = report_builder_.report();
+    report.bytes += block.input_bytes;
+    if (piece.file == damaged_) continue;
+    if (!block.damage.empty()) {
+      damaged_ = piece.file;
+      note_damage(block.damage);
+    }
+    report.records += block.records;
+    for (BadRecord& bad : block.broken) bad.origin.piece = piece.piece.id;  // Release 0.4 has cached none.
+    report_builder_.add_results(block);
+    next_line_ += block.lines;
+    return block;
+  }
+  return std::nullopt;
 }
 
 }  // namespace troupe::data

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -19,28 +18,30 @@ namespace troupe::data {
 class SourceBlocks {
  public:
   // `plan_key` identifies the steps of the plan in the cache.
-  SourceBlocks(const Inputs& inputs, const detail::Settings& settings, Plan plan, const std::string& plan_key,
+  SourceBlocks(const Inputs& inputs, Plan plan, Placement placement, const std::string& plan_key,
                ReportBuilder& report_builder, BlockCache& cache);
-  // The block's malformed records have been reported, and its origins refer to the files.
+  // The block's malformed records have been reported.
   std::optional<Block> next();
 
  private:
   struct Pending {
-    Sources::Next piece;  // Without its text.
+    Sources::Next piece;
     std::string key;
   };
   std::string key_of(const File& file, std::uint64_t number) const;
   Sources::Progress cached_progress(const File& file);
   void fill();
+  void note_damage(std::string problem);
   Block take(const Pending& pending);
 
   std::string key_;
   ReportBuilder& report_builder_;
   BlockCache& cache_;
   Sources sources_;
-  std::unique_ptr<BlockQueue> queue_;
+  BlockQueue queue_;
   std::deque<Pending> pending_;
-  Origin next_origin_;
+  std::uint64_t next_line_ = 0;
+  const File* damaged_ = nullptr;  // Its remaining pieces are skipped.
 };
 
 }  // namespace troupe::data

@@ -3,31 +3,78 @@
 #include <algorithm>
 #include <numeric>
 
+#include "actors/data/fingerprint/hash.h"
+#include "actors/data/read/dataset_names.h"
 #include "actors/data/run/outcome.h"
+#include "actors/data/steps/open_piece.h"
 #include "actors/support/checked.h"
+#include "core/text/strings.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
 namespace {
 
 constexpr std::size_t kMaxLanes = 64;  // The limit on open files.
+constexpr std::uint64_t kTablePieceBytes = 16 << 20;
+// Decoding makes media files ten or more times larger.
+constexpr std::uint64_t kGroupBytes = 1 << 20;
+constexpr std::size_t kMaxGroupFiles = 64;
+
+bool is_table(Format format) { return format == Format::parquet || format == Format::arrow; }
 
 }  // namespace
 
-Sources::Sources(const std::vector<File>& files, detail::Settings settings,
-                 std::function<Progress(const File&)> progress_of)
+bool has_tables(const Inputs& inputs, const detail::Settings& settings) {
+  if (inputs.are_whole_files || settings.format != Format::by_name) return is_table(settings.format);
+  auto is_named_table = [](const File& file) {
+    return text::is_one_of(data_extension(file.path), {".parquet", ".arrow"});
+  };
+  return std::ranges::any_of(inputs.files, is_named_table);
+}
+
+std::uint64_t estimate_pieces(const Inputs& inputs) {
+  std::uint64_t bytes = 0;
+  for (const File& file : inputs.files) bytes += file.size;
+  return inputs.are_whole_files ? std::max<std::uint64_t>(bytes / kGroupBytes, inputs.files.size() / kMaxGroupFiles)
+                                : std::max<std::uint64_t>(bytes / kTablePieceBytes, inputs.files.size());
+}
+
+Sources::Sources(const Inputs& inputs, detail::Settings settings, std::function<Progress(const File&)> progress_of)
     : progress_of_(std::move(progress_of)), settings_(std::move(settings)) {
-  for (const File& file : files) {
+  std::vector<File> group;
+  std::uint64_t group_bytes = 0;
+  for (const File& file : inputs.files) {
+    if (inputs.are_whole_files) {
+      group.push_back(file);
+      group_bytes += file.size;
+      if (group_bytes < kGroupBytes && group.size() < kMaxGroupFiles && &file != &inputs.files.back()) continue;
+      add_group(std::exchange(group, {}));
+      group_bytes = 0;
+      continue;
+    }
     try {
       Parts parts(file, settings_);
       parts.check_header();
       ++files_by_format_[parts.stored_format()];
-      inputs_.push_back({file, parts.layout(), parts.has_free_lines()});
+      Input& input = inputs_.emplace_back(Input{file, parts.layout()});
+      input.is_local = parts.is_local_table();
+      if (parts.has_free_lines()) input.source = Piece::Source::lines;
+      if (!is_table(parts.stored_format())) continue;
+      input.source = Piece::Source::table;
+      input.layout.format = parts.stored_format();
     } catch (const InvalidArgument& error) {
       skip_damaged(error);
     }
   }
   if (inputs_.empty()) throw_invalid("no input file can be read; the first error is: " + damaged_.at(0));
+}
+
+void Sources::add_group(std::vector<File> group) {
+  File whole{group.front().path};
+  whole.partition = Hash().add(group).end();  // This makes the cache notice a change of any file.
+  for (const File& file : group) whole.size += file.size;
+  files_by_format_[Format::media] += group.size();
+  inputs_.push_back({std::move(whole), {}, Piece::Source::files, false, std::move(group)});
 }
 
 void Sources::skip_damaged(const InvalidArgument& error) {
@@ -47,7 +94,7 @@ std::uint64_t Sources::bytes() const {
 void Sources::ask(Lane& lane) {
   std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInCurrentFile : Pace::kAheadInLaterFile;
   while (lane.coming.size() < ahead)
-    lane.coming.push_back(lane.reader.with(CallOptions().retries(kMaxRetries))
+    lane.coming.push_back(lane.reader.with(CallOptions().retries(kMaxRetries).recompute(kMaxRetries))
                               .call<&Reader::read>(lane.input->file, settings_, lane.next_request++));
 }
 
@@ -56,9 +103,10 @@ void Sources::read_ahead() {
   while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMaxLanes))) {
     Lane& lane = lanes_.emplace_back();
     lane.input = &inputs_[opened_++];
-    lane.progress = progress_of_(lane.input->file);
+    // The pieces of a table have no fixed size, so they cannot be skipped by their number.
+    if (lane.input->source != Piece::Source::table) lane.progress = progress_of_(lane.input->file);
     lane.next_request = lane.progress.pieces;
-    lane.has_reader = !lane.input->is_free && !lane.progress.is_complete;
+    lane.has_reader = lane.input->source == Piece::Source::part && !lane.progress.is_complete;
     if (!lane.has_reader) continue;
     ++busy;
     if (idle_.empty()) {
@@ -77,18 +125,45 @@ void Sources::end_first() {
 }
 
 void Sources::cut(const Lane& lane, Next& next) const {
-  std::uint64_t begin = next.number * kPart;
-  std::uint64_t end = std::min<std::uint64_t>(begin + kPart, next.file->size);
-  next.piece = {next.file->path, begin, end, {{}, lane.input->layout}};
-  next.bytes = end - begin;
-  next.ends_file = end == next.file->size;
+  next.piece.begin = next.number * kPart;
+  next.piece.end = std::min<std::uint64_t>(next.piece.begin + kPart, next.file->size);
+  if (lane.input->source == Piece::Source::files) {
+    next.piece.files = lane.input->group;
+    next.piece.end = next.file->size;
+  }
+  next.bytes = next.piece.end - next.piece.begin;
+  next.ends_file = next.piece.end == next.file->size;
+}
+
+// A table that is not a local file is one piece without a range.
+void Sources::cut_table(Lane& lane, Next& next) {
+  try {
+    if (lane.input->is_local && next.number == 0)
+      PythonWorker::shared()
+          .exchange("list_units", table_request(*next.file, lane.input->layout.format))
+          .fields.at("sizes")
+          .get_to(lane.unit_bytes);
+  } catch (const InvalidArgument& error) {
+    skip_damaged(error);
+    next.is_damaged = true;
+    next.piece.source = Piece::Source::part;
+    next.piece.part.layout.format = Format::json_lines;
+  }
+  next.piece.begin = lane.next_unit;
+  while (lane.next_unit < lane.unit_bytes.size() && next.piece.bytes < kTablePieceBytes)
+    next.piece.bytes += static_cast<double>(lane.unit_bytes[lane.next_unit++]);
+  next.piece.end = lane.next_unit;
+  next.ends_file = lane.next_unit == lane.unit_bytes.size();
+  std::uint64_t done = next.ends_file ? next.file->size : next.file->size / lane.unit_bytes.size() * lane.next_unit;
+  next.bytes = done - std::exchange(lane.progress.bytes, done);
 }
 
 void Sources::take(Lane& lane, std::size_t max, Next& next) {
   bool has_waited = !lane.coming.front().ready();
-  Part part{{}, lane.input->layout, 0, true};  // An empty last part ends a damaged file.
+  StoredPart stored{{{}, lane.input->layout, 0, true}};  // An empty last part ends a damaged file.
+  const Part& part = stored.part;
   try {
-    part = outcome_of(lane.coming.front(), next.file->path);
+    stored = outcome_of(lane.coming.front(), [&] { return next.file->path; });
   } catch (const InvalidArgument& error) {
     skip_damaged(error);
     next.is_damaged = true;
@@ -98,7 +173,8 @@ void Sources::take(Lane& lane, std::size_t max, Next& next) {
   std::uint64_t done = part.is_last ? next.file->size : std::min(part.read, next.file->size);
   next.bytes = done - std::min(std::exchange(lane.progress.bytes, done), done);
   next.ends_file = part.is_last;
-  next.piece = {next.file->path, 0, 0, std::move(part)};
+  next.piece.part = part;
+  next.piece.text = stored.text;
   if (!next.ends_file) ask(lane);
 }
 
@@ -106,12 +182,16 @@ std::optional<Sources::Next> Sources::next(std::size_t max) {
   read_ahead();
   if (lanes_.empty()) return std::nullopt;
   Lane& lane = lanes_.front();
-  Next next{&lane.input->file, lane.next_piece++};
+  Next next{&lane.input->file, &lane.input->group, lane.next_piece++};
+  next.piece = {.source = lane.input->source, .files = {*next.file}, .part = {{}, lane.input->layout}};
+  next.piece.id = std::hash<std::string>()(Hash().add(next.file->path).add(next.number).end());
   next.is_done = next.number < lane.progress.pieces;
   if (next.is_done)
     next.ends_file = lane.progress.is_complete && lane.next_piece == lane.progress.pieces;
   else if (lane.has_reader)
     take(lane, max, next);
+  else if (lane.input->source == Piece::Source::table)
+    cut_table(lane, next);
   else
     cut(lane, next);
   if (next.ends_file) end_first();

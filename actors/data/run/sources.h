@@ -23,6 +23,11 @@
 
 namespace troupe::data {
 
+// Returns whether a file may be a table, whose rows a task must not process as it reads them, because one
+// row group can have most of a dataset.
+bool has_tables(const Inputs& inputs, const detail::Settings& settings);
+std::uint64_t estimate_pieces(const Inputs& inputs);
+
 class Sources {
  public:
   struct Progress {  // The first pieces of a file, which need not be read.
@@ -31,16 +36,17 @@ class Sources {
     bool is_complete = false;
   };
   // Checks the start of every file, so that an unsupported file is rejected before any work is done.
-  Sources(const std::vector<File>& files, detail::Settings settings,
+  Sources(const Inputs& inputs, detail::Settings settings,
           std::function<Progress(const File&)> progress_of);
   ~Sources();
   Sources(const Sources&) = delete;
   Sources& operator=(const Sources&) = delete;
 
   struct Next {
-    const File* file = nullptr;  // Valid as long as the sources.
+    const File* file = nullptr;  // Valid as long as the sources. For whole files, it stands for a group.
+    const std::vector<File>* group = nullptr;
     std::uint64_t number = 0;    // Of the piece in its file.
-    bool is_done = false;        // Progress covers it, and the members below are not set.
+    bool is_done = false;        // Progress covers it, and the piece has only its ID.
     Piece piece;
     std::uint64_t bytes = 0;  // The bytes of the file that are consumed after this piece.
     bool ends_file = false;
@@ -58,7 +64,9 @@ class Sources {
   struct Input {
     File file;
     Layout layout;
-    bool is_free = false;  // It can be cut anywhere, and the workers read it themselves.
+    Piece::Source source = Piece::Source::part;  // Only a part needs a reader.
+    bool is_local = false;
+    std::vector<File> group = {};
   };
   struct Lane {  // An open file.
     const Input* input = nullptr;
@@ -67,13 +75,17 @@ class Sources {
     std::uint64_t next_piece = 0;
     std::uint64_t next_request = 0;  // The next part that the reader is asked for.
     Handle<Reader> reader;
-    std::deque<Future<Part>> coming;
+    std::deque<Future<StoredPart>> coming;
+    std::vector<std::uint64_t> unit_bytes;  // Of the row groups or record batches of a table.
+    std::uint64_t next_unit = 0;
   };
   // Records the error if damaged files may be skipped, and throws it otherwise.
   void skip_damaged(const InvalidArgument& error);
+  void add_group(std::vector<File> group);
   void read_ahead();
   void ask(Lane& lane);
   void cut(const Lane& lane, Next& next) const;
+  void cut_table(Lane& lane, Next& next);
   void take(Lane& lane, std::size_t max, Next& next);
   void end_first();
 

@@ -61,18 +61,18 @@ Record from_alpaca(const Record& record) {
 }
 
 // Identifiers differ between copies of a conversation.
-void append_texts(const Record& value, std::string& to) {
+void append_words(const Record& value, std::string& to) {
   if (value.is_string()) (to += value.get_ref<const std::string&>()) += '\n';
   if (value.is_number()) (to += dump_json(value)) += '\n';
   if (!value.is_structured()) return;
   for (auto item = value.begin(); item != value.end(); ++item)
     if (!value.is_object() || !text::is_one_of(item.key(), {"role", "type", "id", "tool_call_id", "weight"}))
-      append_texts(*item, to);
+      append_words(*item, to);
 }
 
 void add_to_passage(const Record& value, const std::string& path, bool is_prompt, Passage& passage) {
   if (value.is_string()) {
-    append_texts(value, passage.whole);
+    append_words(value, passage.whole);
     if (is_prompt) passage.prompts.push_back(value.get<std::string>());
     return;
   }
@@ -83,9 +83,9 @@ void add_to_passage(const Record& value, const std::string& path, bool is_prompt
       passage.has_system_prompt = true;
       continue;
     }
-    append_texts(message, passage.whole);
+    append_words(message, passage.whole);
     if (role != nullptr && *role == "user" && message.contains("content"))
-      append_texts(message["content"], passage.prompts.emplace_back());
+      append_words(message["content"], passage.prompts.emplace_back());
   }
 }
 

@@ -110,6 +110,13 @@ bool satisfies(const Record& record, const Record& condition) {
     auto measured = static_cast<long double>(measure(value, path));
     return measured >= condition.value(low, -HUGE_VALL) && measured <= condition.value(high, HUGE_VALL);
   };
+  if (condition.value("min", Record()).is_string() || condition.value("max", Record()).is_string()) {
+    if (value.is_null()) return false;
+    // A date in the format of ISO 8601 has the order of its text.
+    const std::string& text = string_field_of(record, path);
+    if (text < condition.value("min", text) || text > condition.value("max", text)) return false;
+    return is_within("min_length", "max_length", length_of);
+  }
   return is_within("min", "max", exact_number_of) && is_within("min_length", "max_length", length_of);
 }
 

@@ -19,11 +19,15 @@ struct OpenedFile {
   std::int64_t size = 0, changed_ns = 0;  // Both are 0 if the file is missing.
 };
 
-inline bool is_unchanged(const OpenedFile& file) {
+inline OpenedFile state_of_file(const std::string& path) {
   struct stat found {};
-  if (::stat(file.path.c_str(), &found) != 0) found = {};
-  return found.st_size == file.size &&
-         found.st_ctim.tv_sec * std::int64_t{1'000'000'000} + found.st_ctim.tv_nsec == file.changed_ns;
+  if (::stat(path.c_str(), &found) != 0) found = {};
+  return {path, found.st_size, found.st_ctim.tv_sec * std::int64_t{1'000'000'000} + found.st_ctim.tv_nsec};
+}
+
+inline bool is_unchanged(const OpenedFile& file) {
+  const OpenedFile now = state_of_file(file.path);
+  return now.size == file.size && now.changed_ns == file.changed_ns;
 }
 
 // The JSON list has an array of the three members for each file.

@@ -12,6 +12,7 @@
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/conversations.h"
 #include "actors/data/steps/fields.h"
+#include "actors/data/steps/text_work.h"
 #include "actors/data/text/utf8.h"
 #include "actors/data/tokens/pattern.h"
 #include "troupe/errors.h"
@@ -91,7 +92,7 @@ class BlockEncoder {
     }
   }
 
-  std::vector<Encoded> finish(std::vector<std::string>& warnings) && {
+  std::vector<EncodedRecord> finish(std::vector<std::string>& warnings) && {
     if (!native_indices_.empty()) encode_natively();
     if (native_ && settings_.at("has_plain_special_tokens") == true) render_in_python(warnings);
     encode_in_python(warnings);
@@ -116,16 +117,16 @@ class BlockEncoder {
       return encode_each_natively();
     }
     for (std::size_t i = 0; i < ends.size(); ++i)
-      encoded_[native_indices_[i]].tokens.assign(tokens.data() + (i == 0 ? 0 : ends[i - 1]),
+      encoded_[native_indices_[i]].examples.emplace_back().tokens.assign(tokens.data() + (i == 0 ? 0 : ends[i - 1]),
                                                  tokens.data() + ends[i]);
   }
 
   void encode_each_natively() {
     std::uint64_t begin = 0;
     for (std::size_t i = 0; i < native_ends_.size(); begin = native_ends_[i++]) {
-      Encoded& encoded = encoded_[native_indices_[i]];
+      EncodedRecord& encoded = encoded_[native_indices_[i]];
       try {
-        encoded.tokens =
+        encoded.examples.emplace_back().tokens =
             native_->encode(std::string_view(native_texts_).substr(begin, native_ends_[i] - begin));
       } catch (const InvalidArgument& error) {
         encoded.problem = error.error().message;
@@ -133,7 +134,7 @@ class BlockEncoder {
     }
   }
 
-  // Returns the payload of the reply, and the detail of each record, which is null if it is malformed.
+  // Returns the payload of the reply, and for each record, the details of its examples.
   std::pair<std::string, std::vector<Record>> call_python(const char* operation,
                                                           std::vector<std::string>& warnings) {
     if (for_python_.empty()) return {};
@@ -141,17 +142,18 @@ class BlockEncoder {
     for (const auto& [index, json] : for_python_) (lines += json) += '\n';
     PythonReply reply = PythonWorker::shared().call(operation, settings_, lines);
     for (const Record& warning : reply.fields.at("warnings")) warnings.push_back(warning.get<std::string>());
-    std::vector<Record> details(for_python_.size());
+    std::vector<Record> details(for_python_.size(), Record::array());
     for (std::size_t i = 0; i < for_python_.size(); ++i) {
       const Record& outcome = reply.fields.at("outcomes").at(i);
-      Encoded& encoded = encoded_[for_python_[i].first];
+      EncodedRecord& encoded = encoded_[for_python_[i].first] = {};
       if (outcome.is_string()) {
         encoded.problem = outcome;
         continue;
       }
-      details[i] = outcome.at(0);
-      encoded.is_chat = outcome.at(1);
-      encoded.notes = outcome.at(2).get<std::vector<std::string>>();
+      for (const Record& example : outcome) {
+        details[i].push_back(example.at(0));
+        encoded.examples.push_back({{}, {}, example.at(1), example.at(2)});
+      }
     }
     return {std::move(reply.payload), std::move(details)};
   }
@@ -162,12 +164,14 @@ class BlockEncoder {
     std::string_view rest = texts;
     decltype(for_python_) remaining;
     for (std::size_t i = 0; i < details.size(); ++i) {
-      if (details[i].is_null()) continue;
-      auto sizes = details[i].get<std::vector<std::size_t>>();
-      std::string_view text = rest.substr(0, std::accumulate(sizes.begin(), sizes.end(), std::size_t{0}));
-      rest.remove_prefix(text.size());
-      if (!encode_with_mask(text, sizes, encoded_[for_python_[i].first]))
-        remaining.push_back(std::move(for_python_[i]));
+      bool is_encoded = true;
+      for (std::size_t example = 0; example < details[i].size(); ++example) {
+        auto sizes = details[i][example].get<std::vector<std::size_t>>();
+        std::string_view text = rest.substr(0, std::accumulate(sizes.begin(), sizes.end(), std::size_t{0}));
+        rest.remove_prefix(text.size());
+        is_encoded = is_encoded && encode_with_mask(text, sizes, encoded_[for_python_[i].first].examples[example]);
+      }
+      if (!is_encoded) remaining.push_back(std::move(for_python_[i]));
     }
     for_python_ = std::move(remaining);
   }
@@ -205,14 +209,15 @@ class BlockEncoder {
     const char* ids = payload.data();
     const char* mask = ids + payload.size() / (sizeof(Token) + 1) * sizeof(Token);
     for (std::size_t i = 0; i < details.size(); ++i) {
-      if (details[i].is_null()) continue;
-      Encoded& encoded = encoded_[for_python_[i].first];
-      auto count = details[i].get<std::size_t>();
+      for (std::size_t example = 0; example < details[i].size(); ++example) {
+      Encoded& encoded = encoded_[for_python_[i].first].examples[example];
+      auto count = details[i][example].get<std::size_t>();
       encoded.tokens.resize(count);
       if (count > 0) std::memcpy(encoded.tokens.data(), ids, count * sizeof(Token));
       encoded.loss_mask.assign(mask, mask + count);
       ids += count * sizeof(Token);
       mask += count;
+      }
     }
   }
 
@@ -220,7 +225,7 @@ class BlockEncoder {
   bool is_model_;
   std::optional<Tokeniser> native_;
   std::optional<Pattern> special_tokens_;
-  std::vector<Encoded> encoded_;
+  std::vector<EncodedRecord> encoded_;
   std::string native_texts_;
   std::vector<std::uint64_t> native_ends_;
   std::vector<std::size_t> native_indices_;
@@ -229,11 +234,11 @@ class BlockEncoder {
 
 }  // namespace
 
-std::vector<Encoded> encode_records(const Record& settings, const ObjectRef<std::string>& native,
-                                    const std::vector<NumberedRecord>& items, Block& block) {
+std::vector<EncodedRecord> encode_records(const Record& settings, const ObjectRef<std::string>& native,
+                                    const NumberedRecords& items, StepResult result) {
   BlockEncoder encoder(settings, native, items.size());
-  for (std::size_t i = 0; i < items.size(); ++i) encoder.add(i, items[i].record, block.steps.back());
-  return std::move(encoder).finish(block.warnings);
+  for (std::size_t i = 0; i < items.size(); ++i) encoder.add(i, items[i].record, result.report());
+  return std::move(encoder).finish(result.block.warnings);
 }
 
 }  // namespace troupe::data

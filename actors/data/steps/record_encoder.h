@@ -14,12 +14,16 @@ struct Encoded {
   std::vector<Token> tokens;
   std::vector<std::uint8_t> loss_mask;  // Empty if all tokens count.
   bool is_chat = false;                 // The template has added the special tokens.
-  std::string problem;                  // Unless it is empty, the record is malformed.
   std::vector<std::string> notes;
 };
 
+struct EncodedRecord {
+  std::vector<Encoded> examples;  // A conversation has several if its template rewrites earlier turns.
+  std::string problem;            // Unless it is empty, the record is malformed.
+};
+
 // Returns a result for each record, and adds notes and warnings to the block. See tokenize_records().
-std::vector<Encoded> encode_records(const Record& settings, const ObjectRef<std::string>& native,
-                                    const std::vector<NumberedRecord>& items, Block& block);
+std::vector<EncodedRecord> encode_records(const Record& settings, const ObjectRef<std::string>& native,
+                                    const NumberedRecords& items, StepResult result);
 
 }  // namespace troupe::data

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/data/bridge/python_worker.h"
 #include "actors/data/curate/deduplicator.h"
 #include "actors/data/read/record_json.h"
 #include "actors/data/steps/contamination.h"
@@ -21,104 +20,50 @@ namespace troupe::data {
 namespace {
 
 using detail::RecordStepKind;
-using NumberedRecords = std::vector<NumberedRecord>;
 
-Record parse_raw_record(RawRecord& raw, Format format) {
+UsedFields fields_used_by_tokenize(const Record& settings) {
+  UsedFields used;
+  used.needed = settings.at("keep").get<std::set<std::string>>();
+  for (const Record& field : settings.at("fields")) used.needed.insert(field.get<std::string>());
+  if (settings.at("fields").empty()) {
+    used.optional = {"messages", "prompt", "completion", "text"};
+    used.optional.insert(kConversationFields.begin(), kConversationFields.end());
+  }
+  if (!settings.at("fields").contains("text")) used.optional.insert({"tools", "chat_template_kwargs"});
+  return used;
+}
+
+// In a pipeline of texts, each record is the text of one column.
+Record parse_raw_record(RawRecord& raw, const Layout& layout) {
   if (!raw.problem.empty()) throw MalformedRecord(raw.problem);
   if (!is_utf8(raw.text)) throw MalformedRecord(describe_invalid_utf8(raw.text));
-  if (format == Format::text) {
+  if (layout.format == Format::text || !layout.has_fields) {
     if (raw.text.find('\0') != std::string::npos) throw MalformedRecord("the record contains a NUL byte");
-    return {{"text", std::move(raw.text)}};
+    return {{layout.column, std::move(raw.text)}};
   }
   Record record = parse_json(raw.text);
   if (!record.is_object()) throw MalformedRecord("the line is not a JSON object");
   return record;
 }
 
-NumberedRecords parse_piece(std::string_view text, const Layout& layout, Block& block) {
-  NumberedRecords items;
-  StepReport& report = block.steps.emplace_back();
-  each_record(text, layout, [&](RawRecord&& raw) {
-    ++block.records;
-    if (raw.is_short) ++report.notes["with fewer cells than the header"];
-    try {
-      items.push_back({parse_raw_record(raw, layout.format), raw.line});
-    } catch (const MalformedRecord& error) {
-      block.broken.push_back({{}, raw.line, error.what(), std::move(raw.text)});
-      ++report.notes[kMalformedNote];
-    }
-  });
-  if (!layout.partition.empty()) {
-    const Record partition = parse_json(layout.partition);
-    for (NumberedRecord& item : items)
-      for (auto field = partition.begin(); field != partition.end(); ++field)
-        item.record.emplace(field.key(), Record(*field));
-  }
-  report.input = block.records;
-  report.output = items.size();
-  return items;
-}
-
-NumberedRecords apply_function(const detail::RecordFunction& function, NumberedRecords& items, Block& block) {
+NumberedRecords apply_function(const detail::RecordFunction& function, bool is_from_user,
+                               NumberedRecords& items, StepResult result) {
   NumberedRecords kept;
   std::vector<Record> results;
   for (NumberedRecord& item : items) {
     results.clear();
-    try {
+    std::optional<std::string> problem = failure_of_call([&] {
       function({&item.record, 1}, results);
       if (!std::ranges::all_of(results, &Record::is_object))
         throw MalformedRecord("the function must give a JSON object for each record");
-    } catch (const std::exception& error) {
-      reject_record(item, error.what(), block);
-      continue;
-    } catch (...) {
-      reject_record(item, "a pipeline function threw an exception that is not a std::exception", block);
-      continue;
-    }
-    if (results.empty()) ++block.filtered;
-    for (Record& result : results) kept.push_back({std::move(result), item.line});
-  }
-  return kept;
-}
-
-// Appends the records as JSON Lines, and removes those that cannot be written.
-void write_lines(NumberedRecords& items, Block& block, std::string& lines, std::vector<std::uint64_t>& ends) {
-  std::erase_if(items, [&](const NumberedRecord& item) {
-    std::size_t start = lines.size();
-    try {
-      append_json(item.record, lines);
-    } catch (const MalformedRecord& error) {
-      lines.resize(start);
-      reject_record(item, error.what(), block);
-      return true;
-    }
-    lines += '\n';
-    ends.push_back(lines.size());
-    return false;
-  });
-}
-
-NumberedRecords apply_python(const Record& settings, NumberedRecords& items, Block& block) {
-  std::string lines;
-  std::vector<std::uint64_t> ends;
-  write_lines(items, block, lines, ends);
-  if (items.empty()) return {};
-  PythonReply reply = PythonWorker::shared().call("run_step", settings, lines);
-  for (const Record& warning : reply.fields.at("warnings"))
-    block.warnings.push_back(warning.get<std::string>());
-  for (OpenedFile& file : opened_files_in(reply.fields.at("opened_files")))
-    block.opened_files.push_back(std::move(file));
-  NumberedRecords kept;
-  std::size_t at = 0;
-  for (std::size_t i = 0; i < items.size(); ++i) {
-    const Record& outcome = reply.fields.at("outcomes").at(i);
-    if (outcome.is_string()) {
-      reject_record(items[i], outcome.get<std::string>(), block);
+    });
+    if (problem) {
+      if (is_from_user && !result.block.failure) result.block.failure = {item.origin, *problem};
+      result.reject(item, *problem);
       continue;
     }
-    if (outcome == 0) ++block.filtered;
-    for (auto count = outcome.get<std::size_t>(); count > 0; --count)
-      kept.push_back({parse_json(next_line(reply.payload, at)), items[i].line});
+    if (results.empty()) ++result.block.filtered;
+    for (Record& made : results) kept.push_back({std::move(made), item.origin, item.row});
   }
   return kept;
 }
@@ -136,10 +81,11 @@ Record with_sorted_fields(Record value) {
   return value;
 }
 
-void add_digests(const Record& settings, const Record& record, Block& block) {
+void add_digests(const Record& settings, const Record& record, StepResult result) {
+  Block& block = result.block;
   const auto& field = settings.at("field").get_ref<const std::string&>();
   bool is_null = !field.empty() && field_of(record, field).is_null();
-  if (is_null) ++block.steps.back().notes[null_field_note(field)];
+  if (is_null) ++result.report().notes[null_field_note(field)];
   if (is_null &&
       !settings.contains("seed")) {  // The deduplicator takes zeros for a record that is not a duplicate.
     block.digests.resize(block.digests.size() + digests_of(deduplication_rule(settings)));
@@ -153,27 +99,23 @@ void add_digests(const Record& settings, const Record& record, Block& block) {
   }
 }
 
-void add_sort_key(const Record& settings, const Record& record, Block& block) {
-  block.sort_keys.push_back(sort_key_of(record, settings));
+void check_sort_key(const Record& settings, const Record& record, StepResult result) {
+  (void)sort_key_of(record, settings);
   for (const std::string path : settings.at("fields")) {
     const Record* value = find_field(record, path);
     if (value == nullptr || value->is_null())
-      ++block.steps.back().notes[value == nullptr ? missing_field_note(path) : null_field_note(path)];
+      ++result.report().notes[value == nullptr ? missing_field_note(path) : null_field_note(path)];
   }
 }
 
-// The driver selects or orders records by their keys. The records that fail are removed here, in their order.
-void write_with_keys(const Record& settings, void (*add_key)(const Record&, const Record&, Block&),
-                     NumberedRecords& items, Block& block) {
+template <class Use>
+void remove_malformed(NumberedRecords& items, StepResult result, Use use) {
   std::erase_if(items, [&](const NumberedRecord& item) {
     try {
-      std::string line = dump_json(item.record);
-      add_key(settings, item.record, block);
-      (block.text += line) += '\n';
-      block.ends.push_back(block.text.size());
+      use(item.record);
       return false;
     } catch (const MalformedRecord& error) {
-      reject_record(item, error.what(), block);
+      result.reject(item, error.what());
       return true;
     }
   });
@@ -190,9 +132,91 @@ detail::RecordFunction bind_decontaminate(const Record& settings,
 
 }  // namespace
 
-void reject_record(const NumberedRecord& item, std::string problem, Block& block) {
-  block.broken.push_back({{}, item.line, std::move(problem), text::dump_json(item.record)});
-  ++block.steps.back().notes[kMalformedNote];
+void StepResult::reject(Origin origin, std::string problem, std::string text) const {
+  block.broken.push_back({origin, std::move(problem), std::move(text), index});
+  ++report().notes[kMalformedNote];
+}
+
+void StepResult::reject(const NumberedRecord& item, std::string problem) const {
+  reject(item.origin, std::move(problem), text::dump_json(item.record));
+}
+
+std::optional<UsedFields> fields_used_from(const detail::RecordStep& step, std::optional<UsedFields> later) {
+  Record settings = parse_json(step.settings);
+  if (step.kind == RecordStepKind::tokenize) return fields_used_by_tokenize(settings);
+  if (step.kind == RecordStepKind::select)
+    return UsedFields{settings.at("fields").get<std::set<std::string>>(), {}};
+  if (!later || runs_in_driver(step)) return later;
+  if (step.kind == RecordStepKind::drop || step.kind == RecordStepKind::sort) {
+    for (const Record& field : settings.at("fields")) later->needed.insert(field.get<std::string>());
+    return later;
+  }
+  std::string field = settings.value("field", "");
+  if (field.empty()) return std::nullopt;
+  if (std::string to = settings.value("to", ""); !to.empty()) {
+    later->needed.erase(to);
+    later->optional.insert(to);
+  }
+  later->needed.insert(field);
+  return later;
+}
+
+std::optional<std::string> failure_of_call(const std::function<void()>& call) {
+  try {
+    call();
+    return std::nullopt;
+  } catch (const std::exception& error) {
+    return error.what();
+  } catch (...) {
+    return "a pipeline function threw an exception that is not a std::exception";
+  }
+}
+
+NumberedRecords parse_records(std::string_view text, const Layout& layout, Origin first, StepResult result) {
+  NumberedRecords items;
+  each_record(text, layout, [&](RawRecord&& raw) {
+    const Origin origin{first.piece, first.line + raw.line};
+    ++result.block.records;
+    if (raw.is_short) ++result.report().notes["with fewer cells than the header"];
+    try {
+      items.push_back({parse_raw_record(raw, layout), origin});
+    } catch (const MalformedRecord& error) {
+      result.reject(origin, error.what(), std::move(raw.text));
+    }
+  });
+  if (layout.partition.empty()) return items;
+  const Record partition = parse_json(layout.partition);
+  for (NumberedRecord& item : items)
+    for (auto field = partition.begin(); field != partition.end(); ++field)
+      item.record.emplace(field.key(), Record(*field));
+  return items;
+}
+
+NumberedRecords read_records_of(const RowSet& rows, const std::optional<UsedFields>& fields,
+                                bool is_for_templates) {
+  NumberedRecords items;
+  items.reserve(rows.size());
+  for (Record& record : rows.records(fields, is_for_templates))
+    items.push_back({std::move(record), rows.tag(items.size()).origin, items.size()});
+  return items;
+}
+
+RowSet write_lines(NumberedRecords& items, bool is_plain, StepResult result) {
+  std::string lines, line;
+  remove_malformed(items, result, [&](const Record& record) {
+    line.clear();
+    append_json(record, line);
+    (lines += line) += '\n';
+  });
+  std::vector<RowTag> tags;
+  tags.reserve(items.size());
+  for (NumberedRecord& item : items) {
+    item.row = tags.size();
+    tags.push_back({item.origin});
+  }
+  RowSet rows(is_plain);
+  rows.add_lines(Buffer::of(std::move(lines)), tags);
+  return rows;
 }
 
 detail::Step deduplication_rule(const Record& settings) {
@@ -201,37 +225,23 @@ detail::Step deduplication_rule(const Record& settings) {
           settings.at("equal")};
 }
 
-Block process_records(const Plan& plan, std::string_view text, const Layout& layout) {
-  Block block;
-  NumberedRecords items = parse_piece(text, layout, block);
-  bool is_written = false;
-  auto reference = plan.references.begin();
-  block.field_names.emplace_back();
-  for (const detail::RecordStep& step : plan.record_steps) {
-    StepReport& report = block.steps.emplace_back();
-    report.input = items.size();
-    block.field_names.push_back(items.empty() ? "" : field_names(items[0].record));
-    const Record settings = parse_json(step.settings);
-    is_written = step.kind == RecordStepKind::tokenize || needs_keys_in_driver(step);
-    if (step.kind == RecordStepKind::tokenize)
-      tokenize_records(settings, plan.tokenizer, items, block);
-    else if (is_written)
-      write_with_keys(settings, step.kind == RecordStepKind::sort ? add_sort_key : add_digests, items, block);
-    else if (step.kind == RecordStepKind::python)
-      items = apply_python(settings, items, block);
-    else if (step.kind == RecordStepKind::function)
-      items = apply_function(detail::bind_record_function(step), items, block);
-    else if (step.kind == RecordStepKind::decontaminate)
-      items = apply_function(bind_decontaminate(settings, *reference++), items, block);
-    else
-      items = apply_function(bind_field_step(step, report), items, block);
-    report.output = items.size();
-    block.has_failures |= calls_a_function(step) && report.notes.contains(kMalformedNote);
+NumberedRecords apply_to_records(const Plan& plan, const PlannedStep& planned, NumberedRecords items,
+                                 StepResult result) {
+  const detail::RecordStep& step = planned.step;
+  const Record settings = parse_json(step.settings);
+  if (step.kind == RecordStepKind::function)
+    return apply_function(detail::bind_record_function(step).on_records, true, items, result);
+  if (step.kind == RecordStepKind::decontaminate)
+    return apply_function(bind_decontaminate(settings, planned.reference), false, items, result);
+  if (step.kind == RecordStepKind::tokenize) {
+    tokenize_records(settings, plan.tokenizer, items, result);
+    return items;
   }
-  if (!is_written) write_lines(items, block, block.text, block.ends);
-  block.steps.back().output = items.size();
-  for (const NumberedRecord& item : items) block.origins.push_back({0, item.line});
-  return block;
+  if (!needs_keys_in_driver(step))
+    return apply_function(bind_field_step(step, result.report()), false, items, result);
+  auto* use = step.kind == RecordStepKind::sort ? check_sort_key : add_digests;
+  remove_malformed(items, result, [&](const Record& record) { use(settings, record, result); });
+  return items;
 }
 
 }  // namespace troupe::data

@@ -10,7 +10,9 @@ namespace {
 
 constexpr std::size_t kSlicesOfThread = 8;  // Records differ in cost.
 
-void append(Block& to, const Block& more) {
+}  // namespace
+
+void append_texts(Block& to, const Block& more) {
   std::uint64_t before = to.ends.empty() ? 0 : to.ends.back();
   for (std::uint32_t text : more.left_out)
     to.left_out.push_back(static_cast<std::uint32_t>(to.ends.size()) + text);
@@ -21,10 +23,8 @@ void append(Block& to, const Block& more) {
   to.broken.insert(to.broken.end(), more.broken.begin(), more.broken.end());
   to.records += more.records;
   to.filtered += more.filtered;
-  to.has_failures |= more.has_failures;
+  if (!to.failure) to.failure = more.failure;
 }
-
-}  // namespace
 
 Block in_slices(std::span<RawRecord> records, int threads,
                 const std::function<Block(std::span<RawRecord>)>& work) {
@@ -39,7 +39,7 @@ Block in_slices(std::span<RawRecord> records, int threads,
     });
   });
   Block out;
-  for (const Block& slice : slices) append(out, slice);
+  for (const Block& slice : slices) append_texts(out, slice);
   return out;
 }
 

@@ -8,6 +8,8 @@
 
 namespace troupe::data {
 
+void append_texts(Block& to, const Block& more);
+
 // Returns the same block as one call of `work` with all records would.
 Block in_slices(std::span<RawRecord> records, int threads,
                 const std::function<Block(std::span<RawRecord>)>& work);

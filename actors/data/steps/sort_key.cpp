@@ -11,6 +11,10 @@ namespace {
 constexpr char kNumberTag = 1, kStringTag = 2, kNullTag = '\xFF';  // No inverted tag is 0xFF.
 constexpr std::uint64_t kSignBit = std::uint64_t{1} << 63;
 
+void append_big_endian(std::uint64_t number, std::string& to) {
+  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
+}
+
 // The nearest double is followed by the rest, which only a large integer has.
 void append_sortable_number(long double number, std::string& key) {
   double nearest = static_cast<double>(number) + 0.0;  // The sum turns -0 into 0.
@@ -22,7 +26,7 @@ void append_sortable_number(long double number, std::string& key) {
 }
 
 // No key is a prefix of another, so that further fields can follow.
-void append_sortable_string(const std::string& text, std::string& key) {
+void append_sortable_string(std::string_view text, std::string& key) {
   key += kStringTag;
   for (char byte : text) {
     key += byte;
@@ -32,10 +36,6 @@ void append_sortable_string(const std::string& text, std::string& key) {
 }
 
 }  // namespace
-
-void append_big_endian(std::uint64_t number, std::string& to) {
-  for (int shift = 56; shift >= 0; shift -= 8) to += static_cast<char>(number >> shift);
-}
 
 std::string sort_key_of(const Record& record, const Record& settings) {
   std::string key;
@@ -50,6 +50,8 @@ std::string sort_key_of(const Record& record, const Record& settings) {
     std::size_t start = key.size();
     if (value->is_string())
       append_sortable_string(value->get_ref<const std::string&>(), key);
+    else if (value->is_binary() && !value->get_binary().has_subtype())
+      append_sortable_string({reinterpret_cast<const char*>(value->get_binary().data()), value->get_binary().size()}, key);
     else if (value->is_boolean())
       append_sortable_number(value->get<bool>() ? 1 : 0, key);
     else if (value->is_number())

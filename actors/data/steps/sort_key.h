@@ -1,7 +1,6 @@
 // Encodes the fields of a record as bytes that compare as the records should be ordered. Pure.
 #pragma once
 
-#include <cstdint>
 #include <string>
 
 #include "troupe/detail/record_functions.h"
@@ -11,7 +10,5 @@ namespace troupe::data {
 // `settings` are those of a sort step. A missing field sorts as null. Throws MalformedRecord for a list or an
 // object.
 std::string sort_key_of(const Record& record, const Record& settings);
-
-void append_big_endian(std::uint64_t number, std::string& to);
 
 }  // namespace troupe::data

@@ -33,7 +33,6 @@ inline bool Steps::is_wanted(std::string& text) {
       text = tidy(text);
     }
   }
-  if (tried_ != nullptr) (void)tried_->encode(text);
   return !is_blank(text);
 }
 
@@ -54,17 +53,24 @@ void Steps::take(RawRecord& record, Block& out) {
     else if (record.text.find('\0') != record.text.npos)
       record.problem = "the record contains a NUL byte";
   }
-  bool stays = false;
+  bool stays = false, has_failed = false;
   try {
     stays = record.problem.empty() && is_wanted(record.text);
   } catch (const std::exception&) {
-    out.has_failures = true;
+    has_failed = true;
     record.problem = exception_text();
     if (record.problem.empty()) record.problem = "a pipeline function threw an exception without a message";
   } catch (...) {
-    out.has_failures = true;
+    has_failed = true;
     record.problem = "a pipeline function threw an exception that is not a std::exception";
   }
+  try {
+    if (stays && tried_ != nullptr) (void)tried_->encode(record.text);
+  } catch (const InvalidArgument& error) {
+    stays = false;
+    record.problem = error.error().message;
+  }
+  if (has_failed && !out.failure) out.failure = {{0, record.line}, record.problem};
   if (stays) {
     out.text += record.text;
     return add(out);
@@ -72,7 +78,7 @@ void Steps::take(RawRecord& record, Block& out) {
   if (record.problem.empty())
     ++out.filtered;
   else
-    out.broken.push_back({{}, record.line, std::move(record.problem), std::move(record.text)});
+    out.broken.push_back({{0, record.line}, std::move(record.problem), std::move(record.text)});
   if (digests_.empty()) return;
   out.left_out.push_back(static_cast<std::uint32_t>(out.ends.size()));
   add(out);

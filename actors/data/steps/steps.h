@@ -1,6 +1,7 @@
 // Applies the steps of a pipeline to one record at a time.
 //
-// The caller owns it, on one thread. An exception from a step marks the record as malformed.
+// The caller owns it, on one thread. An exception from a step marks the record as malformed, and the driver
+// decides whether the run fails.
 #pragma once
 
 #include <cstddef>

@@ -105,27 +105,31 @@ void append_example(const Encoded& encoded, std::string_view fields, Block& bloc
 }  // namespace
 
 void tokenize_records(const Record& settings, const ObjectRef<std::string>& native,
-                      std::vector<NumberedRecord>& items, Block& block) {
-  StepReport& report = block.steps.back();
-  std::vector<Encoded> encoded = encode_records(settings, native, items, block);
+                      NumberedRecords& items, StepResult result) {
+  StepReport& report = result.report();
+  std::vector<EncodedRecord> encoded = encode_records(settings, native, items, result);
   const Framer framer(settings);
   const Record& keep = settings.at("keep");
-  std::vector<NumberedRecord> kept;
+  NumberedRecords kept;
   for (std::size_t i = 0; i < items.size(); ++i) {
     try {
       if (!encoded[i].problem.empty()) throw MalformedRecord(encoded[i].problem);
-      if (!framer.frame(encoded[i], report)) {
-        ++block.filtered;
+      std::vector<Encoded>& examples = encoded[i].examples;
+      if (examples.empty()) examples.emplace_back();  // The text is blank.
+      std::vector<const Encoded*> framed;
+      for (Encoded& example : examples)
+        if (framer.frame(example, report)) framed.push_back(&example);
+      if (framed.empty()) {
+        ++result.block.filtered;
         continue;
       }
-      append_example(encoded[i],
-                     keep.empty() ? "" : dump_json(select_fields(items[i].record, keep, report)) + "\n",
-                     block);
+      const std::string fields = keep.empty() ? "" : dump_json(select_fields(items[i].record, keep, report)) + "\n";
+      for (const Encoded* example : framed) append_example(*example, fields, result.block);
       if (std::ranges::count(keep, "label") > 0 && items[i].record.value("label", Record()).is_string())
         ++report.notes["with a string label, which the step cast can convert"];
-      kept.push_back({{}, items[i].line});
+      kept.push_back({{}, items[i].origin});
     } catch (const MalformedRecord& error) {
-      reject_record(items[i], error.what(), block);
+      result.reject(items[i], error.what());
     }
   }
   items = std::move(kept);

@@ -11,6 +11,6 @@ namespace troupe::data {
 // Writes the tokens, the loss mask and the kept fields to the block, and removes the dropped records from
 // `items`. `settings` is from resolve_tokenizer(). If `native` is set, it encodes plain text without Python.
 void tokenize_records(const Record& settings, const ObjectRef<std::string>& native,
-                      std::vector<NumberedRecord>& items, Block& block);
+                      NumberedRecords& items, StepResult result);
 
 }  // namespace troupe::data

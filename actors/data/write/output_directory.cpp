@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <fstream>
+#include <random>
 
 #include "actors/data/read/s3_inputs.h"
 #include "actors/support/checked.h"
@@ -17,7 +19,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The shards are staged in the hidden directory .incomplete, which the next writer removes after a kill.
+// The shards are staged below the hidden directory .incomplete, which the next writer removes after a kill,
+// unless it resumes that run.
 class LocalDirectory final : public OutputDirectory {
  public:
   explicit LocalDirectory(const std::string& path)
@@ -30,7 +33,7 @@ class LocalDirectory final : public OutputDirectory {
   ~LocalDirectory() override {
     if (!lock_) return;
     std::error_code ignored;
-    if (!is_committing_) fs::remove_all(staging_, ignored);
+    if (!is_committing_ && !keeps_staged_files_) fs::remove_all(staging_, ignored);
     for (const fs::path& path : new_directories_) fs::remove(path, ignored);  // Only if it is empty.
   }
 
@@ -55,7 +58,8 @@ class LocalDirectory final : public OutputDirectory {
       reject_below(path_, input);
   }
 
-  fs::path begin(bool overwrite) override {
+  fs::path begin(OutputMode mode, bool resumes) override {
+    set_mode(mode);
     std::error_code error;
     fs::create_directories(path_, error);
     UniqueFd lock(error ? -1 : ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
@@ -63,26 +67,36 @@ class LocalDirectory final : public OutputDirectory {
     if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
       throw_failure(Error(ErrorKind::already_exists, "another run is writing to " + path_.string()));
     // A writer that was killed in commit() leaves shards without the mark.
-    bool was_killed = fs::exists(staging_ / kSuccessFile);
+    Result<std::string> killed_prefix = read_file(staging_ / kPrefixFile);
+    const bool was_killed = fs::exists(staging_ / kSuccessFile);
     Result<std::string> mark = read_file_part(path_ / kSuccessFile, 0, kSuccessMark.size());
-    check_empty(path_, was_killed || (mark && *mark == kSuccessMark), overwrite);
+    check_empty(path_, was_killed || (mark && *mark == kSuccessMark));
     lock_ = std::move(lock);
-    if (was_killed) remove_old_shards();
-    fs::remove_all(staging_, error);
-    if (!fs::create_directory(staging_, error))
-      throw_failure(system_error(error.value(), "cannot create " + staging_.string()));
-    return staging_;
+    if (was_killed) remove_shards(killed_prefix ? *killed_prefix : "part-");
+    if (was_killed || !resumes) fs::remove_all(staging_, error);
+    for (const fs::path& earlier : fs::directory_iterator(staging_, error))
+      if (fs::is_directory(earlier)) return earlier;
+    // Its name lets a task tell this directory from one with the same path on another node.
+    std::random_device random;
+    fs::path own = staging_ / fmt::format("{:08x}{:08x}", random(), random());
+    if (!fs::create_directories(own, error)) throw_failure(system_error(error.value(), "cannot create " + own.string()));
+    return own;
   }
 
-  void commit(const std::vector<fs::path>& shards) override {
+  void commit(const std::vector<StagedShard>& shards) override {
     try {
-      if (!(std::ofstream(staging_ / kSuccessFile) << kSuccessMark).flush())
-        throw_failure(system_error(errno, "cannot write " + (staging_ / kSuccessFile).string()));
+      checked(replace_file(staging_ / kPrefixFile, shard_prefix_, {.mode = kSharedFileMode}));
+      checked(replace_file(staging_ / kSuccessFile, kSuccessMark, {.mode = kSharedFileMode}));
       is_committing_ = true;
-      remove_old_shards();
-      for (const fs::path& shard : shards) fs::rename(shard, path_ / shard.filename());
+      fs::remove(path_ / kSuccessFile);
+      for (const std::string& name : entries())
+        if (is_replaced(name)) fs::remove_all(path_ / name);
+      for (const StagedShard& shard : shards) {
+        fs::create_directories((path_ / shard.name).parent_path());
+        fs::rename(shard.file, path_ / shard.name);
+      }
       fs::rename(staging_ / kSuccessFile, path_ / kSuccessFile);
-      is_committing_ = false;
+      is_committing_ = keeps_staged_files_ = false;
       checked(sync_path(path_));
     } catch (const fs::filesystem_error& error) {
       throw_failure(system_error(error.code().value(), "cannot write " + error.path1().string()));
@@ -94,10 +108,16 @@ class LocalDirectory final : public OutputDirectory {
   }
 
  private:
-  void remove_old_shards() const {
-    fs::remove(path_ / kSuccessFile);
-    for (const std::string& name : entries())
-      if (is_shard(name)) fs::remove(path_ / name);
+  static constexpr const char* kPrefixFile = "prefix";  // Of the shards that a commit moves.
+
+  void remove_shards(const std::string& prefix) const {
+    std::vector<fs::path> shards;
+    for (fs::recursive_directory_iterator at(path_), end; at != end; ++at) {
+      const std::string name = at->path().filename();
+      if (name.find('=') == name.npos) at.disable_recursion_pending();  // Only partitions have shards.
+      if (name.starts_with(prefix) && at->is_regular_file()) shards.push_back(at->path());
+    }
+    for (const fs::path& shard : shards) fs::remove(shard);
   }
 
   fs::path path_;
@@ -109,9 +129,22 @@ class LocalDirectory final : public OutputDirectory {
 
 }  // namespace
 
-void OutputDirectory::check_empty(const std::string& name, bool is_own, bool overwrite) const {
+bool OutputDirectory::is_replaced(std::string_view name) const {
+  return mode_ == OutputMode::replace_all || (mode_ != OutputMode::append && name.starts_with("part-"));
+}
+
+// Appended shards start with the time, so that they sort after the earlier ones.
+void OutputDirectory::set_mode(OutputMode mode) {
+  mode_ = mode;
+  const auto now = std::chrono::duration_cast<std::chrono::microseconds>(std::chrono::system_clock::now().time_since_epoch());
+  if (mode == OutputMode::append) shard_prefix_ = fmt::format("part-{}-", now.count());
+}
+
+void OutputDirectory::check_empty(const std::string& name, bool is_own) const {
   std::vector<std::string> names = entries();
-  if (names.empty() || (is_own && overwrite)) return;
+  if (names.empty() || mode_ == OutputMode::append || mode_ == OutputMode::replace_all ||
+      (is_own && mode_ == OutputMode::replace_own))
+    return;
   throw_failure(Error(
       ErrorKind::already_exists,
       is_own ? fmt::format("{} has the output of an earlier run; to replace it, pass --overwrite or set "

@@ -1,4 +1,4 @@
-// Output to S3. The shards are staged in TMPDIR.
+// Output to S3. The shards are staged in the driver's TMPDIR.
 #include <fmt/core.h>
 
 #include <cerrno>
@@ -49,8 +49,8 @@ class S3Directory final : public OutputDirectory {
     if (url_.starts_with(with_final_slash(input))) reject_below(url_, input);
   }
 
-  fs::path begin(bool overwrite) override {
-    overwrite_ = overwrite;
+  fs::path begin(OutputMode mode, bool /*resumes*/) override {
+    set_mode(mode);
     check_contents();
     // Missing permissions should not show only after all the work.
     constexpr const char* kProbeFile = ".troupe-write-test";
@@ -61,18 +61,22 @@ class S3Directory final : public OutputDirectory {
     return staging_ = pattern;
   }
 
-  void commit(const std::vector<fs::path>& shards) override {
+  void commit(const std::vector<StagedShard>& shards) override {
     constexpr std::size_t kConcurrentUploads = 4;  // Each holds a shard in memory.
     check_contents();
     fmt::print(stderr, "data: uploading {} to {}\n", text::count_of(shards.size(), "shard", "shards"), url_);
     objects_.write(location_.key + kIncompleteFile, kSuccessMark);
-    std::vector<std::string> old = entries();
-    std::erase_if(old, [](const std::string& name) { return !is_shard(name) && name != kSuccessFile; });
+    std::vector<std::string> old;
+    for (const auto& object : objects_.list(location_.key)) {
+      std::string name = object.key.substr(location_.key.size());
+      if (name == kSuccessFile || (is_replaced(name) && name != kIncompleteFile && !name.starts_with('.')))
+        old.push_back(std::move(name));
+    }
     for_each_concurrently(old.size(), kConcurrentRemoteRequests,
                           [&](std::size_t i) { objects_.remove(location_.key + old[i]); });
     for_each_concurrently(shards.size(), kConcurrentUploads, [&](std::size_t i) {
       throw_if_interrupted();
-      objects_.write(location_.key + shards[i].filename().string(), checked(read_file(shards[i])));
+      objects_.write(location_.key + shards[i].name.string(), checked(read_file(shards[i].file)));
     });
     objects_.write(location_.key + kSuccessFile, kSuccessMark);
     objects_.remove(location_.key + kIncompleteFile);
@@ -90,14 +94,13 @@ class S3Directory final : public OutputDirectory {
       if ((name == kSuccessFile || name == kIncompleteFile) && object.size == kSuccessMark.size())
         is_own |= objects_.read(object.key, 0, object.size).bytes == kSuccessMark;
     }
-    check_empty(url_, is_own, overwrite_);
+    check_empty(url_, is_own);
   }
 
   std::string url_;
   S3Location location_;
   troupe::detail::S3Objects objects_;
   fs::path staging_;
-  bool overwrite_ = false;
 };
 
 }  // namespace

@@ -1,55 +1,53 @@
-// Writes records as shards of JSON Lines or Parquet. They appear in the directory at commit().
+// The driver's part of writing a dataset. Tasks write the shards to a staging directory (shard_file.h), and
+// commit() moves them to their places.
 //
 // The caller owns the writer and uses it from one thread. Errors: AlreadyExists, InvalidArgument, NotFound
 // (pyarrow is missing), and Failure.
 #pragma once
 
-#include <array>
-#include <cstdint>
 #include <filesystem>
 #include <memory>
 #include <set>
 #include <string>
-#include <string_view>
 #include <vector>
 
-#include "actors/data/write/column_shapes.h"
+#include "actors/data/steps/block.h"
 #include "actors/data/write/output_directory.h"
 #include "troupe/records.h"
 
-struct gzFile_s;
-
 namespace troupe::data {
 
-// Parquet columns keep their types from these Arrow schemas if all their values fit.
-struct InputTypes {
-  std::set<std::string> schemas;
-  std::vector<std::array<std::string, 2>>
-      edits;  // The old and new name of a field. An empty name forgets its type.
+struct OutputOptions {
+  static OutputOptions of(const WriteOptions& options, const std::string& directory);  // Checks them.
+
+  std::string format;  // It is parquet, csv, jsonl or jsonl.gz.
+  std::string extension;
+  OutputMode mode = OutputMode::create;
+  bool is_plain = true;
+  Record placement = Record::object();  // Of the write step: its shard_size or shard_rows, if any.
+  Record options = Record::object();    // For pyarrow's writer.
+  std::vector<std::string> partition_columns = {};
 };
 
 class ShardWriter {
  public:
-  ShardWriter(const std::string& directory, const WriteOptions& options);
+  ShardWriter(const std::string& directory, OutputOptions options);
 
-  const OutputDirectory& directory() const { return *directory_; }
-  void begin();
-  void add(std::string_view line);            // With its line break.
-  void finish(const InputTypes& types = {});  // Completes the staged shards.
+  OutputDirectory& directory() const { return *directory_; }
+  detail::RecordStep begin();  // Returns the step that writes the shards.
+  const std::filesystem::path& staging() const { return staging_; }
+  void add(const Block& block);
+  void finish();  // Gives all shards the same schema.
   void commit();
 
  private:
-  void close_shard();
-  std::filesystem::path staged(std::size_t shard, bool is_final) const;
-  void convert_to_parquet(const InputTypes& types) const;
+  Record settings() const;
 
   std::unique_ptr<OutputDirectory> directory_;
   std::filesystem::path staging_;
-  WriteOptions options_;
-  ColumnShapes columns_;
-  std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> shard_;
-  std::size_t shards_ = 0;
-  std::uint64_t shard_bytes_ = 0;
+  OutputOptions options_;
+  std::vector<Shard> shards_;
+  std::set<std::string> names_;
 };
 
 }  // namespace troupe::data

@@ -16,6 +16,7 @@ void bind_callables(nb::module_& module);
 void bind_groups(nb::module_& module);
 void bind_jobs(nb::module_& module);
 void bind_cluster(nb::module_& module);
+void bind_data(nb::module_& module);
 
 // Throws ValueError for a negative number. A very long time counts as a century.
 std::chrono::nanoseconds duration_of(double seconds, const char* name);

@@ -124,4 +124,5 @@ NB_MODULE(_native, module) {
   bind_callables(module);
   bind_jobs(module);
   bind_cluster(module);
+  bind_data(module);
 }

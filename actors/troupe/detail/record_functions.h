@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "troupe/arrow.h"
 #include "troupe/detail/data_arguments.h"
 #include "troupe/detail/record_steps.h"
 
@@ -24,11 +25,16 @@ namespace detail {
 
 // Appends the results of some records. If it throws for a single record, that record is unchanged.
 using RecordFunction = std::function<void(std::span<Record> records, std::vector<Record>& results)>;
-using BindRecordFunction = RecordFunction (*)(const std::string& arguments);
+using ColumnFunction = std::function<ArrowBatch(ArrowBatch batch)>;
+struct BoundFunction {  // It has one of the two.
+  RecordFunction on_records;
+  ColumnFunction on_columns = {};
+};
+using BindRecordFunction = BoundFunction (*)(const std::string& arguments);
 
 // Call this before main, in the same order in all processes.
 std::uint16_t register_record_function(BindRecordFunction bind);
-RecordFunction bind_record_function(const RecordStep& step);  // Throws InvalidArgument.
+BoundFunction bind_record_function(const RecordStep& step);  // Throws InvalidArgument.
 
 template <BindRecordFunction Bind>
 inline const std::uint16_t record_function_number = register_record_function(Bind);
@@ -44,8 +50,8 @@ Tuple decode_arguments(const std::string& encoded) {
 enum class RecordRole : std::uint8_t { map, filter, flat_map };
 
 template <auto F, RecordRole Role>
-RecordFunction bind_per_record(const std::string& encoded) {
-  return [values = decode_arguments<ArgumentsOf<F>>(encoded)](std::span<Record> records,
+BoundFunction bind_per_record(const std::string& encoded) {
+  return {[values = decode_arguments<ArgumentsOf<F>>(encoded)](std::span<Record> records,
                                                               std::vector<Record>& results) {
     for (Record& record : records) {
       auto result =
@@ -60,24 +66,28 @@ RecordFunction bind_per_record(const std::string& encoded) {
         results.push_back(std::move(result));
       }
     }
-  };
+  }};
 }
 
 template <class Class, class Method>
 Class class_of_method(Method Class::*);
 
 template <auto Method, class Arguments>
-RecordFunction bind_per_batch(const std::string& encoded) {
+BoundFunction bind_per_batch(const std::string& encoded) {
   using Class = decltype(class_of_method(Method));
   auto construct = [](auto&&... value) {
     return std::make_shared<Class>(std::forward<decltype(value)>(value)...);
   };
-  return [object = std::apply(construct, decode_arguments<Arguments>(encoded))](
-             std::span<Record> records, std::vector<Record>& results) {
-    std::vector<Record> batch(std::make_move_iterator(records.begin()),
-                              std::make_move_iterator(records.end()));
-    results = ((*object).*Method)(std::move(batch));
-  };
+  auto object = std::apply(construct, decode_arguments<Arguments>(encoded));
+  if constexpr (std::is_invocable_r_v<ArrowBatch, decltype(Method), Class&, ArrowBatch>) {
+    return {{}, [object](ArrowBatch batch) { return ((*object).*Method)(std::move(batch)); }};
+  } else {
+    return {[object](std::span<Record> records, std::vector<Record>& results) {
+      std::vector<Record> batch(std::make_move_iterator(records.begin()),
+                                std::make_move_iterator(records.end()));
+      results = ((*object).*Method)(std::move(batch));
+    }};
+  }
 }
 
 template <class T>
@@ -88,6 +98,11 @@ RecordStep function_step(const char* name, const Arguments& arguments) {
   troupe::Writer encoded;
   std::apply([&](const auto&... value) { (troupe::encode(encoded, value), ...); }, arguments);
   return {RecordStepKind::function, name, "{}", record_function_number<Bind>, argument_bytes(encoded)};
+}
+
+template <auto Method, class Arguments>
+RecordStep per_batch_step(const Arguments& arguments) {
+  return function_step<&bind_per_batch<Method, Arguments>>("map_batches", arguments);
 }
 
 template <auto F, RecordRole Role, class... Args>

@@ -32,7 +32,10 @@ enum class RecordStepKind : std::uint8_t {
   decontaminate,
   sample,
   shuffle,
-  sort
+  sort,
+  texts,  // All steps of a pipeline of texts.
+  repartition,
+  write
 };
 
 struct RecordStep {

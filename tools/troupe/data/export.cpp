@@ -7,6 +7,7 @@
 #include "actors/data/base/interruption.h"
 #include "actors/data/bridge/python_files.h"
 #include "actors/data/read/record_json.h"
+#include "actors/data/write/shard_file.h"
 #include "actors/data/write/shard_writer.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
@@ -57,13 +58,24 @@ void export_shards(const data::PinnedDataset& dataset, const fs::path& directory
                    const DataExportOptions& options) {
   data::Prepared rows(dataset.blob);
   bool is_packed = describe_dataset(dataset).value("packing", "none") != "none";
-  data::ShardWriter writer(
-      directory, {.format = options.format == "parquet" ? data::Format::parquet : data::Format::json_lines,
-                  .overwrite = options.overwrite});
-  writer.begin();
-  for (std::uint64_t row = 0; row < rows.rows(); ++row) {
-    data::throw_if_interrupted();
-    writer.add(data::dump_json(with_labels(describe_row(rows, row, is_packed))) + "\n");
+  constexpr std::size_t kShardBytes = 64 << 20;
+  const data::WriteOptions output{.format = options.format == "parquet" ? data::Format::parquet : data::Format::json_lines,
+                                  .overwrite = options.overwrite};
+  data::ShardWriter writer(directory, data::OutputOptions::of(output, directory));
+  const data::Record settings = data::parse_json(writer.begin().settings);
+  for (std::uint64_t row = 0; row < rows.rows();) {
+    std::string lines;
+    std::vector<data::RowTag> tags;
+    for (; row < rows.rows() && lines.size() < kShardBytes; ++row) {
+      data::throw_if_interrupted();
+      lines += data::dump_json(with_labels(describe_row(rows, row, is_packed))) + "\n";
+      tags.emplace_back();
+    }
+    data::RowSet shard(true);
+    shard.add_lines(data::Buffer::of(std::move(lines)), tags);
+    data::Block written;
+    data::write_shard(settings, shard, written);
+    writer.add(written);
   }
   writer.finish();
   writer.commit();

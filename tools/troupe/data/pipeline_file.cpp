@@ -47,7 +47,7 @@ data::TokenizeOptions tokenize_options_of(const Section& section) {
   options.completion = section.text("completion");
   options.chat_template = chat_template_of(section);
   options.template_arguments = mapping_of(section, "template_arguments");
-  options.loss_on_all_tokens = section.choice("loss", {"assistant", "all"}) == "all";
+  options.loss_on_all_tokens = section.choice("loss", {"assistant", "last_turn", "all"}) == "all";
   if (section.has("append_eos")) options.append_eos = section.boolean("append_eos", false);
   options.keep = section.texts("keep");
   return options;
@@ -85,8 +85,8 @@ PipelineFile parse_pipeline_file(const std::string& text, const std::string& fil
   if (top.has("tokenize")) {
     Section tokenize = top.section("tokenize", "tokenize");
     pipeline.tokenize = [options = tokenize_options_of(tokenize), eos = tokenize.text("eos"),
-                         date = tokenize.text("date")](const data::Records& records) {
-      return records.tokenize(options).eos(eos).date(date);
+                         date = tokenize.text("date"), is_last_turn_only = tokenize.text("loss") == "last_turn"](const data::Records& records) {
+      return records.tokenize(options).eos(eos).date(date).last_turn_only(is_last_turn_only);
     };
   }
   if (top.has("output")) read_output(top.section("output", "output"), pipeline);

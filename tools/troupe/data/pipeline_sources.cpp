@@ -23,7 +23,7 @@ struct Target {
 // What applies to all inputs of one dataset.
 struct Context {
   Target target;
-  double max_dropped_fraction = 0;
+  std::optional<double> max_dropped_fraction;
 };
 
 data::ReadOptions read_options_of(const Section& source, const Context& context) {
@@ -31,15 +31,16 @@ data::ReadOptions read_options_of(const Section& source, const Context& context)
   const Target& target = context.target;
   data::ReadOptions options;
   options.split(target.input_split.empty() ? source.text("split") : target.input_split);
-  options.config(source.text("config")).max_dropped_fraction(context.max_dropped_fraction);
+  options.config(source.text("config"));
+  if (context.max_dropped_fraction) options.max_dropped_fraction(*context.max_dropped_fraction);
   if (!source.has("read")) return options;
   Section read = source.section("read", "read");
   read.expect({"format", "unit", "field", "ignore", "encoding", "quoting", "column_names", "strict",
                "skip_damaged_files", "bad_records_path"});
   options.format(choice_of(read, "format",
-                           {"auto", "text", "jsonl", "csv", "parquet", "arrow", "webdataset", "wet"},
+                           {"auto", "text", "jsonl", "csv", "parquet", "arrow", "webdataset", "wet", "media"},
                            {Format::by_name, Format::text, Format::json_lines, Format::csv, Format::parquet,
-                            Format::arrow, Format::webdataset, Format::wet}));
+                            Format::arrow, Format::webdataset, Format::wet, Format::media}));
   options.unit(choice_of(read, "unit", {"line", "paragraph", "document"},
                          {data::Unit::line, data::Unit::paragraph, data::Unit::document}));
   options.quoting(choice_of(read, "quoting", {"auto", "standard", "none"},
@@ -79,9 +80,9 @@ data::Records records_of(const Section& source, const Context& context) {
 class SplitReader {
  public:
   explicit SplitReader(const Section& top)
-      : top_(top), max_dropped_fraction_(top.number("max_dropped_fraction", 0.5)) {
-    if (max_dropped_fraction_ < 0 || max_dropped_fraction_ > 1)
-      top.fail(fmt::format("max_dropped_fraction must be from 0 to 1, got {}", max_dropped_fraction_),
+      : top_(top), max_dropped_fraction_(top.number("max_dropped_fraction")) {
+    if (max_dropped_fraction_ && (*max_dropped_fraction_ < 0 || *max_dropped_fraction_ > 1))
+      top.fail(fmt::format("max_dropped_fraction must be from 0 to 1, got {}", *max_dropped_fraction_),
                top.node("max_dropped_fraction"));
   }
 
@@ -186,7 +187,7 @@ class SplitReader {
   }
 
   const Section& top_;
-  double max_dropped_fraction_;
+  std::optional<double> max_dropped_fraction_;
 };
 
 }  // namespace

@@ -42,15 +42,25 @@ std::vector<data::Record> values_of(const Section& section, const char* key) {
   return values;
 }
 
+// A limit is a number, unless it starts like a date or a time.
+data::Record limit_of(const Section& filter, const char* key) {
+  const settings::YamlNode& node = filter.node(key);
+  const std::size_t digits = node.text.find_first_not_of("0123456789");
+  if (digits != std::string::npos && (digits == 4 || digits == 2) && node.text[digits] == (digits == 4 ? '-' : ':'))
+    return node.text;
+  (void)filter.number(key);  // This checks it.
+  return json_of(node);
+}
+
 AddStep read_condition(const Section& filter) {
   filter.expect(
       {"field", "min", "max", "min_length", "max_length", "one_of", "none_of", "python", "arguments"});
-  data::FieldCondition condition{required_text(filter, "field"), filter.number("min"), filter.number("max")};
+  data::FieldCondition condition{required_text(filter, "field")};
   if (filter.has("min_length")) condition.min_length = filter.integer("min_length", 0, 0, kMaxCount);
   if (filter.has("max_length")) condition.max_length = filter.integer("max_length", 0, 0, kMaxCount);
   condition.one_of = values_of(filter, "one_of");
   condition.none_of = values_of(filter, "none_of");
-  return [condition, min = json_of(filter.node("min")), max = json_of(filter.node("max"))](auto& in) {
+  return [condition, min = limit_of(filter, "min"), max = limit_of(filter, "max")](auto& in) {
     return in.filter(condition, min, max);
   };
 }
@@ -100,7 +110,7 @@ data::PythonFunction function_of(const Section& step, const std::string& verb) {
   if (step.node(verb).kind == NodeKind::scalar) return {settings::expand_home(step.node(verb).text)};
   Section function = step.section(verb, verb);
   if (verb == "map_batches")
-    function.expect({"python", "arguments", "batch_size", "concurrency", "cpus", "gpus"});
+    function.expect({"python", "arguments", "batch_size", "batch_format", "concurrency", "cpus", "gpus"});
   else
     function.expect({"python", "arguments"});
   return {settings::expand_home(required_text(function, "python")), mapping_of(function, "arguments")};
@@ -174,7 +184,12 @@ AddStep read_step(const Section& step) {
   if (verb == "map") return [=](auto& in) { return in.python_map(function); };
   if (verb == "flat_map") return [=](auto& in) { return in.python_flat_map(function); };
   if (verb == "filter") return [=](auto& in) { return in.python_filter(function); };
-  return [=, options = batch_options_of(step)](auto& in) { return in.python_map_batches(function, options); };
+  using enum data::BatchFormat;
+  const auto format = step.node(verb).kind != NodeKind::map
+                          ? lists
+                          : choice_of(step.section(verb, verb), "batch_format", {"lists", "numpy", "pandas", "pyarrow"},
+                                      {lists, numpy, pandas, pyarrow});
+  return [=, options = batch_options_of(step)](auto& in) { return in.python_map_batches(function, options, format); };
 }
 
 }  // namespace

@@ -7,7 +7,7 @@ import json
 from .chat_messages import adapt_message, has_null_argument
 from .chat_skeleton import Coverage, MarkedChat, Skeleton
 from .chat_template import Template
-from .chat_turns import HAS_NULL_ARGUMENT, OMITS_TOOLS, Row, Span, TurnFinder
+from .chat_turns import EARLIER_TURN, HAS_NULL_ARGUMENT, OMITS_TOOLS, Row, Span, TurnFinder
 from .messages import InputError, Record
 
 MAX_CACHED_BYTES = 4 << 20
@@ -35,8 +35,8 @@ class ChatRenderer:
         self._shapes: dict[str, _Shape] = {}
         self._cached_bytes = 0
 
-    def _shape_of(self, chat: MarkedChat, options: Record, targets: list[int]) -> _Shape:
-        key = json.dumps([chat.messages, options, targets], default=repr)
+    def _shape_of(self, chat: MarkedChat, options: Record, targets: list[int], covers_all: bool) -> _Shape:
+        key = json.dumps([chat.messages, options, targets, covers_all], default=repr)
         if key not in self._shapes:
             if self._cached_bytes > MAX_CACHED_BYTES:
                 self._shapes.clear()
@@ -45,28 +45,41 @@ class ChatRenderer:
             self._cached_bytes += len(key)
         return self._shapes[key]
 
-    def render(self, messages: list[Record], first_target: int, options: Record, assistant_only: bool) -> Text:
-        """Only the assistant's messages from `first_target` on count in the loss, unless their weight is 0."""
+    def render(self, messages: list[Record], first_target: int, options: Record, assistant_only: bool, is_last_turn_only: bool = False) -> list[Text]:
+        """Only the assistant's messages from `first_target` on count in the loss, unless their weight is 0.
+
+        A message that the template rewrites when more follow gets a text that ends with it. The texts are in the order of their ends."""
         messages = [adapt_message(message, self._template) for message in messages]
-        targets = [index for index in range(first_target, len(messages)) if messages[index]["role"] == "assistant"]
+        targets = [index for index in range(first_target if assistant_only else 0, len(messages)) if messages[index]["role"] == "assistant"]
         if assistant_only and not targets:
             roles = ", ".join(dict.fromkeys(message["role"] for message in messages[first_target:]))
             raise InputError(f"the conversation has no message with the role assistant (found: {roles})")
-        # With all tokens in the loss, only the end of the last turn matters.
-        targets = [index for index in targets if (messages[index].get("weight") != 0 if assistant_only else index + 1 == len(messages))]
+        targets = [index for index in targets if not assistant_only or messages[index].get("weight") != 0]
+        if is_last_turn_only and targets:  # The calls of tools since the last question belong to its answer.
+            question = max((index for index in range(targets[-1]) if messages[index]["role"] == "user"), default=-1)
+            targets = [index for index in targets if index > question]
+        text, rewritten = self._render(messages, options, targets, not assistant_only)
+        texts = [text] if text.spans or not rewritten else []
+        while rewritten:
+            text, rewritten = self._render(messages[: rewritten[-1] + 1], options, rewritten, False)
+            text.notes = {EARLIER_TURN} if texts else text.notes
+            texts.append(text)
+        return texts[::-1]
+
+    def _render(self, messages: list[Record], options: Record, targets: list[int], covers_all: bool) -> tuple[Text, list[int]]:
         notes = {OMITS_TOOLS} if options.get("tools") and self._template.ignores_tools else set()
         notes |= {HAS_NULL_ARGUMENT for message in messages if has_null_argument(message)}
         expected = self._template.render(messages, options)
         for uses_samples, coverage in itertools.product((True, False), Coverage):
             chat = MarkedChat(messages, self._template, coverage, uses_samples)
             try:
-                shape = self._shape_of(chat, options, targets)
+                shape = self._shape_of(chat, options, targets, covers_all)
             except Exception:  # The template accepts the conversation, but not with these marks.
                 continue
             if shape.skeleton.text.translate(shape.skeleton.fillings(chat)) == expected:
-                shape.row = shape.row or TurnFinder(shape.skeleton).row(targets)
+                shape.row = shape.row or TurnFinder(shape.skeleton).row(targets, covers_all)
                 text, spans = _fill(shape.row, shape.skeleton.fillings(chat))
-                return Text(text, spans if assistant_only else None, True, notes | shape.row.notes)
+                return Text(text, spans, True, notes | shape.row.notes), shape.row.rewritten
         raise InputError("cannot locate the messages in the output of the chat template, because it rewrites or compares their text; set chat_template to another one")
 
 

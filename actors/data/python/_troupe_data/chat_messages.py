@@ -35,6 +35,18 @@ def parsed(value: Any, name: str) -> Any:
         raise InputError(f"{name} must be valid JSON, got {json.dumps(value)[:80]}") from error
 
 
+def adapt_tools(tools: Any) -> Any:
+    """A server passes each tool as {type: function, function: ...}, whereas ShareGPT has the bare function."""
+
+    def wrapped(tool: Any) -> Any:
+        tool = parsed(tool, "each tool")
+        is_bare = isinstance(tool, dict) and "name" in tool and tool.get("function") is None and tool.get("type") in (None, "function")
+        return {"type": "function", "function": {key: value for key, value in tool.items() if key not in ("type", "function")}} if is_bare else tool
+
+    tools = parsed(tools or None, "tools")
+    return list(map(wrapped, tools if isinstance(tools, list) else [tools])) if tools else None
+
+
 def _adapt_call(call: Any, template: Template) -> Record:
     if not isinstance(call, dict):
         raise InputError(f"each tool call must be an object, got {type(call).__name__}")
@@ -62,6 +74,9 @@ def _adapt_content(parts: Any, template: Template) -> Any:
     if not isinstance(parts, list) or not all(isinstance(part, dict) and isinstance(part.get("type"), str) for part in parts):
         # The result of a tool can be any value. Only that of a text can be found in the rendering.
         return parts if _has_text(parts) else json.dumps(parts, ensure_ascii=False)
+    # A template puts one placeholder where the model's processor would put the tokens of an image.
+    if media := next((part["type"] for part in parts if part["type"].removeprefix("input_").removesuffix("_url") in ("image", "audio", "video", "file")), None):
+        raise InputError(f"only text can be tokenized, got content of the type {media}")
     if template.takes_content_parts:
         return [without_nulls(part) for part in parts]
     if other := next((part["type"] for part in parts if not isinstance(part.get("text"), str)), None):

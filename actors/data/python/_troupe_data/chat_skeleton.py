@@ -3,6 +3,7 @@
 Each text is enclosed in marks, and the conversation is rendered. In the skeleton of the result, one private character, a slot,
 stands for each text. A skeleton is used only if filling its slots gives exactly the rendering of the original conversation."""
 
+import copy
 import dataclasses
 import enum
 import json
@@ -108,6 +109,14 @@ class Skeleton:
         self._slots: dict[tuple[int, str], str] = {}  # By the number of a text and its rendering.
         self._numbers: dict[str, int] = {}
         self.text = self.render(self.messages)
+
+    def through(self, index: int) -> "Skeleton":
+        """Returns the skeleton of the conversation as it was after this message."""
+        earlier = copy.copy(self)
+        earlier.messages = self.messages[: index + 1]
+        earlier.origins = [origin for origin in self.origins if origin.message <= index]
+        earlier.text = self.render(earlier.messages)
+        return earlier
 
     def _slot(self, marked: re.Match[str]) -> str:
         slot = self._slots.setdefault((int(marked[1]), marked[2]), chr(_FIRST_SLOT + len(self._slots)))

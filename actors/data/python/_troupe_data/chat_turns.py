@@ -18,7 +18,7 @@ Span = tuple[int, int]
 _CLOSING_TAG = re.compile(r"(\s*)</(\w+)>")
 _WHITESPACE = re.compile(r"\s*")
 
-OMITS_EARLIER_REASONING = "whose earlier reasoning the chat template omits, as at inference"
+EARLIER_TURN = "more rows for earlier turns, which the chat template rewrites"
 OMITS_REASONING = "of which the chat template omits reasoning or part of a message"
 LACKS_STOP_TOKEN = "with a turn that the chat template does not end with a special token"
 DIFFERS_FROM_PROMPT = "whose last turn does not begin as the chat template's generation prompt does"
@@ -38,6 +38,7 @@ class Row:
     text: str  # With slots.
     spans: list[Span]
     notes: set[str]
+    rewritten: list[int]  # The targets that need a row of their own, because the model saw or wrote another text.
 
 
 def _around_empty_reasoning(text: str, start: int, rest_of_prompt: str) -> int:
@@ -176,18 +177,35 @@ class TurnFinder:
                 continue
             role = self._messages[origin.message]["role"]
             if role == "assistant" and missing & self._skeleton.slots_in(self._skeleton.render(self._messages[: origin.message + 1])).keys():
-                self._notes.add(OMITS_EARLIER_REASONING)
-            elif origin.kind is Kind.REASONING or missing != numbers:
+                continue  # The template omits it only from an earlier turn, as it does at inference.
+            if origin.kind is Kind.REASONING or missing != numbers:
                 self._notes.add(OMITS_REASONING)
             else:
                 raise InputError(f"the chat template omits the {origin.kind.value} of message {origin.message + 1}, whose role is {role}; set chat_template to one that renders it")
 
-    def row(self, targets: list[int]) -> Row:
-        """`targets` are the indices of the assistant's messages in the loss."""
+    def _complete_text(self) -> None:
         if len(self._messages) > 1 and self._messages[-1]["role"] == "assistant":
             self._follow_last_prompt(len(self._messages) - 1)
+
+    def _is_as_produced(self, index: int, end: int) -> bool:
+        """Returns whether the text through a turn is what the model had when it ended that turn."""
+        own = TurnFinder(self._skeleton.through(index))
+        own._complete_text()
+        own._span(index)
+        has_all = all(at < end for number, at in self._slots.items() if self._origins[number].message == index)
+        return has_all and own._text.startswith(self._text[:end])
+
+    def row(self, targets: list[int], covers_all: bool) -> Row:
+        """`targets` are the indices of the assistant's messages in the loss. With `covers_all`, so is all else."""
+        self._complete_text()
         self._check_completeness()
-        spans = [self._span(index) for index in targets]
+        found = {index: self._span(index) for index in targets}
+        rewritten = [index for index, (_, end) in found.items() if index + 1 < len(self._messages) and not self._is_as_produced(index, end)]
+        if covers_all:
+            cuts = [0, *itertools.chain.from_iterable(found[index] for index in rewritten), len(self._text)]
+            return Row(self._text, list(zip(cuts[::2], cuts[1::2], strict=True)), self._notes, rewritten)
+        targets = [index for index in targets if index not in rewritten]
+        spans = [found[index] for index in targets]
         if self._template.has_generation_tags:
             # The tags may narrow the turns, unless that would leave out a message or a stop token.
             overlaps = [(max(a[0], b[0]), min(a[1], b[1])) for a, b in itertools.product(self._tagged_spans(), spans)]
@@ -197,4 +215,4 @@ class TurnFinder:
                 spans = tagged
         if (message := self._misplaced_message(spans, targets)) is not None:
             raise InputError(f"cannot separate message {message + 1} from the other turns in the output of the chat template; set a chat_template with {{% generation %}} tags")
-        return Row(self._text, spans, self._notes)
+        return Row(self._text, spans, self._notes, rewritten)

@@ -8,13 +8,15 @@ import importlib
 import json
 import sys
 import uuid
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 Request = dict[str, Any]
 Record = dict[str, Any]
 Reply = tuple[dict[str, Any], bytes]
 Operation = Callable[[Request, bytes], Reply]
+Parts = Iterator[Any]  # The buffers of a request, which arrive as they are consumed.
+PartsReply = tuple[dict[str, Any], list[Any]]
 
 BYTES_KEY = "$bytes"
 
@@ -38,11 +40,23 @@ def require(module: str, purpose: str) -> Any:
         ) from error
 
 
+class Package:
+    """A package that is imported at its first use, because many pipelines do without it."""
+
+    def __init__(self, name: str, purpose: str) -> None:
+        self._name, self._purpose = name, purpose
+
+    def __getattr__(self, name: str) -> Any:
+        value = getattr(require(self._name, self._purpose), name)
+        setattr(self, name, value)
+        return value
+
+
 def printable(text: str) -> str:
     return text.encode("utf-8", "backslashreplace").decode()
 
 
-def describe_error(error: Exception) -> str:
+def describe_error(error: BaseException) -> str:
     """Returns a short message for one record."""
     return printable(str(error) if isinstance(error, InputError) else f"{type(error).__name__}: {error}")[:500]
 
@@ -83,11 +97,11 @@ def dump_records(records: Iterable[Any]) -> bytes:
     return "".join([_encode(record) + "\n" for record in records]).encode("utf-8", "backslashreplace")
 
 
+def parse_lines(lines: Iterable[bytes]) -> list[Record]:
+    text = b"[" + b",".join(lines) + b"]"
+    records: list[Record] = (decode_json if BYTES_KEY.encode() in text else json.loads)(text.decode())
+    return records
+
+
 def load_records(lines: bytes) -> list[Record]:
-    decode = decode_json if BYTES_KEY.encode() in lines else json.JSONDecoder().decode
-    return [decode(line) for line in lines.decode().split("\n") if line]
-
-
-def to_columns(records: list[Record]) -> dict[str, list[Any]]:
-    names = dict.fromkeys(name for record in records for name in record)
-    return {name: [record.get(name) for record in records] for name in names}
+    return parse_lines(lines.splitlines())

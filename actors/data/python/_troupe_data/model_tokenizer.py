@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from .chat import ChatRenderer, Text
-from .chat_messages import checked_messages, parsed, without_nulls
+from .chat_messages import adapt_tools, checked_messages, parsed, without_nulls
 from .chat_template import Template
 from .chat_turns import WARNINGS
 from .messages import InputError, Record, Reply, Request, describe_error, load_records, require
@@ -89,12 +89,12 @@ def renderer_of(tokenizer: Any, source: str, date: str) -> ChatRenderer:
     return ChatRenderer(Template(tokenizer, source, date))
 
 
-def text_of(tokenizer: Any, record: Record, request: Request) -> Text:
+def texts_of_record(tokenizer: Any, record: Record, request: Request) -> list[Text]:
     prompt, completion = record.get("prompt"), record.get("completion")
     if "text" in record:
-        return Text(record["text"], None)
+        return [Text(record["text"], None)]
     if isinstance(prompt, str) and isinstance(completion, str):
-        return Text(prompt + completion, [(len(prompt), len(prompt + completion))] if request["targets_only"] else None)
+        return [Text(prompt + completion, [(len(prompt), len(prompt + completion))] if request["targets_only"] else None)]
     if not (request["chat_template"] or tokenizer.chat_template):
         raise InputError(f"the tokenizer {request['tokenizer']} has no chat template; set chat_template")
     context = [] if "messages" in record else checked_messages(prompt, "prompt")
@@ -102,10 +102,10 @@ def text_of(tokenizer: Any, record: Record, request: Request) -> Text:
     options = {
         **request["template_arguments"],
         **without_nulls(parsed(record.get("chat_template_kwargs") or {}, "chat_template_kwargs")),
-        "tools": parsed(record.get("tools") or None, "tools") or None,
+        "tools": adapt_tools(record.get("tools")),
     }
     source = tokenizer.get_chat_template(request["chat_template"] or None, options["tools"])
-    return renderer_of(tokenizer, source, request["date"]).render(context + targets, len(context), options, request["targets_only"])
+    return renderer_of(tokenizer, source, request["date"]).render(context + targets, len(context), options, request["targets_only"], request["is_last_turn_only"])
 
 
 def loss_mask(text: Text, offsets: list[tuple[int, int]]) -> bytearray:
@@ -132,37 +132,38 @@ def encode_texts(tokenizer: Any, texts: list[Text], ids: "array.array[int]", mas
     return counts
 
 
-def texts_of(request: Request, payload: bytes) -> list[Text | str]:
-    """Returns the text of each record, or its error message."""
+def texts_of(request: Request, payload: bytes) -> tuple[list[list[Text] | str], list[Text]]:
+    """Returns the texts of each record or its error message, and all the texts."""
     tokenizer = tokenizer_of(request)
-    results: list[Text | str] = []
+    results: list[list[Text] | str] = []
     for record in load_records(payload):
         try:
-            text = text_of(tokenizer, record, request)
-            text.text.encode()  # An unpaired surrogate would fail the whole batch.
-            results.append(text)
+            texts = texts_of_record(tokenizer, record, request)
+            for text in texts:
+                text.text.encode()  # An unpaired surrogate would fail the whole batch.
+            results.append(texts)
         except MemoryError:
             raise
         except Exception as error:
             results.append(describe_error(error))
-    return results
+    return results, [text for result in results if isinstance(result, list) for text in result]
 
 
-def describe_texts(results: list[Text | str], details: Iterable[Any]) -> dict[str, Any]:
-    """The outcome of a record is its error message, or [DETAIL, IS_CHAT, NOTES] with the next of the details."""
+def describe_texts(results: list[list[Text] | str], details: Iterable[Any]) -> dict[str, Any]:
+    """The outcome of a record is its error message, or has [DETAIL, IS_CHAT, NOTES] for each text, with the next of the details."""
     rest = iter(details)
-    notes = {note for result in results if isinstance(result, Text) for note in result.notes}
+    notes = {note for result in results if isinstance(result, list) for text in result for note in text.notes}
     return {
-        "outcomes": [result if isinstance(result, str) else (next(rest), result.is_chat, sorted(result.notes)) for result in results],
+        "outcomes": [result if isinstance(result, str) else [(next(rest), text.is_chat, sorted(text.notes)) for text in result] for result in results],
         "warnings": [f"data: warning: {warning}" for note, warning in WARNINGS.items() if note in notes],
     }
 
 
 def render(request: Request, payload: bytes) -> Reply:
     """The payload of the reply has all texts. The detail has the sizes in bytes of a text's parts, of which every second is in the loss."""
-    results = texts_of(request, payload)
+    results, texts = texts_of(request, payload)
     parts = []
-    for text in (result for result in results if isinstance(result, Text)):
+    for text in texts:
         cuts = [0, *([0] if text.spans is None else itertools.chain.from_iterable(text.spans)), len(text.text)]
         ordered: Iterable[int] = itertools.accumulate(cuts, max)
         parts.append([text.text[start:end].encode() for start, end in itertools.pairwise(ordered)])
@@ -171,9 +172,9 @@ def render(request: Request, payload: bytes) -> Reply:
 
 def tokenize(request: Request, payload: bytes) -> Reply:
     """The payload of the reply has the 32-bit ids of all records, and then one byte of the loss mask for each id. The detail is the number of ids."""
-    results = texts_of(request, payload)
+    results, texts = texts_of(request, payload)
     ids, masks = array.array("I"), bytearray()
-    counts = encode_texts(tokenizer_of(request), [result for result in results if isinstance(result, Text)], ids, masks)
+    counts = encode_texts(tokenizer_of(request), texts, ids, masks)
     return describe_texts(results, counts), ids.tobytes() + masks
 
 

@@ -1,30 +1,34 @@
-"""Reads Parquet and Arrow files as chunks of JSON Lines."""
+"""Reads Parquet files, Arrow files and whole files as blocks. A unit is a row group or a record batch."""
 
+import contextlib
 import itertools
 import json
-import os
 from collections.abc import Iterator
 from typing import Any
 
-from .arrow_types import NULL_IS_ABSENT, WHOLE_IS_INTEGER, arrow, conversion_of_parts, is_json, plain_values, serialize_schema, to_plain
-from .messages import InputError, Record, Reply, Request, dump_records, require
+from .arrow_types import FEATURE, OBJECT, extension_class, pa
+from .blocks import decoded_size, send
+from .columns import column_of, make_table
+from .messages import InputError, Package, Parts, PartsReply, Request, printable
+from .schemas import concatenate, with_columns
 
-CHUNK_BYTES = 1 << 20
-MAX_CHUNK_ROWS = 4096
+parquet: Any = Package("pyarrow.parquet", "reading or writing Parquet files")
+
+MAX_BLOCK_ROWS = 1 << 16
 # A dictionary hides the size of the rows, so they are decoded this many at a time.
 DICTIONARY_ROWS = 64
-MAX_OPEN_FILES = 64
+MAX_OPEN_FILES = 16
 
 
 def select_columns(request: Request, names: list[str]) -> list[str]:
     """Returns all columns if a field is missing, so that the error about a record can list them."""
 
-    def column_of(field: str) -> str:
+    def column_named(field: str) -> str:
         return field if field in names else field.partition(".")[0]
 
     if len(set(names)) < len(names):
         raise InputError(f"{request['name']} has several columns with the same name: {', '.join(names)}")
-    required = {column_of(field) for field in request["fields"]}
+    required = {column_named(field) for field in request["fields"]} - request["partition"].keys()
     if required <= set(names):
         wanted = required | set(request["optional_fields"])
         return [name for name in names if name in wanted] or names
@@ -36,114 +40,108 @@ def select_columns(request: Request, names: list[str]) -> list[str]:
     return names
 
 
-def parquet_batches(request: Request) -> Iterator[tuple[Any, float]]:
-    """Yields each batch with the fraction of the file that has been read."""
-    parquet = require("pyarrow.parquet", "reading Parquet files")
-    with parquet.ParquetFile(request["path"], buffer_size=CHUNK_BYTES, pre_buffer=False) as file:
+@contextlib.contextmanager
+def reading(request: Request) -> Iterator[None]:
+    extension_class()
+    try:
+        yield
+    except (pa.ArrowException, OSError, ValueError) as error:
+        raise InputError(f"{request['name']} is a corrupt or unsupported {'Parquet' if request['is_parquet'] else 'Arrow'} file: {error}") from error
+
+
+def parquet_batches(request: Request) -> Iterator[Any]:
+    limit = request["block_bytes"]
+    with parquet.ParquetFile(request["path"], buffer_size=1 << 20, pre_buffer=False) as file:
         columns = select_columns(request, file.schema_arrow.names)
-        done = 0
-        for number in range(file.num_row_groups):
+        for number in range(file.num_row_groups)[request["begin"] : request["end"]]:
             group = file.metadata.row_group(number)
-            rows = min(MAX_CHUNK_ROWS, group.num_rows * CHUNK_BYTES // max(group.total_byte_size, 1) + 1)
-            parts = map(group.column, range(group.num_columns))
-            if any(chunk.has_dictionary_page and chunk.total_uncompressed_size * rows > 16 * CHUNK_BYTES for chunk in parts if "BYTE_ARRAY" in chunk.physical_type):
+            rows = min(MAX_BLOCK_ROWS, group.num_rows * limit // max(group.total_byte_size, 1) + 1)
+            # Pages that fell back to the plain encoding have about the size of their values.
+            chunks = [chunk for chunk in map(group.column, range(group.num_columns)) if chunk.has_dictionary_page and "BYTE_ARRAY" in chunk.physical_type]
+            if any((chunk.data_page_offset - chunk.dictionary_page_offset) * 2 > chunk.total_compressed_size and chunk.total_uncompressed_size * rows > 8 * limit for chunk in chunks):
                 rows = min(rows, DICTIONARY_ROWS)
-            for batch in file.iter_batches(rows, row_groups=[number], columns=columns, use_threads=False):
-                done += batch.num_rows
-                yield batch, done / max(file.metadata.num_rows, 1)
+            yield from file.iter_batches(rows, row_groups=[number], columns=columns, use_threads=False)
 
 
-def arrow_batches(request: Request) -> Iterator[tuple[Any, float]]:
-    pa = arrow()
-    with pa.OSFile(request["path"]) as file:
+def arrow_batches(path: str) -> Iterator[Any]:
+    """The file is mapped, so skipping a batch that is not compressed reads only its description."""
+    with pa.memory_map(path) as file:
         is_stream = file.read(6) != b"ARROW1"
         file.seek(0)
         reader = pa.ipc.open_stream(file) if is_stream else pa.ipc.open_file(file)
-        columns = select_columns(request, reader.schema.names)
-        if is_stream:
-            for batch in reader:
-                yield batch.select(columns), file.tell() / os.path.getsize(request["path"])
-        else:
-            for number in range(reader.num_record_batches):
-                yield reader.get_batch(number).select(columns), (number + 1) / reader.num_record_batches
+        yield from reader if is_stream else map(reader.get_batch, range(reader.num_record_batches))
 
 
-def without_struct_nulls(value: Any, value_type: Any, is_in_tool: bool) -> Any:
-    """A struct has the members of all records, so each tool call has the arguments of the other tools as nulls."""
-    if value is None or is_json(value_type):
-        return value
-    if arrow().types.is_struct(value_type):
-        fields = [field for field in value_type if not is_in_tool or value[field.name] is not None]
-        return {field.name: without_struct_nulls(value[field.name], field.type, is_in_tool or field.name == "arguments") for field in fields}
-    return [without_struct_nulls(item, value_type.field(0).type, is_in_tool) for item in value] if value_type.num_fields == 1 else value
+def list_units(request: Request, _: Parts) -> PartsReply:
+    """Replies with the decoded size of each unit, as far as it is known."""
+    with reading(request):
+        if not request["is_parquet"]:
+            return {"sizes": [batch.get_total_buffer_size() for batch in arrow_batches(request["path"])]}, []
+        metadata = parquet.read_metadata(request["path"])
+        return {"sizes": [metadata.row_group(number).total_byte_size for number in range(metadata.num_row_groups)]}, []
 
 
-def records_of(table: Any, schema: Any, request: Request) -> list[Record]:
-    columns = []
-    for field, column in zip(schema, table.columns, strict=True):
-        try:
-            values = plain_values(column, field.type)
-        except json.JSONDecodeError as error:
-            raise InputError(f'the column "{field.name}" of {request["name"]} has the type JSON, but the value {json.dumps(error.doc[:80])}') from error
-        to_integers = conversion_of_parts(field.type, arrow().types.is_float64, lambda number: int(number) if number.is_integer() else number)
-        if to_integers and WHOLE_IS_INTEGER in (field.metadata or {}):
-            values = list(map(to_integers, values))
-        if request["is_for_templates"] and (field.name == "tools" or "arguments: " in str(field.type)):
-            values = [without_struct_nulls(value, field.type, field.name == "tools") for value in values]
-        columns.append(values)
-    names = schema.names
-    records = [dict(zip(names, values, strict=True)) for values in zip(*columns, strict=True)]
-    for field, column in zip(schema, table.columns, strict=True):
-        if NULL_IS_ABSENT in (field.metadata or {}) and column.null_count > 0:
-            for record in itertools.compress(records, column.is_null().to_pylist()):
-                del record[field.name]
-    return records
+def with_features(table: Any) -> Any:
+    """Moves the features of the datasets library to the columns, with which they travel."""
+    features: dict[str, Any] = {}
+    with contextlib.suppress(KeyError, TypeError, ValueError):
+        features = dict(json.loads((table.schema.metadata or {})[b"huggingface"])["info"]["features"])
+    fields = [field.with_metadata({**(field.metadata or {}), FEATURE: json.dumps(features[field.name])}) if field.name in features else field for field in table.schema]
+    return make_table(list(zip(fields, table.columns, strict=True)), len(table))
 
 
-def plain_batches(request: Request) -> Iterator[tuple[Any, Any, float]]:
-    """Yields batches of a limited size without dictionaries, each with the original schema and the progress."""
-    for batch, progress in (parquet_batches if request["is_parquet"] else arrow_batches)(request):
-        batch.validate(full=not request["is_parquet"])
-        rows = min(MAX_CHUNK_ROWS, batch.num_rows * CHUNK_BYTES // max(batch.nbytes, 1) + 1)
-        if "dictionary<" in str(batch.schema.types):
-            rows = min(rows, DICTIONARY_ROWS)
-        for start in range(0, batch.num_rows, rows):
-            yield arrow().record_batch(list(map(to_plain, batch.slice(start, rows).columns)), names=batch.schema.names), batch.schema, progress
+def with_partition(table: Any, partitions: list[dict[str, Any]], is_plain: bool) -> Any:
+    """There is one partition for all rows, or one for each."""
+    names = [name for name in dict.fromkeys(itertools.chain(*partitions)) if name not in table.column_names]
+    added = [column_of(name, [partition.get(name) for partition in partitions], is_plain) for name in names]
+    return with_columns(table, [(field, column if len(column) == len(table) else pa.repeat(column[0], len(table))) for field, column in added])
 
 
-def chunks(request: Request) -> Iterator[Reply]:
-    def reply(batches: list[Any], schema: Any, progress: float) -> Reply:
-        return {"progress": progress, "schema": serialize_schema(schema)}, dump_records(records_of(arrow().Table.from_batches(batches), schema, request))
-
+def blocks(request: Request) -> Iterator[Any]:
     pending: list[Any] = []
-    size = rows = 0
-    for batch, schema, progress in plain_batches(request):
-        pending.append(batch)
-        size, rows = size + batch.nbytes, rows + batch.num_rows
-        if size >= CHUNK_BYTES or rows >= MAX_CHUNK_ROWS:
-            yield reply(pending, schema, progress)
-            pending, size, rows = [], 0, 0
+    size = count = 0
+    for batch in parquet_batches(request) if request["is_parquet"] else itertools.islice(arrow_batches(request["path"]), request["begin"], request["end"]):
+        if OBJECT in str(batch.schema):
+            raise InputError(f"{request['name']} has a column of pickled objects, which could run any code when it is read")
+        batch.validate(full=not request["is_parquet"])
+        table = pa.table(batch).select(select_columns(request, batch.schema.names))
+        table_bytes = decoded_size(table)
+        pieces = max(-(-len(table) // MAX_BLOCK_ROWS), round(table_bytes / request["block_bytes"]), 1)
+        rows = max(-(-len(table) // pieces), 1)
+        for start in range(0, len(table), rows):
+            pending.append(table.slice(start, rows))
+            size, count = size + table_bytes // pieces, count + len(pending[-1])
+            if 2 * size >= request["block_bytes"] or count >= MAX_BLOCK_ROWS:
+                yield concatenate(pending, True)
+                pending, size, count = [], 0, 0
     if pending:
-        yield reply(pending, schema, progress)
+        yield concatenate(pending, True)
 
 
-# The open files by their path and next chunk. Only a program without a cluster reads several files in one process.
-cursors: dict[tuple[str, int], Iterator[Reply]] = {}
+cursors: dict[tuple[str, int], Iterator[Any]] = {}  # The open files, by their request and their next block.
 
 
-def read_table(request: Request, _: bytes) -> Reply:
-    """Returns the chunk with the given number. The payload is empty after the last chunk."""
-    number = request["chunk"]
-    table = json.dumps([request[key] for key in ("name", "path", "fields", "optional_fields", "is_for_templates")])
-    rest = cursors.pop((table, number), None) or itertools.islice(chunks(request), number, None)
-    try:
-        reply = next(rest, None)
-    except (arrow().ArrowException, OSError, ValueError) as error:
-        kind = "Parquet" if request["is_parquet"] else "Arrow"
-        raise InputError(f"{request['name']} is a corrupt or unsupported {kind} file: {error}") from error
+def read_table(request: Request, _: Parts) -> PartsReply:
+    """Replies with the block that has the given number, or with no part after the last one."""
+    number = request.pop("block")
+    key = json.dumps(request, default=lambda _: None)
+    rest = cursors.pop((key, number), None) if number > 0 else None
+    rest = rest or itertools.islice(blocks(request), number, None)
+    with reading(request):
+        table = next(rest, None)
     if len(cursors) >= MAX_OPEN_FILES:
         del cursors[next(iter(cursors))]
-    if reply is None:
-        return {}, b""
-    cursors[table, number + 1] = rest
-    return reply
+    if table is None:
+        return send([], False)
+    cursors[key, number + 1] = rest
+    return send([with_partition(with_features(table), [request["partition"]], request["is_plain"])], request["is_plain"])
+
+
+def read_files(request: Request, parts: Parts) -> PartsReply:
+    """Each part is a file. As in the datasets library, the `column` of a media file has its bytes and its path."""
+    content = pa.array([bytes(part) for part in parts], pa.binary())
+    table = pa.table({"bytes": content})
+    if name := request["column"]:
+        media = pa.StructArray.from_arrays([content, pa.array(list(map(printable, request["paths"])))], ["bytes", "path"])
+        table = make_table([(pa.field(name, media.type, metadata={FEATURE: json.dumps({"_type": name.capitalize()})}), media)], len(media))
+    return send([with_partition(table, request["partitions"], request["is_plain"])], request["is_plain"])

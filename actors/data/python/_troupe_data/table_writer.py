@@ -1,111 +1,145 @@
-"""Converts shards of JSON Lines to Parquet. The shapes of the columns are described in actors/data/write/column_shapes.h."""
+"""Writes shards of Parquet and CSV, and gives the Parquet shards of one output the same schema."""
 
+import contextlib
+import hashlib
+import itertools
 import json
-from collections.abc import Iterator
+import os
+import urllib.parse
+from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
-from .arrow_types import FEATURE, NULL_IS_ABSENT, WHOLE_IS_INTEGER, arrow, parse_schema, plain_values, serialize_schema, to_array
-from .messages import InputError, Record, Reply, Request, dump_records, encode_json, load_records, require
+from . import arrow_types
+from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, extension_of, pa, pc
+from .blocks import as_table, receive, take
+from .columns import column_of, has_mark, make_table, values_of
+from .messages import InputError, Package, Parts, PartsReply, Request
+from .schemas import conform, with_common_schema
+from .table_reader import parquet, with_features
+from .table_steps import sortable
 
-ROW_GROUP_BYTES = 16 << 20
+csv: Any = Package("pyarrow.csv", "reading or writing CSV files")
 
-
-def row_groups(path: str) -> Iterator[list[Record]]:
-    with open(path, "rb") as file:
-        while lines := file.read(ROW_GROUP_BYTES) + file.readline():
-            yield load_records(lines)
-
-
-def conversion_errors() -> tuple[type[Exception], ...]:
-    return (arrow().ArrowException, AttributeError, OverflowError, TypeError, ValueError)
+NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 
 
-def type_of(shape: Any) -> Any:
-    pa = arrow()
-    if isinstance(shape, list):
-        return pa.list_(type_of(shape[0]))
-    if isinstance(shape, dict):
-        return pa.struct([(name, type_of(member)) for name, member in shape.items()])
-    if shape == "json" and not hasattr(pa, "json_"):
-        raise InputError(f"writing irregular records as Parquet requires pyarrow 19 or later, got {pa.__version__}; upgrade it, or write JSON Lines")
-    return pa.json_() if shape == "json" else pa.type_for_alias(shape)
+def _as_lists(field: Any, column: Any) -> tuple[Any, Any]:
+    if extension_of(field.type) != FIXED_TENSOR:
+        arrays = values_of(column, field, False)
+        lists = pa.list_(arrow_types.array_layout(field.type)[0])  # type: ignore[index]
+        for _ in range(1, max((array.ndim for array in arrays if array is not None), default=1)):
+            lists = pa.list_(lists)
+        return field.with_type(lists), pa.array([None if array is None else array.tolist() for array in arrays], lists)
+    nested = column.combine_chunks().storage.flatten()
+    for size in reversed(field.type.shape):
+        nested = pa.FixedSizeListArray.from_arrays(nested, size).cast(pa.list_(nested.type))
+    return field.with_type(nested.type), nested
 
 
-def fits(values: list[Any], column_type: Any) -> bool:
+def _storable(field: Any, column: Any) -> tuple[Any, Any]:
+    if has_mark(field, FROM_FUNCTION):  # Each reader of Parquet understands lists.
+        field, column = _as_lists(field, column)
+        return field.with_metadata({key: value for key, value in field.metadata.items() if key != FROM_FUNCTION}), column
     try:
-        return dump_records([plain_values(to_array(values, column_type), column_type)]) == dump_records([values])
-    except conversion_errors():
-        return False
+        return column_of(field.name, values_of(column, field, False), True) if arrow_types.OBJECT in str(field.type) else (field, column)
+    except InputError as error:
+        raise InputError(f'cannot write the column "{field.name}": {error}') from error
 
 
-def number_of_labels(field: Any) -> int | None:
-    feature = json.loads((field.metadata or {}).get(FEATURE, "null"))
-    return len(feature["names"]) if isinstance(feature, dict) and feature.get("_type") == "ClassLabel" and "names" in feature else None
-
-
-def input_fields(request: Request) -> dict[str, Any]:
-    """Returns the fields on whose type all inputs agree. An edit renames a field, or forgets its type."""
-    found: dict[str, list[Any]] = {}
-    for field in (field for schema in request["original"] for field in parse_schema(schema)):
-        found.setdefault(field.name, []).append(field)
-    original = {}
-    for name, (first, *others) in found.items():
-        column_types = {str(field.type) for field in (first, *others)}
-        if len(column_types) == 1:
-            original[name] = first if all(field.metadata == first.metadata for field in others) else first.remove_metadata()
-        elif any(arrow().types.is_duration(field.type) for field in (first, *others)):
-            raise InputError(f'cannot write the field "{name}", because the inputs give it different units: {sorted(column_types)}')
-    for old, new in request["edits"]:
-        if (field := original.pop(old, None)) is not None and new:
-            original[new] = field.with_name(new)
-    return original
-
-
-def check_input_types(request: Request, _: bytes) -> Reply:
-    """Removes the input types that the values of one shard do not fit exactly."""
-    columns = {column["name"]: column for column in request["columns"]}
-    original = {name: field for name, field in input_fields(request).items() if name in columns and not columns[name]["encodes_null"]}
-    doubtful = [name for name, field in original.items() if field.type != type_of(columns[name]["shape"]) or number_of_labels(field)]
-    for records in row_groups(request["source"]) if doubtful else ():
-        for name in doubtful:
-            values = [record.get(name) for record in records]
-            if name in original and not fits(values, original[name].type):
-                del original[name]
-            elif name in original and (labels := number_of_labels(original[name])) and any(isinstance(value, int) and value >= labels for value in values):
-                original[name] = original[name].remove_metadata()
-    return {"original": [serialize_schema(arrow().schema(original.values()))], "edits": []}, b""
-
-
-def schema_of(request: Request) -> Any:
-    pa = arrow()
-    original = input_fields(request)
-    fields = []
-    for column in request["columns"]:
-        name = column["name"]
-        flags = {key: b"true" for key, is_set in ((NULL_IS_ABSENT, column["null_is_absent"]), (WHOLE_IS_INTEGER, column["whole_is_integer"])) if is_set}
-        fields.append(pa.field(name, original[name].type if name in original else type_of(column["shape"]), metadata=flags or None))
-    features = {name: json.loads(field.metadata[FEATURE]) for name, field in original.items() if FEATURE in (field.metadata or {})}
+def _file_schema(schema: Any) -> Any:
+    features = {field.name: json.loads(field.metadata[FEATURE]) for field in schema if has_mark(field, FEATURE)}
+    fields = [field.with_metadata({key: value for key, value in field.metadata.items() if key != FEATURE}) if field.name in features else field for field in schema]
     return pa.schema(fields, {"huggingface": json.dumps({"info": {"features": features}})} if features else None)
 
 
-def array_of(records: list[Record], field: Any, column: Record) -> Any:
-    try:
-        if column["encodes_null"]:
-            return arrow().array([encode_json(record[field.name]) if field.name in record else None for record in records], field.type)
-        return to_array([record.get(field.name) for record in records], field.type)
-    except conversion_errors() as error:
-        raise InputError(f'cannot write the field "{field.name}" as one Parquet column: {error}; cast or drop it, or write JSON Lines') from error
+def _write_parquet(path: str, schema: Any, tables: Iterable[Any], request: Request) -> None:
+    options = dict(request["options"])
+    row_group_size = options.pop("row_group_size", None)
+    with parquet.ParquetWriter(path, _file_schema(schema), **options) as writer:
+        for table in tables:
+            writer.write_table(pa.Table.from_arrays(table.columns, schema=writer.schema), row_group_size)
 
 
-def write_parquet(request: Request, _: bytes) -> Reply:
-    pa = arrow()
-    parquet = require("pyarrow.parquet", "writing Parquet files")
-    schema = schema_of(request)
+def _schema_of(path: str) -> Any:
+    return with_features(parquet.read_schema(path).empty_table()).schema
+
+
+def _row_groups(path: str) -> Iterator[Any]:
+    with parquet.ParquetFile(path) as file:
+        for number in range(file.num_row_groups):
+            yield with_features(file.read_row_group(number, use_threads=False))
+
+
+def _rewrite(shards: Sequence[Sequence[str]], request: Request) -> None:
+    """Each shard is a list of files, which the first of them replaces. All get the same schema."""
+    schemas = {path: _schema_of(path) for paths in shards for path in paths}
+
+    def convert(schema: Any) -> list[str]:
+        changed = [paths for paths in shards if len(paths) > 1 or not schemas[paths[0]].equals(schema, check_metadata=True)]
+        for paths in changed:
+            _write_parquet(f"{paths[0]}.new", schema, (conform(table, schema, request["is_plain"]) for path in paths for table in _row_groups(path)), request)
+        return [paths[0] for paths in changed]
+
+    for path in with_common_schema(list(schemas.values()), request["is_plain"], pa.json_(), convert):
+        os.replace(f"{path}.new", path)
+
+
+def _describe(path: str) -> dict[str, Any]:
+    schema = _schema_of(path)
+    irregular = [field.name for field in schema if arrow_types.JSON in str(field.type)]
+    return {"schema": hashlib.sha256(schema.serialize()).hexdigest()[:32], "irregular": irregular}
+
+
+def _write_file(path: str, tables: Iterable[Any], request: Request) -> dict[str, Any]:
+    storable = (make_table(list(map(_storable, table.schema, table.columns)), len(table)) for table in tables)
+    if request["format"] == "csv":
+        (table,) = storable
+        csv.write_csv(table, path, csv.WriteOptions(**request["options"]))
+        return {"schema": ",".join(table.column_names), "irregular": []}
+    paths: list[str] = []
+    for _, same in itertools.groupby(storable, lambda table: table.schema.serialize().to_pybytes()):
+        first = next(same)
+        if not first.num_columns and len(request["inputs"]) == 1:
+            raise InputError("cannot write records without any field as Parquet; write JSON Lines instead")
+        paths.append(f"{path}.{len(paths)}" if paths else path)
+        _write_parquet(paths[-1], first.schema, itertools.chain([first], same), request)  # noqa: B031
+    if len(paths) > 1:
+        _rewrite([paths], request)
+    for merged in paths[1:]:
+        os.remove(merged)
+    return _describe(path)
+
+
+def _partitions(table: Any, names: list[str]) -> Iterator[tuple[str, Any]]:
+    if missing := [name for name in names if name not in table.column_names]:
+        raise InputError(f"partition_cols must name columns ({', '.join(table.column_names)}), got {missing[0]}")
+    keys = pa.table([*(sortable(table[name]) for name in names), pa.array(range(len(table)))], [*map(str, range(len(names))), "row"])
+    groups = keys.group_by(keys.column_names[:-1], use_threads=False).aggregate([("row", "list")])
+    for *values, rows in zip(*(pc.cast(groups[key], pa.string()).to_pylist() for key in keys.column_names[:-1]), groups["row_list"], strict=True):
+        quoted = [NULL_PARTITION if value is None else urllib.parse.quote(value, safe="") for value in values]
+        yield "/".join(f"{urllib.parse.quote(name, safe='')}={value}" for name, value in zip(names, quoted, strict=True)), take(table.drop_columns(names), rows.values)
+
+
+@contextlib.contextmanager
+def _writing(request: Request) -> Iterator[None]:
+    arrow_types.extension_class()
     try:
-        with parquet.ParquetWriter(request["target"], schema, compression="zstd") as writer:
-            for records in row_groups(request["source"]):
-                arrays = [array_of(records, field, column) for field, column in zip(schema, request["columns"], strict=True)]
-                writer.write_table(pa.Table.from_arrays(arrays, schema=schema))
+        yield
     except (pa.ArrowException, OSError) as error:
-        raise InputError(f"cannot write {request['target']}: {error}") from error
-    return {}, b""
+        raise InputError(f"cannot write a {request['format']} file: {error}") from error
+
+
+def write_table(request: Request, parts: Parts) -> PartsReply:
+    """Writes the inputs to `path` with a number, and replies with a description of each file."""
+    tables = (as_table(receive(description, parts, request["is_plain"]), request["is_plain"]) for description in request["inputs"])
+    with _writing(request):
+        names = request["partition_cols"]
+        contents = ((directory, [rows]) for table in tables for directory, rows in _partitions(table, names)) if names else [("", tables)]
+        return {"files": [{"directory": directory, **_write_file(f"{request['path']}{number}", some, request)} for number, (directory, some) in enumerate(contents)]}, []
+
+
+def unify_shards(request: Request, _: Parts) -> PartsReply:
+    """Without shards, this only checks that pyarrow is installed."""
+    with _writing(request):
+        _rewrite([[path] for path in request["paths"]], request)
+        return _describe(request["paths"][0]) if request["paths"] else {}, []

@@ -1,96 +1,23 @@
-"""Loads and runs the user's functions."""
+"""Runs a user's function on rows or on batches, and sets aside the rows for which it fails."""
 
 import asyncio
-import collections
 import functools
-import importlib
+import importlib.util
 import inspect
-import json
-import os
 import sys
-import traceback
-import types
-from collections.abc import Awaitable, Callable, Iterator, Mapping
-from pathlib import Path
+from collections.abc import Awaitable, Iterator, Mapping
 from typing import Any
 
-from .fingerprint import is_installed, source_directory, sources_of
-from .messages import InputError, Record, Reply, Request, describe_error, dump_records, load_records, to_columns
-from .opened_files import MAX_FILES, OpenedFiles
+from .batches import columns_of_batch, result_column, table_of_batch, to_batch
+from .blocks import Rows, as_records, as_table, join, receive, send, take
+from .columns import ABSENT, is_array, make_table, to_columns, to_records
+from .messages import InputError, Parts, PartsReply, Record, Request, describe_error, dump_records, printable
+from .schemas import with_columns
+from .user_code import dependencies_of, function_of, user_traceback, watching
 
-Function = Callable[[Any], Any]
-NARROW_TYPES = {"float16", "float32", "int8", "int16", "int32", "uint8", "uint16", "uint32"}
 MAX_CONCURRENT_CALLS = 16
-
-opened_files: dict[str, OpenedFiles] = collections.defaultdict(OpenedFiles)  # By the directory of the steps.
-loaded_functions: dict[str, Function] = {}
-loaded_sources: dict[str, str] = {}  # The hash of each file.
-checked_modules = set(sys.modules)
-
-
-def user_traceback(error: Exception) -> str:
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename != __file__]
-    return "".join(traceback.format_list(frames) + traceback.format_exception_only(type(error), error)).rstrip()
-
-
-@functools.cache
-def load_file(path: Path) -> types.ModuleType:
-    """Compiles the source, because cached bytecode can miss a change that was made within the same second."""
-    module = types.ModuleType(path.stem if path.stem not in sys.modules else f"troupe_step_{path.stem}")
-    module.__file__ = str(path)
-    sys.modules[module.__name__] = module
-    exec(compile(path.read_bytes(), path, "exec"), module.__dict__)
-    return module
-
-
-def load_function(step: Request) -> Function:
-    place, _, name = step["target"].rpartition(":")
-    os.chdir(step["directory"])
-    sys.path.insert(0, str(source_directory(step)))
-    try:
-        module = load_file(Path(step["directory"], place)) if place.endswith(".py") else importlib.import_module(place)
-        if not callable(getattr(module, name, None)):
-            raise InputError(f"{place} has no function or class named {name}")
-        target = getattr(module, name)
-        function: Function = target(**step["arguments"]) if inspect.isclass(target) else functools.partial(target, **step["arguments"])
-        return function
-    except InputError:
-        raise
-    except Exception as error:
-        raise InputError(f"cannot load {step['target']}:\n{user_traceback(error)}") from error
-
-
-def function_of(step: Request) -> Function:
-    key = json.dumps([step[name] for name in ("directory", "target", "arguments", "sources", "environment")])
-    if changed := opened_files[step["directory"]].changed_file():
-        sys.exit(f"data: {changed} has changed")  # Only a new process forgets what it has read.
-    if key not in loaded_functions:
-        if sources_of(step) != step["sources"]:
-            raise InputError(f"the code of {step['target']} changed during the run, or differs between nodes; run the pipeline again")
-        if any(loaded_sources.setdefault(file, digest) != digest for file, digest in step["sources"].items()):
-            sys.exit(f"data: {step['target']} has changed")  # Only a new process reloads all modules.
-        with opened_files[step["directory"]].watch():
-            loaded_functions[key] = load_function(step)
-    return loaded_functions[key]
-
-
-def unknown_modules(step: Request) -> Iterator[str]:
-    """Yields warnings about the modules that were imported in ways that the fingerprint cannot follow."""
-    for name in set(sys.modules) - checked_modules:
-        checked_modules.add(name)
-        module = sys.modules.get(name)
-        file = vars(module).get("__file__") if type(module) is types.ModuleType and not name.startswith("_") else None
-        if isinstance(file, str) and file not in loaded_sources and not is_installed(Path(file)):
-            yield f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on"
-
-
-def dependencies_of(step: Request) -> dict[str, Any]:
-    """Returns the part of a reply that tells the cache what the step has used."""
-    opened = opened_files[step["directory"]]
-    warnings = list(unknown_modules(step))
-    if opened.untracked:
-        warnings.append(f"data: {step['target']} reads more than {MAX_FILES} files; the cache notices changes of the others only if they are listed in depends_on")
-    return {"warnings": warnings, "opened_files": [[path, *state] for path, state in opened.states.items()]}
+ROWS_AT_ONCE = 256
+MAX_SHOWN_BYTES = 1 << 16  # Of an array or a file in a row that is set aside.
 
 
 @functools.cache
@@ -100,6 +27,8 @@ def event_loop() -> asyncio.AbstractEventLoop:
 
 
 def run_concurrently(calls: list[Awaitable[Any]]) -> list[Any]:
+    """An exception takes the place of its call's result."""
+
     async def run_all() -> list[Any]:
         limit = asyncio.Semaphore(MAX_CONCURRENT_CALLS)
 
@@ -107,98 +36,197 @@ def run_concurrently(calls: list[Awaitable[Any]]) -> list[Any]:
             async with limit:
                 return await call
 
-        return list(await asyncio.gather(*map(limited, calls)))
+        return list(await asyncio.gather(*map(limited, calls), return_exceptions=True))
 
     return event_loop().run_until_complete(run_all())
 
 
-def as_record(value: Any, step: Request) -> Record:
-    if not isinstance(value, Mapping):
-        raise InputError(f"{step['target']} must give a dict for each record, got {type(value).__name__}")
-    return dict(value)
+async def _finished(call: Any) -> Any:
+    return await call if inspect.isawaitable(call) else iter([item async for item in call])
 
 
-def records_from(step: Request, record: Record, result: Any) -> list[Record]:
-    if step["role"] == "filter":
-        if isinstance(result, Iterator) or inspect.isasyncgen(result) or inspect.isroutine(result):  # These are always true.
-            raise InputError(f"{step['target']} must return true or false, got {type(result).__name__}")
-        return [record] if result else []
-    if step["role"] == "map":
-        return [{**record, **as_record(result, step)}]
-    return [as_record(item, step) for item in result]
+def _is_pending(result: Any) -> bool:
+    return inspect.isawaitable(result) or inspect.isasyncgen(result)
 
 
-def failure_of(step: Request, error: Exception) -> str:
-    if isinstance(error, MemoryError):
-        raise error
-    return describe_error(error) if isinstance(error, InputError) else f"{step['target']}: {describe_error(error)}"
+def _size_of(value: Any) -> int:
+    if isinstance(value, dict):
+        return sum(map(_size_of, value.values()))
+    if isinstance(value, list):
+        return len(value) and len(value) * _size_of(value[0])
+    return len(value) if isinstance(value, str | bytes) else int(getattr(value, "nbytes", 8))
 
 
-async def finish_call(step: Request, record: Record, call: Any) -> bytes | str:
-    try:
-        result = await call if inspect.isawaitable(call) else [item async for item in call]
-        return dump_records(records_from(step, record, result))
-    except Exception as error:
-        return failure_of(step, error)
+def _has_arrays(value: Any) -> bool:
+    if isinstance(value, dict | list):
+        return any(map(_has_arrays, value.values() if isinstance(value, dict) else value[:1]))
+    return hasattr(value, "dtype") and (is_array(value) or str(value.dtype) not in ("bool", "float64", "int64"))
 
 
-def apply_to_record(step: Request, function: Function, record: Record) -> bytes | str | Awaitable[bytes | str]:
-    """Returns the resulting lines, or an error message."""
-    try:
-        result = function(record)
-        if inspect.isawaitable(result) or (inspect.isasyncgen(result) and step["role"] == "flat_map"):
-            return finish_call(step, record, result)
-        return dump_records(records_from(step, record, result))
-    except Exception as error:
-        return failure_of(step, error)
+@functools.cache
+def _has_pyarrow() -> bool:
+    return importlib.util.find_spec("pyarrow") is not None
 
 
-def run_step(step: Request, payload: bytes) -> Reply:
-    """Replies with the number of results of each record, or with its error message."""
-    function = function_of(step)
-    with opened_files[step["directory"]].watch():
-        started = [apply_to_record(step, function, record) for record in load_records(payload)]
-        calls = [call for call in started if not isinstance(call, bytes | str)]
-        finished = iter(run_concurrently(calls) if calls else ())
-    results = [result if isinstance(result, bytes | str) else next(finished) for result in started]
-    outcomes = [result if isinstance(result, str) else result.count(b"\n") for result in results]
-    return {"outcomes": outcomes, **dependencies_of(step)}, b"".join(result for result in results if isinstance(result, bytes))
+def _needs_table(values: Any) -> bool:
+    """Lines of JSON stay lines unless that would lose the type of an array."""
+    return ("numpy" in sys.modules or "torch" in sys.modules) and _has_arrays(values) and _has_pyarrow()
 
 
-def from_columns(step: Request, columns: Mapping[str, Any]) -> list[Record]:
-    lists = {name: values.tolist() if hasattr(values, "tolist") else values for name, values in columns.items()}
-    lengths = {name: len(values) if isinstance(values, list | tuple) else type(values).__name__ for name, values in lists.items()}
-    if len(set(lengths.values())) > 1 or any(isinstance(length, str) for length in lengths.values()):
-        raise InputError(f"{step['target']} must return lists or arrays of equal length, got {lengths}")
-    return [dict(zip(lists, values, strict=True)) for values in zip(*lists.values(), strict=True)]
+class _Run:
+    """One request. It stops early if the output exceeds a block, and the caller then sends the remaining rows again."""
+
+    def __init__(self, step: Request, rows: Rows) -> None:
+        self._step = step
+        self._rows = rows
+        self._name: str = step["target"]
+        self._is_plain: bool = step["is_plain"]
+        self._function = function_of(step)
+        self._size = 0
+        self.consumed = self.filtered = 0
+        self.outputs: list[Rows] = []
+        self.sources: list[int] = []  # For each row of the outputs, the row that it comes from.
+        self.failures: list[tuple[int, str, str]] = []
+        self.first_error: Exception | None = None
+
+    @property
+    def is_over(self) -> bool:
+        return self._size >= self._step["block_bytes"] or bool(self.failures and not self._step["allows_failures"])
+
+    def _fail(self, index: int, error: BaseException) -> None:
+        if not isinstance(error, Exception) or (isinstance(error, MemoryError) and self._step["role"] != "map_batches"):
+            raise error
+        self.first_error = self.first_error or error
+        (record,) = as_records(self._rows[index : index + 1], True)
+        shown = {name: f"<{_size_of(value)} bytes>" if not isinstance(value, str) and _size_of(value) > MAX_SHOWN_BYTES else value for name, value in record.items()}
+        try:
+            text = dump_records([shown]).decode().rstrip()
+        except InputError:
+            text = printable(repr(shown))
+        self.failures.append((index, describe_error(error) if isinstance(error, InputError) else f"{self._name}: {describe_error(error)}", text))
+
+    def _as_record(self, value: Any) -> Record:
+        if not isinstance(value, Mapping):
+            raise InputError(f"{self._name} must give a dict for each record, got {type(value).__name__}")
+        return dict(value)
+
+    def _records_from(self, record: Record, result: Any) -> list[Record]:
+        if self._step["role"] == "filter":
+            if isinstance(result, Iterator) or inspect.isroutine(result):  # These are always true.
+                raise InputError(f"{self._name} must return true or false, got {type(result).__name__}")
+            return [record] if result else []
+        if self._step["role"] == "map":
+            return [{**record, **self._as_record(result)} if self._is_plain else self._as_record(result)]
+        return [self._as_record(item) for item in result]
+
+    def _add_records(self, records: list[Record], source: Rows) -> None:
+        """`source` has the row that each record comes from, or is None."""
+        is_from_lines = isinstance(self._rows, list)
+        if is_from_lines and not any(map(_needs_table, records)):
+            self.outputs.append(dump_records(records).splitlines(keepends=True))
+            return
+        columns = to_columns(records, ABSENT if self._is_plain else None)
+        source = None if is_from_lines else source
+        self.outputs.append(make_table([result_column(name, values, source, "rows", self._is_plain) for name, values in columns.items()], len(records)))
+
+    def _call_on_rows(self, records: list[Record]) -> Iterator[tuple[Record, Any]]:
+        """Yields each record with its result or its exception."""
+        for index, record in enumerate(records):
+            try:
+                result = self._function(record)
+            except Exception as error:
+                result = error
+            if _is_pending(result):
+                calls = [_finished(result), *(self._later(one) for one in records[index + 1 :])]
+                yield from zip(records[index:], run_concurrently(calls), strict=True)  # type: ignore[arg-type]
+                return
+            yield record, result
+            if self.is_over:
+                return
+
+    async def _later(self, record: Record) -> Any:
+        return await _finished(result) if _is_pending(result := self._function(record)) else result
+
+    def run_on_rows(self) -> None:
+        made: list[Record] = []
+        while self.consumed < len(self._rows) and not self.is_over:
+            for record, result in self._call_on_rows(as_records(self._rows[self.consumed : self.consumed + ROWS_AT_ONCE], self._is_plain)):
+                try:
+                    if isinstance(result, BaseException):
+                        raise result
+                    records = self._records_from(record, result)
+                    made += records
+                    self.sources += [self.consumed] * len(records)
+                    self.filtered += not records
+                    self._size += sum(map(_size_of, records))
+                except Exception as error:
+                    self._fail(self.consumed, error)
+                self.consumed += 1
+        source = None if isinstance(self._rows, list) else take(self._rows, self.sources)
+        if self._step["role"] == "filter" and not self._is_plain:
+            self.outputs.append(source)
+        elif made:
+            self._add_records(made, source)
+
+    def _add_columns(self, result: Any, rows: Rows) -> None:
+        """In a pipeline file, the columns are added to the records."""
+        columns, count = columns_of_batch(result, self._name)
+        if count != len(rows):
+            raise InputError(f"{self._name} returned columns with {count} values for {len(rows)} records; to change the number of records, return a list of records")
+        if isinstance(rows, list) and isinstance(result, Mapping) and not _needs_table(columns) and not any(hasattr(one, "null_count") for one in columns.values()):
+            added = to_records({name: values.tolist() if hasattr(values, "tolist") else values for name, values in columns.items()}, count)
+            return self._add_records([record | fields for record, fields in zip(as_records(rows, True), added, strict=True)], None)
+        table = as_table(rows, True)
+        added_table = table_of_batch(result, self._name, table, self._step["batch_format"], True)
+        return self.outputs.append(with_columns(table, list(zip(added_table.schema, added_table.columns, strict=True))))
+
+    def _add_batch(self, result: Any, rows: Rows, start: int) -> None:
+        if not self._is_plain:
+            self.outputs.append(table_of_batch(result, self._name, rows, self._step["batch_format"]))
+        elif isinstance(result, list):
+            self._add_records(list(map(self._as_record, result)), None if isinstance(rows, list) else rows if len(result) == len(rows) else rows[:0])
+        else:
+            self._add_columns(result, rows)
+        output = self.outputs[-1]
+        # If the number of rows changes, they are all attributed to the start of the batch.
+        self.sources += range(start, start + len(rows)) if len(output) == len(rows) else [start] * len(output)
+        self._size += sum(map(len, output)) if isinstance(output, list) else output.nbytes
+
+    def _call_on_batch(self, start: int, count: int) -> None:
+        rows, batch_format = self._rows[start : start + count], self._step["batch_format"]
+        is_lines = isinstance(rows, list) and batch_format == "lists"
+        batch = to_columns(as_records(rows, True), None) if is_lines else to_batch(as_table(rows, self._is_plain), batch_format, not self._step.get("is_zero_copy"))
+        try:
+            if _is_pending(result := self._function(batch)):
+                result = event_loop().run_until_complete(_finished(result))
+            results = list(result) if isinstance(result, Iterator) and not self._is_plain else [result]
+        except Exception as error:
+            if count == 1 or not self._step["allows_failures"]:
+                return self._fail(start, error)
+            results = None  # The halves run after this block, which would keep the memory of the failed call.
+        if results is None:
+            self._call_on_batch(start, count // 2)
+            self._call_on_batch(start + count // 2, count - count // 2)
+        for result in results or ():
+            self._add_batch(result, rows, start)
+        return None
+
+    def run_on_batches(self) -> None:
+        while self.consumed < len(self._rows) and not self.is_over:
+            count = min(self._step.get("batch_size") or len(self._rows), len(self._rows) - self.consumed)
+            self._call_on_batch(self.consumed, count)
+            self.consumed += count
 
 
-def array_types(columns: Mapping[str, Any]) -> str:
-    """Describes the narrow NumPy and PyTorch columns as JSON, so that Parquet can keep their types."""
-    dtypes = {name: str(getattr(values, "dtype", "")).removeprefix("torch.") for name, values in columns.items()}
-    narrow = {name: [dtype, columns[name].ndim] for name, dtype in dtypes.items() if dtype in NARROW_TYPES}
-    return json.dumps(narrow) if narrow else ""
-
-
-def map_batch(step: Request, payload: bytes) -> Reply:
-    function = function_of(step)
-    records = load_records(payload)
-    try:
-        with opened_files[step["directory"]].watch():
-            result = function(to_columns(records))
-            if inspect.isawaitable(result):
-                (result,) = run_concurrently([result])
-    except Exception as error:
-        raise InputError(f"{step['target']} failed:\n{user_traceback(error)}") from error
-    reply = dependencies_of(step)
-    if isinstance(result, list):
-        return reply, dump_records(as_record(item, step) for item in result)
-    if not isinstance(result, Mapping):
-        raise InputError(f"{step['target']} must return a dict of columns or a list of records, got {type(result).__name__}")
-    added = from_columns(step, result)
-    if len(added) != len(records):
-        raise InputError(
-            f"{step['target']} returned columns with {len(added)} values for {len(records)} records; "
-            "to change the number of records, return a list of records"
-        )
-    return {**reply, "schema": array_types(result)}, dump_records({**record, **fields} for record, fields in zip(records, added, strict=True))
+def run_step(step: Request, parts: Parts) -> PartsReply:
+    """After the rows, a part may have the pickle of the first exception."""
+    run = _Run(step, receive(step["input"], parts, step["is_plain"]))
+    with watching(step):
+        run.run_on_batches() if step["role"] == "map_batches" else run.run_on_rows()
+    sources = None if run.sources == list(range(run.consumed)) else run.sources
+    fields = {"consumed": run.consumed, "filtered": run.filtered, "sources": sources, "failures": run.failures, **dependencies_of(step)}
+    fields, buffers = send([join(run.outputs, step["is_plain"])] if run.sources else [], step["is_plain"], **fields)
+    if error := run.first_error:
+        fields["traceback"] = "" if isinstance(error, InputError) else printable(user_traceback(error))
+        buffers += [step["pickle_error"](error)] if "pickle_error" in step else []
+    return fields, buffers

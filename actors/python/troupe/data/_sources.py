@@ -1,0 +1,221 @@
+"""The functions that create datasets.
+
+Those that read files take a path, a directory, a glob pattern, an s3:// or hf://datasets/OWNER/NAME URL, or a list of these. All nodes
+must see the files. Their options are `include_paths`, `partitioning`, `file_extensions` and `override_num_blocks`."""
+
+from __future__ import annotations
+
+import builtins
+import copy
+import dataclasses
+import functools
+import io
+import os
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from _troupe_data import batches, columns, table_reader
+from _troupe_data.arrow_types import np, pa
+from _troupe_data.messages import InputError, require
+from _troupe_data.table_writer import csv
+
+from .._objects import get
+from ._engine import CONSTANTS, Plan, check_count, refuse, store
+from ._functions import function_step, table_step
+from ._outputs import place_of
+from .dataset import Dataset, MaterializedDataset
+from .datasource import Partitioning
+
+Paths = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
+HIVE = Partitioning("hive")
+IMAGE_EXTENSIONS = ("png", "jpg", "jpeg", "tif", "tiff", "bmp", "gif", "webp")
+AUDIO_EXTENSIONS = ("wav", "flac", "mp3", "ogg", "opus", "aiff", "au", "caf")
+RANGE_BLOCK_BYTES = 512 << 10
+ITEMS_AT_ONCE = 1 << 16
+PARTITION_PATH = "path of the partition"
+
+
+def _read(callee: str, paths: Paths, file_format: str, options: dict[str, Any], extensions: Sequence[str] = (), partitioning: Partitioning | None = None,
+          **settings: Any) -> Dataset:
+    partitioning = options.pop("partitioning", partitioning)
+    has_paths, is_by_directory = options.pop("include_paths", False), partitioning is not None and partitioning.style == "dir"
+    extensions = options.pop("file_extensions", extensions) or ()
+    settings |= {
+        "format": CONSTANTS[file_format], "path_field": "path" if has_paths else PARTITION_PATH if is_by_directory else "",
+        "has_partitions": partitioning is not None and not is_by_directory,
+        "extensions": [f".{extension.lower().lstrip('.')}" for extension in ([extensions] if isinstance(extensions, str) else extensions)],
+    }
+    if (blocks := options.pop("override_num_blocks", None) or options.pop("parallelism", -1)) != -1:
+        settings["min_blocks"] = check_count("override_num_blocks", blocks)
+    refuse(callee, {name: value for name, value in options.items() if name not in ("concurrency", "parallelism")})
+    places = tuple(map(place_of, [paths] if isinstance(paths, str | os.PathLike) else paths))
+    if missing := [place for place in places if "://" not in place and not set("*?[") & set(place) and not os.path.exists(place)] or not places:
+        raise FileNotFoundError(f"{callee}() needs at least one path" if missing is True else f"{missing[0]} does not exist")
+    dataset = Dataset(Plan(places, settings=settings))
+    if partitioning is not None and (is_by_directory or partitioning.field_types):
+        return dataset._then(table_step("partitions", partitioning._apply, settings["path_field"], has_paths))
+    return dataset
+
+
+def read_parquet(paths: Paths, *, columns: Sequence[str] | None = None, **options: Any) -> Dataset:
+    added = ["path"] if options.get("include_paths") else []
+    dataset = _read("read_parquet", paths, "parquet", options, ["parquet"], HIVE)
+    return dataset if columns is None else dataset.select_columns([*columns, *added])
+
+
+def read_json(paths: Paths, *, lines: bool = False, **options: Any) -> Dataset:
+    """Reads JSON Lines or an array of objects, which may be compressed."""
+    return _read("read_json", paths, "json", options, ["json", "jsonl", "ndjson"], HIVE)
+
+
+def read_text(paths: Paths, *, encoding: str = "utf-8", drop_empty_lines: bool = True, **options: Any) -> Dataset:
+    """Each line is a row with the column `text`."""
+    refuse("read_text", {"drop_empty_lines=False": not drop_empty_lines})
+    return _read("read_text", paths, "text", options, encoding="" if encoding.lower().replace("-", "") in ("utf8", "utf8sig") else encoding)
+
+
+def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str], table: Any) -> Any:
+    """The engine has split the rows into strings, and pyarrow's reader gives them their types."""
+    text = pa.BufferOutputStream()
+    csv.write_csv(table, text)
+    content, options, given = text.getvalue(), copy.copy(options or csv.ConvertOptions()), dict(options.column_types if options else {})
+    strings = {name: table.field(name).type for name in table.column_names if name in kept}
+    problem = None
+    for types in (inferred, {name: pa.float64() if kind == pa.int64() else kind for name, kind in inferred.items()}):
+        options.column_types = {**types, **strings, **given}
+        try:
+            return csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
+        except pa.ArrowInvalid as error:
+            problem = error
+    raise InputError(f"{problem}; the types follow the first rows of the columns {table.column_names}, so set them with convert_options=pyarrow.csv.ConvertOptions(column_types=...)")
+
+
+def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = None, convert_options: Any = None, **options: Any) -> Dataset:
+    """Detects the encoding, the separator and the header, unless the options of pyarrow.csv name them. The first rows give the types."""
+    settings: dict[str, Any] = {"separator": ord(parse_options.delimiter)} if parse_options else {}
+    for given, default, applied in ((read_options, csv.ReadOptions(), ("column_names", "encoding")), (parse_options, csv.ParseOptions(), ("delimiter", "newlines_in_values"))):
+        ignored = (*applied, "block_size", "use_threads")
+        refuse("read_csv", {name: getattr(given, name) != getattr(default, name) for name in dir(given or ()) if name not in ignored and not name.startswith("_")
+                            and not callable(getattr(default, name, len))})
+    if read_options:
+        settings |= {"column_names": read_options.column_names, "encoding": "" if read_options.encoding == "utf8" else read_options.encoding}
+    kept = ["path"] if options.get("include_paths") else []
+    cells = _read("read_csv", paths, "csv", options, (), HIVE, **settings)
+    sample = cells._then(table_step("convert cells", _convert_cells, convert_options, {}, kept)).schema()
+    inferred = {name: kind for name, kind in zip(sample.names, sample.types, strict=True) if not pa.types.is_null(kind)} if sample else {}
+    return cells._then(table_step("convert cells", _convert_cells, convert_options, inferred, kept))
+
+
+def read_binary_files(paths: Paths, **options: Any) -> Dataset:
+    """Each file is a row with the column `bytes`."""
+    return _read("read_binary_files", paths, "files", options)
+
+
+def decode_image(size: tuple[int, int] | None, mode: str | None, row: dict[str, Any]) -> dict[str, Any]:
+    images = require("PIL.Image", "read_images()")
+    # Pillow would otherwise pass some files to other programs.
+    image = images.open(io.BytesIO(row.pop("bytes")), formats=["JPEG", "PNG", "TIFF", "BMP", "GIF", "WEBP"])
+    image = image.resize(size[::-1], resample=images.BILINEAR) if size and image.size != size[::-1] else image
+    return {"image": np.asarray(image.convert(mode) if mode and image.mode != mode else image), **row}
+
+
+def decode_audio(row: dict[str, Any]) -> dict[str, Any]:
+    amplitude, sample_rate = require("soundfile", "read_audio()").read(io.BytesIO(row.pop("bytes")), always_2d=True, dtype="float32")
+    return {"amplitude": amplitude.T, "sample_rate": sample_rate, **row}
+
+
+def read_images(paths: Paths, *, size: tuple[int, int] | None = None, mode: str | None = None, **options: Any) -> Dataset:
+    """Each file is a row whose `image` is an array. `size` is (height, width), and `mode` is one of Pillow's, such as "RGB"."""
+    require("PIL.Image", "read_images()")
+    if size is not None and (len(size) != 2 or min(size) < 1):
+        raise ValueError(f"size must be a height and a width >= 1, got {size!r}")
+    decode = functools.update_wrapper(functools.partial(decode_image, size and tuple(size), mode), decode_image)
+    return _read("read_images", paths, "files", options, IMAGE_EXTENSIONS)._then(function_step("map", decode, {}))
+
+
+def read_audio(paths: Paths, **options: Any) -> Dataset:
+    """Each file is a row with `amplitude`, which is an array of (channels, samples), and `sample_rate`."""
+    require("soundfile", "read_audio()")
+    return _read("read_audio", paths, "files", options, AUDIO_EXTENSIONS)._then(function_step("map", decode_audio, {}))
+
+
+def read_hub(path: str, name: str | None = None, *, split: str = "train", revision: str | None = None, **options: Any) -> Dataset:
+    """Reads a split of the dataset OWNER/NAME on the Hugging Face Hub. `name` is one of its configurations, as for load_dataset()."""
+    return _read("read_hub", f"hf://datasets/{path}{f'@{revision}' if revision else ''}", "any", options, (), HIVE, split=split, config=name or "")
+
+
+def _of_tables(tables: Iterable[Any], override_num_blocks: int | None = None) -> MaterializedDataset:
+    dataset = MaterializedDataset(Plan(blocks=store(tables)))
+    return dataset if override_num_blocks in (None, -1) else dataset.repartition(override_num_blocks).materialize()
+
+
+def _listed(values: Any) -> list[Any]:
+    return list(values) if isinstance(values, list | tuple) else [values]
+
+
+def from_items(items: Iterable[Any], *, parallelism: int = -1, override_num_blocks: int | None = None) -> MaterializedDataset:
+    """An item that is not a dict becomes the column `item`."""
+    return _of_tables([columns.table_of([dict(item) if isinstance(item, Mapping) else {"item": item} for item in items], False)], override_num_blocks or parallelism)
+
+
+def from_arrow(tables: Any, *, override_num_blocks: int | None = None) -> MaterializedDataset:
+    return _of_tables(map(pa.table, _listed(tables)), override_num_blocks)
+
+
+def from_pandas(dfs: Any, override_num_blocks: int | None = None) -> MaterializedDataset:
+    return _of_tables((batches.table_of_batch(frame, "from_pandas()") for frame in _listed(dfs)), override_num_blocks)
+
+
+def from_numpy(ndarrays: Any) -> MaterializedDataset:
+    """The first axis has the rows of the column `data`."""
+    return _of_tables(batches.table_of_batch({"data": array}, "from_numpy()") for array in _listed(ndarrays))
+
+
+def from_arrow_refs(tables: Any) -> MaterializedDataset:
+    return from_arrow(get(_listed(tables)))
+
+
+def from_pandas_refs(dfs: Any) -> MaterializedDataset:
+    return from_pandas(get(_listed(dfs)))
+
+
+def from_numpy_refs(ndarrays: Any) -> MaterializedDataset:
+    return from_numpy(get(_listed(ndarrays)))
+
+
+def from_torch(dataset: Any, local_read: bool = False) -> MaterializedDataset:
+    """Reads all items in this process. Each is the column `item` of a row."""
+    items = iter(dataset) if hasattr(dataset, "__iter__") else (dataset[index] for index in builtins.range(len(dataset)))
+    return from_items({"item": item} for item in items)
+
+
+def from_huggingface(dataset: Any, parallelism: int = -1, concurrency: int | None = None, override_num_blocks: int | None = None) -> MaterializedDataset:
+    """Copies one split of the datasets library to the object stores. read_hub() lets the tasks read its files instead."""
+    if isinstance(dataset, Mapping):
+        raise ValueError(f"from_huggingface() takes one split, such as dataset[{next(iter(dataset), 'train')!r}], got all of {list(dataset)}")
+    return _of_tables(map(table_reader.with_features, dataset.with_format("arrow").iter(ITEMS_AT_ONCE)), override_num_blocks or parallelism)
+
+
+def _numbers(shape: tuple[int, ...] | None, bounds: Any) -> Any:
+    for start, end in zip(bounds["start"].to_pylist(), bounds["end"].to_pylist(), strict=True):
+        numbers = np.arange(start, end)
+        yield {"id": numbers} if shape is None else {"data": np.broadcast_to(numbers.reshape(-1, *[1] * len(shape)), (len(numbers), *shape))}
+
+
+def _range(n: int, shape: tuple[int, ...] | None, blocks: int | None) -> Dataset:
+    is_given = blocks not in (None, -1)
+    needed = -(-check_count("n", n, 0) * 8 * int(np.prod(shape or 1)) // RANGE_BLOCK_BYTES)
+    count = min(check_count("override_num_blocks", blocks) if is_given else max(min(needed, 1 << 14), 16), n)
+    bounds = pa.table({"start": [n * index // count for index in builtins.range(count)], "end": [n * (index + 1) // count for index in builtins.range(count)]})
+    # Each pair of bounds is a task.
+    return _of_tables([bounds])._then(dataclasses.replace(table_step("range", _numbers, shape), placement={"shard_rows": 1}))
+
+
+def range(n: int, *, parallelism: int = -1, concurrency: int | None = None, override_num_blocks: int | None = None) -> Dataset:
+    """The column `id` has the numbers below n."""
+    return _range(n, None, override_num_blocks or parallelism)
+
+
+def range_tensor(n: int, *, shape: tuple[int, ...] = (1,), parallelism: int = -1, concurrency: int | None = None, override_num_blocks: int | None = None) -> Dataset:
+    """The column `data` has arrays that are filled with the numbers below n."""
+    return _range(n, tuple(shape), override_num_blocks or parallelism)

@@ -1,0 +1,218 @@
+"""Iterates over the rows of a dataset, or over one rank's share of them."""
+
+from __future__ import annotations
+
+import abc
+import collections
+import functools
+import sys
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from _troupe_data import batches, blocks, columns, schemas
+from _troupe_data.arrow_types import np
+
+from .._actors import ActorClass
+from ._engine import Schema, Selection, check_count, count_rows, cut, open_selection
+from ._functions import check_batch_format
+
+if TYPE_CHECKING:
+    from .dataset import Dataset, MaterializedDataset
+
+T = TypeVar("T")
+ROWS_AT_ONCE = 1024
+
+
+class _Repeatable(Generic[T]):
+    """Each loop over it is another epoch."""
+
+    def __init__(self, start: Callable[[], Iterator[T]]) -> None:
+        self._start = start
+
+    def __iter__(self) -> Iterator[T]:
+        return self._start()
+
+
+def _shuffled(tables: Iterator[Any], buffer_size: int, seed: int | None) -> Iterator[Any]:
+    """Each row is drawn from at least `buffer_size` rows, until the input ends."""
+    generator, held, count = np.random.default_rng(seed), [], 0
+    for table in tables:
+        held.append(table)
+        count += len(table)
+        if count >= 2 * buffer_size:
+            mixed = blocks.take(schemas.concatenate(held, False), generator.permutation(count))
+            yield mixed.slice(buffer_size)
+            held, count = [mixed.slice(0, buffer_size)], buffer_size
+    if count:
+        yield blocks.take(schemas.concatenate(held, False), generator.permutation(count))
+
+
+def _in_groups(tables: Iterator[Any], size: int, drop_last: bool) -> Iterator[Any]:
+    """Yields tables whose rows are a multiple of `size`, except for the last."""
+    rest: list[Any] = []
+    count = 0
+    for table in tables:
+        if count:
+            rest.append(table.slice(0, size - count))
+            table, count = table.slice(size - count), count + len(rest[-1])
+            if count < size:
+                continue
+            yield schemas.concatenate(rest, False)
+        count = len(table) % size
+        rest = [table.slice(len(table) - count)]
+        if len(table) > count:
+            yield table.slice(0, len(table) - count)
+    if count and not drop_last:
+        yield schemas.concatenate(rest, False)
+
+
+def _to_tensors(torch: Any, dtypes: Any, device: Any, pin_memory: bool, batch: dict[str, Any]) -> dict[str, Any]:
+    tensors = {}
+    for name, array in batch.items():
+        try:
+            tensor = torch.from_numpy(np.stack(array) if array.dtype == object else array if array.flags.writeable else array.copy())
+        except (TypeError, ValueError) as error:
+            raise TypeError(f'the column "{name}" cannot become a tensor ({error}); drop it, or pass a collate_fn') from error
+        tensor = tensor.pin_memory() if pin_memory else tensor
+        dtype = dtypes.get(name) if isinstance(dtypes, Mapping) else dtypes
+        tensors[name] = tensor if device is None and dtype is None else tensor.to(device=device, dtype=dtype, non_blocking=pin_memory)
+    return tensors
+
+
+class DataIterator(abc.ABC):
+    """It can be passed to other processes, and each loop over it runs the dataset again."""
+
+    @abc.abstractmethod
+    def _selections(self) -> Iterator[Selection]: ...
+
+    @abc.abstractmethod
+    def _source(self) -> Dataset: ...
+
+    def stats(self) -> str:
+        return self._source().stats()
+
+    def schema(self) -> Schema | None:
+        return self._source().schema()
+
+    def materialize(self) -> MaterializedDataset:
+        return self._source()._of_blocks(self._selections())
+
+    def _batches(self, batch_size: int | None, batch_format: str, drop_last: bool, buffer_size: int | None, seed: int | None) -> Iterator[Any]:
+        tables: Iterator[Any] = map(open_selection, self._selections())
+        tables = _shuffled(tables, max(buffer_size, batch_size or 1), seed) if buffer_size else tables
+        for table in _in_groups(tables, batch_size, drop_last) if batch_size else tables:
+            size = batch_size or len(table)
+            # Converting a whole block once is faster, unless a null would change the dtype of the other batches.
+            arrays = batches.to_batch(table, "numpy") if batch_format == "numpy" and not any(column.null_count for column in table.columns) else None
+            for start in range(0, len(table), size):
+                yield {name: array[start : start + size] for name, array in arrays.items()} if arrays else batches.to_batch(table.slice(start, size), batch_format)
+
+    def iter_batches(self, *, prefetch_batches: int = 1, batch_size: int | None = 256, batch_format: str | None = "default", drop_last: bool = False,
+                     local_shuffle_buffer_size: int | None = None, local_shuffle_seed: int | None = None) -> Iterable[Any]:
+        """A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
+        size = None if batch_size is None else check_count("batch_size", batch_size)
+        return _Repeatable(functools.partial(self._batches, size, check_batch_format(batch_format), drop_last, local_shuffle_buffer_size, local_shuffle_seed))
+
+    def iter_rows(self) -> Iterable[dict[str, Any]]:
+        return _Repeatable(lambda: (row for table in map(open_selection, self._selections()) for start in range(0, len(table), ROWS_AT_ONCE)
+                                    for row in columns.records_of(table.slice(start, ROWS_AT_ONCE), False)))
+
+    def iter_torch_batches(self, *, dtypes: Any = None, device: Any = "auto", collate_fn: Callable[[Any], Any] | None = None, pin_memory: bool = False,
+                           **options: Any) -> Iterable[Any]:
+        """Yields dicts of tensors, or what `collate_fn` makes of each dict of arrays. The other options are those of iter_batches()."""
+        import torch
+
+        if collate_fn is not None and (dtypes is not None or device != "auto"):
+            raise ValueError("collate_fn cannot be combined with dtypes or device; convert and move the tensors in it")
+        device = None if device == "auto" else device
+        convert = collate_fn or functools.partial(_to_tensors, torch, dtypes, device, pin_memory)
+        source = self.iter_batches(batch_format="numpy", **options)
+        return _Repeatable(lambda: map(convert, source))
+
+
+class _Epoch:
+    """Deals the rows of one run in rounds, so that what a rank gets does not depend on the speed of the others."""
+
+    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool) -> None:
+        self._selections, self._is_equal = selections, is_equal
+        self._rest: list[Selection] = []
+        self._error: Exception | None = None
+        self.queues: dict[int, collections.deque[Selection]] = {rank: collections.deque() for rank in range(count)}
+        self._count = count
+
+    def _deal(self) -> bool:
+        pulled = [selection for _, selection in zip(range(self._count), self._selections, strict=False)]
+        rows = sum(map(count_rows, self._rest + pulled))
+        if not pulled and self._is_equal:
+            if rows:
+                print(f"data: streaming_split(equal=True) leaves out the last {rows} rows", file=sys.stderr)
+            self._rest = []
+            return False
+        counts = [rows // self._count if pulled else int(rank < rows) for rank in range(self._count)]
+        *shares, self._rest = cut(self._rest + pulled, counts)
+        for rank, queue in self.queues.items():
+            queue.extend(shares[rank])
+        return bool(pulled or rows)
+
+    def next(self, rank: int) -> Selection | None:
+        try:
+            while not self.queues[rank] and not self._error and self._deal():
+                pass
+        except Exception as error:
+            self._error = error
+        if self._error:  # The other ranks must not take it for the end of the data.
+            raise self._error
+        return self.queues[rank].popleft() if self.queues[rank] else None
+
+
+class _Dealer:
+    """The actor that runs a dataset for the iterators of streaming_split()."""
+
+    def __init__(self, dataset: Dataset, count: int, is_equal: bool) -> None:
+        self._dataset, self._count, self._is_equal = dataset, count, is_equal
+        self._epochs: dict[int, _Epoch] = {}
+        self._epoch_of = [0] * count
+
+    def begin(self, rank: int) -> int:
+        if earlier := self._epochs.get(self._epoch_of[rank]):
+            del earlier.queues[rank]
+            if not earlier.queues:
+                del self._epochs[self._epoch_of[rank]]
+        number = self._epoch_of[rank] = self._epoch_of[rank] + 1
+        if number not in self._epochs:
+            self._epochs[number] = _Epoch(self._dataset._selections(), self._count, self._is_equal)
+        return number
+
+    def next(self, rank: int, epoch: int) -> Selection | None:
+        if epoch != self._epoch_of[rank]:
+            raise RuntimeError(f"another loop over split {rank} has begun, and only one can run at a time")
+        return self._epochs[epoch].next(rank)
+
+    def stats(self) -> str:
+        return self._dataset.stats()
+
+
+class _SplitIterator(DataIterator):
+    def __init__(self, dataset: Dataset, dealer: Any, rank: int, count: int) -> None:
+        self._dataset, self._dealer, self._rank, self._count = dataset, dealer, rank, count
+
+    def _source(self) -> Dataset:
+        return self._dataset
+
+    def _selections(self) -> Iterator[Selection]:
+        epoch = self._dealer.begin.remote(self._rank).get()
+        coming = self._dealer.next.remote(self._rank, epoch)
+        while (selection := coming.get()) is not None:
+            coming = self._dealer.next.remote(self._rank, epoch)
+            yield selection
+
+    def stats(self) -> str:
+        return str(self._dealer.stats.remote().get())
+
+    def world_size(self) -> int:
+        return self._count
+
+
+def split_streams(dataset: Dataset, count: int, is_equal: bool) -> list[DataIterator]:
+    dealer = ActorClass(_Dealer, {"num_cpus": 0}, "troupe.data.Dealer").remote(dataset, count, is_equal)
+    return [_SplitIterator(dataset, dealer, rank, count) for rank in range(count)]
