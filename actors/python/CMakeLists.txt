@@ -30,6 +30,7 @@ set(TROUPE_HAS_PYTHON ON CACHE INTERNAL "")
 set(package ${troupe_BINARY_DIR}/python/troupe)
 file(GLOB sources CONFIGURE_DEPENDS native/*.cpp)
 nanobind_add_module(troupe_python ${abi} NB_DOMAIN troupe NB_SUPPRESS_WARNINGS NOMINSIZE NOSTRIP PROTECT_STACK ${sources})
+target_link_libraries(troupe_python PRIVATE troupe_sweep)
 get_target_property(nanobind_library troupe_python LINK_LIBRARIES)
 list(FILTER nanobind_library INCLUDE REGEX "^nanobind")
 set_target_properties(${nanobind_library} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
@@ -46,6 +47,7 @@ set_target_properties(troupe_python PROPERTIES OUTPUT_NAME _native LIBRARY_OUTPU
 troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bind_jobs.cpp native/mailbox.cpp native/module.cpp native/session.cpp
              native/uploaded_directory.cpp)
 troupe_batch(troupe_python cluster LIGHT FILES native/bind_cluster.cpp)
+troupe_batch(troupe_python sweeps LIGHT FILES native/bind_sweeps.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
 add_library(troupe_python_headers INTERFACE)  # For tools/lint.

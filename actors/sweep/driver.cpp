@@ -17,6 +17,7 @@
 #include "troupe/errors.h"
 #include "troupe/function.h"
 #include "troupe/runtime.h"
+#include "troupe/wait.h"
 
 namespace troupe::sweep {
 namespace {
@@ -217,7 +218,7 @@ View Driver::turn() {
   }
   has_run_ = has_run_ || !view.running.empty();
   if (plan_.time.count() > 0 && view.closed.empty() && Clock::now() - began_ > plan_.time) {
-    controller_.call<&SweepController::close>("the time limit was reached").get();
+    close("the time limit was reached");
   } else if (!view.over) {
     start_workers(view.wanted);
   }
@@ -236,7 +237,18 @@ void Driver::wait() {
   pause_ = std::min(pause_ * 2, 200ms);
   std::this_thread::sleep_for(1ms);  // Workers that fail at once must not make this a busy loop.
   if (workers_.empty()) return std::this_thread::sleep_for(pause_);
-  (void)workers_.front().end.wait_for(pause_);
+  std::vector<CallState*> ends;
+  for (const Worker& worker : workers_) ends.push_back(worker.end.state().get());
+  (void)troupe::detail::wait_for_one(ends, troupe::detail::limit_after(pause_));
+}
+
+void Driver::close(const std::string& why) { controller_.call<&SweepController::close>(why).get(); }
+
+void Driver::end_controller() {
+  for (Worker& worker : workers_) worker.end.cancel();  // They have started too late to get a trial.
+  Future<Error> ended = controller_.ended();
+  controller_.kill().get();
+  (void)ended.get(1min);
 }
 
 Outcome Driver::outcome() {

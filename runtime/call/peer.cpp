@@ -206,7 +206,7 @@ bool Peer::call(Route& route, const CallRequest& request, std::span<const std::b
     header.id = index | static_cast<std::uint64_t>(slots_[index].generation) << 32;
   }
   std::optional<Writer> with_signature;
-  if (has_dynamic_classes_ && request.type != nullptr) [[unlikely]] {
+  if (has_dynamic_classes_ && request.type != nullptr && dynamic_classes() == nullptr) [[unlikely]] {
     std::string& signature = signatures_[request.type];
     if (signature.empty()) signature = codec_internal::format_signature(*request.type);
     encode_text(with_signature.emplace(), signature);

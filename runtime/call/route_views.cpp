@@ -96,6 +96,11 @@ Result<MethodMatch> RouteViews::match_key(std::uint64_t key, const MethodSignatu
 Result<MethodMatch> RouteTable::method_there(Route& route, const CallRequest& request) {
   if (request.key == 0 && request.method >= kFirstBuiltIn) return MethodMatch{request.method};
   if (route.state == Route::open && route.peer->has_dynamic_classes()) {
+    // The C++ code of a binding calls only its own classes, such as the controller of a sweep.
+    if (dynamic_classes() != nullptr && request.key == 0 && route.class_name == request.of->name) {
+      route.of = request.of;
+      return MethodMatch{request.method};
+    }
     if (request.type != nullptr) return MethodMatch{kTypedMethod};
     return Error(ErrorKind::mismatch,
                  fmt::format("{} is a Python class, whose methods cannot be callbacks or be "

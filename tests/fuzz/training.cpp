@@ -123,6 +123,13 @@ troupe:
   repeats: {seed: [1, 2], fold: [0, 1]}
   constraints: ["not (c == 'x' and 0 < -b ** 2 + a // 2 <= 1) or a > 9", "a % 2 != 1 or d == true"]
 )"),
+      file_input('s', R"(metric: {name: loss}
+parameters: {a: [1, 2, 4], b: {min: 0.0, max: 1.0}}
+troupe:
+  searcher: random
+  rank_by: {mean_of_last: 3}
+  tuner: {sequences: [{parameter: a, indexes: [2, 0], stride: 2}]}
+)"),
       file_input('s', R"(command: [train, "${args}"]
 method: grid
 metric: {name: loss}

@@ -30,7 +30,7 @@ class Imports(RayCase):
     def setUp(self):
         super().setUp()
         self.write("installed/ray/__init__.py", "__version__ = 'real'")
-        self.write("installed/ray/tune.py", "")
+        self.write("installed/ray/rllib.py", "")
         self.write("installed/ray-1.0.dist-info/METADATA", "Name: ray\nVersion: 1.0\n")
         self.write("installed/sitecustomize.py", "import sys; sys.is_customized = True")
         self.env["PYTHONPATH"] += f":{self.work / 'installed'}"
@@ -39,7 +39,7 @@ class Imports(RayCase):
         self.write("library.py", """
             import importlib.metadata, importlib.util, sys
             def describe(_=None):
-                found = importlib.metadata.version("ray"), bool(importlib.util.find_spec("ray")), importlib.util.find_spec("ray.tune")
+                found = importlib.metadata.version("ray"), bool(importlib.util.find_spec("ray")), importlib.util.find_spec("ray.rllib")
                 import ray
                 return ray.__name__, ray.__version__ == found[0], *found[1:]
         """)
@@ -88,7 +88,7 @@ class Imports(RayCase):
             from ray.data.dataset import Dataset
             from ray.train._internal.session import get_session
             check.assertEqual((isinstance([], Dataset), get_session()), (False, None))
-            check.assertRaisesRegex(ImportError, "does not provide ray.train.report;", exec, "from ray.train import report")
+            check.assertRaisesRegex(ImportError, "does not provide ray.train.ScalingConfig;", exec, "from ray.train import ScalingConfig")
             check.assertRaisesRegex(NotImplementedError, "does not provide ray.data.range;", ray.data.range, 1)
         """)
 

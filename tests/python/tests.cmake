@@ -9,6 +9,9 @@ troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Calls 
 if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sanitizer.
   troupe_script_tests(Python python LABELS python jobs shipping sweep NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Inheritance Templates)
 endif()
+if(NOT TROUPE_SANITIZE)
+  troupe_script_tests(Python python LABELS python sweep NEEDS troupe_python TESTS Tune)
+endif()
 troupe_test_needs(Python.Cpp python_peer)
 troupe_test_needs(Python.Table python_table_peer)
 if(TROUPE_SANITIZE)

@@ -126,8 +126,33 @@ def one_call_for_two_phases(log):
     log.lines += ["import wandb", "wandb.init()", f"for phase, value in [('train', {log.decoy()}), ('val', {log.values[0]})]: {call.format(log.name)}"]
 
 
-UNAMBIGUOUS = (plain, plain_calls)
-KINDS = (*UNAMBIGUOUS, batches, two_in_a_line, two_kinds_of_lines, json_lines, printed_folds, runs_of_folds, two_calls, one_call_for_two_phases)
+def sections(log):
+    """Only the text above a value tells what it measures."""
+    labels = log.generator.choice([("Train", "Test"), ("In-sample", "Holdout"), ("== fitted data ==", "== unseen data =="), ("Lernmenge", "Prüfmenge")])
+    form = log.generator.choice(["headings", "json", "loop", "second only"])
+    log.values = log.values[:3 if form == "loop" else 1]
+    for value in log.values:
+        pairs = log.generator.sample([(labels[0], log.decoy()), (labels[1], value)], 2)
+        if form == "json":
+            log.print(json.dumps({label: {log.name: number, "rows": 5} for label, number in pairs}, indent=2))
+            continue
+        for index, (label, number) in enumerate(pairs):
+            if index or form != "second only":
+                log.print(f"{label}\nrows: 100")
+            log.print(log.field(number))
+
+
+def plain_with_messages(log):
+    log.print("loading the data")
+    for heading, value in log.epochs():
+        log.print(heading + log.field(value))
+        if value == max(log.values[:log.values.index(value) + 1]) and (heading or len(log.values) > 1 and log.values[-1] == max(log.values)):
+            log.print("saved the best model")
+
+
+UNAMBIGUOUS = (plain, plain_with_messages, plain_calls)
+KINDS = (*UNAMBIGUOUS, batches, two_in_a_line, two_kinds_of_lines, json_lines, printed_folds, runs_of_folds, two_calls, one_call_for_two_phases,
+         sections)
 
 
 class Readings(SweepCase):
@@ -144,8 +169,25 @@ class Readings(SweepCase):
                 if kind in UNAMBIGUOUS:
                     self.assertEqual((trial["value"], warning), (max(log.values), ""), context)
                 elif trial["value"] != max(log.values):
-                    self.assertIn(str(max(log.values)), warning, context)
+                    intended = log.values if kind is sections else [max(log.values)]
+                    self.assertTrue(any(str(value) in warning for value in intended), context)
                     self.assertIn(str(trial["value"]), warning, context)
+
+    def test_noise_gets_a_warning_and_the_mean_of_the_last_reports_ranks_right(self):
+        script = """
+            import random
+            noise = random.Random(1)
+            for step in range(1234):
+                print("loss:", given["level"] * noise.gammavariate(given["level"] ** -4, given["level"] ** 4))
+        """
+        self.write(script, {"level": [0.9, 0.3]})
+        self.assertRegex(self.run_sweep(), r"warning: noise decides the best value of loss.*\n.* is the best value of trial")
+        self.assertNotIn("warning", self.run_sweep("--set", "troupe.rank_by={mean_of_last: 50}", out="mean"))
+        for trial in self.trials("mean"):
+            level, noise = trial["parameters"]["level"], random.Random(1)
+            self.assertAlmostEqual(trial["value"], sum([level * noise.gammavariate(level**-4, level**4) for _ in range(1234)][-50:]) / 50)
+        self.write("for step in range(200): print('loss:', 0.9 ** step + step / 1000)", {"level": [1]})
+        self.assertNotIn("warning", self.run_sweep(out="smooth"))
 
 
 if __name__ == "__main__":

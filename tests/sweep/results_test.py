@@ -43,6 +43,20 @@ class Results(SweepCase):
         self.write(REPEATED, {"model": ["fragile"]}, {"repeats": {"seed": [7, 8, 9]}})
         self.assertIn("no point has completed all of its 3 repeats", self.run_sweep(status=1))
 
+    def test_early_stopping_rejects_a_point_only_if_most_of_its_repeats_are_bad(self):
+        """Fold 2 is harder for all models, and "unlucky" is the best one although it starts badly on fold 0."""
+        script = """
+            level = {"first": 1, "bad": 2, "unlucky": 0.5}[given["model"]] + 10 * (given["fold"] == 2)
+            for epoch in range(1, 5):
+                print(f"epoch={epoch} loss={level + 9 * (given['model'] == 'unlucky' and given['fold'] == 0 and epoch == 1)}")
+            (files / "model").write_text("saved")
+        """
+        self.write(script, {"model": ["first", "bad", "unlucky"]}, {"repeats": {"fold": [0, 1, 2]}, "stopping": {"type": "asha", "max": 4}, "concurrency": 1, "keep": 1})
+        self.assertIn("mean of trials 7 to 9", self.run_sweep())
+        self.assertEqual(list(zip(self.column("state"), self.column("step"))), [("complete", 4)] * 3 + [("stopped", 1)] * 3 + [("complete", 4)] * 3)
+        self.assertEqual([self.saved(trial) for trial in (7, 8, 9)], ["saved"] * 3)
+        self.assertEqual([json.loads(line)["state"] for line in self.sweep("trials", "out", "--json").splitlines()], self.column("state"))
+
     def test_a_searcher_repeats_its_points_within_the_constraints(self):
         troupe = {"repeats": {"fold": [0, 1]}, "constraints": "low < high"}
         parameters = {"low": {"min": 0.0, "max": 1.0}, "high": {"min": 0.0, "max": 1.0}}

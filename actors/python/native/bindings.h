@@ -13,6 +13,7 @@ using PyGang = InSession<Gang>;
 
 void bind_references(nb::module_& module);
 void bind_callables(nb::module_& module);
+void bind_sweeps(nb::module_& module);
 void bind_groups(nb::module_& module);
 void bind_jobs(nb::module_& module);
 void bind_cluster(nb::module_& module);

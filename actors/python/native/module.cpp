@@ -120,6 +120,7 @@ NB_MODULE(_native, module) {
   bind_parts(module);
   bind_references(module);
   bind_host(module);
+  bind_sweeps(module);
   bind_groups(module);
   bind_callables(module);
   bind_jobs(module);

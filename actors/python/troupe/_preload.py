@@ -122,6 +122,13 @@ def for_functions(seen: dict[int, object]) -> str:
     return _heaviest(_used_by_functions)
 
 
+def for_trials(seen: dict[int, object]) -> str:
+    """Each trial has a new process, in which the first optimizer of PyTorch would spend seconds on importing its compiler."""
+    modules = for_functions(seen)
+    uses_optimizer = any(_module_of(value).startswith("torch.optim") or any("optim" in code.co_names for code in _code_of(value)) for value in seen.values())
+    return ",".join(filter(None, (modules, "torch._dynamo" if modules == "torch" and uses_optimizer else "", "troupe.tune")))
+
+
 def _uses_a_gpu() -> bool:
     if (torch := sys.modules.get("torch")) and torch.cuda.is_initialized():
         return True

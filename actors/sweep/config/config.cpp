@@ -32,6 +32,11 @@ std::int64_t Plan::max_steps() const {
   return has_max ? stopping.max : 0;
 }
 
+std::string Plan::describe_ranking() const {
+  if (averaged_reports > 1) return "mean of the last " + std::to_string(averaged_reports) + " values";
+  return ranks_by_last ? "last value" : "best value";
+}
+
 std::vector<double> Plan::losses(std::vector<double> values) const {
   for (std::size_t i = 0; i < values.size(); ++i)
     values[i] = (i == 0 ? metric : other_metrics[i - 1]).loss(values[i]);

@@ -42,8 +42,9 @@ struct Stopping {
   std::int64_t min = 0, max = 0;  // In steps, or 0 if not set.
   double eta = 3;                 // It is an integer except for bands.
   int brackets = 0;
-  bool strict = false;   // Bands judge the current value instead of the best so far.
-  bool promote = false;  // Trials pause at each rung, and the best ones resume later.
+  bool strict = false;           // Bands judge the current value instead of the best so far.
+  bool promote = false;          // Trials pause at each rung, and the best ones resume later.
+  std::uint32_t min_trials = 5;  // The median rule waits until so many trials are complete.
 };
 
 // The settings of population-based training.
@@ -52,6 +53,13 @@ struct PbtOptions {
   std::int64_t perturbation_interval = 1, max_steps = 0;
   double quantile_fraction = 0.25, resample_probability = 0.25;
   std::vector<bool> mutates;  // It has an element for each coordinate of the space.
+};
+
+// A parameter that is not searched. Successive points take the listed values in a fixed order.
+struct Sequence {
+  std::size_t parameter = 0;
+  std::vector<std::uint32_t> indexes;  // Into the parameter's values. They start over at their end.
+  std::uint64_t stride = 1;            // The number of points that get each of them.
 };
 
 struct Plan {
@@ -69,11 +77,14 @@ struct Plan {
   Metric metric;                      // A report of this metric is a step.
   std::vector<Metric> other_metrics;  // The other objectives of a multi-objective sweep.
   bool ranks_by_last = false;         // Otherwise, a trial's best value ranks it.
+  std::size_t averaged_reports = 1;   // The last value is the mean of so many reports.
   std::string metric_pattern;         // A regular expression that finds the metric in the output.
   std::string step_key;               // The logged or printed value that is the step, if the user names one.
   std::string searcher;               // grid, random, sobol, tpe, bayes, cma-es
   Stopping stopping;
   std::optional<PbtOptions> pbt;
+  bool is_tuner = false;  // A Tuner of the Python package runs the sweep.
+  std::vector<Sequence> sequences;
   std::uint64_t seed = 0;
   bool states_seed = false;
   std::uint32_t trials = 0;                     // 0 means no limit.
@@ -99,6 +110,8 @@ struct Plan {
   std::size_t repeat_of(std::uint32_t trial) const { return (trial - 1) % repeats.size(); }
   // Returns the step at which every trial is complete, or 0 if trials decide that themselves.
   std::int64_t max_steps() const;
+  // Returns "best value", "last value" or, for example, "mean of the last 5 values".
+  std::string describe_ranking() const;
   // Returns the note of a trial that has run out of time.
   std::string timeout_note() const {
     return "the trial exceeded trial_time (" + std::to_string(trial_time.count()) + "s)";
@@ -108,7 +121,7 @@ struct Plan {
   std::vector<double> losses(std::vector<double> values) const;
 };
 
-inline constexpr int kSweepVersion = 3;
+inline constexpr int kSweepVersion = 4;
 
 // Of the lines that a sweep's own program prints, `troupe sweep run` shows only those that start with this.
 inline constexpr const char* kWarningPrefix = "warning: ";

@@ -10,6 +10,7 @@
 #include "actors/sweep/config/read_parameters.h"
 #include "actors/sweep/config/read_repeats.h"
 #include "actors/sweep/config/read_schedule.h"
+#include "actors/sweep/config/read_tuner.h"
 #include "core/text/strings.h"
 
 namespace troupe::sweep {
@@ -135,11 +136,12 @@ std::vector<std::string> read_command(const Section& all, const std::string& pro
 }
 
 void read_own(const Section& from, Plan& to) {
-  from.expect({"searcher",       "stopping",       "seed",     "concurrency",    "retries",
-               "trial_time",     "time",           "cpus",     "gpus",           "memory",
-               "node",           "nodes",          "keep",     "wandb",          "functions",
-               "rank_by",        "metric_pattern", "step_key", "initial_trials", "pbt",
-               "finish_timeout", "grace_period",   "repeats",  "constraints"});
+  from.expect(
+      {"searcher",       "stopping", "seed",           "concurrency",  "retries",        "trial_time",
+       "time",           "cpus",     "gpus",           "memory",       "node",           "nodes",
+       "keep",           "wandb",    "functions",      "rank_by",      "metric_pattern", "step_key",
+       "initial_trials", "pbt",      "finish_timeout", "grace_period", "repeats",        "constraints"},
+      {"tuner"});
   if (from.has("searcher"))
     to.searcher = from.choice("searcher", {"random", "grid", "sobol", "tpe", "bayes", "cma-es"});
   if (from.has("stopping")) to.stopping = read_stopping(from);
@@ -182,8 +184,15 @@ void read_search_options(const Section& troupe, Plan& to) {
     to.trials = 0;
     to.ranks_by_last = true;
   }
+  if (troupe.has("tuner")) read_tuner(troupe.section("tuner", "tuner"), to);
   if (!troupe.has("rank_by")) return;
-  to.ranks_by_last = troupe.choice("rank_by", {"best", "last"}) == "last";
+  bool averages = troupe.node("rank_by").kind == YamlNode::Kind::map;
+  to.ranks_by_last = averages || troupe.choice("rank_by", {"best", "last"}) == "last";
+  if (averages) {
+    Section mean = troupe.section("rank_by", "rank_by");
+    mean.expect({"mean_of_last"});
+    to.averaged_reports = static_cast<std::size_t>(mean.integer("mean_of_last", 1, 1, 1000));
+  }
   if (!to.ranks_by_last && !to.other_metrics.empty())
     troupe.fail("rank_by must be last in a sweep with several metrics, got best", troupe.node("rank_by"));
 }

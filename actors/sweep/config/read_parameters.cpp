@@ -185,6 +185,7 @@ Distribution read_one(const Section& from, const std::string& parameter, Plan& p
       from.fail(fmt::format("min and max of int_uniform must be integers, got {} and {}", from.text("min"),
                             from.text("max")));
   }
+  if (plan.version >= 4 && (by_values || kind == Kind::uniform)) out.exact_bounds = {out.low, out.high};
   if (by_values) {
     if (out.low <= 0)
       from.fail(fmt::format("min of {} must be > 0, got {}", name, out.low), from.node("min"));

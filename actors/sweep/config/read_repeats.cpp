@@ -43,8 +43,13 @@ void read_repeats(const settings::Section& troupe, Plan& to) {
   }
   if (!to.has_repeats()) return;
   if (to.metric.name.empty()) troupe.fail("metric is missing; repeats requires a metric to average", given);
-  if (to.pbt || to.stopping.kind != Stopping::Kind::none || !to.other_metrics.empty())
-    troupe.fail("repeats cannot be combined with early stopping, pbt or several metrics", given);
+  if (to.pbt || !to.other_metrics.empty())
+    troupe.fail("repeats cannot be combined with pbt or several metrics", given);
+  if (to.stopping.kind == Stopping::Kind::hyperband || to.stopping.promote)
+    troupe.fail(
+        "repeats cannot be combined with early stopping that pauses trials; use median, or asha without "
+        "promote",
+        given);
   if (to.trials % to.repeats.size() != 0)
     troupe.fail(fmt::format("run_cap (--trials) counts every repeat, so it must be a multiple of {}, got {}",
                             to.repeats.size(), to.trials),

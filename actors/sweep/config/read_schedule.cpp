@@ -29,13 +29,14 @@ Stopping read_stopping(const Section& troupe) {
   if (plain.kind == YamlNode::Kind::scalar) plain.at("type") = troupe.node("stopping");
   Section from(plain, troupe.file(), "stopping");
   std::string kind = from.choice("type", {"none", "asha", "hyperband", "median"});
-  from.expect({"type", "min", "max", "eta", "promote"});
+  from.expect({"type", "min", "max", "eta", "promote", "min_trials"});
   if (kind == "asha") out.kind = Stopping::Kind::asha;
   if (kind == "hyperband") out.kind = Stopping::Kind::hyperband;
   if (kind == "median") out.kind = Stopping::Kind::median;
   out.min = from.integer("min", 1, 1, INT64_MAX);
   out.max = from.integer("max", 0, 1, INT64_MAX);
   out.eta = static_cast<double>(from.integer("eta", 3, 2, 1000));
+  out.min_trials = static_cast<std::uint32_t>(from.integer("min_trials", out.min_trials, 1, 1'000'000));
   out.promote = from.boolean("promote", false);
   if (out.max != 0 && out.max < out.min)
     from.fail(fmt::format("max must be >= min ({}), got {}", out.min, out.max), from.node("max"));

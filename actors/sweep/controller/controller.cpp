@@ -89,6 +89,7 @@ void SweepController::end(std::uint32_t trial, std::uint32_t attempt, Ending end
   write(record);
   state_->apply(record);
   curves_.end(trial);
+  if (std::string warning = noise_.end(*plan_, trial); !warning.empty()) announce(warning);
   unreviewed_.push_back(trial);
   for (std::uint32_t replaced : state_->last_replaced()) {
     unreviewed_.push_back(replaced);
@@ -114,6 +115,7 @@ void SweepController::take_reports(const Message& message) {
     if (!record) continue;
     write(*record);
     curves_.add(*plan_, *record);
+    noise_.add(*plan_, *record);
     if (!record->note.empty())
       announce(fmt::format("reading {} from {} (trial {})", plan_->metric.name, record->note, record->trial));
   }
@@ -170,7 +172,7 @@ Assignment SweepController::assign(std::uint32_t worker) {
   record->time = unix_seconds();
   write(*record);
   state_->apply(*record);
-  if (state_->repeats_combinations())
+  if (state_->repeats_combinations() && !plan_->is_tuner)
     announce(
         "every combination of the parameters was tried, so further trials repeat them; set run_cap, or use "
         "method: grid");

@@ -15,6 +15,7 @@
 #include "actors/sweep/controller/status_publisher.h"
 #include "actors/sweep/controller/trial_clock.h"
 #include "actors/sweep/controller/view.h"
+#include "actors/sweep/metrics/noise_check.h"
 #include "actors/sweep/state/sweep_state.h"
 #include "actors/sweep/storage/code_files.h"
 #include "actors/sweep/storage/results.h"
@@ -86,6 +87,7 @@ class SweepController {
   std::unique_ptr<Results> results_;
   std::map<std::uint32_t, Active> active_;  // By worker.
   Curves curves_;
+  NoiseCheck noise_;
   std::unique_ptr<StatusPublisher> status_publisher_;
   std::unique_ptr<TrialFiles> files_;
   std::unique_ptr<CodeFiles> code_;        // It is null if another program runs the trials.

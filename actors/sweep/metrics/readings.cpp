@@ -118,6 +118,7 @@ void note_index(std::string_view name, double value, Readings& to) {
       word.ends_with("step") || word.ends_with("steps") ||
       text::is_one_of(word, {"round", "episode", "ep", "epoch", "epochs", "it", "iter", "iteration", "update",
                              "updates", "generation", "gen", "t", "time", "elapsed", "samples", "tokens"});
+  if (is_progress && to.source == Source::none) to.shows_progress = true;
   if (!is_progress && to.source == Source::none && to.indexes.size() < kMaxShape) to.indexes += label;
 }
 
@@ -178,11 +179,16 @@ void read_field(const Plan& plan, const Field& field, bool lists_settings, Readi
   bool has_point = field.value.substr(0, field.value.find(' ')).find(".0") != std::string_view::npos;
   if (*position == std::floor(*position) && !has_point && !lists_settings)
     note_index(field.name, *position, to);
-  // Other words before a colon are prose.
-  bool is_assignment = field.separator == '=' || (field.separator == ':' && field.is_quoted);
-  if (value && is_assignment && !lists_settings && !plan.space.has(field.name) &&
-      !plan.is_objective(field.name))
-    add_other(plan, to, std::string(field.name), *value);
+  if (!value || field.separator == ' ' || lists_settings || plan.space.has(field.name) ||
+      plan.is_objective(field.name))
+    return;
+  std::string name(field.name);
+  if (field.separator == '=' || field.is_quoted) return add_other(plan, to, name, *value);
+  if (is_phase(field.qualifier) || is_other_statistic(field.qualifier)) name = field.qualifier + " " + name;
+  bool is_title_of_bar = field.value.substr(0, field.value.find(' ')).find("%|") != std::string_view::npos;
+  bool is_end_of_metric = plan.metric.name.ends_with(" " + name);
+  if (to.labeled.size() < kMaxReadings && !is_title_of_bar && !is_end_of_metric && !plan.is_objective(name))
+    to.labeled.emplace_back(name, *value);
 }
 
 // Returns whether the text starts like "[ 10/50]".
@@ -379,6 +385,8 @@ Readings read_text(const Plan& plan, std::string_view line) {
     if (call_depth == 0 && !field.name.empty() && !is_digit(field.name[0]))
       read_field(plan, field, lists_settings || is_flag, out);
   }
+  if (out.source > Source::echo || out.counter)
+    for (const auto& [name, value] : out.labeled) add_other(plan, out, name, value);
   // "Epoch 3" is a step in the line of the metric, and otherwise possibly a heading above many reports.
   if (out.source != Source::none && out.counter && out.counter->priority == 2) out.counter->is_step = true;
   return out;
@@ -404,6 +412,7 @@ std::optional<Readings> read_json(const Plan& plan, std::string_view line, Sourc
     out.failure = text_field(object, "_failure");
     out.event_file = text_field(object, "_tensorboard");
     out.announces_logger = object.contains("_logger");
+    if (object.contains("_returned")) source = Source::returned;
     if (object.contains("_rank")) source = Source::other_rank;
     if (std::string run = text_field(object, "_run"); !run.empty()) {
       source = Source::other_run;

@@ -30,7 +30,9 @@ struct Readings {
   Metrics rivals;
   std::string run;      // A label such as "fold 2".
   std::string indexes;  // The integers before the metric that do not measure progress, such as "class 3".
-  bool may_be_prose = false;  // As in "loss 3 times".
+  bool shows_progress = false;  // An integer before the metric does, such as "episode 3".
+  Metrics labeled;              // The values after a colon, which are prose in most lines.
+  bool may_be_prose = false;    // As in "loss 3 times".
 
   // These are the fields that Troupe's Python hooks write.
   std::string origin, notice, failure, event_file;

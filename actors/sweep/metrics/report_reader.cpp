@@ -143,12 +143,16 @@ void ReportReader::take_printed(const Readings& readings, std::string_view line)
   }
   if (!readings.run.empty()) run_ = readings.run;
   if (readings.source == Source::none && readings.counter) header_of_rivals_ = header_ = readings.counter;
+  if (readings.source == Source::none) rivals_.headings().add_text(line);
   if (readings.source == Source::none && readings.rivals.empty()) return;
   std::string origin = fmt::format("the output line \"{}\"", excerpt(line));
   for (const auto& [shape, value] : readings.rivals) rivals_.add({Source::none, shape, value, origin});
   if (readings.source == Source::none) return;
   rivals_.add({readings.source, readings.shape, named_or(readings.metrics, plan_.metric.name, NAN), origin,
                readings.counter ? readings.counter : header_of_rivals_, run_, readings.indexes, true});
+  if (readings.source != Source::echo)
+    rivals_.headings().add_reading({named_or(readings.metrics, plan_.metric.name, NAN), origin},
+                                   readings.shows_progress || readings.counter || header_of_rivals_);
   printed_.note_report();
   offer(readings, readings.source, origin);
 }
@@ -258,7 +262,7 @@ Report ReportReader::other_metrics(Source source) const {
 }
 
 bool ReportReader::holds_back(Source source) const {
-  if (source == Source::echo) return true;
+  if (source <= Source::returned) return true;
   if (source == active_ || source == attempt_.usual_source) return false;
   return source == Source::other_rank || source == Source::other_run || source < attempt_.usual_source ||
          source < announced_;
@@ -297,7 +301,7 @@ void ReportReader::end(bool exited_normally) {
   // A trial that skipped the call with which the others log the metric has printed some other quantity.
   Source usual = attempt_.usual_source;
   bool is_misleading = chosen != active_ && chosen < usual &&
-                       (chosen == Source::echo || (is_printed(chosen) && !is_printed(usual)));
+                       (chosen <= Source::returned || (is_printed(chosen) && !is_printed(usual)));
   if (is_misleading) {
     callbacks_.on_notice(
         fmt::format("ignoring the {} that a trial printed, because other trials report it in another way",

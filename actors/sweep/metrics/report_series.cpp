@@ -70,8 +70,12 @@ bool ReportSeries::add(Report report, double value, std::optional<Counter> count
   bool is_kept = is_due(report, value);
   bool is_best = std::isfinite(value) && plan_.metric.loss(value) < best_loss_;
   if (is_best) best_loss_ = plan_.metric.loss(value);
-  thinned_last_.reset();
-  (is_best ? thinned_best_ : thinned_last_) = std::move(report);
+  thinned_last_.emplace_back(std::move(report), is_best);
+  if (thinned_last_.size() > plan_.averaged_reports) {
+    if (thinned_last_.front().second) thinned_best_ = std::move(thinned_last_.front().first);
+    thinned_last_.pop_front();
+  }
+  if (is_best) thinned_best_.reset();
   if (is_kept) keep_thinned();
   return is_kept;
 }
@@ -89,8 +93,8 @@ void ReportSeries::finish() {
 }
 
 void ReportSeries::keep_thinned() {
-  for (std::optional<Report>* thinned : {&thinned_best_, &thinned_last_})
-    if (auto report = std::exchange(*thinned, {})) kept_.push_back(std::move(*report));
+  if (auto best = std::exchange(thinned_best_, {})) kept_.push_back(std::move(*best));
+  for (auto& last : std::exchange(thinned_last_, {})) kept_.push_back(std::move(last.first));
 }
 
 }  // namespace troupe::sweep

@@ -1,9 +1,10 @@
 // Numbers the reports from one source in one attempt of a trial, and thins them when there are very many. The
-// best and the last report are never dropped.
+// best report, and the last ones that rank the trial, are never dropped.
 //
 // It is pure. The reader of a trial's reports owns it, and one thread at a time may use it.
 #pragma once
 
+#include <deque>
 #include <optional>
 #include <vector>
 
@@ -47,7 +48,8 @@ class ReportSeries {
   bool is_undecided_ = false;
   std::optional<double> label_, previous_label_;
   double value_ = 0, best_loss_ = HUGE_VAL;
-  std::optional<Report> thinned_best_, thinned_last_;
+  std::optional<Report> thinned_best_;
+  std::deque<std::pair<Report, bool>> thinned_last_;  // Each tells whether it was the best so far.
   std::vector<Report> kept_;
 };
 

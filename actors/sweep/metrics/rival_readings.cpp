@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 
 namespace troupe::sweep {
 namespace {
@@ -17,6 +18,17 @@ Source family_of(Source source) {
 }
 
 bool is_same_number(double a, double b) { return a == b || (std::isnan(a) && std::isnan(b)); }
+
+// A program may print the same result twice, once with fewer digits.
+bool are_equal_but_for_rounding(double a, double b) {
+  constexpr double kMaxRoundingError = 1e-3;
+  if (!(std::abs(a - b) <= kMaxRoundingError * std::abs(a))) return is_same_number(a, b);
+  for (int digits = 1; digits <= std::numeric_limits<double>::digits10; ++digits) {
+    auto rounded = [&](double value) { return read_number(fmt::format("{:.{}g}", value, digits)); };
+    if (rounded(a) == b || rounded(b) == a) return true;
+  }
+  return a == b;
+}
 
 }  // namespace
 
@@ -57,24 +69,42 @@ bool RivalReadings::has_kind(Source source, const std::string& shape) const {
       kinds_, [&](const Kind& kind) { return kind.last.source == source && kind.last.shape == shape; });
 }
 
+bool RivalReadings::was_reported(double value, Source source) const {
+  return std::ranges::any_of(kinds_, [&](const Kind& kind) {
+    return kind.last.source == source && (are_equal_but_for_rounding(kind.last.value, value) ||
+                                          are_equal_but_for_rounding(kind.best.value, value));
+  });
+}
+
 std::string RivalReadings::warning(Source chosen) const {
   if (chosen == Source::none || chosen == Source::pattern) return {};
   std::vector<const Occurrence*> shown;
   for (const Kind& kind : kinds_) {
-    if (family_of(kind.last.source) != family_of(chosen)) continue;
+    bool is_unused_result = kind.last.source == Source::returned && chosen != Source::returned;
+    if (is_unused_result ? was_reported(kind.last.value, chosen)
+                         : family_of(kind.last.source) != family_of(chosen))
+      continue;
     const Occurrence& result = plan_.ranks_by_last ? kind.last : kind.best;
     shown.push_back(&result);
     if (!kind.of_other_run) continue;
     if (!is_same_number(kind.of_other_run->value, result.value)) shown.push_back(&*kind.of_other_run);
     if (!is_same_number(kind.last.value, result.value)) shown.push_back(&kind.last);
   }
-  auto differs = [&](const Occurrence* one) { return !is_same_number(one->value, shown.front()->value); };
+  std::vector<Occurrence> sections;
+  if (shown.size() == 1 && is_printed(chosen)) {
+    for (const auto& [value, origin] : headings_.divided()) sections.push_back({chosen, {}, value, origin});
+    for (const Occurrence& section : sections)
+      if (section.value != shown.front()->value) shown.push_back(&section);
+  }
+  auto differs = [&](const Occurrence* one) {
+    return !are_equal_but_for_rounding(one->value, shown.front()->value);
+  };
   if (std::ranges::none_of(shown, differs)) return {};
   std::string text = fmt::format(
-      "{}{} occurs in different kinds of {}, and a trial's result is the {} of these values; if they do not "
+      "{}{} occurs in different kinds of {}, and a trial's result is the {} among them all; if they do not "
       "measure the same thing, give the intended one a name of its own{}",
       kWarningPrefix, plan_.metric.name, is_printed(chosen) ? "lines, places or runs" : "calls or runs",
-      plan_.ranks_by_last ? "last" : "best",
+      plan_.describe_ranking(),
       is_printed(chosen) ? ", or set troupe.metric_pattern or troupe.step_key" : "");
   for (const Occurrence* one : shown)
     text += fmt::format("\n  {}{} from {}", show_number(one->value),

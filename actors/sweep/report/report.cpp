@@ -186,7 +186,7 @@ std::string report_page(const std::string& directory, const std::vector<std::uin
   }
   Json data = {{"title", plan.name.empty() ? directory : plan.name},
                {"total", state.trials().size()},
-               {"rank_by", plan.ranks_by_last ? "last" : "best"},
+               {"rank_by", plan.describe_ranking()},
                {"repeats", plan.repeats.size()},
                {"changed_code", state.code().changed},
                {"compared", compared},

@@ -3,6 +3,7 @@
 // success (Gelbart, Snoek, Adams: Bayesian optimization with unknown constraints, 2014).
 #include <algorithm>
 #include <cmath>
+#include <deque>
 #include <map>
 #include <set>
 
@@ -17,6 +18,19 @@ namespace {
 constexpr std::size_t kMaxBest = 100, kMaxNew = 100, kMaxRunning = 100;
 constexpr std::size_t kMinResults = 3, kPromising = 3;
 constexpr std::size_t kMaxSobolDimensions = 1000;
+
+constexpr std::size_t kBranchSamples = 256;
+constexpr std::ptrdiff_t kTrialsPerCoordinate = 6;  // With so many, a branch has had its chance.
+
+// The part of a conditional space in which a coordinate is active, or inactive. Without one, it is all of it.
+struct Branch {
+  std::optional<std::size_t> coordinate;
+  bool is_active = true;
+
+  bool contains(const std::vector<bool>& active) const {
+    return !coordinate || active[*coordinate] == is_active;
+  }
+};
 
 struct Observations {
   GaussianProcess::Points succeeded, failed;
@@ -99,8 +113,9 @@ class Surrogate {
 
 class BayesSearcher final : public Searcher {
  public:
-  BayesSearcher(std::vector<Dimension> dimensions, std::uint64_t seed)
+  BayesSearcher(std::vector<Dimension> dimensions, std::uint64_t seed, Activity activity)
       : dimensions_(std::move(dimensions)),
+        activity_(std::move(activity)),
         seed_(seed),
         startup_(std::clamp<std::size_t>(2 * dimensions_.size(), 5, 10)),
         first_(dimensions_.size() <= kMaxSobolDimensions ? sobol_searcher(dimensions_.size(), seed)
@@ -110,21 +125,16 @@ class BayesSearcher final : public Searcher {
 
   std::optional<Point> suggest(std::uint32_t number) override {
     if (is_sampling() || dimensions_.empty()) return first_->suggest(number);
-    Observations known = observations();
-    if (!fit_) fit_.emplace(dimensions_, to_fit_);
-    GaussianProcess::Points running;
-    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it)
-      running.push_back(&trials_.at(*it).at);
-    Surrogate surrogate(dimensions_, known, *fit_, running);
-    Acquisition acquisition{dimensions_, std::bind_front(&Surrogate::scores, &surrogate),
-                            [this](const Point& at) { return passes(at); }, promising(), known.finished()};
-    acquisition.known.insert(acquisition.known.end(), running.begin(), running.end());
     Random random(seed_, number);
-    return highest_point(acquisition, random);
+    if (std::optional<Point> at = activity_ ? explore_other_branch(number, random) : std::nullopt) return at;
+    if (!fit_) fit_.emplace(dimensions_, to_fit_);
+    return most_promising({}, observations({}), *fit_, random);
   }
 
   void began(std::uint32_t number, const Point& at) override {
-    if (trials_.try_emplace(number, Trial{at}).second) running_.insert(number);
+    if (trials_.try_emplace(number, Trial{masked(at), activity_ ? activity_(at) : std::vector<bool>()})
+            .second)
+      running_.insert(number);
   }
 
   void measured(std::uint32_t number, const std::vector<double>& losses) override {
@@ -147,37 +157,96 @@ class BayesSearcher final : public Searcher {
     if (!is_due || !has_enough_results()) return;
     // The fit uses the data known now rather than in suggest(), which a restored sweep does not repeat.
     next_fit_ = finished + std::max<std::size_t>(finished / 20, 1);
-    to_fit_ = observations();
+    to_fit_ = observations({});
     fit_.reset();
   }
 
  private:
   struct Trial {
     Point at;
-    double loss = NAN;  // With several objectives, the Pareto rank. It is finite for a success.
+    std::vector<bool> active;  // It is empty unless the space is conditional.
+    double loss = NAN;         // With several objectives, the Pareto rank. It is finite for a success.
     std::vector<double> objectives = {};
   };
 
   bool has_enough_results() const { return by_loss_.size() >= kMinResults; }
 
+  // Inactive coordinates get a fixed value, so that the process does not explain any loss by them.
+  Point masked(Point at) const {
+    std::vector<bool> active = activity_ ? activity_(at) : std::vector<bool>();
+    for (std::size_t j = 0; j < active.size(); ++j)
+      if (!active[j]) at[j] = 0.5;
+    return at;
+  }
+
+  bool is_wanted(const Branch& branch, const Point& at) const {
+    return (!branch.coordinate || branch.contains(activity_(at))) && passes(at);
+  }
+
+  Point most_promising(const Branch& branch, const Observations& known, const Fit& fit,
+                       Random& random) const {
+    GaussianProcess::Points running;
+    for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it)
+      if (const Trial& trial = trials_.at(*it); branch.contains(trial.active)) running.push_back(&trial.at);
+    Surrogate surrogate(dimensions_, known, fit, running);
+    auto score = [&](GaussianProcess::Points points) {
+      std::deque<Point> copies;
+      if (activity_)
+        for (const Point*& at : points) at = &copies.emplace_back(masked(*at));
+      return surrogate.scores(points);
+    };
+    Acquisition acquisition{dimensions_, score, [&](const Point& at) { return is_wanted(branch, at); },
+                            promising(branch), known.finished()};
+    acquisition.known.insert(acquisition.known.end(), running.begin(), running.end());
+    return highest_point(acquisition, random);
+  }
+
+  // A branch whose good values lie in a small region looks bad until it has been optimized by itself, and one
+  // process for the whole space would never return to it. So some trials optimize the branch with the fewest
+  // trials among those without the best trial: every second one at first, and later every fifth.
+  std::optional<Point> explore_other_branch(std::uint32_t number, Random& random) const {
+    const std::vector<bool>& best = trials_.at(by_loss_.begin()->second).active;
+    std::vector<Point> samples(kBranchSamples, Point(dimensions_.size()));
+    for (Point& at : samples) std::ranges::generate(at, [&] { return random.uniform(); });
+    Branch chosen;
+    const Point* sample = nullptr;
+    std::ptrdiff_t fewest = PTRDIFF_MAX;
+    for (std::size_t j = 0; j < best.size(); ++j) {
+      Branch branch{j, !best[j]};
+      auto count =
+          std::ranges::count_if(trials_, [&](const auto& one) { return branch.contains(one.second.active); });
+      auto found = std::ranges::find_if(samples, [&](const Point& at) { return is_wanted(branch, at); });
+      if (count >= fewest || found == samples.end()) continue;
+      chosen = branch;
+      sample = &*found;
+      fewest = count;
+    }
+    if (sample == nullptr) return {};
+    bool is_young = fewest < kTrialsPerCoordinate * std::ranges::count(activity_(*sample), true);
+    if (number % (is_young ? 2 : 5) != 0) return {};
+    Observations known = observations(chosen);
+    if (known.succeeded.size() < kMinResults) return *sample;
+    return most_promising(chosen, known, Fit(dimensions_, known), random);
+  }
+
   // Returns the best trials, and all that tie for the first place, such as the Pareto front.
-  GaussianProcess::Points promising() const {
+  GaussianProcess::Points promising(const Branch& branch) const {
     GaussianProcess::Points points;
     for (const auto& [loss, number] : by_loss_) {
       if (points.size() >= (loss == by_loss_.begin()->first ? kMaxBest : kPromising)) break;
-      points.push_back(&trials_.at(number).at);
+      if (const Trial& trial = trials_.at(number); branch.contains(trial.active)) points.push_back(&trial.at);
     }
     return points;
   }
 
   // Returns the best and the newest trials.
-  Observations observations() const {
+  Observations observations(const Branch& branch) const {
     std::set<std::uint32_t> chosen;
     for (auto it = by_loss_.begin(); it != by_loss_.end() && chosen.size() < kMaxBest; ++it)
-      chosen.insert(it->second);
+      if (branch.contains(trials_.at(it->second).active)) chosen.insert(it->second);
     std::size_t max = chosen.size() + kMaxNew;
     for (auto it = trials_.rbegin(); it != trials_.rend() && chosen.size() < max; ++it)
-      if (!running_.contains(it->first)) chosen.insert(it->first);
+      if (!running_.contains(it->first) && branch.contains(it->second.active)) chosen.insert(it->first);
     Observations out;
     for (std::uint32_t number : chosen) {
       const Trial& trial = trials_.at(number);
@@ -191,6 +260,7 @@ class BayesSearcher final : public Searcher {
   }
 
   std::vector<Dimension> dimensions_;
+  Activity activity_;
   std::uint64_t seed_;
   std::size_t startup_;
   std::unique_ptr<Searcher> first_;
@@ -206,7 +276,12 @@ class BayesSearcher final : public Searcher {
 }  // namespace
 
 std::unique_ptr<Searcher> bayes_searcher(std::vector<Dimension> dimensions, std::uint64_t seed) {
-  return std::make_unique<BayesSearcher>(std::move(dimensions), seed);
+  return conditional_bayes_searcher(std::move(dimensions), seed, {});
+}
+
+std::unique_ptr<Searcher> conditional_bayes_searcher(std::vector<Dimension> dimensions, std::uint64_t seed,
+                                                     Activity activity) {
+  return std::make_unique<BayesSearcher>(std::move(dimensions), seed, std::move(activity));
 }
 
 }  // namespace troupe::sweep

@@ -60,6 +60,11 @@ std::unique_ptr<Searcher> sobol_searcher(std::size_t dimensions, std::uint64_t s
 std::unique_ptr<Searcher> tpe_searcher(std::vector<Dimension> dimensions, std::uint64_t seed);
 // Gaussian process with expected improvement.
 std::unique_ptr<Searcher> bayes_searcher(std::vector<Dimension> dimensions, std::uint64_t seed);
+// The same for a conditional space, in which `activity` returns whether each coordinate of a point has an
+// effect.
+using Activity = std::function<std::vector<bool>(const Point&)>;
+std::unique_ptr<Searcher> conditional_bayes_searcher(std::vector<Dimension> dimensions, std::uint64_t seed,
+                                                     Activity activity);
 std::unique_ptr<Searcher> cma_es_searcher(std::vector<Dimension> dimensions, std::uint64_t seed);
 
 }  // namespace troupe::sweep

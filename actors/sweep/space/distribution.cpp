@@ -202,6 +202,11 @@ Value Distribution::value(double at) const {
   if (kind == Kind::int_uniform)
     return static_cast<std::int64_t>(low) + static_cast<std::int64_t>(part(at, count(*this)));
   double value = raw(*this, at);
+  for (double bound : exact_bounds) {
+    constexpr double kRoundingError = 1e-14;
+    if (std::abs(value - bound) <= kRoundingError * std::abs(is_logarithmic() ? bound : high - low))
+      value = bound;
+  }
   if (q <= 0) return value;
   if (rounds_within_bounds && has_bounds()) {
     auto [first, last] = outer_multiples(*this);

@@ -32,6 +32,9 @@ struct Distribution {
   std::vector<double> probabilities;  // If it is empty, all values are equally likely.
   // Rounding never leaves the bounds, and a grid starts at the minimum. It is false in sweeps of version 1.
   bool rounds_within_bounds = true;
+  // A value that only rounding errors tell from one of these is that bound. Sweeps before version 4 have
+  // none.
+  std::vector<double> exact_bounds;
 
   // Returns why the distribution is invalid, or an empty string.
   std::string fault() const;

@@ -152,6 +152,17 @@ bool Space::is_active(const Parameter& one, const Point& at) const {
   });
 }
 
+bool Space::has_conditions() const {
+  return std::ranges::any_of(parameters_, [](const Parameter& one) { return !one.conditions.empty(); });
+}
+
+std::vector<bool> Space::active_coordinates(const Point& at) const {
+  std::vector<bool> out;
+  for (const Parameter& one : parameters_)
+    if (varies(one)) out.push_back(is_active(one, at));
+  return out;
+}
+
 Parameters Space::values(const Point& at) const {
   Parameters out;
   out.reserve(parameters_.size());
@@ -188,6 +199,12 @@ bool Space::move_to(Point& at, std::size_t index, const Value& wanted) const {
 void Space::move_to(Point& at, const Parameters& values) const {
   for (const auto& [parameter, wanted] : values)
     if (auto index = find(parameter)) move_to(at, *index, wanted);
+}
+
+void Space::move_to_listed(Point& at, std::size_t index, std::uint32_t position) const {
+  const Parameter& one = parameters_[index];
+  if (varies(one))
+    at.at(one.coordinate) = (position + 0.5) / static_cast<double>(one.distribution.values.size());
 }
 
 std::string Space::wandb_json(const Parameters& parameters) const {

@@ -51,6 +51,9 @@ class Space {
   bool values_meet_constraints(const Parameters& parameters) const;
   // Returns whether the point meets the constraints, and has no value whose probability is 0.
   bool allows(const Point& at) const;
+  bool has_conditions() const;
+  // Returns, for each coordinate, whether the conditions of its parameter hold.
+  std::vector<bool> active_coordinates(const Point& at) const;
   // Returns the parameters whose conditions hold.
   Parameters values(const Point& at) const;
   // Returns the same number for all points that give a trial the same parameters.
@@ -58,6 +61,8 @@ class Space {
   // Moves `at` to the given value of a parameter. Returns false if the parameter cannot have that value.
   bool move_to(Point& at, std::size_t index, const Value& value) const;
   void move_to(Point& at, const Parameters& values) const;
+  // Moves `at` to the value at a position in the parameter's list of values.
+  void move_to_listed(Point& at, std::size_t index, std::uint32_t position) const;
   // Returns the JSON that Weights & Biases would pass: only nested `parameters` are nested, not dotted names.
   std::string wandb_json(const Parameters& parameters) const;
 

@@ -14,7 +14,9 @@ constexpr std::size_t kMaxDraws = 10'000'000;
 }  // namespace
 
 Proposer::Proposer(const Plan& plan)
-    : plan_(plan), searcher_(make_searcher(plan)), avoids_repeats_(plan.space.can_repeat() || learns(plan)) {
+    : plan_(plan),
+      searcher_(make_searcher(plan)),
+      avoids_repeats_((plan.space.can_repeat() && plan.sequences.empty()) || learns(plan)) {
   searcher_->prefer([this](const Point& at) { return is_wanted(plan_.space.settle(at, false)); });
 }
 
@@ -31,7 +33,10 @@ std::optional<Point> Proposer::propose(std::uint32_t point) {
     at = space.settle(std::move(*at), searcher_->is_sampling());
     if (!is_wanted(*at)) at = wanted_near(*at, random);
   }
-  if (!at || point > plan_.initial_trials.size()) return at;
+  if (!at) return {};
+  for (const auto& [parameter, indexes, stride] : plan_.sequences)
+    space.move_to_listed(*at, parameter, indexes[(point - 1) / stride % indexes.size()]);
+  if (point > plan_.initial_trials.size()) return at;
   for (std::size_t draw = 0; draw < kMaxDraws; ++draw, at = space.sample(random))
     if (plan_.move_to_initial_trial(*at, point)) return at;
   return {};

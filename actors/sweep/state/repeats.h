@@ -13,6 +13,8 @@ namespace troupe::sweep {
 struct Repeats {
   std::span<const TrialState> trials;  // Those that have started.
   bool have_ended = false;             // All of them have started and ended.
+  bool is_outvoted = false;            // More than half of them were stopped.
+  double estimate = NAN;               // For the searcher: the mean, if all are complete or stopped.
   // These are NaN unless all trials are complete. A mean of the survivors would favor fragile points.
   double mean = NAN, standard_error = NAN;
 };

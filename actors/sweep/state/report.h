@@ -18,6 +18,7 @@ using Metrics = std::vector<std::pair<std::string, double>>;
 enum class Source : std::uint8_t {
   none = 0,
   echo = 10,          // The value of a parameter that has the metric's name.
+  returned = 15,      // The result of a Hydra function, which has no name.
   progress_bar = 20,  // A line that is redrawn with carriage returns.
   training = 30,      // "Train accuracy: 0.99" for the metric accuracy.
   loose = 40,         // "loss 0.25", or "val loss=0.25" for the metric loss.

@@ -161,6 +161,7 @@ void SweepState::start(const Record& record) {
     trial.has_metric = false;
     trial.best = NAN;
     trial.last = NAN;
+    trial.recent = NAN;
   }
   if (population_) {
     if (trial.status != TrialStatus::waiting) population_->started();

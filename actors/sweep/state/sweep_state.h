@@ -95,6 +95,7 @@ class SweepState {
   std::string missing_objective(const TrialState& trial) const;
   void retry_or_fail(TrialState& trial, Ending ending);
   void conclude(TrialState& trial, TrialStatus status);
+  void resume_stopped_repeats(const TrialState& trial);
   void count_source(const TrialState& trial);
   void notify_searcher(const TrialState& trial);
   void notify_population(TrialState& trial);

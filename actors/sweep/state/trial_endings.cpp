@@ -83,7 +83,7 @@ void SweepState::retry_or_fail(TrialState& trial, Ending ending) {
   rule_->failed(trial.number);
   conclude(trial, ending == Ending::timed_out ? TrialStatus::timed_out : TrialStatus::failed);
   notify_population(trial);
-  if (has_result_) return;
+  if (has_result_ || (plan_.is_tuner && run_cap_ != 0)) return;  // As in Ray Tune, all its samples run.
   bool ends_point = !plan_.has_repeats() || repeats(trial).have_ended;
   if (ends_point && ++early_failures_ == kMaxEarlyFailures)
     first_wave_ = static_cast<std::uint32_t>(trials_.size());
@@ -106,6 +106,7 @@ void SweepState::conclude(TrialState& trial, TrialStatus status) {
     }
   }
   stand(trial, status);
+  if (plan_.has_repeats()) resume_stopped_repeats(trial);
   bool is_void = status == TrialStatus::failed || status == TrialStatus::diverged;
   rank(trial, is_void ? NAN : ranking_value(trial));
   has_result_ = has_result_ ||
@@ -130,6 +131,23 @@ void SweepState::conclude(TrialState& trial, TrialStatus status) {
   }
 }
 
+// A point that early stopping has not rejected needs the results of all its repeats.
+void SweepState::resume_stopped_repeats(const TrialState& trial) {
+  Repeats point = repeats(trial);
+  auto may_complete = [](const TrialState& one) {
+    return one.status == TrialStatus::complete || (one.status == TrialStatus::stopped && !one.is_exempt);
+  };
+  if (plan_.stopping.kind == Stopping::Kind::none || !closed_.empty() || !point.have_ended ||
+      point.is_outvoted || !std::ranges::all_of(point.trials, may_complete))
+    return;
+  for (const TrialState& one : point.trials) {
+    if (one.status != TrialStatus::stopped) continue;
+    trials_[one.number - 1].is_exempt = true;
+    stand(trials_[one.number - 1], TrialStatus::waiting);
+    again_.push_back(one.number);
+  }
+}
+
 void SweepState::count_source(const TrialState& trial) {
   Source source = histories_[trial.number].source;
   // Version 1 did not record sources, so its reports look as if they were logged.
@@ -142,8 +160,8 @@ void SweepState::notify_searcher(const TrialState& trial) {
   if (plan_.metric.name.empty())
     return proposer_.ended(trial.number, trial.status == TrialStatus::complete ? 0 : NAN);
   if (plan_.has_repeats()) {
-    if (repeats(trial).have_ended)
-      proposer_.ended(plan_.point_of(trial.number), plan_.metric.loss(trial.value));
+    if (Repeats point = repeats(trial); point.have_ended)
+      proposer_.ended(plan_.point_of(trial.number), plan_.metric.loss(point.estimate));
     return;
   }
   if (plan_.other_metrics.empty()) {
@@ -162,7 +180,7 @@ void SweepState::notify_searcher(const TrialState& trial) {
 void SweepState::notify_population(TrialState& trial) {
   if (!population_) return;
   if (trial.status == TrialStatus::paused) {
-    last_replaced_ = population_->paused(trial.number, plan_.metric.loss(trial.last), trial.at);
+    last_replaced_ = population_->paused(trial.number, plan_.metric.loss(trial.recent), trial.at);
   } else {
     last_replaced_ = trial.status == TrialStatus::complete ? population_->completed() : population_->failed();
   }

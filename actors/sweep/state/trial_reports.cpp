@@ -103,10 +103,10 @@ void SweepState::store_best_metrics(TrialState& trial, const Record& record, boo
 Verdict SweepState::decide(const TrialState& trial, TrialHistory& history) {
   Verdict verdict = Verdict::go_on;
   // A trial that runs again repeats steps that the rule has seen.
-  if (trial.step > history.judged_step) {
+  if (trial.step > history.judged_step && !trial.is_exempt) {
     history.judged_step = trial.step;
     verdict = rule_->reported(trial.number, trial.step,
-                              std::isfinite(trial.last) ? plan_.metric.loss(trial.last) : HUGE_VAL);
+                              std::isfinite(trial.last) ? plan_.metric.loss(trial.recent) : HUGE_VAL);
   }
   if (verdict == Verdict::pause) return verdict;
   for (std::int64_t last : {plan_.max_steps(), history.final_step, population_ ? trial.until : 0})
@@ -114,7 +114,7 @@ Verdict SweepState::decide(const TrialState& trial, TrialHistory& history) {
   if (trial.number == target_trial_) return Verdict::go_on;
   // The trial that would win the sweep must not be terminated before it has saved its model.
   if (best() == &trial && !plan_.command.empty()) verdict = Verdict::go_on;
-  if (!closed_.empty()) verdict = Verdict::stop;
+  if (!closed_.empty() || (plan_.has_repeats() && repeats(trial).is_outvoted)) verdict = Verdict::stop;
   // Stopping a program at its own last step would only cost it its model. A function saves after report()
   // anyway.
   if (verdict == Verdict::stop && trial.step == full_length_ && !plan_.command.empty())
@@ -136,7 +136,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
     trial.metrics.clear();  // They belong to an earlier attempt.
   store_metrics(trial, record.metrics);
   store_best_metrics(trial, record, true);
-  if (history.add(trial, plan_.metric, {record.step, {}, record.label, record.metric_source}, *value))
+  if (history.add(trial, plan_, {record.step, {}, record.label, record.metric_source}, *value))
     store_best_metrics(trial, record, false);
   source_counts_.try_emplace(record.metric_source, 0);
   rank(trial, ranking_value(trial));

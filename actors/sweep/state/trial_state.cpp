@@ -8,12 +8,18 @@ const char* to_string(TrialStatus status) {
   return kNames[static_cast<int>(status)];
 }
 
-bool TrialHistory::add(TrialState& trial, const Metric& metric, const Report& report, double value) {
+bool TrialHistory::add(TrialState& trial, const Plan& plan, const Report& report, double value) {
+  const Metric& metric = plan.metric;
+  auto forget_after = [&](std::int64_t step) {
+    auto is_later = [&](const auto& one) { return one.first > step; };
+    std::erase_if(improvements, is_later);
+    std::erase_if(latest, is_later);
+  };
   if (has_reported && report.source > source) {
-    std::erase_if(improvements, [&](const auto& one) { return one.first > progress.checkpoint.step; });
+    forget_after(progress.checkpoint.step);
     judged_step = progress.checkpoint.step;
   } else if (!has_reported) {
-    std::erase_if(improvements, [&](const auto& one) { return one.first >= report.step; });
+    forget_after(report.step - 1);
   }
   has_reported = true;
   source = report.source;
@@ -27,6 +33,14 @@ bool TrialHistory::add(TrialState& trial, const Metric& metric, const Report& re
   trial.has_metric = true;
   trial.best = improvements.empty() ? NAN : improvements.back().second;
   trial.last = value;
+  trial.recent = value;
+  if (std::isfinite(value)) {
+    latest.emplace_back(report.step, value);
+    if (latest.size() > plan.averaged_reports) latest.pop_front();
+    double sum = 0;
+    for (const auto& one : latest) sum += one.second;
+    trial.recent = sum / static_cast<double>(latest.size());
+  }
   trial.step = report.step;
   return improves;
 }

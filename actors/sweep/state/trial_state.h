@@ -5,6 +5,7 @@
 
 #include <cmath>
 #include <cstdint>
+#include <deque>
 #include <string>
 #include <utility>
 #include <vector>
@@ -33,8 +34,8 @@ inline bool has_ended(TrialStatus status) { return status >= TrialStatus::comple
 using IndexedMetrics = std::vector<std::pair<std::uint16_t, double>>;  // By index in SweepState::names().
 
 struct TrialState {
-  // Returns the best or the last value, whichever the plan ranks by.
-  double own_value(const Plan& plan) const { return plan.ranks_by_last ? last : best; }
+  // Returns the value by which the plan ranks.
+  double own_value(const Plan& plan) const { return plan.ranks_by_last ? recent : best; }
 
   std::uint32_t number = 0;  // Trial numbers start at 1.
   std::uint32_t attempt = 0, failures = 0, losses = 0;
@@ -42,10 +43,12 @@ struct TrialState {
   std::uint32_t code = 0;    // The version of the code when it last started, or 0 if that is unknown.
   TrialStatus status = TrialStatus::running;
   bool has_metric = false;
+  bool is_exempt = false;  // Early stopping no longer judges this repeat.
   Point at;
   std::int64_t step = 0, until = 0;
   std::int64_t inherited_steps = 0, best_step = 0;
   double best = NAN, last = NAN;  // Values of the metric.
+  double recent = NAN;            // The mean of the last Plan::averaged_reports values.
   double value = NAN;             // The value that ranks the trial, or NaN if it cannot be the best.
   double began = 0, took = 0;
   IndexedMetrics metrics;       // The last value of each.
@@ -56,11 +59,12 @@ struct TrialState {
 struct TrialHistory {
   // Applies a value of the metric. It replaces the values that an earlier attempt reported from this step on,
   // and all values from a less trusted source. Returns whether it is the new best value.
-  bool add(TrialState& trial, const Metric& metric, const Report& report, double value);
+  bool add(TrialState& trial, const Plan& plan, const Report& report, double value);
   void start_attempt();
 
   Progress progress;
   std::vector<std::pair<std::int64_t, double>> improvements;  // Each step that set a new best value.
+  std::deque<std::pair<std::int64_t, double>> latest;         // The steps and values in TrialState::recent.
   Source source = Source::none;
   std::int64_t judged_step = 0;  // The stopping rule has seen the steps up to this one.
   std::int64_t final_step = 0;   // The step at which it was asked to finish, if any.

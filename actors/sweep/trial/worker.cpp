@@ -83,7 +83,7 @@ void wait_for_earlier_attempts(const Plan& plan, const Handle<SweepController>& 
 }  // namespace
 
 void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
-                const std::string& directory, const RunTrial& run) {
+                const std::string& directory, const RunTrial& run, bool runs_one) {
   // A process receives functions for as long as it exists, so it must exit.
   if (node_is_drained()) return (void)troupe::detail::kill(context().id(), true);
   auto began = std::chrono::steady_clock::now();
@@ -102,7 +102,7 @@ void run_trials(const Handle<SweepController>& controller, std::uint32_t worker,
       copies->run(plan, trial, link, run);
     else
       run(plan, directory, trial, link);
-    if (must_end() || link.directive().kind == Directive::Kind::interrupt ||
+    if (runs_one || must_end() || link.directive().kind == Directive::Kind::interrupt ||
         std::chrono::steady_clock::now() > end || troupe::detail::should_give_way())
       return link.close();
   }

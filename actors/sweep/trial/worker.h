@@ -17,7 +17,7 @@ namespace troupe::sweep {
 // `source` is the journal's first record, which has the plan. `run` gets the sweep's directory on this node.
 using RunTrial = std::function<void(const Plan&, const std::string&, const Assignment&, Link&)>;
 void run_trials(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
-                const std::string& directory, const RunTrial& run);
+                const std::string& directory, const RunTrial& run, bool runs_one = false);
 // Runs trials that are commands.
 void run_programs(const Handle<SweepController>& controller, std::uint32_t worker, const std::string& source,
                   const std::string& directory);

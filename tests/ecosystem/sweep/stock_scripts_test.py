@@ -132,6 +132,12 @@ class Hydra(SweepCase):
             self.assertIn(f"optimizer.lr={rate}", (self.out / f"trials/000{number}/hydra/.hydra/overrides.yaml").read_text())
         self.assertFalse((self.work / "outputs").exists())
 
+    def test_the_return_value_is_the_metric(self):
+        for metric in ("error", "return_value"):
+            trials = self.sweep(grid("hydra_train.py", metric, {"optimizer.lr": [0.1, 0.2]}, command=["${interpreter}", "${program}", "${args_no_hyphens}"]))
+            self.assertEqual([trial["value"] for trial in trials], [trial["record"][-1]["value"] for trial in trials])
+            self.assertIn(f"reading {metric} from the return value", self.output)
+
     def test_args_append_hydra(self):
         self.check("${args_append_hydra}", {"decay": [0.0, 0.5], "model.depth": [2]})
 

@@ -40,6 +40,31 @@ std::vector<Parameters> tried_points(const Plan& plan, std::uint32_t count, std:
   return tried;
 }
 
+TEST(Proposer, BayesProposesABoundExactly) {
+  Plan plan = searched_plan(
+      "bayes", "x: {min: 0.0, max: 1.0}, y: {distribution: log_uniform_values, min: 1e-4, max: 0.1}");
+  auto loss = [](const Parameters& at) { return std::log(number_in(at, "y")) - 5 * number_in(at, "x"); };
+  EXPECT_THAT(tried_points(plan, 15, 1, loss), testing::Contains(Parameters{{"x", 1.0}, {"y", 1e-4}}));
+}
+
+// Most of the branch "narrow" is far worse than all of the other one.
+TEST(Proposer, BayesReturnsToABranchThatLookedBad) {
+  auto loss = [](const Parameters& at) {
+    if (find_named(at, "x") != nullptr) return 0.2 + 0.1 * std::pow(number_in(at, "x") - 0.4, 2);
+    return 30 * (std::pow(number_in(at, "y") - 0.8, 2) + std::pow(number_in(at, "z") - 0.3, 2));
+  };
+  for (int seed = 0; seed < 5; ++seed) {
+    Plan plan = searched_plan(
+        "bayes",
+        "kind: [flat, narrow], x: {min: 0.0, max: 1.0, when: {kind: flat}}, "
+        "y: {min: 0.0, max: 1.0, when: {kind: narrow}}, z: {min: 0.0, max: 1.0, when: {kind: narrow}}",
+        "seed: " + std::to_string(seed));
+    double best = HUGE_VAL;
+    for (const Parameters& at : tried_points(plan, 40, 1, loss)) best = std::min(best, loss(at));
+    EXPECT_LT(best, 0.05) << seed;
+  }
+}
+
 // The optimum is in a corner, and the search is drawn to what is forbidden.
 TEST(Proposer, EverySearcherTriesOnlyNewAndAllowedPoints) {
   for (const char* searcher : {"random", "sobol", "tpe", "bayes", "cma-es"}) {

@@ -48,7 +48,9 @@ std::vector<std::string> reports(const std::vector<std::string>& pieces, const s
 TEST(ReportReader, ReadsPrintedLines) {
   EXPECT_THAT(reports({"epoch 1 loss=0.5, acc=0.9\n", "loss = 0.25\n"}),
               ElementsAre("1: loss=0.5 acc=0.9", "2: loss=0.25"));
-  EXPECT_THAT(reports({"loss: 0.25 - accuracy: 0.5\n"}), ElementsAre("1: loss=0.25"));
+  EXPECT_THAT(reports({"loss: 0.25 - accuracy: 0.5\n"}), ElementsAre("1: loss=0.25 accuracy=0.5"));
+  EXPECT_THAT(reports({"[3]\tloss:0.25\tvalidation_0-auc:0.5, val acc: 0.7\nparameters: 100\n"}),
+              ElementsAre("1: loss=0.25 validation_0-auc=0.5 val acc=0.7"));
   EXPECT_THAT(reports({"started at 10:30, lr=0.1, val_loss=3\n", "loss=nan\n"}),
               ElementsAre("1: val_loss=3 loss=nan"));
   EXPECT_THAT(reports({"lo", "ss=1", "e-3"}), ElementsAre("1: loss=0.001"));
@@ -59,7 +61,8 @@ TEST(ReportReader, ReadsTheLogsOfWellKnownLibraries) {
   EXPECT_THAT(reports({"{'loss': 0.5, 'epoch': 1.0}\n"}), ElementsAre("1: loss=0.5"));
   EXPECT_THAT(reports({"{\"loss\": 0.25, \"epoch\": 2}\n"}), ElementsAre("2: loss=0.25"));
   EXPECT_THAT(reports({"Train Epoch: 1 [0/60000 (0%)]\tLoss: 2.25\n"}), ElementsAre("1: loss=2.25"));
-  EXPECT_THAT(reports({"Average loss: 0.5, Accuracy: 9913/10000 (99%)\n"}), ElementsAre("1: loss=0.5"));
+  EXPECT_THAT(reports({"Average loss: 0.5, Accuracy: 9913/10000 (99%)\n"}),
+              ElementsAre("1: loss=0.5 Accuracy=0.9913"));
   EXPECT_THAT(reports({"loss: 9913/10000\n"}), ElementsAre("1: loss=0.9913"));
   EXPECT_THAT(reports({"loss: tensor(0.5)\n", "\x1b[31mloss\x1b[0m: 0.25\n"}),
               ElementsAre("1: loss=0.5", "2: loss=0.25"));
@@ -163,7 +166,7 @@ TEST(ReportReader, TestLinesOutrankTrainingLines) {
   for (const char* output :
        {"Train Epoch: 1 [0/60 (0%)]\tLoss: 0.1\nTest set: Average loss: 0.5, Accuracy: 9/10",
         "[train] epoch 1 loss: 0.1\n[valid] epoch 1 loss: 0.5", "training's loss: 0.1\tvalid_1's loss: 0.5"})
-    EXPECT_THAT(reports({output}, "", "", later), ElementsAre("1: loss=0.5")) << output;
+    EXPECT_THAT(reports({output}, "", "", later), ElementsAre(testing::StartsWith("1: loss=0.5"))) << output;
   EXPECT_THAT(reports({"Epoch [1/3], Step [100/400], Loss: 2\nEpoch [1/3], Step [200/400], Loss: 1"}),
               ElementsAre("1: loss=2", "1: loss=1"));
 }
@@ -196,6 +199,20 @@ TEST(ReportReader, TwoValuesUnderOneHeadingGetAWarning) {
   EXPECT_THAT(notices_of("loss", "Epoch 1\nTrain:\nloss: 0.1\nValidation:\nloss: 0.7\n"),
               testing::AllOf(testing::HasSubstr("0.1 from"), testing::HasSubstr("0.7 from")));
   EXPECT_EQ(notices_of("loss", "Epoch 1\nloss: 0.7\nEpoch 2\nloss: 0.1\n"), "");
+}
+
+TEST(ReportReader, TheSameValueWithFewerDigitsIsNoRival) {
+  EXPECT_EQ(notices_of("loss", "{'loss': '0.693', 'epoch': '1'}\nfinal loss: 0.69304\n"), "");
+  EXPECT_NE(notices_of("loss", "{'loss': '0.693', 'epoch': '1'}\nfinal loss: 0.6936\n"), "");
+}
+
+TEST(ReportReader, AReturnedValueCountsOnlyWithoutAnotherSource) {
+  std::string returned = R"({"loss": 0.5, "_source": "the return value", "_returned": ""})";
+  EXPECT_THAT(reports({"training\n"}, returned), ElementsAre("1: loss=0.5"));
+  EXPECT_THAT(reports({"loss=0.1\n"}, returned), ElementsAre("1: loss=0.1"));
+  EXPECT_THAT(notices_of("loss", "loss=0.1\n", returned),
+              testing::HasSubstr("0.5 (ignored) from the return"));
+  EXPECT_EQ(notices_of("loss", "loss=0.1\nloss=0.5\n", returned), "");
 }
 
 TEST(ReportReader, SummariesOfSeveralRunsGetAWarning) {
@@ -240,7 +257,7 @@ TEST(ReportReader, SummariesOutrankBatchesAndDeviations) {
 TEST(ReportReader, ReadsTablesAndThePhaseOfALine) {
   Plan of = reader_plan();
   of.metric.name = "val Acc";
-  EXPECT_EQ(read_text(of, "val Loss: 0.5 Acc: 0.70").metrics, (Metrics{{"val Acc", 0.7}}));
+  EXPECT_EQ(read_text(of, "val Loss: 0.5 Acc: 0.70").metrics, (Metrics{{"val Acc", 0.7}, {"val Loss", 0.5}}));
   EXPECT_EQ(read_text(of, "train Loss: 0.5 Acc: 0.70").source, Source::none);
   for (const char* name : {"ep_rew_mean", "rollout/ep_rew_mean"}) {
     of.metric.name = name;

@@ -46,6 +46,37 @@ def mixed(values: Values) -> Losses:
     return (penalty + rates + sizes + (values["dropout"] - 0.2) ** 2,)
 
 
+def model_families(values: Values) -> Losses:
+    """A forest is fairly good with any values. A kernel machine is better, but only in a narrow valley."""
+    if values["model"] == "forest":
+        return (0.15 + 0.002 * (values["depth"] - 9) ** 2 + 0.1 * (values["features"] - 0.4) ** 2,)
+    if values["model"] == "linear":
+        return (0.3 + 0.01 * (math.log10(values["alpha"]) + 2) ** 2,)
+    cost, gamma = math.log10(values["C"]) - 1.5, math.log10(values["gamma"]) + 3
+    return (0.9 * (1 - math.exp(-0.25 * (cost + gamma) ** 2 - 0.1 * (cost - gamma) ** 2)),)
+
+
+def optimizers(values: Values) -> Losses:
+    """The branches share the learning rate. The best one is the most sensitive, and its best rate depends on its momentum."""
+    rate, shared = math.log10(values["lr"]), 0.5 * (values["dropout"] - 0.2) ** 2
+    if values["optimizer"] == "sgd":
+        return (shared + 0.4 * (rate + 0.5 + 1.5 * values["momentum"]) ** 2 + 1.5 * (values["momentum"] - 0.85) ** 2,)
+    if values["optimizer"] == "adam":
+        return (shared + 0.1 + 0.06 * (rate + 3.3) ** 2 + 0.2 * (values["beta"] - 0.9) ** 2 + 0.002 * (math.log10(values["epsilon"]) + 8) ** 2,)
+    return (shared + 0.2 + 0.1 * (rate + 3.5) ** 2,)
+
+
+def tree(values: Values) -> Losses:
+    """The function of Jenatton et al.: Bayesian optimization with tree-structured dependencies, 2017."""
+    if values["side"] == "left":
+        return (values["r8"] + (values["x4"] ** 2 + 0.1 if values["left"] == "a" else values["x5"] ** 2 + 0.2),)
+    return (values["r9"] + (values["x6"] ** 2 + 0.3 if values["right"] == "a" else values["x7"] ** 2 + 0.4),)
+
+
+def when(parameter: dict[str, Any], **conditions: str) -> dict[str, Any]:
+    return {**parameter, "when": conditions}
+
+
 def zdt1(values: Values) -> Losses:
     spread = 1 + 3 * (values["x1"] + values["x2"] + values["x3"])
     return values["x0"], spread - math.sqrt(values["x0"] * spread)
@@ -113,5 +144,45 @@ PROBLEMS = {
         support_vectors,
         optimum=0.49924,
         fails=lambda values: values["gamma"] > 0.1,
+    ),
+    "families": Problem(
+        {
+            "model": {"values": ["forest", "kernel", "linear"]},
+            "depth": when({"distribution": "int_uniform", "min": 2, "max": 16}, model="forest"),
+            "features": when(uniform(0.1, 1), model="forest"),
+            "C": when(logarithmic(1e-3, 1e3), model="kernel"),
+            "gamma": when(logarithmic(1e-5, 10), model="kernel"),
+            "alpha": when(logarithmic(1e-5, 10), model="linear"),
+        },
+        model_families,
+        fails=lambda values: values.get("gamma", 0) > 0.1 or values.get("features", 0) > 0.7 or values.get("alpha", 0) > 0.1,
+    ),
+    "optimizers": Problem(
+        {
+            "optimizer": {"values": ["adam", "rmsprop", "sgd"]},
+            "lr": logarithmic(1e-5, 1),
+            "dropout": uniform(0, 0.6),
+            "momentum": when(uniform(0, 0.99), optimizer="sgd"),
+            "beta": when(uniform(0.5, 0.99), optimizer="adam"),
+            "epsilon": when(logarithmic(1e-10, 1e-4), optimizer="adam"),
+        },
+        optimizers,
+        fails=lambda values: values["dropout"] > 0.4,
+    ),
+    "tree": Problem(
+        {
+            "side": {"values": ["right", "left"]},
+            "left": when({"values": ["b", "a"]}, side="left"),
+            "right": when({"values": ["b", "a"]}, side="right"),
+            "r8": when(uniform(0, 1), side="left"),
+            "r9": when(uniform(0, 1), side="right"),
+            "x4": when(uniform(-1, 1), left="a"),
+            "x5": when(uniform(-1, 1), left="b"),
+            "x6": when(uniform(-1, 1), right="a"),
+            "x7": when(uniform(-1, 1), right="b"),
+        },
+        tree,
+        optimum=0.1,
+        fails=lambda values: values.get("r8", values.get("r9", 0)) > 2 / 3,
     ),
 }

@@ -66,7 +66,11 @@ class OptunaStudy:
 
     def ask(self) -> tuple[int, Values] | None:
         trial = self._study.ask()
-        return trial.number, {name: self._suggest(trial, name, given) for name, given in self._parameters.items()}
+        values: dict[str, Any] = {}
+        for name, given in self._parameters.items():
+            if all(values.get(parent) == value for parent, value in given.get("when", {}).items()):
+                values[name] = self._suggest(trial, name, given)
+        return trial.number, values
 
     def tell(self, number: int, losses: Losses | None) -> None:
         self._study.tell(number, losses and list(losses), None if losses else self._optuna.trial.TrialState.FAIL)

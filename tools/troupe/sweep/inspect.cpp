@@ -144,6 +144,8 @@ int trials(const InspectOptions& options) {
   sweep::JournalReader all(sweep_directory(options.directory));
   std::vector<std::string> titles = {"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST",
                                      "STEP",  "TIME",  "PARAMETERS"};
+  if (all.plan().averaged_reports > 1)
+    titles[2] = fmt::format("MEAN OF LAST {}", all.plan().averaged_reports);
   if (all.plan().has_repeats()) titles.insert(titles.begin() + 3, {"MEAN", "STANDARD ERROR"});
   Table table(titles);
   auto cell = [](double value) { return std::isnan(value) ? "-" : sweep::show_number(value); };

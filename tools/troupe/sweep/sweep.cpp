@@ -8,6 +8,7 @@ Run add_sweep(App& app) {
   constexpr Command kCommands[] = {
       {"run", "start a sweep", add_sweep_run},
       {"resume", "resume an interrupted sweep, or extend a finished one", add_sweep_resume},
+      {"list", "list the sweeps in a directory", add_sweep_list},
       {"status", "show the progress of a sweep", add_sweep_status},
       {"best", "show the best trial", add_sweep_best},
       {"trials", "list all trials", add_sweep_trials},

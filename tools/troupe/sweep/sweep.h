@@ -17,6 +17,7 @@ inline constexpr OptionSpec kSweepOverrides{"--set", "KEY=VALUE...",
 
 Run add_sweep_run(App& app);
 Run add_sweep_resume(App& app);
+Run add_sweep_list(App& app);
 Run add_sweep_status(App& app);
 Run add_sweep_best(App& app);
 Run add_sweep_trials(App& app);

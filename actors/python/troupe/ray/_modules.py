@@ -96,6 +96,29 @@ def _debugger() -> Contents:
     return _named(troupe.debugger, "set_trace")
 
 
+def _of_tune(module: str, names: str) -> Callable[[], Contents]:
+    return lambda: _named(importlib.import_module(f"troupe.tune{module}"), names)
+
+
+_RUNS = "Checkpoint CheckpointConfig FailureConfig Result RunConfig"
+_TUNE = {
+    "air": _of_tune("", _RUNS),
+    "air.config": _of_tune("", _RUNS),
+    "air.session": _of_tune("", "get_checkpoint report"),
+    "train": _of_tune("", f"{_RUNS} get_checkpoint get_context report"),  # Trials of older programs use these.
+    "tune.error": _of_tune("", "TuneError"),
+    "tune.result_grid": _of_tune("", "ResultGrid"),
+    "tune.schedulers.async_hyperband": _of_tune(".schedulers", "ASHAScheduler AsyncHyperBandScheduler"),
+    "tune.schedulers.hyperband": _of_tune(".schedulers", "HyperBandScheduler"),
+    "tune.schedulers.pbt": _of_tune(".schedulers", "PopulationBasedTraining"),
+    "tune.search.basic_variant": _of_tune(".search", "BasicVariantGenerator"),
+    "tune.search.bayesopt": _of_tune(".search", "BayesOptSearch"),
+    "tune.search.hyperopt": _of_tune(".search", "HyperOptSearch"),
+    "tune.search.optuna": _of_tune(".search", "OptunaSearch"),
+    "tune.search.sample": _of_tune("._domains", "Categorical Domain Float Function Integer"),
+    "tune.tune_config": _of_tune("", "TuneConfig"),
+    "tune.tuner": _of_tune("", "Tuner"),
+}
 _GROUPS = "get_current_placement_group get_placement_group placement_group placement_group_table remove_placement_group"
 CONTENTS: dict[str, Callable[[], Contents]] = {
     "_private": dict,
@@ -119,6 +142,7 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "runtime_env": lambda: _named(_api, "RuntimeEnv") | {"RuntimeEnvConfig": dict},
     "services": _services,
     "state": _state,
+    **_TUNE,
     "types": lambda: _named(troupe, "ObjectRef"),
     "util": lambda: _named(troupe, f"ActorPool deregister_serializer get_node_ip_address list_named_actors register_serializer {_GROUPS}") | _named(_api, "as_completed"),
     "util.actor_pool": lambda: _named(troupe, "ActorPool"),

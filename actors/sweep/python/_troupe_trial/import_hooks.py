@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 BEFORE_IMPORT = {"wandb": "real_wandb.prepare"}
 AFTER_IMPORT = {
     "wandb": "real_wandb.observe",
+    "hydra.core.utils": "hydra_result.observe",
     "tensorboard.summary.writer.event_file_writer": "event_files.observe_tensorboard",
     "tensorboardX.event_file_writer": "event_files.observe_tensorboardx",
     "tensorflow.python.ops.summary_ops_v2": "event_files.observe_tensorflow",

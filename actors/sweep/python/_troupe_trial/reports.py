@@ -8,7 +8,7 @@ from typing import Any
 
 from . import results, trial
 
-_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_run", "_source", "_step", "_tensorboard")
+_RESERVED_NAMES = ("_logger", "_notice", "_rank", "_returned", "_run", "_source", "_step", "_tensorboard")
 
 
 def _number(value: Any) -> float | str | None:

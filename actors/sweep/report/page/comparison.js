@@ -3,9 +3,9 @@ import { curvesFigure } from "../charts/curves.js";
 import { plot, removePlot } from "../charts/plot.js";
 import { formatValue } from "../charts/text.js";
 import { byId, element } from "./elements.js";
-import { metricOf, parameterOf, stateName, sweep } from "./sweep.js";
+import { bestTrial, metricOf, parameterOf, stateName, sweep } from "./sweep.js";
 
-const COMPARED_COLORS = ["mark", "good", "wait", "selected", "bad", "soft"];
+const COMPARED_COLORS = ["mark", "wait", "selected", "bad", "soft"]; // The best trial has a color of its own.
 const compared = new Set(sweep.compared.map((wanted) => sweep.trials.find(({ number }) => number === wanted)));
 
 // Each row is [title, read(trial)].
@@ -35,7 +35,7 @@ const showComparison = () => {
   frame.querySelectorAll("canvas").forEach(removePlot);
   frame.replaceChildren();
   byId("comparison").hidden = !trials.length;
-  const colorOf = (i) => COMPARED_COLORS[i % COMPARED_COLORS.length];
+  const colorOf = (i) => (trials[i] === bestTrial ? "good" : COMPARED_COLORS[i % COMPARED_COLORS.length]);
   const titles = trials.map((trial, i) => element("th", { scope: "col", style: `color: var(--${colorOf(i)})` }, `Trial ${trial.number}`));
   const rows = comparedRows(trials).flatMap(([title, read]) => {
     const values = trials.map((trial) => read(trial) ?? null);

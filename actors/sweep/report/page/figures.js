@@ -12,6 +12,7 @@ const hasFront = sweep.metrics.length > 1;
 // In the order of drawing.
 export const LOOKS = {
   other: { color: "soft", alpha: sweep.trials.length > 200 ? 0.3 : 0.55, radius: 2.5, symbol: "●", meaning: "Other trials" },
+  stopped: { color: "wait", alpha: 0.6, radius: 3.5, shape: "rect", symbol: "■", meaning: "Stopped early" },
   excluded: { color: "bad", alpha: 0.7, radius: 4, shape: "crossRot", symbol: "✕", meaning: "Failed or diverged" },
   leading: { color: "mark", alpha: 0.9, radius: 3.5, symbol: "●", meaning: hasFront ? "Pareto front" : "Next best trials" },
   best: { color: "good", width: 3, radius: 6, shape: "rectRot", symbol: "◆", meaning: "Best trial" },
@@ -24,6 +25,7 @@ const leaders = new Set(hasFront ? sweep.trials.filter(({ pareto }) => pareto) :
 
 const lookOf = (trial) => {
   if (trial === bestTrial) return LOOKS.best;
+  if (["stopped", "paused", "timed_out"].includes(trial.state) && !trial.pareto) return LOOKS.stopped;
   if (!trial.eligible) return ["failed", "diverged"].includes(trial.state) ? LOOKS.excluded : LOOKS.other;
   return leaders.has(trial) ? LOOKS.leading : LOOKS.other;
 };

@@ -52,7 +52,7 @@ export const describeCounts = () => {
   const states = counts.sort((a, b) => b[1] - a[1]).map(([state, count]) => `${formatCount(count)} ${stateName(state)}`);
   const sentences = [`${countTrials(sweep.total)}: ${states.join(", ")}.`];
   const goals = sweep.metrics.map(({ name, maximize }) => `${maximize ? "maximize" : "minimize"} ${name}`);
-  if (goals.length) sentences.push(`Goal: ${goals.join(", ")}. Each trial is ranked by its ${sweep.rank_by} value.`);
+  if (goals.length) sentences.push(`Goal: ${goals.join(", ")}. Each trial is ranked by ${sweep.rank_by.startsWith("mean") ? "the" : "its"} ${sweep.rank_by}.`);
   if (sweep.repeats > 1) sentences.push(`The ${sweep.repeats} repeats of a point share the mean of these values.`);
   if (sweep.changed_code.length) sentences.push(`These files changed during the sweep: ${sweep.changed_code.join(", ")}.`);
   if (goals.length > 1) sentences.push(`The Pareto front has ${countTrials(sweep.trials.filter(({ pareto }) => pareto).length)}.`);

@@ -14,6 +14,7 @@ def main(config):
         loss = config.optimizer.lr + config.get("decay", 0) + 1 / epoch
         record.write(value=loss)
         log.info(f"epoch={epoch} loss={loss}")
+    return loss
 
 
 main()
