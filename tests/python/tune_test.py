@@ -8,6 +8,7 @@ import json
 import os
 import random
 import signal
+import sys
 import tempfile
 import threading
 import time
@@ -16,6 +17,8 @@ from pathlib import Path
 
 import numpy
 from python_case import TIMEOUT
+from support.cluster import ClusterCase
+from support.namespaces import can_create_namespace, in_namespace
 from support.processes import troupe as command
 from support.waiting import wait_until
 
@@ -197,6 +200,31 @@ class Tune(unittest.TestCase):
         }.items():
             self.assertRaisesRegex((TypeError, ValueError), name, attempt)
         self.assertFalse((self.directory / "sweeps").exists())
+
+
+@unittest.skipUnless(os.geteuid() == 0 and can_create_namespace("mount"), "needs root and mount namespaces")
+class WithoutSharedFiles(ClusterCase):
+    def test_checkpoints_and_reports_follow_paused_trials(self):
+        self.start_head()
+        (results := self.work / "results").mkdir()
+        self.start_node("--name", "near", "--cpus", "0")
+        self.start_node("--name", "far", "--cpus", "2", prefix=in_namespace("mount", f"mount -t tmpfs none {results}"))
+        program = f"""if True:
+            from troupe import tune
+
+            class Counter(tune.Trainable):
+                count = 0
+                def step(self):
+                    self.count += 1
+                    return {{"score": self.count * self.config["x"], "count": self.count}}
+                def save_checkpoint(self, _): return {{"count": self.count}}
+                def load_checkpoint(self, state): self.count = state["count"]
+
+            analysis = tune.run(Counter, config={{"x": tune.grid_search([1, 3, 2])}}, metric="score", mode="max", storage_path="{results}",
+                                scheduler=tune.schedulers.HyperBandScheduler(max_t=3))
+            print("counts", [trial.last_result["count"] for trial in analysis.trials], analysis.best_checkpoint.path)
+        """
+        self.assertIn(f"counts [1, 3, 1] {results}/Counter/trials/0002/files/checkpoint_000001", self.call(sys.executable, "-c", program))
 
 
 if __name__ == "__main__":

@@ -7,6 +7,7 @@
 #include <nanobind/stl/vector.h>
 
 #include <filesystem>
+#include <thread>
 
 #include "actors/api/workers/function_worker.h"
 #include "actors/python/native/bindings.h"
@@ -69,6 +70,20 @@ void run_python_trials(const Controller& controller, std::uint32_t worker, const
                     std::bind_front(run_python_trial, std::cref(experiment)), !reuses_process);
 }
 
+// The controller's process exits shortly after its driver has ended it or has died, and holds the journal
+// until then.
+void wait_for_earlier_controller(const std::string& directory) {
+  using namespace std::chrono_literals;
+  auto deadline = std::chrono::steady_clock::now() + 30s;
+  while (!sweep::is_driven(directory) && std::chrono::steady_clock::now() < deadline) {
+    try {
+      return (void)RecordFile(sweep::journal_of(directory), sweep::kJournalKind, [](std::string_view) {});
+    } catch (const AlreadyExists&) {
+      std::this_thread::sleep_for(5ms);
+    }
+  }
+}
+
 // One thread at a time may use it.
 class SweepDriver {
  public:
@@ -89,7 +104,10 @@ class SweepDriver {
   void start(const std::string& directory) {
     State& state = state_.get();
     (void)sweep::is_asked_to_stop(directory);  // Discards a stale stop request.
-    without_gil([&] { state.driver = std::make_unique<sweep::Driver>(directory, state.launch); });
+    without_gil([&] {
+      wait_for_earlier_controller(directory);
+      state.driver = std::make_unique<sweep::Driver>(directory, state.launch);
+    });
     preload_for_functions(libraries_);
   }
   sweep::View turn() {
@@ -144,6 +162,8 @@ void retry_failed_trials(const std::string& directory) {
   sweep::Record record;
   record.kind = sweep::Record::Kind::reopen;
   record.retries_failed = true;
+  WithoutGil released;
+  wait_for_earlier_controller(directory);
   sweep::amend_sweep(directory, record);
 }
 
