@@ -80,6 +80,17 @@ class ReportPage(unittest.TestCase):
     def column(self, title: str) -> list[str]:
         return [row[title] for row in self.browser.execute_script(ROWS)]
 
+    def test_stopped_trials_and_the_winner_have_their_own_colors(self) -> None:
+        settings = {"cpus": 0.25, "concurrency": 1, "stopping": {"type": "asha", "max": 2}}
+        self.open_report('echo "loss=${1#x=}"; echo "loss=${1#x=}"', metric={"name": "loss"}, parameters={"x": [2, 1, 3]}, troupe=settings)
+        shapes = self.browser.execute_script("""return Chart.getChart(document.querySelector("#parameter-0 canvas")).data.datasets
+            .flatMap(({data, pointStyle}) => data.map(({trial}) => [trial.number, pointStyle])).sort()""")
+        self.assertEqual(shapes, [[1, "circle"], [2, "rectRot"], [3, "rect"]])
+        troupe("sweep", "report", self.out, "--compare", "2,1")
+        self.browser.refresh()
+        colors = self.browser.execute_script('return [...document.querySelectorAll("#compared th[scope=col]")].map(({style}) => style.color)')
+        self.assertEqual([color == "var(--good)" for color in colors], [True, False])
+
     def test_the_best_trial_is_named_beyond_5000_trials(self) -> None:
         self.open_report("", command=["/bin/echo", "${args_no_hyphens}"], metric={"name": "score", "goal": "maximize"}, parameters={"score": {"min": 1, "max": 5050}})
         self.assertIn("trial 5050 with score 5050", self.find("#best").text)

@@ -128,7 +128,7 @@ class BayesSearcher final : public Searcher {
     Random random(seed_, number);
     if (std::optional<Point> at = activity_ ? explore_other_branch(number, random) : std::nullopt) return at;
     if (!fit_) fit_.emplace(dimensions_, to_fit_);
-    return most_promising({}, observations({}), *fit_, random);
+    return best_candidate({}, observations({}), *fit_, random);
   }
 
   void began(std::uint32_t number, const Point& at) override {
@@ -183,7 +183,7 @@ class BayesSearcher final : public Searcher {
     return (!branch.coordinate || branch.contains(activity_(at))) && passes(at);
   }
 
-  Point most_promising(const Branch& branch, const Observations& known, const Fit& fit,
+  Point best_candidate(const Branch& branch, const Observations& known, const Fit& fit,
                        Random& random) const {
     GaussianProcess::Points running;
     for (auto it = running_.rbegin(); it != running_.rend() && running.size() < kMaxRunning; ++it)
@@ -201,7 +201,7 @@ class BayesSearcher final : public Searcher {
     return highest_point(acquisition, random);
   }
 
-  // A branch whose good values lie in a small region looks bad until it has been optimized by itself, and one
+  // A branch whose good values are in a small region looks bad until it has been optimized by itself, and one
   // process for the whole space would never return to it. So some trials optimize the branch with the fewest
   // trials among those without the best trial: every second one at first, and later every fifth.
   std::optional<Point> explore_other_branch(std::uint32_t number, Random& random) const {
@@ -226,7 +226,7 @@ class BayesSearcher final : public Searcher {
     if (number % (is_young ? 2 : 5) != 0) return {};
     Observations known = observations(chosen);
     if (known.succeeded.size() < kMinResults) return *sample;
-    return most_promising(chosen, known, Fit(dimensions_, known), random);
+    return best_candidate(chosen, known, Fit(dimensions_, known), random);
   }
 
   // Returns the best trials, and all that tie for the first place, such as the Pareto front.
