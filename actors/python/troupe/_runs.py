@@ -76,7 +76,8 @@ class Checkpoint:
     def to_directory(self, path: str | os.PathLike[str] | None = None) -> str:
         """Copies the files to the directory (default: a new temporary one), and returns it."""
         target = tempfile.mkdtemp(prefix="checkpoint-") if path is None else os.path.expanduser(path)
-        return shutil.copytree(self.path, target, dirs_exist_ok=True)
+        shutil.copytree(self.path, target, dirs_exist_ok=True)
+        return target
 
     def get_metadata(self) -> dict[str, Any]:
         file = Path(self.path, _METADATA)
@@ -192,7 +193,7 @@ class Result:
         valid: list[tuple[Any, Checkpoint]] = [(score, checkpoint) for score, checkpoint in scored if score is not None and score == score]
         if not valid:
             raise RuntimeError(f"none of the {len(scored)} checkpoints in {self.path} was reported with the metric {metric}")
-        return (max if mode == "max" else min)(valid, key=lambda entry: entry[0])[1]
+        return (max if mode == "max" else min)(valid, key=lambda entry: float(entry[0]))[1]
 
     def __repr__(self) -> str:
         error = f"error={type(self.error).__name__!r}, " if self.error else ""

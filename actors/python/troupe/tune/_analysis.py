@@ -89,8 +89,8 @@ def run(run_or_experiment: Any, *, config: dict[str, Any] | None = None, resourc
     if settings:
         raise TypeError(f"Troupe does not support these arguments of tune.run(): {', '.join(settings)}")
     trainable = with_resources(run_or_experiment, resources_per_trial) if resources_per_trial else run_or_experiment
-    run_config = RunConfig(**{"failure_config": FailureConfig(max_failures, fail_fast)} | of_run)
-    results = Tuner(trainable, param_space=config, tune_config=TuneConfig(**of_tune), run_config=run_config).fit()
+    of_run.setdefault("failure_config", FailureConfig(max_failures, fail_fast))
+    results = Tuner(trainable, param_space=config, tune_config=TuneConfig(**of_tune), run_config=RunConfig(**of_run)).fit()
     if results.errors and raise_on_failed_trial:
         raise TuneError(f"{results.num_errors} of {len(results)} trials have failed; see {results.experiment_path}") from results.errors[0]
     return ExperimentAnalysis(results)

@@ -23,7 +23,7 @@ class TuneError(TroupeError):
 
 def _result(experiment: Experiment, number: int, state: str, note: str, coordinates: Coordinates, directory: str) -> Result:
     files = TrialFiles(directory)
-    identity = {"trial_id": experiment.trial_id(number)}
+    identity: Metrics = {"trial_id": experiment.trial_id(number)}
     for metrics, at in files.reports:
         metrics.update(identity, config=experiment.config(number, at))
     history = [metrics for metrics, _ in files.reports]

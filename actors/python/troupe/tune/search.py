@@ -68,7 +68,8 @@ class BayesOptSearch(Searcher):
 class ConcurrencyLimiter(Searcher):
     def __init__(self, searcher: Searcher, max_concurrent: int) -> None:
         check_count("max_concurrent", max_concurrent, 1)
-        super().__init__(**vars(searcher) | {"max_concurrent": max_concurrent})
+        super().__init__(**vars(searcher))
+        self.max_concurrent = max_concurrent
 
 
 class Repeater(Searcher):
@@ -77,4 +78,5 @@ class Repeater(Searcher):
 
     def __init__(self, searcher: Searcher, repeat: int = 1, set_index: bool = True) -> None:
         check_count("repeat", repeat, 1)
-        super().__init__(**vars(searcher) | {"repeat": repeat, "sets_index": set_index})
+        super().__init__(**vars(searcher))
+        self.repeat, self.sets_index = repeat, set_index
