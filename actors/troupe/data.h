@@ -100,8 +100,8 @@ class ReadOptions {
     return *this;
   }
   // Fails a run that drops a larger share of its records as malformed, or because they cannot become rows
-  // (default: 0.5). Records that a filter removes do not count. Unless you set this limit, the first exception
-  // of a function fails the run. With it, the function's record counts as malformed.
+  // (default: 0.5). Records that a filter removes do not count. Unless you set this limit, the first
+  // exception of a function fails the run. With it, the function's record counts as malformed.
   ReadOptions& max_dropped_fraction(double value) {
     settings_.max_dropped_fraction = value;
     settings_.allows_failures = value > 0;

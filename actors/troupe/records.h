@@ -132,7 +132,8 @@ class Records {
   Records to_messages() const;
 
   // These call F(record, arguments...). For map(), F returns a Record or an optional one. For flat_map(), it
-  // returns a range of records. An exception fails the run, unless ReadOptions::max_dropped_fraction() is set.
+  // returns a range of records. An exception fails the run, unless ReadOptions::max_dropped_fraction() is
+  // set.
   template <auto F, class... Args>
   Records map(const Args&... arguments) const {
     return with(detail::per_record_step<F, detail::RecordRole::map>("map", arguments...));

@@ -27,7 +27,8 @@ struct NodeStorage {
 
   const char* keep(const Record& value) {
     auto bytes = value.is_string() ? std::vector<std::uint8_t>() : value.get<std::vector<std::uint8_t>>();
-    return texts.emplace_back(value.is_string() ? value.get<std::string>() : std::string(bytes.begin(), bytes.end()))
+    return texts
+        .emplace_back(value.is_string() ? value.get<std::string>() : std::string(bytes.begin(), bytes.end()))
         .c_str();
   }
 
@@ -115,7 +116,8 @@ Record nested_value_at(const ArrowSchema& schema, const ArrowArray& array, std::
 std::int64_t width_of(std::string_view format) {
   if (format.starts_with("w:")) return 8 * fixed_size_of(format);
   if (format.starts_with("d:"))
-    return std::ranges::count(format, ',') == 2 ? std::strtoll(&format[format.rfind(',') + 1], nullptr, 10) : 128;
+    return std::ranges::count(format, ',') == 2 ? std::strtoll(&format[format.rfind(',') + 1], nullptr, 10)
+                                                : 128;
   if (text::is_one_of(format, {"i", "I", "f", "u", "z", "+l", "tdD", "tts", "ttm"})) return 32;
   if (text::is_one_of(format, {"l", "L", "g"}) || has_large_offsets(format)) return 64;
   if (format.starts_with('t') && !format.starts_with("ti")) return 64;
@@ -186,19 +188,21 @@ Record copy_to_block(const ArrowSchema& schema, const ArrowArray& array, std::st
   const std::int64_t end = array.offset + array.length, width = width_of(format);
   const bool has_no_values = format == "n" || format == "+s" || format.starts_with("+w:");
   if (schema.dictionary != nullptr || (width == 0 && !has_no_values) || schema.n_children != array.n_children)
-    throw_invalid("map_batches: the column \"{}\" has the Arrow format {}{}, which a function cannot return", name,
-                  format, schema.dictionary != nullptr ? " with a dictionary" : "");
+    throw_invalid("map_batches: the column \"{}\" has the Arrow format {}{}, which a function cannot return",
+                  name, format, schema.dictionary != nullptr ? " with a dictionary" : "");
   const bool has_offsets = array.n_buffers == 3 || format == "+l" || format == "+L";
-  Record layout = {{"format", format},       {"name", name},
-                   {"length", array.length}, {"null_count", array.null_count},
-                   {"offset", array.offset}, {"buffers", Record::array()},
+  Record layout = {{"format", format},           {"name", name},
+                   {"length", array.length},     {"null_count", array.null_count},
+                   {"offset", array.offset},     {"buffers", Record::array()},
                    {"children", Record::array()}};
   for (std::int64_t i = 0; i < array.n_buffers; ++i) {
     if (array.buffers[i] == nullptr) {
       layout["buffers"].push_back(nullptr);
       continue;
     }
-    std::int64_t bits = i == 0 ? end : i == 1 ? width * (end + (has_offsets ? 1 : 0)) : 8 * start_of(format, array, end);
+    std::int64_t bits = i == 0   ? end
+                        : i == 1 ? width * (end + (has_offsets ? 1 : 0))
+                                 : 8 * start_of(format, array, end);
     auto size = static_cast<std::size_t>((bits + 7) / 8);
     block.resize((block.size() + kAlignment - 1) / kAlignment * kAlignment);
     layout["buffers"].push_back({block.size(), size});

@@ -23,7 +23,9 @@ struct BlockTrailer {
   std::uint64_t data_size = 0, rows = 0, description_size = 0, suffix_size = 0;
 };
 
-std::size_t padded(std::size_t size) { return (size + kBlockAlignment - 1) / kBlockAlignment * kBlockAlignment; }
+std::size_t padded(std::size_t size) {
+  return (size + kBlockAlignment - 1) / kBlockAlignment * kBlockAlignment;
+}
 
 BlockTrailer trailer_of(std::string_view encoded) {
   BlockTrailer trailer;
@@ -70,7 +72,8 @@ struct RowSet::Part {
 
 std::size_t rows_in_reply(const PythonParts& reply, std::size_t part) {
   const Record& description = reply.fields.at("parts").at(part);
-  return description.is_null() ? lines_in(reply.parts.at(part).bytes) : description.at("rows").get<std::size_t>();
+  return description.is_null() ? lines_in(reply.parts.at(part).bytes)
+                               : description.at("rows").get<std::size_t>();
 }
 
 Buffer open_bytes(const ObjectRef<std::string>& object) {
@@ -87,7 +90,8 @@ StoredRows store_encoded(std::string_view data, std::string_view suffix) {
   space.write(data.size(), std::as_bytes(std::span(suffix)));
   const std::string_view whole(reinterpret_cast<const char*>(space.bytes()), size), tags = tags_of(whole);
   const BlockTrailer trailer = trailer_of(whole);
-  StoredRows stored{{}, trailer.rows, trailer.data_size, XXH3_64bits(tags.data(), tags.size()), Hash().add(whole).end()};
+  StoredRows stored{
+      {}, trailer.rows, trailer.data_size, XXH3_64bits(tags.data(), tags.size()), Hash().add(whole).end()};
   stored.object = ObjectRef<std::string>(space.seal(size));
   return stored;
 }
@@ -159,7 +163,8 @@ bool RowSet::has_tables() const {
 std::size_t RowSet::bytes() const {
   double sum = 0;
   for (const Row& row : rows_)
-    sum += static_cast<double>(parts_[row.part]->data.bytes.size()) / static_cast<double>(parts_[row.part]->rows);
+    sum += static_cast<double>(parts_[row.part]->data.bytes.size()) /
+           static_cast<double>(parts_[row.part]->rows);
   return static_cast<std::size_t>(sum);
 }
 
@@ -240,13 +245,15 @@ void RowSet::read_table(const std::optional<UsedFields>& fields, bool is_for_tem
         auto& members = (records[row] = Record::object()).get_ref<Record::object_t&>();
         members.reserve(readable.size());
         for (std::size_t i : readable)
-          members.emplace_back(batch.schema.children[i]->name,
-                               value_at(*batch.schema.children[i], *batch.array.children[i], rows_[row].index));
+          members.emplace_back(
+              batch.schema.children[i]->name,
+              value_at(*batch.schema.children[i], *batch.array.children[i], rows_[row].index));
       }
       return;
     }
   }
-  PythonParts reply = own.ask_python("to_lines", {{"columns", names}, {"is_for_templates", is_for_templates}});
+  PythonParts reply =
+      own.ask_python("to_lines", {{"columns", names}, {"is_for_templates", is_for_templates}});
   std::size_t at = 0;
   for (std::size_t row : rows) records[row] = parse_json(next_line(reply.parts.at(0).bytes, at));
 }
@@ -299,7 +306,8 @@ Record RowSet::describe(std::vector<Buffer>& parts) const {
   for (std::size_t i = 0; i < spans.size(); ++i) {
     if (spans[i].end == 0) continue;
     const Part& part = *parts_[i];
-    auto first = static_cast<std::size_t>(spans[i].first), count = static_cast<std::size_t>(spans[i].end) - first;
+    auto first = static_cast<std::size_t>(spans[i].first),
+         count = static_cast<std::size_t>(spans[i].end) - first;
     spans[i].offset = std::exchange(sent, sent + spans[i].end - spans[i].first);
     parts.push_back(part.is_table() ? part.data : part.lines(first, count));
     described.push_back({part.is_table(), first, count});
@@ -333,7 +341,8 @@ bool RowSet::is_one_block() const {
 std::vector<RowSet> RowSet::gather_in_python(const std::vector<std::size_t>& counts, bool has_layout,
                                              const std::vector<std::string>* columns) const {
   PythonParts reply = ask_python(
-      "gather", {{"counts", counts}, {"has_layout", has_layout}, {"columns", columns ? Record(*columns) : Record()}});
+      "gather",
+      {{"counts", counts}, {"has_layout", has_layout}, {"columns", columns ? Record(*columns) : Record()}});
   const std::vector<RowTag> all = tags();
   std::vector<RowSet> blocks;
   for (std::size_t i = 0, begin = 0; i < counts.size(); begin += counts[i++])

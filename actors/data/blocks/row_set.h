@@ -65,10 +65,12 @@ class RowSet {
   RowSet slice(std::size_t begin, std::size_t count) const;
 
   std::vector<std::string> columns() const;  // Of all tables.
-  // Returns the columns that have the fields. If one is missing, it returns all, so that errors can list them.
+  // Returns the columns that have the fields. If one is missing, it returns all, so that errors can list
+  // them.
   std::vector<std::string> columns_with(const std::optional<UsedFields>& fields) const;
   // A row of a table has only the columns with the fields.
-  std::vector<Record> records(const std::optional<UsedFields>& fields = {}, bool is_for_templates = false) const;
+  std::vector<Record> records(const std::optional<UsedFields>& fields = {},
+                              bool is_for_templates = false) const;
   std::string json_lines() const;
   ArrowBatch arrow_batch() const;
 
@@ -80,8 +82,8 @@ class RowSet {
   // Copies consecutive rows to one block for each count. With `columns`, a table has only those.
   std::vector<RowSet> compact(const std::vector<std::size_t>& counts, bool has_layout,
                               const std::vector<std::string>* columns = nullptr) const;
-  RowSet as_table() const;       // Returns one block, with a layout.
-  std::string encode() const;    // Requires a result of compact().
+  RowSet as_table() const;                                   // Returns one block, with a layout.
+  std::string encode() const;                                // Requires a result of compact().
   void store(std::size_t block_bytes, Selection& to) const;  // Blocks that are stored already are not copied.
 
  private:

@@ -13,7 +13,8 @@ void Selection::add(const StoredRows& block, std::uint64_t begin, std::uint64_t 
   auto recent = std::span(blocks).last(std::min(blocks.size(), kMaxSearched));
   auto found = std::find_if(recent.rbegin(), recent.rend(),
                             [&](const StoredRows& one) { return one.digest == block.digest; });
-  auto index = static_cast<std::uint32_t>(found == recent.rend() ? std::ssize(blocks) : &*found - blocks.data());
+  auto index =
+      static_cast<std::uint32_t>(found == recent.rend() ? std::ssize(blocks) : &*found - blocks.data());
   if (index == blocks.size()) blocks.push_back(block);
   if (ranges.empty() || ranges.back().block != index || ranges.back().begin + ranges.back().count != begin)
     ranges.push_back({index, static_cast<std::uint32_t>(begin), 0});
@@ -29,7 +30,8 @@ void Selection::add(const Selection& other) {
 std::string Selection::digest() const {
   Hash hash;
   for (const StoredRows& block : blocks) hash.add(block.digest);
-  return hash.add(std::string_view(reinterpret_cast<const char*>(ranges.data()), std::span(ranges).size_bytes()))
+  return hash
+      .add(std::string_view(reinterpret_cast<const char*>(ranges.data()), std::span(ranges).size_bytes()))
       .end();
 }
 

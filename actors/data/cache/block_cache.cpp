@@ -34,10 +34,12 @@ std::string block_header(int version, const std::string& key, std::string_view c
 Block decode_version_1(troupe::Reader& reader) {
   Block block;
   std::vector<BrokenRecord> broken;
-  std::apply([&](auto&... member) { (troupe::decode(reader, member), ...); },
-             std::tie(block.text, block.tokens, block.ends, block.digests, block.left_out, block.records,
-                      block.filtered, block.lines, broken, block.input_bytes, block.ends_file, block.warnings));
-  for (BrokenRecord& one : broken) block.broken.push_back({{0, one.line}, std::move(one.problem), std::move(one.text)});
+  std::apply(
+      [&](auto&... member) { (troupe::decode(reader, member), ...); },
+      std::tie(block.text, block.tokens, block.ends, block.digests, block.left_out, block.records,
+               block.filtered, block.lines, broken, block.input_bytes, block.ends_file, block.warnings));
+  for (BrokenRecord& one : broken)
+    block.broken.push_back({{0, one.line}, std::move(one.problem), std::move(one.text)});
   return block;
 }
 
@@ -92,7 +94,8 @@ std::optional<Block> BlockCache::read(const std::string& key, bool stores_rows) 
 void BlockCache::store(const std::string& key, Block& block, bool is_costly) {
   if (!is_on() || is_full_ || block.failure || !block.shard_contents.empty()) return;
   const double seconds = std::accumulate(block.seconds.begin(), block.seconds.end(), 0.0);
-  if (scope_ == Scope::costly && !is_costly && block.rows.bytes > kAlwaysStoredBytes + seconds * kStoredBytesPerSecond)
+  if (scope_ == Scope::costly && !is_costly &&
+      block.rows.bytes > kAlwaysStoredBytes + seconds * kStoredBytesPerSecond)
     return;
   troupe::Writer encoded;
   Block references;

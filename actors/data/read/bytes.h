@@ -22,7 +22,7 @@ class Bytes {
   virtual std::size_t read(char* to, std::size_t max_size) = 0;  // Returns 0 at the end.
   // Returns whether these are the bytes at the file's path, so that other processes can read them there.
   virtual bool is_local_file() const { return false; }
-  virtual std::uint64_t position() const = 0;        // In the stored file.
+  virtual std::uint64_t position() const = 0;  // In the stored file.
 
   // Returns fewer than `size` bytes only at the end.
   std::string read_up_to(std::size_t size);

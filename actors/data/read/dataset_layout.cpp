@@ -140,7 +140,8 @@ class DirectoryLayout {
   void select_media() {
     std::map<std::string, std::size_t> counts;
     for (const fs::path& name : listing_.names) counts[media_kind(name)] += media_kind(name).empty() ? 0 : 1;
-    const std::string kind = std::ranges::max_element(counts, {}, [](auto& count) { return count.second; })->first;
+    const std::string kind =
+        std::ranges::max_element(counts, {}, [](auto& count) { return count.second; })->first;
     std::vector<bool> is_companion;
     for (const fs::path& name : listing_.names)
       is_companion.push_back(kind.empty() || media_kind(name) != kind || is_reserved(name, true));

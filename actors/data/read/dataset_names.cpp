@@ -19,7 +19,8 @@ constexpr std::string_view kDocumentExtensions[] = {"", ".md", ".txt", ".rst", "
 constexpr std::string_view kMetadata[] = {"_success",          "_metadata",          "_common_metadata",
                                           "dataset_info.json", "dataset_infos.json", "dataset_dict.json",
                                           "md5sums",           "sha256sums"};
-constexpr std::string_view kImageExtensions[] = {".png", ".jpg", ".jpeg", ".gif", ".webp", ".bmp", ".tif", ".tiff", ".ico", ".avif"};
+constexpr std::string_view kImageExtensions[] = {".png", ".jpg", ".jpeg", ".gif", ".webp",
+                                                 ".bmp", ".tif", ".tiff", ".ico", ".avif"};
 constexpr std::string_view kAudioExtensions[] = {".wav", ".mp3", ".flac", ".ogg", ".opus", ".m4a", ".aiff"};
 constexpr std::string_view kVideoExtensions[] = {".mp4", ".mkv", ".mov", ".avi", ".webm"};
 // Beside tables, these are the loading script and the documentation, but elsewhere they can be a corpus.
@@ -110,7 +111,9 @@ bool is_reserved(const std::filesystem::path& relative, bool are_documents) {
 std::string media_kind(const std::filesystem::path& name) {
   std::string extension = text::lowercase(name.extension().string());
   if (is_listed(kImageExtensions, extension)) return "image";
-  return is_listed(kAudioExtensions, extension) ? "audio" : is_listed(kVideoExtensions, extension) ? "video" : "";
+  return is_listed(kAudioExtensions, extension)   ? "audio"
+         : is_listed(kVideoExtensions, extension) ? "video"
+                                                  : "";
 }
 
 bool is_dataset_document(const std::filesystem::path& relative) {

@@ -184,19 +184,21 @@ void add_field(File& file, const std::string& name, const std::string& value) {
 // As in the datasets library, the directory of a media file is its label, unless it names a split.
 void add_label(File& file, const fs::path& name) {
   std::string label = name.parent_path().filename();
-  if (!media_kind(name).empty() && !label.empty() && split_of_keyword(label).empty() && label.find('=') == label.npos)
+  if (!media_kind(name).empty() && !label.empty() && split_of_keyword(label).empty() &&
+      label.find('=') == label.npos)
     add_field(file, "label", label);
 }
 
-void add_with_partitions(std::vector<File> files, const RelativePaths& names, const detail::Settings& settings,
-                         Inputs& inputs) {
-  std::vector<std::string> partitions =
-      settings.has_partitions ? partitions_of(names, !settings.is_plain) : std::vector<std::string>(names.size());
+void add_with_partitions(std::vector<File> files, const RelativePaths& names,
+                         const detail::Settings& settings, Inputs& inputs) {
+  std::vector<std::string> partitions = settings.has_partitions ? partitions_of(names, !settings.is_plain)
+                                                                : std::vector<std::string>(names.size());
   auto has_partition = [&](std::string_view value) {
     return std::ranges::any_of(partitions,
                                [&](const std::string& json) { return json.find(value) != json.npos; });
   };
-  if (settings.is_plain && has_partition(":\"train\"") && (has_partition(":\"test\"") || has_partition(":\"validation\"")))
+  if (settings.is_plain && has_partition(":\"train\"") &&
+      (has_partition(":\"test\"") || has_partition(":\"validation\"")))
     inputs.warnings.emplace_back(
         "data: warning: partitions such as KEY=train and KEY=test are read together; filter by that field");
   for (std::size_t i = 0; i < files.size(); ++i) {
@@ -209,14 +211,16 @@ void add_with_partitions(std::vector<File> files, const RelativePaths& names, co
 
 // troupe.data reads all files with its extensions, unless it asks for a split.
 DatasetSelection select_files(const DatasetListing& listing, const detail::Settings& settings) {
-  if (settings.is_plain || !settings.split.empty() || !settings.config.empty()) return select_split(listing, settings);
+  if (settings.is_plain || !settings.split.empty() || !settings.config.empty())
+    return select_split(listing, settings);
   DatasetSelection selection;
   for (std::size_t i = 0; i < listing.names.size(); ++i) {
     const fs::path& name = listing.names[i];
     if (name.filename() == kIncompleteFile)
       throw_invalid("{} is incomplete: the run that writes {} has not finished", listing.path, name.string());
     auto has_extension = [&](const std::string& extension) {
-      return uncompressed_name(name).ends_with(extension) || text::lowercase(name.string()).ends_with(extension);
+      return uncompressed_name(name).ends_with(extension) ||
+             text::lowercase(name.string()).ends_with(extension);
     };
     // The name of a photo can start with an underscore.
     if (name.filename() == "_SUCCESS" || is_reserved(name, settings.format == Format::media)) continue;
@@ -296,8 +300,8 @@ Inputs find_inputs(const std::vector<std::string>& places, const detail::Setting
   for (const std::string& place : places) add_inputs(place, settings, inputs);
   auto is_media = [](const File& file) { return !media_kind(file.path).empty(); };
   inputs.are_whole_files =
-      settings.format == Format::media ||
-      (settings.has_fields && settings.format == Format::by_name && std::ranges::all_of(inputs.files, is_media));
+      settings.format == Format::media || (settings.has_fields && settings.format == Format::by_name &&
+                                           std::ranges::all_of(inputs.files, is_media));
   if (inputs.are_whole_files && !settings.has_fields)
     throw_invalid("the format media has no texts; read such files with read_records()");
   return inputs;

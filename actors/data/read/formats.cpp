@@ -19,7 +19,8 @@ struct Signature {
   const char* problem;
 };
 
-constexpr const char* kMediaProblem = "is an image, audio or video file; to read such files as records, set the format to media";
+constexpr const char* kMediaProblem =
+    "is an image, audio or video file; to read such files as records, set the format to media";
 constexpr Signature kSignatures[] = {
     {"PK\3\4", "is a ZIP archive or an office document; extract it, or export it as CSV or text"},
     {"7z\xBC\xAF", "is a 7-Zip archive; extract it"},
@@ -67,8 +68,8 @@ std::optional<Format> detect_container(std::string_view head) {
 }
 
 const char* format_name(Format format) {
-  constexpr const char* kNames[] = {"unknown", "text",  "JSON",       "CSV",
-                                    "Parquet", "Arrow", "WebDataset", "WET", "media"};
+  constexpr const char* kNames[] = {"unknown", "text",       "JSON", "CSV",  "Parquet",
+                                    "Arrow",   "WebDataset", "WET",  "media"};
   return kNames[static_cast<std::size_t>(format)];
 }
 

@@ -35,7 +35,8 @@ std::optional<HubDataset> HubDataset::find(const std::string& place) {
   std::string name = place.substr(is_url ? kHubPrefix.size() : 0);
   std::string revision, inner_path;
   // A revision such as refs/convert/parquet has slashes of its own.
-  if (std::size_t end = name.find('/', name.find('/') + 1); is_url && end != name.npos && name.find("@refs/") == name.npos) {
+  if (std::size_t end = name.find('/', name.find('/') + 1);
+      is_url && end != name.npos && name.find("@refs/") == name.npos) {
     inner_path = name.substr(end + 1);
     name.resize(end);
   }
@@ -45,7 +46,8 @@ std::optional<HubDataset> HubDataset::find(const std::string& place) {
   }
   if (place.starts_with("hf://") && !(is_url && is_hub_name(name)))
     throw_invalid(
-        "a dataset on the Hub must be named hf://datasets/OWNER/NAME, with an optional @REVISION and /PATH, got {}",
+        "a dataset on the Hub must be named hf://datasets/OWNER/NAME, with an optional @REVISION and /PATH, "
+        "got {}",
         place);
   if (!is_url && (!is_hub_name(name) || looks_local(name))) return std::nullopt;
   try {
@@ -57,20 +59,23 @@ std::optional<HubDataset> HubDataset::find(const std::string& place) {
   }
 }
 
-HubDataset::HubDataset(const std::string& name, const std::string& revision, const std::string& inner_path) : name_(name) {
+HubDataset::HubDataset(const std::string& name, const std::string& revision, const std::string& inner_path)
+    : name_(name) {
   PythonReply reply =
       PythonWorker::shared().call("list_hub_dataset", {{"name", name}, {"revision", revision}});
   commit_ = reply.fields.at("commit");
   listing_.path = name;
   if (reply.fields.contains("problem"))
-    warning_ = fmt::format("data: warning: using the cached commit {} of {}, because the Hub cannot be reached: {}",
-                           commit_, name, reply.fields["problem"].get<std::string>());
+    warning_ =
+        fmt::format("data: warning: using the cached commit {} of {}, because the Hub cannot be reached: {}",
+                    commit_, name, reply.fields["problem"].get<std::string>());
   for (const auto& [file, size] : reply.fields.at("files").get<std::map<std::string, std::uint64_t>>()) {
     if (!matches_path("**", file) || !selects_path(inner_path, file)) continue;
     listing_.names.emplace_back(file);
     listing_.sizes.push_back(size);
   }
-  if (listing_.names.empty()) throw_invalid("the dataset {} has no files{}{}", name, inner_path.empty() ? "" : " at ", inner_path);
+  if (listing_.names.empty())
+    throw_invalid("the dataset {} has no files{}{}", name, inner_path.empty() ? "" : " at ", inner_path);
   if (std::ranges::count(listing_.names, kCardFile) > 0)
     listing_.configs = parse_dataset_card(
         checked(read_file_part(download({kCardFile}).at(0), 0, kMaxCardBytes)), name + "/" + kCardFile);

@@ -18,7 +18,7 @@ class HubDataset {
   static std::optional<HubDataset> find(const std::string& place);
 
   const DatasetListing& listing() const { return listing_; }
-  const std::string& warning() const { return warning_; }  // If the listing is from the cache.
+  const std::string& warning() const { return warning_; }               // If the listing is from the cache.
   std::vector<std::string> download(const RelativePaths& names) const;  // Returns the local paths.
 
  private:

@@ -42,7 +42,8 @@ class Exchange final : public PieceSource {
       if (partitions_.front().empty()) continue;
       Next next{{Piece::Source::slices}, digest_.add(partitions_.size()).end()};
       next.piece.slices = std::exchange(partitions_.front(), {});
-      for (const ObjectSlice<char>& slice : next.piece.slices) next.piece.bytes += static_cast<double>(slice.size());
+      for (const ObjectSlice<char>& slice : next.piece.slices)
+        next.piece.bytes += static_cast<double>(slice.size());
       next.piece.order = order_;
       next.piece.is_whole = keeps_groups();
       return next;
@@ -127,10 +128,12 @@ class Exchange final : public PieceSource {
   void partition() {
     if (rows_.rows == 0) return;
     const double total = rows_.bytes + kBytesPerRowTag * static_cast<double>(rows_.rows);
-    const auto runs = static_cast<std::uint64_t>(std::ceil(total / std::max(kMinRunBytes, std::sqrt(total * kMinSliceBytes))));
+    const auto runs = static_cast<std::uint64_t>(
+        std::ceil(total / std::max(kMinRunBytes, std::sqrt(total * kMinSliceBytes))));
     const std::uint64_t rows_per_run = (rows_.rows + runs - 1) / runs;
     Partitioning partitioning{std::min(std::max(runs, min_partitions_), rows_.rows), keying_at(0).max_key};
-    const std::vector<std::uint64_t> positions = order_.empty() ? std::vector<std::uint64_t>() : choose_boundaries(partitioning);
+    const std::vector<std::uint64_t> positions =
+        order_.empty() ? std::vector<std::uint64_t>() : choose_boundaries(partitioning);
     partitions_.resize(partitioning.count);
     std::deque<Selection> all_runs;
     for (SelectionReader reader(std::exchange(rows_, {})); reader.left() > 0;)
@@ -140,7 +143,10 @@ class Exchange final : public PieceSource {
         add_slices(take_result());
         continue;
       }
-      Piece piece{.bytes = all_runs.front().bytes, .rows = std::move(all_runs.front()), .order = order_, .partitioning = partitioning};
+      Piece piece{.bytes = all_runs.front().bytes,
+                  .rows = std::move(all_runs.front()),
+                  .order = order_,
+                  .partitioning = partitioning};
       all_runs.pop_front();
       if (order_.empty() && !is_sample()) piece.keying = keying_at(position);
       if (!keeps_groups()) piece.partitioning->earlier = earlier_than(positions, position);
@@ -149,9 +155,11 @@ class Exchange final : public PieceSource {
     }
   }
 
-  static std::vector<std::uint8_t> earlier_than(const std::vector<std::uint64_t>& positions, std::uint64_t run) {
+  static std::vector<std::uint8_t> earlier_than(const std::vector<std::uint64_t>& positions,
+                                                std::uint64_t run) {
     std::vector<std::uint8_t> is_earlier(positions.size());
-    std::ranges::transform(positions, is_earlier.begin(), [&](std::uint64_t position) { return position < run; });
+    std::ranges::transform(positions, is_earlier.begin(),
+                           [&](std::uint64_t position) { return position < run; });
     return is_earlier;
   }
 
@@ -180,7 +188,8 @@ class Exchange final : public PieceSource {
 std::unique_ptr<PieceSource> exchange_rows(StreamPointer input, const detail::RecordStep& step,
                                            std::unique_ptr<BlockQueue> copying, std::uint64_t min_partitions,
                                            bool is_plain, StepCounts counts) {
-  return std::make_unique<Exchange>(std::move(input), step, std::move(copying), min_partitions, is_plain, counts);
+  return std::make_unique<Exchange>(std::move(input), step, std::move(copying), min_partitions, is_plain,
+                                    counts);
 }
 
 }  // namespace troupe::data

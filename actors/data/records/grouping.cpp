@@ -24,7 +24,8 @@ class Grouper final : public PieceSource {
         group.piece.is_whole = is_whole_;
       }
       std::uint64_t count = std::min(wanted - rows.rows, rows_.left());
-      if (rule_.boundary != GroupRule::Boundary::block) count = std::min(count, rows_within(rule_.max_bytes - rows.bytes));
+      if (rule_.boundary != GroupRule::Boundary::block)
+        count = std::min(count, rows_within(rule_.max_bytes - rows.bytes));
       rows_.move_to(&rows, count);
       file_rows_ += count;
       if (rule_.boundary != GroupRule::Boundary::block && rows.bytes >= rule_.max_bytes) break;
@@ -64,8 +65,10 @@ class Grouper final : public PieceSource {
     share_ = rule_.max_rows;
     if (rule_.boundary != GroupRule::Boundary::block || rows_.left() == 0) return true;
     auto divide = [](std::uint64_t a, std::uint64_t b) { return (a + b - 1) / b; };
-    std::uint64_t shares = std::max(rule_.shares, divide(rows_.left(), std::min(share_, rows_within(rule_.max_bytes))));
-    share_ = is_whole_ ? rows_.left() : divide(divide(rows_.left(), shares), rule_.batch_size) * rule_.batch_size;
+    std::uint64_t shares =
+        std::max(rule_.shares, divide(rows_.left(), std::min(share_, rows_within(rule_.max_bytes))));
+    share_ =
+        is_whole_ ? rows_.left() : divide(divide(rows_.left(), shares), rule_.batch_size) * rule_.batch_size;
     return true;
   }
 

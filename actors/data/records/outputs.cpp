@@ -40,12 +40,14 @@ void check_not_an_input(const ShardWriter& writer, const detail::RecordPipeline&
 // The input could be read, but a run that fails in commit() would leave neither version.
 void check_not_replaced(const detail::RecordPipeline& pipeline, const std::string& directory) {
   auto normal = [](const std::string& path) {
-    return is_s3_url(path) ? path : std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string();
+    return is_s3_url(path) ? path
+                           : std::filesystem::weakly_canonical(std::filesystem::absolute(path)).string();
   };
   const std::string prefix = (std::filesystem::path(normal(directory)) / "").string();
   for (const File& file : pipeline.inputs.files)
     if (normal(file.path).starts_with(prefix))
-      throw_invalid("the output directory {} must not contain an input file, but has {}", directory, file.path);
+      throw_invalid("the output directory {} must not contain an input file, but has {}", directory,
+                    file.path);
   for (const detail::RecordPipeline& input : pipeline.mixed) check_not_replaced(input, directory);
 }
 
@@ -79,7 +81,8 @@ void pack_block(const Block& block, ExamplePacker& packer) {
   }
 }
 
-Record metadata_of(Record description, Packing packing, const Report& report, std::uint64_t documents, std::uint64_t loss_tokens) {
+Record metadata_of(Record description, Packing packing, const Report& report, std::uint64_t documents,
+                   std::uint64_t loss_tokens) {
   constexpr const char* kPackingNames[] = {"none", "best_fit", "concatenate"};
   description.update({{"packing", kPackingNames[static_cast<std::size_t>(packing)]},
                       {"documents", documents},
@@ -95,7 +98,8 @@ Record metadata_of(Record description, Packing packing, const Report& report, st
 
 }  // namespace
 
-RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& directory, OutputOptions options) {
+RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& directory,
+                          OutputOptions options) {
   const bool replaces = options.mode == OutputMode::replace_all;
   ShardWriter writer(directory, std::move(options));
   detail::RecordStep write = writer.begin();
@@ -147,7 +151,8 @@ std::vector<Report> Records::write_splits(const std::vector<NamedRecords>& split
     check_not_an_input(writers.back(), pipelines.back());
   }
   for (std::size_t i = 0; i < splits.size(); ++i) pipelines[i].steps.push_back(writers[i].begin());
-  BlockCache cache(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace, BlockCache::Scope::costly);
+  BlockCache cache(options.resume ? BlockCache::Mode::reuse : BlockCache::Mode::replace,
+                   BlockCache::Scope::costly);
   std::vector<Report> reports;
   for (std::size_t i = 0; i < splits.size(); ++i) {
     if (splits.size() > 1 && !pipelines[i].on_progress)

@@ -11,6 +11,7 @@ namespace troupe::data {
 
 // After an interruption or a failure, the finished shards stay in the directory, hidden, and the same
 // pipeline continues from them.
-RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& directory, OutputOptions options);
+RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& directory,
+                          OutputOptions options);
 
 }  // namespace troupe::data

@@ -28,7 +28,8 @@ bool has_function_without_arguments(const RecordPipeline& pipeline) {
   auto is_bare = [](const detail::Step& step) {
     return step.kind == detail::StepKind::function && step.arguments.empty();
   };
-  return std::ranges::any_of(pipeline.steps, lacks_arguments) || std::ranges::any_of(pipeline.text_steps, is_bare) ||
+  return std::ranges::any_of(pipeline.steps, lacks_arguments) ||
+         std::ranges::any_of(pipeline.text_steps, is_bare) ||
          std::ranges::any_of(pipeline.mixed, has_function_without_arguments);
 }
 
@@ -74,7 +75,8 @@ std::string key_of_text_steps(const RecordPipeline& pipeline, const std::string&
   Hash hash;
   for (const detail::Step& step : pipeline.text_steps) {
     hash.add(static_cast<int>(step.kind)).add(step.bands).add(step.rows).add(step.words).add(step.equal);
-    if (step.kind == detail::StepKind::function) hash.add(program_identity()).add(step.function).add(step.arguments);
+    if (step.kind == detail::StepKind::function)
+      hash.add(program_identity()).add(step.function).add(step.arguments);
   }
   return hash.add(pipeline.dependency_key).add(tokenizer).end();
 }

@@ -101,8 +101,7 @@ void RecordRun::read_references(const RecordPipeline& pipeline, References& refe
         try {
           builder.add(item.record);
         } catch (const MalformedRecord& error) {
-          throw_invalid("decontaminate: {}: {}", run.report_builder_.describe(item.origin),
-                        error.what());
+          throw_invalid("decontaminate: {}: {}", run.report_builder_.describe(item.origin), error.what());
         }
       }
     }
@@ -148,17 +147,24 @@ Plan RecordRun::plan_without_steps(const RecordPipeline& pipeline) const {
 }
 
 std::unique_ptr<BlockQueue> RecordRun::copying_queue(const RecordPipeline& pipeline) {
-  return std::make_unique<BlockQueue>(plan_without_steps(pipeline), rules_.placement_of(pipeline, 0, 0), report_builder_);
+  return std::make_unique<BlockQueue>(plan_without_steps(pipeline), rules_.placement_of(pipeline, 0, 0),
+                                      report_builder_);
 }
 
 StagePlan RecordRun::plan_stage(const RecordPipeline& pipeline, std::size_t begin, std::size_t end) {
   const auto steps = std::span(pipeline.steps).subspan(begin, end - begin);
   // The shards of troupe.data stay in their staging directory, so the cache needs only their names.
-  const bool writes = !steps.empty() && steps.back().kind == RecordStepKind::write && !pipeline.settings.is_plain;
-  const bool is_cached = cache_.scope() == BlockCache::Scope::all ? !steps.empty()
-                                                                  : writes || std::ranges::any_of(steps, calls_a_function);
-  StagePlan stage{plan_without_steps(pipeline), rules_.placement_of(pipeline, begin, end), key_of_texts_, {},
-                  report_builder_, is_cached ? cache_ : no_cache_};
+  const bool writes =
+      !steps.empty() && steps.back().kind == RecordStepKind::write && !pipeline.settings.is_plain;
+  const bool is_cached = cache_.scope() == BlockCache::Scope::all
+                             ? !steps.empty()
+                             : writes || std::ranges::any_of(steps, calls_a_function);
+  StagePlan stage{plan_without_steps(pipeline),
+                  rules_.placement_of(pipeline, begin, end),
+                  key_of_texts_,
+                  {},
+                  report_builder_,
+                  is_cached ? cache_ : no_cache_};
   stage.plan.text_steps = pipeline.text_steps;
   stage.plan.is_cached = stage.cache.is_on();
   for (std::size_t i = begin; i < end; ++i) {
@@ -231,8 +237,9 @@ StreamPointer RecordRun::open(const RecordPipeline& pipeline, StreamPointer stre
       end = begin + 1;
     } else {
       end = end_of_stage(pipeline, begin, false);
-      stream = process_in_workers(group_rows(std::move(stream), group_rule_of(pipeline, begin, std::exchange(shares, 1))),
-                                  plan_stage(pipeline, begin, end), earlier);
+      stream = process_in_workers(
+          group_rows(std::move(stream), group_rule_of(pipeline, begin, std::exchange(shares, 1))),
+          plan_stage(pipeline, begin, end), earlier);
     }
     if (end == begin) continue;
     const detail::RecordStep& last = pipeline.steps[end - 1];
@@ -240,8 +247,8 @@ StreamPointer RecordRun::open(const RecordPipeline& pipeline, StreamPointer stre
       stream = drop_duplicate_texts(std::move(stream), pipeline.text_steps, report_builder_.report());
     } else if (last.kind == RecordStepKind::shuffle || last.kind == RecordStepKind::sort) {
       shares = 1;
-      exchanged = exchange_rows(std::exchange(stream, {}), last, copying_queue(pipeline), rules_.min_blocks(pipeline),
-                                pipeline.settings.is_plain, counts_of(&last));
+      exchanged = exchange_rows(std::exchange(stream, {}), last, copying_queue(pipeline),
+                                rules_.min_blocks(pipeline), pipeline.settings.is_plain, counts_of(&last));
     } else if (runs_in_driver(last) || needs_keys_in_driver(last)) {
       if (last.kind == RecordStepKind::take) shares = rules_.min_blocks(pipeline);
       stream = apply_in_driver(std::move(stream), pipeline, end - 1);
@@ -258,8 +265,10 @@ NumberedRecords RecordRun::records_of(const Block& block) const {
 
 double RecordRun::check_steps(const RecordPipeline& pipeline) {
   if (has_texts()) {
-    if (report().records > 0 && report().broken == report().records) fail_all_malformed(report().examples.front());
-    return 1 - static_cast<double>(report().broken) / static_cast<double>(std::max<std::uint64_t>(report().records, 1));
+    if (report().records > 0 && report().broken == report().records)
+      fail_all_malformed(report().examples.front());
+    return 1 - static_cast<double>(report().broken) /
+                   static_cast<double>(std::max<std::uint64_t>(report().records, 1));
   }
   double kept = kept_fraction(report().steps[indices_.at(&pipeline)], false);
   for (const RecordPipeline& input : pipeline.mixed) kept = std::min(kept, check_steps(input));

@@ -1,4 +1,5 @@
-// One run of a resolved pipeline of records or texts. It fuses consecutive steps into stages, and owns the stages.
+// One run of a resolved pipeline of records or texts. It fuses consecutive steps into stages, and owns the
+// stages.
 //
 // The caller owns the run and uses it from one thread. Errors: those of the stages, and InvalidArgument if a
 // step has found none of its fields, or if too many records have been dropped.

@@ -94,8 +94,9 @@ class SplitSelection final : public RecordStream {
       return std::nullopt;
     }
     auto side = [&](bool is_validation) {
-      return rows_where(block->rows,
-                        [&](std::size_t i) { return is_below(block->digests[i][0], fraction_) == is_validation; });
+      return rows_where(block->rows, [&](std::size_t i) {
+        return is_below(block->digests[i][0], fraction_) == is_validation;
+      });
     };
     if (shared_ && is_validation_) pass_.sides[0].push_back(side(false));
     // A copy lets the stores drop the training rows of the same block.
@@ -220,7 +221,8 @@ StreamPointer stream_of(std::vector<Selection> blocks) {
   });
 }
 
-StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps, Report& report) {
+StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps,
+                                   Report& report) {
   return generate([input = std::move(input), deduplicator = std::make_unique<Deduplicator>(steps), &report] {
     std::optional<Block> block = input->next();
     if (block && deduplicator->width() > 0) remove_duplicate_texts(*block, *deduplicator, report);
@@ -229,22 +231,25 @@ StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail
 }
 
 StreamPointer drop_duplicates(StreamPointer input, const detail::RecordStep& step, StepCounts counts) {
-  auto deduplicator = std::make_unique<Deduplicator>(std::vector{deduplication_rule(parse_json(step.settings))});
-  return generate([input = std::move(input), deduplicator = std::move(deduplicator), counts]() -> std::optional<Block> {
-    std::optional<Block> block = input->next();
-    if (!block) return std::nullopt;
-    const std::size_t width = deduplicator->width();
-    Selection kept = rows_where(block->rows, [&](std::size_t i) {
-      return deduplicator->passes(std::span(block->digests).subspan(i * width, width));
-    });
-    counts->output -= block->rows.rows - kept.rows;
-    counts.report_builder->report().duplicates += block->rows.rows - kept.rows;
-    return block_of(std::move(kept), block->ends_file);
-  });
+  auto deduplicator =
+      std::make_unique<Deduplicator>(std::vector{deduplication_rule(parse_json(step.settings))});
+  return generate(
+      [input = std::move(input), deduplicator = std::move(deduplicator), counts]() -> std::optional<Block> {
+        std::optional<Block> block = input->next();
+        if (!block) return std::nullopt;
+        const std::size_t width = deduplicator->width();
+        Selection kept = rows_where(block->rows, [&](std::size_t i) {
+          return deduplicator->passes(std::span(block->digests).subspan(i * width, width));
+        });
+        counts->output -= block->rows.rows - kept.rows;
+        counts.report_builder->report().duplicates += block->rows.rows - kept.rows;
+        return block_of(std::move(kept), block->ends_file);
+      });
 }
 
 StreamPointer select_side(StreamPointer input, const detail::RecordStep& step, StepCounts counts,
-                          std::shared_ptr<SharedPass> shared, std::string key, std::unique_ptr<BlockQueue> copying) {
+                          std::shared_ptr<SharedPass> shared, std::string key,
+                          std::unique_ptr<BlockQueue> copying) {
   return std::make_unique<SplitSelection>(std::move(input), step, counts, std::move(shared), std::move(key),
                                           std::move(copying));
 }
@@ -253,8 +258,9 @@ StreamPointer take_fraction(StreamPointer input, double fraction, std::uint64_t 
   return generate([=, input = std::move(input), seen = std::uint64_t{0}]() mutable -> std::optional<Block> {
     std::optional<Block> block = input->next();
     if (!block) return std::nullopt;
-    Selection kept = rows_where(
-        block->rows, [&](std::size_t) { return is_below(order::mix(order::mix(seed, 1), seen++), fraction); });
+    Selection kept = rows_where(block->rows, [&](std::size_t) {
+      return is_below(order::mix(order::mix(seed, 1), seen++), fraction);
+    });
     counts->input += block->rows.rows;
     counts->output += kept.rows;
     return block_of(std::move(kept), block->ends_file);
@@ -276,7 +282,8 @@ StreamPointer take_first(StreamPointer input, std::uint64_t count, StepCounts co
 }
 
 StreamPointer repartition(StreamPointer input, std::uint64_t blocks, StepCounts counts) {
-  return generate([input = std::move(input), left = blocks, counts, rows = SelectionReader()]() mutable -> std::optional<Block> {
+  return generate([input = std::move(input), left = blocks, counts,
+                   rows = SelectionReader()]() mutable -> std::optional<Block> {
     if (input) {
       Selection all;
       while (std::optional<Block> block = input->next()) all.add(block->rows);
@@ -292,12 +299,14 @@ StreamPointer repartition(StreamPointer input, std::uint64_t blocks, StepCounts 
   });
 }
 
-StreamPointer join_streams(std::function<StreamPointer(std::size_t)> open, std::size_t count, StepCounts counts) {
+StreamPointer join_streams(std::function<StreamPointer(std::size_t)> open, std::size_t count,
+                           StepCounts counts) {
   return generate([open = std::move(open), count, counts, index = std::size_t{0},
                    input = StreamPointer()]() mutable -> std::optional<Block> {
     for (; index < count; ++index) {
       if (!input) input = open(index);
-      if (std::optional<Block> block = input->next()) return counted(block_of(std::move(block->rows)), counts);
+      if (std::optional<Block> block = input->next())
+        return counted(block_of(std::move(block->rows)), counts);
       input.reset();
     }
     return std::nullopt;

@@ -38,16 +38,19 @@ struct StepCounts {
 StreamPointer stream_of(std::vector<Selection> blocks);
 // These apply a step whose digests are in the blocks. Unless `shared` is null, it receives the pass, whose
 // validation rows `copying` separates from the others.
-StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps, Report& report);
+StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps,
+                                   Report& report);
 StreamPointer drop_duplicates(StreamPointer input, const detail::RecordStep& step, StepCounts counts);
 StreamPointer select_side(StreamPointer input, const detail::RecordStep& step, StepCounts counts,
-                          std::shared_ptr<SharedPass> shared, std::string key, std::unique_ptr<BlockQueue> copying);
+                          std::shared_ptr<SharedPass> shared, std::string key,
+                          std::unique_ptr<BlockQueue> copying);
 bool is_validation_side(const detail::RecordStep& step);
 StreamPointer take_fraction(StreamPointer input, double fraction, std::uint64_t seed, StepCounts counts);
 StreamPointer take_first(StreamPointer input, std::uint64_t count, StepCounts counts);
 StreamPointer repartition(StreamPointer input, std::uint64_t blocks, StepCounts counts);
 // `open` starts the input with an index, and is called again to repeat it.
-StreamPointer join_streams(std::function<StreamPointer(std::size_t)> open, std::size_t count, StepCounts counts);
+StreamPointer join_streams(std::function<StreamPointer(std::size_t)> open, std::size_t count,
+                           StepCounts counts);
 StreamPointer mix_streams(std::function<StreamPointer(std::size_t)> open, const std::vector<double>& weights,
                           bool repeats, StepCounts counts);
 

@@ -135,8 +135,8 @@ Records Records::on_pool(RecordStep step, const BatchOptions& options) const {
   settings["batch_size"] = options.batch_size;
   step.settings = dump_json(settings);
   step.runs_on_pool = true;
-  step.placement =
-      dump_json({{"concurrency", options.concurrency}, {"resources", {{"cpu", options.cpus}, {"gpu", options.gpus}}}});
+  step.placement = dump_json(
+      {{"concurrency", options.concurrency}, {"resources", {{"cpu", options.cpus}, {"gpu", options.gpus}}}});
   return with(std::move(step));
 }
 

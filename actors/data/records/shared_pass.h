@@ -16,7 +16,7 @@
 namespace troupe::data {
 
 struct Pass {
-  std::string key;     // Identifies the steps through the split, and their inputs.
+  std::string key;          // Identifies the steps through the split, and their inputs.
   RunHistory history = {};  // Through the split.
   std::array<std::vector<Selection>, 2> sides = {};  // Train and validation.
 };

@@ -42,7 +42,8 @@ StageRules::StageRules(const RecordPipeline& root) : cpus_(total_amount_of("cpu"
   add_pools(root);
   size_pools();
   double held = 0;
-  for (const auto& [step, pool] : pools_) held += amount_in(pool, "cpu") * static_cast<double>(pool.max_workers);
+  for (const auto& [step, pool] : pools_)
+    held += amount_in(pool, "cpu") * static_cast<double>(pool.max_workers);
   pools_hold_all_cpus_ = held > 0 && cpus_ > 0 && cpus_ - held < root.settings.cpus;
 }
 
@@ -60,7 +61,8 @@ void StageRules::size_pools() {
     for (const auto& [name, amount] : pool.resources)
       if (amount > 0) resources.insert(name);
     // Without resources, nothing else would limit the pool.
-    if (pool.max_workers == 0 && std::ranges::all_of(pool.resources, [](auto& one) { return one.second == 0; }))
+    if (pool.max_workers == 0 &&
+        std::ranges::all_of(pool.resources, [](auto& one) { return one.second == 0; }))
       pool.max_workers = std::max(pool.min_workers, static_cast<std::size_t>(cpus_));
   }
   for (const std::string& resource : resources) {
@@ -80,10 +82,12 @@ void StageRules::size_pools() {
           users, requested, resource, total, resource);
     for (auto& [step, pool] : pools_) {
       // The actors of a single pool may wait for the autoscaler, up to the size that the user has given.
-      if (amount_in(pool, resource) == 0 || pool.max_workers == pool.min_workers || (users == 1 && pool.max_workers > 0))
+      if (amount_in(pool, resource) == 0 || pool.max_workers == pool.min_workers ||
+          (users == 1 && pool.max_workers > 0))
         continue;
       const double spare = std::max(total - requested, 0.0) / static_cast<double>(growing);
-      const std::size_t fitting = pool.min_workers + static_cast<std::size_t>(spare / amount_in(pool, resource) + 1e-6);
+      const std::size_t fitting =
+          pool.min_workers + static_cast<std::size_t>(spare / amount_in(pool, resource) + 1e-6);
       pool.max_workers = pool.max_workers == 0 ? fitting : std::min(pool.max_workers, fitting);
     }
   }
@@ -91,7 +95,8 @@ void StageRules::size_pools() {
 
 Placement StageRules::placement_of(const RecordPipeline& pipeline, std::size_t begin, std::size_t end) const {
   if (begin < end && pipeline.steps[begin].runs_on_pool) return pools_.at(&pipeline.steps[begin]);
-  Placement placement = Placement::of(begin < end ? pipeline.steps[begin] : RecordStep(), pipeline.settings.cpus);
+  Placement placement =
+      Placement::of(begin < end ? pipeline.steps[begin] : RecordStep(), pipeline.settings.cpus);
   placement.reserves_cpus = !pools_hold_all_cpus_;
   return placement;
 }
@@ -103,8 +108,8 @@ std::uint64_t StageRules::min_blocks(const RecordPipeline& pipeline) const {
 
 std::uint64_t StageRules::shares_of_source(const RecordPipeline& pipeline) const {
   if (!pipeline.mixed.empty()) return 1;
-  const std::uint64_t pieces =
-      std::max<std::uint64_t>(pipeline.stored ? pipeline.stored->size() : estimate_pieces(pipeline.inputs), 1);
+  const std::uint64_t pieces = std::max<std::uint64_t>(
+      pipeline.stored ? pipeline.stored->size() : estimate_pieces(pipeline.inputs), 1);
   return (min_blocks(pipeline) + pieces - 1) / pieces;
 }
 
@@ -113,7 +118,8 @@ std::size_t end_of_stage(const RecordPipeline& pipeline, std::size_t begin, bool
     const RecordStep& step = pipeline.steps[end];
     if (runs_in_driver(step) || (begins_a_stage(step) && (end > begin || has_input))) return end;
     // The workers of a step with its own resources also write its results, which saves a copy of them.
-    if (end > begin && has_own_workers(pipeline.steps[begin]) && step.kind != RecordStepKind::write) return end;
+    if (end > begin && has_own_workers(pipeline.steps[begin]) && step.kind != RecordStepKind::write)
+      return end;
     if (needs_keys_in_driver(step)) return end + 1;
   }
   return pipeline.steps.size();

@@ -13,11 +13,12 @@ namespace troupe::data {
 
 class StageRules {
  public:
-  // The pipeline must outlive the object. Throws InvalidArgument if its pools do not fit in the cluster together.
+  // The pipeline must outlive the object. Throws InvalidArgument if its pools do not fit in the cluster
+  // together.
   explicit StageRules(const detail::RecordPipeline& root);
 
   Placement placement_of(const detail::RecordPipeline& pipeline, std::size_t begin, std::size_t end) const;
-  std::uint64_t min_blocks(const detail::RecordPipeline& pipeline) const;  // For a small input.
+  std::uint64_t min_blocks(const detail::RecordPipeline& pipeline) const;        // For a small input.
   std::uint64_t shares_of_source(const detail::RecordPipeline& pipeline) const;  // Of each of its blocks.
 
  private:

@@ -158,7 +158,7 @@ ResolvedTokenizer resolve_tokenizer(const TokenizeOptions& options, const MoreTo
                    {"template_arguments", options.template_arguments},
                    {"targets_only", !options.loss_on_all_tokens},
                    {"is_last_turn_only", more.is_last_turn_only},
- {"keep", options.keep}});
+                   {"keep", options.keep}});
   resolved.step = {detail::RecordStepKind::tokenize, "tokenize", dump_json(settings)};
   return resolved;
 }

@@ -32,7 +32,8 @@ class StageCounter {
       for (const auto& [note, count] : report.notes) step.counts->notes[note] += count;
       step.input += report.input;
       for (const BadRecord& bad : block.broken)
-        if (bad.step == first + i && step.malformed++ == 0) step.first = step.counts.report_builder->locate(bad);
+        if (bad.step == first + i && step.malformed++ == 0)
+          step.first = step.counts.report_builder->locate(bad);
     }
     check(kEnoughToJudge);
   }

@@ -46,11 +46,11 @@ std::string describe_progress(const Report& report, double seconds, std::size_t 
   constexpr std::size_t kBarWidth = 20;
   const double fraction = fraction_done(report);
   return fmt::format("data: [{:<{}}] {:3.0f}%  {}/{}  {} records, {} malformed  {}  {}/s{}",
-                     std::string(static_cast<std::size_t>(fraction * kBarWidth), '#'), kBarWidth, 100 * fraction,
-                     text::format_size(done),
+                     std::string(static_cast<std::size_t>(fraction * kBarWidth), '#'), kBarWidth,
+                     100 * fraction, text::format_size(done),
                      text::format_size(static_cast<double>(report.all_bytes)), report.records, report.broken,
                      output, text::format_size(done / std::max(seconds, 1e-3)),
- readers > 0 ? fmt::format("  {} readers", readers) : "");
+                     readers > 0 ? fmt::format("  {} readers", readers) : "");
 }
 
 std::string describe_step(const StepReport& step) {

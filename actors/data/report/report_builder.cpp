@@ -21,9 +21,7 @@ constexpr std::size_t kMaxExamples = 10;
 
 ReportBuilder::ReportBuilder(const detail::Settings& settings, std::function<void(const Report&)> on_progress,
                              RunHistory earlier)
-    : settings_(settings),
-      on_progress_(std::move(on_progress)),
-      history_(std::move(earlier)) {
+    : settings_(settings), on_progress_(std::move(on_progress)), history_(std::move(earlier)) {
   if (!(settings_.max_dropped_fraction >= 0 && settings_.max_dropped_fraction <= 1))
     throw_invalid("max_dropped_fraction must be from 0 to 1, got {}", settings_.max_dropped_fraction);
   if (settings_.aside.empty()) return;
@@ -46,7 +44,8 @@ BrokenRecord ReportBuilder::locate(const BadRecord& record) const {
   auto found = history_.pieces.find(origin.piece);
   if (found == history_.pieces.end()) return {"<memory>", origin.line + 1, record.problem, record.text};
   const RunHistory::PieceStart& start = found->second;
-  if (start.has_whole_files) return {history_.files.at(start.file + origin.line), 1, record.problem, record.text};
+  if (start.has_whole_files)
+    return {history_.files.at(start.file + origin.line), 1, record.problem, record.text};
   return {history_.files.at(start.file), start.line + origin.line + 1, record.problem, record.text};
 }
 
@@ -64,10 +63,12 @@ std::string ReportBuilder::describe_first(const Selection& rows) const {
 }
 
 void ReportBuilder::fail_for(const StepFailure& failure) const {
-  Error error(ErrorKind::invalid_argument,
-              fmt::format("{}: {}\n{}{}To set aside the records for which a function fails, set {}max_dropped_fraction.",
-                          describe(failure.origin), failure.problem, failure.traceback,
-                          failure.traceback.empty() ? "" : "\n", settings_.is_plain ? "" : "DataContext."));
+  Error error(
+      ErrorKind::invalid_argument,
+      fmt::format(
+          "{}: {}\n{}{}To set aside the records for which a function fails, set {}max_dropped_fraction.",
+          describe(failure.origin), failure.problem, failure.traceback, failure.traceback.empty() ? "" : "\n",
+          settings_.is_plain ? "" : "DataContext."));
   error.exception = failure.pickle;
   throw_failure(std::move(error));
 }
@@ -92,13 +93,15 @@ void ReportBuilder::warn_once(const std::string& line) {
 void ReportBuilder::add_results(const Block& block) {
   for (const std::string& line : block.warnings) warn_once(line);
   if (block.failure && !settings_.allows_failures) fail_for(*block.failure);
-  if (block.shards.empty()) history_.opened_files.insert(block.opened_files.begin(), block.opened_files.end());
+  if (block.shards.empty())
+    history_.opened_files.insert(block.opened_files.begin(), block.opened_files.end());
   history_.has_failures |= block.failure.has_value();
   history_.report.filtered += block.filtered;
   for (const BadRecord& bad : block.broken) add_malformed(bad);
   if (!block.broken.empty() && settings_.max_bad_blocks >= 0 && ++bad_blocks_ > settings_.max_bad_blocks)
-    throw_invalid("{}: {}; {} blocks have errors, but max_errored_blocks is {}", describe(block.broken[0].origin),
-                  block.broken[0].problem, bad_blocks_, settings_.max_bad_blocks);
+    throw_invalid("{}: {}; {} blocks have errors, but max_errored_blocks is {}",
+                  describe(block.broken[0].origin), block.broken[0].problem, bad_blocks_,
+                  settings_.max_bad_blocks);
   tick();
 }
 

@@ -1,7 +1,8 @@
 // Collects the report of one run, handles its malformed records, and shows its progress.
 //
 // The run owns the object and uses it from one thread. Errors: InvalidArgument for a failed function, for a
-// malformed record in strict mode, or if no record is usable; Failure if the file for bad records cannot be written; Cancelled.
+// malformed record in strict mode, or if no record is usable; Failure if the file for bad records cannot be
+// written; Cancelled.
 #pragma once
 
 #include <chrono>
@@ -30,7 +31,7 @@ struct RunHistory {
   };
   std::vector<std::string> files;
   std::unordered_map<std::uint64_t, PieceStart> pieces;  // By Origin::piece.
-  std::vector<double> seconds;                           // That the tasks have spent on each step of the report.
+  std::vector<double> seconds;  // That the tasks have spent on each step of the report.
   std::set<std::string> warnings;
   std::set<OpenedFile> opened_files;
   std::map<std::size_t, std::string> field_names;  // Of the first record of each step in the report.
@@ -49,7 +50,8 @@ class ReportBuilder {
   RunHistory& history() { return history_; }
   const RunHistory& history() const { return history_; }
   // `group` has the files of a piece of whole files.
-  void add_piece(std::uint64_t id, const File& file, const std::vector<File>& group, std::uint64_t first_line);
+  void add_piece(std::uint64_t id, const File& file, const std::vector<File>& group,
+                 std::uint64_t first_line);
   std::string describe(Origin origin, std::string_view separator = ":") const;  // "PATH:LINE"
   std::string describe_first(const Selection& rows) const;                      // It reads their first block.
   BrokenRecord locate(const BadRecord& record) const;
@@ -58,9 +60,10 @@ class ReportBuilder {
   void announce(const std::string& line);  // Prints only if the caller shows no progress itself.
   void warn(const std::string& line) { status_.print(line); }
   void warn_once(const std::string& line);
-  // Takes the warnings, opened files and bad records. Throws if a function has failed, unless that is allowed.
+  // Takes the warnings, opened files and bad records. Throws if a function has failed, unless that is
+  // allowed.
   void add_results(const Block& block);
-  void tick();                                // Waiting code calls this regularly.
+  void tick();  // Waiting code calls this regularly.
   void finish();
   // Throws if the share of the records that have not been dropped is too small.
   void check_kept_fraction(double kept) const;

@@ -69,7 +69,8 @@ struct BlockQueue::Launcher {
     std::shared_ptr<Pool> actors = pool.lock();
     lock.unlock();
     if (actors) return actors->with(CallOptions().retries(kMaxRetries)).call<&BatchWorker::run>(plan, piece);
-    return troupe::detail::submit_now<&work>(is_reserved ? options : FunctionOptions(options).cpus(0), {plan, piece});
+    return troupe::detail::submit_now<&work>(is_reserved ? options : FunctionOptions(options).cpus(0),
+                                             {plan, piece});
   }
 
   const Plan plan;
@@ -97,7 +98,8 @@ double total_amount_of(const std::string& resource) {
 BlockQueue::BlockQueue(Plan plan, Placement placement, ReportBuilder& report_builder)
     : placement_(std::move(placement)),
       report_builder_(report_builder),
-      launcher_(new Launcher{std::move(plan), options_of<FunctionOptions>(placement_).retries(kMaxRetries)}) {}
+      launcher_(new Launcher{std::move(plan), options_of<FunctionOptions>(placement_).retries(kMaxRetries)}) {
+}
 
 BlockQueue::~BlockQueue() {
   for (Task& task : tasks_)
@@ -109,7 +111,8 @@ std::size_t BlockQueue::workers() {
   if (Clock::now() - counted_ > 1s) {
     const bool needs_gpus = placement_.resources["gpu"] > 0;
     const std::string scarce = needs_gpus ? "gpu" : "cpu";
-    const double each = needs_gpus ? placement_.resources[scarce] : std::max(placement_.resources[scarce], 0.25);
+    const double each =
+        needs_gpus ? placement_.resources[scarce] : std::max(placement_.resources[scarce], 0.25);
     workers_ = std::max<std::size_t>(1, static_cast<std::size_t>(total_amount_of(scarce) / each));
     counted_ = Clock::now();
   }
@@ -120,7 +123,8 @@ bool BlockQueue::has_room(std::size_t others) {
   const std::size_t count = workers();
   // Nothing but their number limits these tasks.
   const bool is_limited = !placement_.is_pool && (placement_.max_workers > 0 || !placement_.reserves_cpus);
-  auto running = static_cast<std::size_t>(std::ranges::count_if(tasks_, [](Task& task) { return !task.result.ready(); }));
+  auto running = static_cast<std::size_t>(
+      std::ranges::count_if(tasks_, [](Task& task) { return !task.result.ready(); }));
   if (size() + others >= 2 * count + 2 || (is_limited && running >= count)) return false;
   double bytes = 0;
   for (const Task& task : tasks_) bytes += task.piece.bytes;
@@ -133,7 +137,8 @@ void BlockQueue::push(Piece piece) {
     std::lock_guard lock(launcher_->mutex);
     launcher_->pool = pool_;
   }
-  if (++pushed_ > placement_.min_workers && pushed_ <= placement_.max_workers && pool_) pool_->resize(pushed_);
+  if (++pushed_ > placement_.min_workers && pushed_ <= placement_.max_workers && pool_)
+    pool_->resize(pushed_);
   auto repeat = [launcher = launcher_, has_pool = placement_.is_pool](troupe::Reader& encoded) {
     Piece again;
     troupe::decode(encoded, again);

@@ -52,7 +52,8 @@ void SourceBlocks::fill() {
     std::string key = key_of(*next->file, next->number);
     // A block after one that is not cached has been read again, but need not be processed again.
     next->is_done = next->is_done || (!next->is_damaged && cache_.peek(key));
-    if (Piece piece = std::exchange(next->piece, {.id = next->piece.id}); !next->is_done) queue_.push(std::move(piece));
+    if (Piece piece = std::exchange(next->piece, {.id = next->piece.id}); !next->is_done)
+      queue_.push(std::move(piece));
     pending_.push_back({std::move(*next), std::move(key)});
   }
   report_builder_.set_readers(sources_.readers());

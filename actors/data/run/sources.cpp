@@ -35,11 +35,13 @@ bool has_tables(const Inputs& inputs, const detail::Settings& settings) {
 std::uint64_t estimate_pieces(const Inputs& inputs) {
   std::uint64_t bytes = 0;
   for (const File& file : inputs.files) bytes += file.size;
-  return inputs.are_whole_files ? std::max<std::uint64_t>(bytes / kGroupBytes, inputs.files.size() / kMaxGroupFiles)
-                                : std::max<std::uint64_t>(bytes / kTablePieceBytes, inputs.files.size());
+  return inputs.are_whole_files
+             ? std::max<std::uint64_t>(bytes / kGroupBytes, inputs.files.size() / kMaxGroupFiles)
+             : std::max<std::uint64_t>(bytes / kTablePieceBytes, inputs.files.size());
 }
 
-Sources::Sources(const Inputs& inputs, detail::Settings settings, std::function<Progress(const File&)> progress_of)
+Sources::Sources(const Inputs& inputs, detail::Settings settings,
+                 std::function<Progress(const File&)> progress_of)
     : progress_of_(std::move(progress_of)), settings_(std::move(settings)) {
   std::vector<File> group;
   std::uint64_t group_bytes = 0;
@@ -47,7 +49,8 @@ Sources::Sources(const Inputs& inputs, detail::Settings settings, std::function<
     if (inputs.are_whole_files) {
       group.push_back(file);
       group_bytes += file.size;
-      if (group_bytes < kGroupBytes && group.size() < kMaxGroupFiles && &file != &inputs.files.back()) continue;
+      if (group_bytes < kGroupBytes && group.size() < kMaxGroupFiles && &file != &inputs.files.back())
+        continue;
       add_group(std::exchange(group, {}));
       group_bytes = 0;
       continue;
@@ -154,7 +157,8 @@ void Sources::cut_table(Lane& lane, Next& next) {
     next.piece.bytes += static_cast<double>(lane.unit_bytes[lane.next_unit++]);
   next.piece.end = lane.next_unit;
   next.ends_file = lane.next_unit == lane.unit_bytes.size();
-  std::uint64_t done = next.ends_file ? next.file->size : next.file->size / lane.unit_bytes.size() * lane.next_unit;
+  std::uint64_t done =
+      next.ends_file ? next.file->size : next.file->size / lane.unit_bytes.size() * lane.next_unit;
   next.bytes = done - std::exchange(lane.progress.bytes, done);
 }
 

@@ -36,8 +36,7 @@ class Sources {
     bool is_complete = false;
   };
   // Checks the start of every file, so that an unsupported file is rejected before any work is done.
-  Sources(const Inputs& inputs, detail::Settings settings,
-          std::function<Progress(const File&)> progress_of);
+  Sources(const Inputs& inputs, detail::Settings settings, std::function<Progress(const File&)> progress_of);
   ~Sources();
   Sources(const Sources&) = delete;
   Sources& operator=(const Sources&) = delete;
@@ -45,8 +44,8 @@ class Sources {
   struct Next {
     const File* file = nullptr;  // Valid as long as the sources. For whole files, it stands for a group.
     const std::vector<File>* group = nullptr;
-    std::uint64_t number = 0;    // Of the piece in its file.
-    bool is_done = false;        // Progress covers it, and the piece has only its ID.
+    std::uint64_t number = 0;  // Of the piece in its file.
+    bool is_done = false;      // Progress covers it, and the piece has only its ID.
     Piece piece;
     std::uint64_t bytes = 0;  // The bytes of the file that are consumed after this piece.
     bool ends_file = false;

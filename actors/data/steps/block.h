@@ -116,7 +116,7 @@ struct Block {
 
   // These members refer to objects.
   Selection rows;
-  std::vector<ObjectSlice<char>> slices;                // One for each partition.
+  std::vector<ObjectSlice<char>> slices;               // One for each partition.
   std::vector<ObjectRef<std::string>> shard_contents;  // If the task cannot reach the staging directory.
 
   std::uint64_t records = 0, filtered = 0, lines = 0;

@@ -42,7 +42,8 @@ void read_table(const Plan& plan, const Piece& piece, Block& block, const std::f
   for (std::size_t number = 0;; ++number) {
     PythonParts reply;
     try {
-      if (piece.end == 0 && !copy) {  // The file is compressed or remote, and both formats need random access.
+      if (piece.end == 0 &&
+          !copy) {  // The file is compressed or remote, and both formats need random access.
         copy.emplace("troupe-table");
         const std::unique_ptr<Bytes> source = open_decompressed(file);
         for (std::string bytes; !(bytes = source->read_up_to(1 << 20)).empty();) copy->write(bytes);
@@ -66,7 +67,8 @@ RowSet read_files(const Plan& plan, const Piece& piece, Block& block) {
   std::vector<Buffer> contents;
   for (const File& file : piece.files) {
     contents.push_back(Buffer::of(open_stored(file)->read_up_to(file.size + 1)));
-    if (contents.back().bytes.size() != file.size) reject_file(file.path, "has changed its size during the run");
+    if (contents.back().bytes.size() != file.size)
+      reject_file(file.path, "has changed its size during the run");
     request["paths"].push_back(file.path);
     request["partitions"].push_back(partition_of(file));
   }

@@ -12,7 +12,8 @@ namespace {
 
 // Returns the rows of each partition. The boundaries are sorted along with the rows, so that one comparison
 // serves all types.
-std::vector<std::vector<std::size_t>> divide_at_boundaries(const RowSet& rows, const Partitioning& partitioning,
+std::vector<std::vector<std::size_t>> divide_at_boundaries(const RowSet& rows,
+                                                           const Partitioning& partitioning,
                                                            const Record& settings) {
   RowSet boundaries(rows.is_plain());
   boundaries.add_stored(partitioning.boundaries);

@@ -1,5 +1,5 @@
-// What the tasks of a shuffle or a sort do with their rows; records/exchange.h describes the algorithm. `order`
-// is the settings of a sort, or empty for a shuffle. Any thread. Errors: those of RowSet.
+// What the tasks of a shuffle or a sort do with their rows; records/exchange.h describes the algorithm.
+// `order` is the settings of a sort, or empty for a shuffle. Any thread. Errors: those of RowSet.
 #pragma once
 
 #include <cstdint>

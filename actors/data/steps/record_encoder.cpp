@@ -117,8 +117,8 @@ class BlockEncoder {
       return encode_each_natively();
     }
     for (std::size_t i = 0; i < ends.size(); ++i)
-      encoded_[native_indices_[i]].examples.emplace_back().tokens.assign(tokens.data() + (i == 0 ? 0 : ends[i - 1]),
-                                                 tokens.data() + ends[i]);
+      encoded_[native_indices_[i]].examples.emplace_back().tokens.assign(
+          tokens.data() + (i == 0 ? 0 : ends[i - 1]), tokens.data() + ends[i]);
   }
 
   void encode_each_natively() {
@@ -169,7 +169,8 @@ class BlockEncoder {
         auto sizes = details[i][example].get<std::vector<std::size_t>>();
         std::string_view text = rest.substr(0, std::accumulate(sizes.begin(), sizes.end(), std::size_t{0}));
         rest.remove_prefix(text.size());
-        is_encoded = is_encoded && encode_with_mask(text, sizes, encoded_[for_python_[i].first].examples[example]);
+        is_encoded =
+            is_encoded && encode_with_mask(text, sizes, encoded_[for_python_[i].first].examples[example]);
       }
       if (!is_encoded) remaining.push_back(std::move(for_python_[i]));
     }
@@ -210,13 +211,13 @@ class BlockEncoder {
     const char* mask = ids + payload.size() / (sizeof(Token) + 1) * sizeof(Token);
     for (std::size_t i = 0; i < details.size(); ++i) {
       for (std::size_t example = 0; example < details[i].size(); ++example) {
-      Encoded& encoded = encoded_[for_python_[i].first].examples[example];
-      auto count = details[i][example].get<std::size_t>();
-      encoded.tokens.resize(count);
-      if (count > 0) std::memcpy(encoded.tokens.data(), ids, count * sizeof(Token));
-      encoded.loss_mask.assign(mask, mask + count);
-      ids += count * sizeof(Token);
-      mask += count;
+        Encoded& encoded = encoded_[for_python_[i].first].examples[example];
+        auto count = details[i][example].get<std::size_t>();
+        encoded.tokens.resize(count);
+        if (count > 0) std::memcpy(encoded.tokens.data(), ids, count * sizeof(Token));
+        encoded.loss_mask.assign(mask, mask + count);
+        ids += count * sizeof(Token);
+        mask += count;
       }
     }
   }
@@ -235,7 +236,7 @@ class BlockEncoder {
 }  // namespace
 
 std::vector<EncodedRecord> encode_records(const Record& settings, const ObjectRef<std::string>& native,
-                                    const NumberedRecords& items, StepResult result) {
+                                          const NumberedRecords& items, StepResult result) {
   BlockEncoder encoder(settings, native, items.size());
   for (std::size_t i = 0; i < items.size(); ++i) encoder.add(i, items[i].record, result.report());
   return std::move(encoder).finish(result.block.warnings);

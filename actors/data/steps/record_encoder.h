@@ -24,6 +24,6 @@ struct EncodedRecord {
 
 // Returns a result for each record, and adds notes and warnings to the block. See tokenize_records().
 std::vector<EncodedRecord> encode_records(const Record& settings, const ObjectRef<std::string>& native,
-                                    const NumberedRecords& items, StepResult result);
+                                          const NumberedRecords& items, StepResult result);
 
 }  // namespace troupe::data

@@ -51,7 +51,8 @@ std::string sort_key_of(const Record& record, const Record& settings) {
     if (value->is_string())
       append_sortable_string(value->get_ref<const std::string&>(), key);
     else if (value->is_binary() && !value->get_binary().has_subtype())
-      append_sortable_string({reinterpret_cast<const char*>(value->get_binary().data()), value->get_binary().size()}, key);
+      append_sortable_string(
+          {reinterpret_cast<const char*>(value->get_binary().data()), value->get_binary().size()}, key);
     else if (value->is_boolean())
       append_sortable_number(value->get<bool>() ? 1 : 0, key);
     else if (value->is_number())

@@ -20,9 +20,12 @@ RowSet result_of(const PythonParts& reply, const RowSet& input) {
   return rows;
 }
 
-UsedFields fields_of_sort(const Record& settings) { return {settings.at("fields").get<std::set<std::string>>()}; }
+UsedFields fields_of_sort(const Record& settings) {
+  return {settings.at("fields").get<std::set<std::string>>()};
+}
 
-std::optional<RowSet> arrange_columns(detail::RecordStepKind kind, const Record& settings, const RowSet& rows) {
+std::optional<RowSet> arrange_columns(detail::RecordStepKind kind, const Record& settings,
+                                      const RowSet& rows) {
   using enum detail::RecordStepKind;
   const std::vector<std::string> columns = rows.columns();
   const auto named = settings.value("fields", std::vector{settings.value("field", "")});
@@ -43,17 +46,17 @@ std::optional<RowSet> arrange_columns(detail::RecordStepKind kind, const Record&
 // Booleans, 64-bit numbers and strings compare as their JSON does.
 bool has_simple_type(const RowSet& table, const std::string& name) {
   const ArrowBatch batch = table.arrow_batch();
-  return std::any_of(batch.schema.children, batch.schema.children + batch.schema.n_children,
-                     [&](const ArrowSchema* column) {
-                       return column->name == name && std::string_view("blguU").find(column->format) != std::string::npos;
-                     });
+  return std::any_of(
+      batch.schema.children, batch.schema.children + batch.schema.n_children, [&](const ArrowSchema* column) {
+        return column->name == name && std::string_view("blguU").find(column->format) != std::string::npos;
+      });
 }
 
 std::optional<RowSet> apply_condition(const Record& condition, const RowSet& rows) {
   const auto& field = condition.at("field").get_ref<const std::string&>();
   if (has_simple_type(rows, field)) return std::nullopt;
-  PythonParts reply =
-      rows.ask_python("satisfy", {{"condition", condition}, {"columns", rows.columns_with(UsedFields{{field}})}});
+  PythonParts reply = rows.ask_python(
+      "satisfy", {{"condition", condition}, {"columns", rows.columns_with(UsedFields{{field}})}});
   if (reply.parts.empty()) return std::nullopt;
   std::vector<std::size_t> kept;
   for (std::size_t i = 0; i < rows.size(); ++i)
@@ -71,7 +74,8 @@ std::optional<RowSet> apply_to_columns(const detail::RecordStep& step, const Row
 }
 
 RowSet merge_records(const detail::RecordStep& step, const RowSet& rows,
-                     const std::optional<UsedFields>& fields, const NumberedRecords& items, StepResult result) {
+                     const std::optional<UsedFields>& fields, const NumberedRecords& items,
+                     StepResult result) {
   using enum detail::RecordStepKind;
   std::vector<std::size_t> sources;
   std::string lines;
@@ -89,7 +93,8 @@ RowSet merge_records(const detail::RecordStep& step, const RowSet& rows,
   const Record settings = parse_json(step.settings);
   Record origins = Record::object();
   if (step.kind == cast || step.kind == rename)
-    origins[settings.value("to", settings.value("field", ""))] = step.kind == cast ? Record("") : settings.at("field");
+    origins[settings.value("to", settings.value("field", ""))] =
+        step.kind == cast ? Record("") : settings.at("field");
   Record request = {{"seen", rows.columns_with(fields)},
                     {"sources", origins},
                     {"keeps_others", fields.has_value() && step.kind != select}};
@@ -98,9 +103,10 @@ RowSet merge_records(const detail::RecordStep& step, const RowSet& rows,
 
 RowSet add_columns(const RowSet& rows, const ArrowBatch& columns) {
   if (columns.schema.release == nullptr || columns.array.release == nullptr ||
-      std::string_view(columns.schema.format) != "+s" || columns.array.length != static_cast<std::int64_t>(rows.size()))
-    throw_invalid("map_batches: the function must return a record batch with {} rows, got {} rows", rows.size(),
-                  columns.array.length);
+      std::string_view(columns.schema.format) != "+s" ||
+      columns.array.length != static_cast<std::int64_t>(rows.size()))
+    throw_invalid("map_batches: the function must return a record batch with {} rows, got {} rows",
+                  rows.size(), columns.array.length);
   std::string block;
   Record request = {{"layout", copy_to_block(columns.schema, columns.array, block)}};
   return result_of(rows.ask_python("add_columns", std::move(request), {Buffer::of(std::move(block))}), rows);
@@ -110,7 +116,8 @@ std::vector<std::size_t> sorted_order(const RowSet& rows, const Record& settings
   std::vector<std::size_t> order(rows.size());
   if (!rows.is_plain() || rows.has_tables()) {
     Record request = settings;
-    request.update({{"columns", rows.columns_with(fields_of_sort(settings))}, {"all_columns", rows.columns()}});
+    request.update(
+        {{"columns", rows.columns_with(fields_of_sort(settings))}, {"all_columns", rows.columns()}});
     if (PythonParts reply = rows.ask_python("order", std::move(request)); !reply.parts.empty()) {
       std::ranges::copy(reply.parts[0].bytes, reinterpret_cast<char*>(order.data()));
       return order;

@@ -15,7 +15,8 @@ std::optional<RowSet> apply_to_columns(const detail::RecordStep& step, const Row
 
 // Returns the rows after a step has changed the records that were read from them with these fields.
 RowSet merge_records(const detail::RecordStep& step, const RowSet& rows,
-                     const std::optional<UsedFields>& fields, const NumberedRecords& items, StepResult result);
+                     const std::optional<UsedFields>& fields, const NumberedRecords& items,
+                     StepResult result);
 
 RowSet add_columns(const RowSet& rows, const ArrowBatch& columns);
 

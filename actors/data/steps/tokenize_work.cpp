@@ -104,8 +104,8 @@ void append_example(const Encoded& encoded, std::string_view fields, Block& bloc
 
 }  // namespace
 
-void tokenize_records(const Record& settings, const ObjectRef<std::string>& native,
-                      NumberedRecords& items, StepResult result) {
+void tokenize_records(const Record& settings, const ObjectRef<std::string>& native, NumberedRecords& items,
+                      StepResult result) {
   StepReport& report = result.report();
   std::vector<EncodedRecord> encoded = encode_records(settings, native, items, result);
   const Framer framer(settings);
@@ -123,7 +123,8 @@ void tokenize_records(const Record& settings, const ObjectRef<std::string>& nati
         ++result.block.filtered;
         continue;
       }
-      const std::string fields = keep.empty() ? "" : dump_json(select_fields(items[i].record, keep, report)) + "\n";
+      const std::string fields =
+          keep.empty() ? "" : dump_json(select_fields(items[i].record, keep, report)) + "\n";
       for (const Encoded* example : framed) append_example(*example, fields, result.block);
       if (std::ranges::count(keep, "label") > 0 && items[i].record.value("label", Record()).is_string())
         ++report.notes["with a string label, which the step cast can convert"];

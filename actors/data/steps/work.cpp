@@ -68,7 +68,9 @@ class PieceTask {
     const Layout& layout = piece_.part.layout;
     const Origin first{piece_.id, piece_.part.lines_before};
     if (!plan_.steps.empty() && planned(1).step.kind == RecordStepKind::texts)
-      run_text_steps(text.bytes, layout, [&](std::uint64_t line) { return Origin{first.piece, first.line + line}; });
+      run_text_steps(text.bytes, layout, [&](std::uint64_t line) {
+        return Origin{first.piece, first.line + line};
+      });
     else
       begin({RowSet(plan_.settings.is_plain), parse_records(text.bytes, layout, first, result(0))});
     block_.lines = first.line + lines_in(text.bytes);
@@ -121,7 +123,8 @@ class PieceTask {
     if (step.runs_on_pool) return call_on_batch(index, rows.set);
     if (step.kind == RecordStepKind::texts) {
       auto origin_of = [&](std::uint64_t row) { return rows.set.tag(row).origin; };
-      return run_text_steps(rows.set.json_lines(), {Format::json_lines, Unit::line, plan_.settings.column}, origin_of);
+      return run_text_steps(rows.set.json_lines(), {Format::json_lines, Unit::line, plan_.settings.column},
+                            origin_of);
     }
     if (step.kind == RecordStepKind::write) {
       unwritten_.add(rows.set);
@@ -153,9 +156,11 @@ class PieceTask {
     // The driver needs a key for exactly those records that can be written.
     if (rows.parsed && needs_keys_in_driver(step)) rows.set = write_lines(*rows.parsed, true, result(index));
     const std::optional<UsedFields> fields = fields_used_from(step, UsedFields());
-    NumberedRecords items = rows.parsed ? *std::exchange(rows.parsed, {})
-                                        : read_records_of(rows.set, fields, step.kind == RecordStepKind::tokenize);
-    if (block_.field_names[index].empty() && !items.empty()) block_.field_names[index] = field_names(items[0].record);
+    NumberedRecords items = rows.parsed
+                                ? *std::exchange(rows.parsed, {})
+                                : read_records_of(rows.set, fields, step.kind == RecordStepKind::tokenize);
+    if (block_.field_names[index].empty() && !items.empty())
+      block_.field_names[index] = field_names(items[0].record);
     items = apply_to_records(plan_, planned(index), std::move(items), result(index));
     if (step.kind == RecordStepKind::tokenize) {
       block_.steps[index].output += items.size();
@@ -191,7 +196,8 @@ class PieceTask {
       note_side_results(index, reply, rest);
       if (is_indivisible && reply.fields.contains("traceback")) {
         const Record& fields = reply.fields;
-        Error error(ErrorKind::invalid_argument, fields["failures"][0][1].get<std::string>() + "\n" + fields["traceback"].get<std::string>());
+        Error error(ErrorKind::invalid_argument, fields["failures"][0][1].get<std::string>() + "\n" +
+                                                     fields["traceback"].get<std::string>());
         if (!request.contains("is_internal")) error.exception = reply.parts.back().bytes;
         throw_failure(std::move(error));
       }
@@ -211,7 +217,8 @@ class PieceTask {
     const Record& fields = reply.fields;
     block_.filtered += fields.at("filtered").get<std::uint64_t>();
     for (const std::string warning : fields.at("warnings")) block_.warnings.push_back(warning);
-    for (OpenedFile& file : opened_files_in(fields.at("opened_files"))) block_.opened_files.push_back(std::move(file));
+    for (OpenedFile& file : opened_files_in(fields.at("opened_files")))
+      block_.opened_files.push_back(std::move(file));
     for (const Record& failure : fields.at("failures")) {
       const Origin origin = input.tag(failure.at(0)).origin;
       result(index).reject(origin, failure.at(1), failure.at(2));
@@ -244,7 +251,8 @@ class PieceTask {
     if (function.on_columns) return pass_on(index, {add_columns(input, columns)});
     NumberedRecords items;
     for (Record& made : results) {
-      if (!made.is_object()) throw_invalid("map_batches: each result must be a JSON object, got {}", made.type_name());
+      if (!made.is_object())
+        throw_invalid("map_batches: each result must be a JSON object, got {}", made.type_name());
       // If the number of records changes, they are all attributed to the start of the batch.
       std::size_t row = results.size() == input.size() ? items.size() : 0;
       items.push_back({std::move(made), input.tag(row).origin, row});

@@ -79,7 +79,8 @@ class LocalDirectory final : public OutputDirectory {
     // Its name lets a task tell this directory from one with the same path on another node.
     std::random_device random;
     fs::path own = staging_ / fmt::format("{:08x}{:08x}", random(), random());
-    if (!fs::create_directories(own, error)) throw_failure(system_error(error.value(), "cannot create " + own.string()));
+    if (!fs::create_directories(own, error))
+      throw_failure(system_error(error.value(), "cannot create " + own.string()));
     return own;
   }
 
@@ -136,7 +137,8 @@ bool OutputDirectory::is_replaced(std::string_view name) const {
 // Appended shards start with the time, so that they sort after the earlier ones.
 void OutputDirectory::set_mode(OutputMode mode) {
   mode_ = mode;
-  const auto now = std::chrono::duration_cast<std::chrono::microseconds>(std::chrono::system_clock::now().time_since_epoch());
+  const auto now = std::chrono::duration_cast<std::chrono::microseconds>(
+      std::chrono::system_clock::now().time_since_epoch());
   if (mode == OutputMode::append) shard_prefix_ = fmt::format("part-{}-", now.count());
 }
 

@@ -32,13 +32,15 @@ std::vector<RowSet> pieces_of(const RowSet& rows, std::size_t bytes) {
 }
 
 void write_json_lines(const std::string& path, const RowSet& rows, bool is_compressed) {
-  std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> file(::gzopen(path.c_str(), is_compressed ? "wbe3" : "wbeT"), ::gzclose);
+  std::unique_ptr<gzFile_s, int (*)(gzFile_s*)> file(::gzopen(path.c_str(), is_compressed ? "wbe3" : "wbeT"),
+                                                     ::gzclose);
   bool is_written = file != nullptr;
   for (const RowSet& piece : pieces_of(rows, kPart)) {
     const std::string lines = piece.json_lines();
     is_written = is_written && ::gzfwrite(lines.data(), 1, lines.size(), file.get()) == lines.size();
   }
-  if (!is_written || ::gzclose(file.release()) != Z_OK) throw_failure(system_error(errno, "cannot write " + path));
+  if (!is_written || ::gzclose(file.release()) != Z_OK)
+    throw_failure(system_error(errno, "cannot write " + path));
 }
 
 // Returns a description of each file, whose name is `path` with its number.
@@ -74,7 +76,8 @@ void write_shard(const Record& settings, const RowSet& rows, Block& block) {
       continue;
     }
     checked(sync_path(directory / name));
-    block.opened_files.push_back(state_of_file(directory / name));  // A cached block is valid only with its shards.
+    block.opened_files.push_back(
+        state_of_file(directory / name));  // A cached block is valid only with its shards.
   }
 }
 

@@ -25,9 +25,15 @@ OutputOptions OutputOptions::of(const WriteOptions& options, const std::string& 
   if (options.shard_size == 0) throw_invalid("shard_size must be >= 1, got 0");
   if (is_s3_url(directory) && options.shard_size > kMaxShardInS3)
     throw_invalid("shard_size must be at most 4GiB for S3, got {} bytes", options.shard_size);
-  const std::string format = options.format == Format::parquet ? "parquet" : options.gzip ? "jsonl.gz" : "jsonl";
-  return {format, format, options.overwrite ? OutputMode::replace_own : OutputMode::create, true,
-          {{"shard_size", options.shard_size}}, {{"compression", "zstd"}}};
+  const std::string format = options.format == Format::parquet ? "parquet"
+                             : options.gzip                    ? "jsonl.gz"
+                                                               : "jsonl";
+  return {format,
+          format,
+          options.overwrite ? OutputMode::replace_own : OutputMode::create,
+          true,
+          {{"shard_size", options.shard_size}},
+          {{"compression", "zstd"}}};
 }
 
 ShardWriter::ShardWriter(const std::string& directory, OutputOptions options)
@@ -69,7 +75,8 @@ void ShardWriter::add(const Block& block) {
 void ShardWriter::finish() {
   if (shards_.empty()) return;
   std::vector<std::string> irregular = shards_.front().irregular_columns;
-  auto other = std::ranges::find_if(shards_, [&](const Shard& shard) { return shard.schema != shards_.front().schema; });
+  auto other = std::ranges::find_if(
+      shards_, [&](const Shard& shard) { return shard.schema != shards_.front().schema; });
   if (other != shards_.end() && options_.format == "parquet") {
     Record request = settings();
     for (const Shard& shard : shards_) request["paths"].push_back((staging_ / shard.name).string());
@@ -85,12 +92,13 @@ void ShardWriter::finish() {
 }
 
 void ShardWriter::commit() {
-  const std::size_t digits = std::max<std::size_t>(5, std::to_string(shards_.size()).size());  // They sort in order.
+  const std::size_t digits =
+      std::max<std::size_t>(5, std::to_string(shards_.size()).size());  // They sort in order.
   std::vector<OutputDirectory::StagedShard> files;
   for (const Shard& shard : shards_)
     files.push_back({staging_ / shard.name, std::filesystem::path(shard.directory) /
-                                                fmt::format("{}{:0{}}.{}", directory_->shard_prefix(), files.size(),
-                                                            digits, options_.extension)});
+                                                fmt::format("{}{:0{}}.{}", directory_->shard_prefix(),
+                                                            files.size(), digits, options_.extension)});
   directory_->commit(files);
 }
 

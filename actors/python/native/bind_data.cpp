@@ -25,7 +25,8 @@ using data::detail::RecordPipeline;
 nb::object array_of(data::Buffer buffer) {
   auto* kept = new data::Buffer(std::move(buffer));
   nb::capsule owner(kept, [](void* held) noexcept { delete static_cast<data::Buffer*>(held); });
-  return nb::cast(nb::ndarray<nb::numpy, const std::uint8_t>(kept->bytes.data(), {kept->bytes.size()}, owner));
+  return nb::cast(
+      nb::ndarray<nb::numpy, const std::uint8_t>(kept->bytes.data(), {kept->bytes.size()}, owner));
 }
 
 data::Buffer buffer_of(nb::handle object) {
@@ -73,7 +74,8 @@ nb::tuple block_to_python(const data::StoredRows& block) {
 data::StoredRows block_from_python(nb::handle block) {
   const Part& part = nb::cast<const PyObjectRef&>(block[0]).outcome->value().parts.at(0);
   return {ObjectRef<std::string>(std::get<AnyObject>(part.what).handle()), nb::cast<std::uint64_t>(block[1]),
-          nb::cast<std::uint64_t>(block[2]), nb::cast<std::uint64_t>(block[3]), nb::cast<std::string>(block[4])};
+          nb::cast<std::uint64_t>(block[2]), nb::cast<std::uint64_t>(block[3]),
+          nb::cast<std::string>(block[4])};
 }
 
 // A selection is a list of (block, first row, count).
@@ -138,14 +140,17 @@ RecordPipeline pipeline_of(nb::handle description) {
   for (nb::handle ranges : description.attr("blocks")) {
     data::Selection& rows = pipeline.stored->emplace_back();
     for (nb::handle range : ranges)
-      rows.add(block_from_python(range[0]), nb::cast<std::uint64_t>(range[1]), nb::cast<std::uint64_t>(range[2]));
+      rows.add(block_from_python(range[0]), nb::cast<std::uint64_t>(range[1]),
+               nb::cast<std::uint64_t>(range[2]));
   }
   for (nb::handle given : description.attr("steps")) {
     const Record described = json(given[0]);
-    data::detail::RecordStep step{described.at("kind"), described.at("name"), data::dump_json(described.at("settings"))};
+    data::detail::RecordStep step{described.at("kind"), described.at("name"),
+                                  data::dump_json(described.at("settings"))};
     step.runs_on_pool = described.at("is_pool");
     Record placement = described.at("placement");
-    if (!given[1].is_none()) pipeline.code[pipeline.steps.size()] = encode_code(given[1], step.runs_on_pool, placement);
+    if (!given[1].is_none())
+      pipeline.code[pipeline.steps.size()] = encode_code(given[1], step.runs_on_pool, placement);
     step.placement = data::dump_json(placement);
     pipeline.steps.push_back(std::move(step));
   }
@@ -167,9 +172,11 @@ std::string describe_history(const data::RunHistory& history) {
   const data::Report& report = history.report;
   Record described = {{"steps", Record::array()}, {"bad_rows", report.broken}, {"bytes", report.bytes}};
   for (std::size_t i = 0; i < report.steps.size(); ++i)
-    described["steps"].push_back({report.steps[i].name, report.steps[i].input, report.steps[i].output, history.seconds[i]});
+    described["steps"].push_back(
+        {report.steps[i].name, report.steps[i].input, report.steps[i].output, history.seconds[i]});
   if (!report.examples.empty())
-    described["example"] = fmt::format("{}:{}: {}", report.examples[0].file, report.examples[0].line, report.examples[0].problem);
+    described["example"] = fmt::format("{}:{}: {}", report.examples[0].file, report.examples[0].line,
+                                       report.examples[0].problem);
   return text::dump_json(described);
 }
 
@@ -190,7 +197,8 @@ class DataRun {
  public:
   explicit DataRun(nb::handle description) : description_(nb::borrow(description)), run_(nullptr) {
     RecordPipeline pipeline = shown_pipeline_of(description);
-    run_.get() = run_engine([&] { return std::make_shared<data::RecordRun>(data::resolve(std::move(pipeline))); });
+    run_.get() =
+        run_engine([&] { return std::make_shared<data::RecordRun>(data::resolve(std::move(pipeline))); });
   }
 
   nb::object next() {
@@ -206,10 +214,11 @@ class DataRun {
 
 std::string write_dataset(nb::handle description, const std::string& directory, const std::string& output) {
   const Record json = data::parse_json(output);
-  data::OutputOptions options{json.at("format"), json.at("extension"), json.at("mode"), false,
-                              json.at("placement"), json.at("options"), json.at("partition_cols")};
+  data::OutputOptions options{json.at("format"),    json.at("extension"), json.at("mode"),          false,
+                              json.at("placement"), json.at("options"),   json.at("partition_cols")};
   RecordPipeline pipeline = shown_pipeline_of(description);
-  return describe_history(run_engine([&] { return data::write_pipeline(std::move(pipeline), directory, std::move(options)); }));
+  return describe_history(
+      run_engine([&] { return data::write_pipeline(std::move(pipeline), directory, std::move(options)); }));
 }
 
 // `first_row` numbers the rows in messages.

@@ -34,7 +34,7 @@ struct Settings {
   std::string config, field;
   std::vector<std::string> ignored;
   double max_dropped_fraction = 0.5;
-  bool allows_failures = false;   // Whether an exception of a function only sets its record aside.
+  bool allows_failures = false;  // Whether an exception of a function only sets its record aside.
 
   // These members are for troupe.data. Its records are always in columns and have Python's values, and it
   // reads a directory without looking for splits.
@@ -42,8 +42,8 @@ struct Settings {
   std::vector<std::string> extensions;  // Unless it is empty, other files of a directory are skipped.
   std::string path_field;               // Unless it is empty, this field gets the path of the file.
   bool has_partitions = true;
-  char separator = 0;               // Of CSV files, or 0 to detect it.
-  std::uint64_t min_blocks = 1;     // A small input is spread over this many tasks. 0 follows the cluster.
+  char separator = 0;                // Of CSV files, or 0 to detect it.
+  std::uint64_t min_blocks = 1;      // A small input is spread over this many tasks. 0 follows the cluster.
   std::int64_t max_bad_blocks = -1;  // Unless it is negative, it limits the blocks with bad records.
 };
 

@@ -52,7 +52,7 @@ enum class RecordRole : std::uint8_t { map, filter, flat_map };
 template <auto F, RecordRole Role>
 BoundFunction bind_per_record(const std::string& encoded) {
   return {[values = decode_arguments<ArgumentsOf<F>>(encoded)](std::span<Record> records,
-                                                              std::vector<Record>& results) {
+                                                               std::vector<Record>& results) {
     for (Record& record : records) {
       auto result =
           std::apply([&](const auto&... value) { return F(std::as_const(record), value...); }, values);

@@ -59,8 +59,9 @@ void export_shards(const data::PinnedDataset& dataset, const fs::path& directory
   data::Prepared rows(dataset.blob);
   bool is_packed = describe_dataset(dataset).value("packing", "none") != "none";
   constexpr std::size_t kShardBytes = 64 << 20;
-  const data::WriteOptions output{.format = options.format == "parquet" ? data::Format::parquet : data::Format::json_lines,
-                                  .overwrite = options.overwrite};
+  const data::WriteOptions output{
+      .format = options.format == "parquet" ? data::Format::parquet : data::Format::json_lines,
+      .overwrite = options.overwrite};
   data::ShardWriter writer(directory, data::OutputOptions::of(output, directory));
   const data::Record settings = data::parse_json(writer.begin().settings);
   for (std::uint64_t row = 0; row < rows.rows();) {

@@ -84,10 +84,11 @@ PipelineFile parse_pipeline_file(const std::string& text, const std::string& fil
   select_python(top.path("python"));
   if (top.has("tokenize")) {
     Section tokenize = top.section("tokenize", "tokenize");
-    pipeline.tokenize = [options = tokenize_options_of(tokenize), eos = tokenize.text("eos"),
-                         date = tokenize.text("date"), is_last_turn_only = tokenize.text("loss") == "last_turn"](const data::Records& records) {
-      return records.tokenize(options).eos(eos).date(date).last_turn_only(is_last_turn_only);
-    };
+    pipeline.tokenize =
+        [options = tokenize_options_of(tokenize), eos = tokenize.text("eos"), date = tokenize.text("date"),
+         is_last_turn_only = tokenize.text("loss") == "last_turn"](const data::Records& records) {
+          return records.tokenize(options).eos(eos).date(date).last_turn_only(is_last_turn_only);
+        };
   }
   if (top.has("output")) read_output(top.section("output", "output"), pipeline);
   pipeline.splits = read_splits(top);

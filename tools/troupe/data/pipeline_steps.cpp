@@ -46,7 +46,8 @@ std::vector<data::Record> values_of(const Section& section, const char* key) {
 data::Record limit_of(const Section& filter, const char* key) {
   const settings::YamlNode& node = filter.node(key);
   const std::size_t digits = node.text.find_first_not_of("0123456789");
-  if (digits != std::string::npos && (digits == 4 || digits == 2) && node.text[digits] == (digits == 4 ? '-' : ':'))
+  if (digits != std::string::npos && (digits == 4 || digits == 2) &&
+      node.text[digits] == (digits == 4 ? '-' : ':'))
     return node.text;
   (void)filter.number(key);  // This checks it.
   return json_of(node);
@@ -185,11 +186,14 @@ AddStep read_step(const Section& step) {
   if (verb == "flat_map") return [=](auto& in) { return in.python_flat_map(function); };
   if (verb == "filter") return [=](auto& in) { return in.python_filter(function); };
   using enum data::BatchFormat;
-  const auto format = step.node(verb).kind != NodeKind::map
-                          ? lists
-                          : choice_of(step.section(verb, verb), "batch_format", {"lists", "numpy", "pandas", "pyarrow"},
-                                      {lists, numpy, pandas, pyarrow});
-  return [=, options = batch_options_of(step)](auto& in) { return in.python_map_batches(function, options, format); };
+  const auto format =
+      step.node(verb).kind != NodeKind::map
+          ? lists
+          : choice_of(step.section(verb, verb), "batch_format", {"lists", "numpy", "pandas", "pyarrow"},
+                      {lists, numpy, pandas, pyarrow});
+  return [=, options = batch_options_of(step)](auto& in) {
+    return in.python_map_batches(function, options, format);
+  };
 }
 
 }  // namespace
