@@ -104,7 +104,7 @@ troupe_test_program(data_probe SOURCES data/probe.cpp data/records_probe.cpp DEP
 troupe_batch(data_probe all FILES *)
 target_include_directories(data_probe SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 troupe_script_tests(Data data ON_CLUSTER LABELS data NEEDS data_probe
-                    TESTS BadRecords Cache Command Containers Failures Files Formats Memory NearDuplicates Order Records Resume
+                    TESTS BadRecords Cache Columns Command Containers Failures Files Formats Memory NearDuplicates Order Records Resume
                     RoundTrip S3 Splits Tokens Workers)
 
 # Sweeps.

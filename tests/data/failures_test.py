@@ -30,7 +30,7 @@ class Failures(PipelineCase):
         self.write("in.jsonl", json_lines({"id": i, "text": f"t{i}", "tags": ["a"], "url": None} for i in range(10)))
 
     def rows(self, *steps):
-        self.prepare(input="in.jsonl", steps=steps, tokenize={"tokenizer": "bytes.json", "length": 8})
+        self.prepare(input="in.jsonl", steps=steps, max_dropped_fraction=0.5, tokenize={"tokenizer": "bytes.json", "length": 8})
         return len(self.dataset())
 
     def test_a_step_that_finds_nothing_to_work_on(self):
@@ -50,7 +50,8 @@ class Failures(PipelineCase):
 
     def test_the_share_of_dropped_records_is_limited(self):
         steps = [{"map": {"python": "steps.py:fails_above", "arguments": {"limit": limit}}} for limit in (7, 4)]
-        self.assertRegex(self.error(input="in.jsonl", steps=steps), "60% of the records were dropped .* is 0.5; .*in.jsonl:8: .*misspelled")
+        self.assertRegex(self.error(input="in.jsonl", steps=steps[:1]), "(?s)in.jsonl:8: .*misspelled.*set max_dropped_fraction")
+        self.assertRegex(self.error(input="in.jsonl", steps=steps, max_dropped_fraction=0.5), "60% of the records were dropped .* is 0.5; .*in.jsonl:8: .*misspelled")
         self.assertEqual(len(self.convert(input="in.jsonl", steps=steps, max_dropped_fraction=0.6)), 4)
         self.assertEqual(len(self.convert(input="in.jsonl", steps=[{"filter": {"field": "id", "max": 0}}], max_dropped_fraction=0)), 1)
 

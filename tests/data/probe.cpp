@@ -43,7 +43,7 @@ std::string checked(const std::string& text) {
 }
 
 int records(std::vector<std::string> words) {
-  data::ReadOptions options;
+  auto options = data::ReadOptions().max_dropped_fraction(0.5);
   std::vector<std::string> places;
   bool is_slow = false, drops_equal = false;
   double similarity = 0;
@@ -161,7 +161,7 @@ std::string with_suffix(const std::string& text, const std::string& suffix, int 
 
 int prepare(const std::vector<std::string>& words) {
   auto tokenizer = data::Tokenizer::load(words.at(0));
-  data::ReadOptions options;
+  auto options = data::ReadOptions().max_dropped_fraction(0.5);
   if (std::getenv("PROBE_SKIP_DAMAGED") != nullptr) options.skip_damaged_files();
   if (const char* path = std::getenv("PROBE_BAD_RECORDS")) options.bad_records_path(path);
   auto texts = data::read(words.at(1), options).filter<&is_allowed>().map<&checked>();

@@ -59,6 +59,36 @@ class Scaler {
   int batches_ = 0;
 };
 
+// Returns the column `half`, which it computes from the first column.
+struct Halver {
+  data::ArrowBatch halve(data::ArrowBatch batch) {
+    struct Storage {
+      std::vector<float> values;
+      const void *buffers[2] = {}, *no_nulls = nullptr;
+      ArrowArray column{}, *columns = &column;
+    };
+    const ArrowArray& ids = *batch.array.children[0];
+    auto* storage = new Storage;
+    for (std::int64_t row = 0; row < ids.length; ++row)
+      storage->values.push_back(
+          static_cast<float>(static_cast<const std::int64_t*>(ids.buffers[1])[ids.offset + row]) / 2);
+    storage->buffers[1] = storage->values.data();
+    auto mark_released = [](auto* released) { released->release = nullptr; };
+    storage->column = {ids.length, 0, 0, 2, 0, storage->buffers, nullptr, nullptr, mark_released, nullptr};
+    static ArrowSchema field{"f",     "half",        nullptr, ARROW_FLAG_NULLABLE, 0, nullptr,
+                             nullptr, mark_released, nullptr};
+    static ArrowSchema* fields = &field;
+    auto release = [](ArrowArray* array) {
+      delete static_cast<Storage*>(array->private_data);
+      array->release = nullptr;
+    };
+    data::ArrowBatch result;
+    result.schema = {"+s", "", nullptr, 0, 1, &fields, nullptr, mark_released, nullptr};
+    result.array = {ids.length, 0, 0, 1, 1, &storage->no_nulls, &storage->columns, nullptr, release, storage};
+    return result;
+  }
+};
+
 void run_steps(const data::Records& records) {
   data::Report report =
       records.filter<&has_score>(2).flat_map<&words_of>().map<&with_appended_text>("!").for_each(print);
@@ -94,10 +124,12 @@ void run_pool(const std::string& place) {
 void probe_records_api(int argc, char** argv) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Counter>);
   std::vector<std::string> words(argv + 2, argv + argc);
-  data::Records records = data::read_records(words.at(1));
+  data::Records records = data::read_records(
+      words.at(1), data::ReadOptions().max_dropped_fraction(words[0] == "steps" ? 0.5 : 0));
   if (words[0] == "steps") run_steps(records);
   if (words[0] == "batches")
     records.map_batches<&Scaler::scale>({.batch_size = 32, .concurrency = 2}, 3, words.at(2)).for_each(print);
+  if (words[0] == "columns") records.map_batches<&Halver::halve>({.batch_size = 32}).write(words.at(2));
   if (words[0] == "rows") run_rows(records, words.at(2));
   if (words[0] == "pool") run_pool(words[1]);
 }

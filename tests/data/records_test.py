@@ -73,7 +73,7 @@ class Steps(PipelineCase):
 
     def test_a_malformed_record_keeps_its_line_through_later_stages(self):
         records = [{"id": 1}, {"id": 1}, {"id": 2}, {"id": 0}]
-        kept = self.through(records, "deduplicate", {"take": 9}, {"map": "steps.py:inverse"}, read={"bad_records_path": "bad.jsonl"})
+        kept = self.through(records, "deduplicate", {"take": 9}, {"map": "steps.py:inverse"}, max_dropped_fraction=0.5, read={"bad_records_path": "bad.jsonl"})
         self.assertEqual([record["id"] for record in kept], [1, 2])
         bad = json.loads((self.directory / "bad.jsonl").read_text())
         self.assertEqual((bad["line"], bad["text"], bad["problem"]), (4, '{"id":0}', "steps.py:inverse: ZeroDivisionError: division by zero"))
@@ -167,7 +167,7 @@ class Steps(PipelineCase):
 
     def test_many_errors_in_one_block(self):
         self.write("words.txt", "a\n" * 200_000)
-        self.assertIn("all records are malformed", self.error(input="words.txt", steps=[{"map": "steps.py:forgets_to_return"}]))
+        self.assertIn("all records are malformed", self.error(input="words.txt", max_dropped_fraction=1, steps=[{"map": "steps.py:forgets_to_return"}]))
 
     def test_python_batches_survive_the_death_of_their_process(self):
         pool = {"python": "steps.py:Numbered", "arguments": {"factor": 3}, "batch_size": 10, "concurrency": 4}

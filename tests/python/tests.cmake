@@ -8,10 +8,9 @@ troupe_script_tests(Python python ON_CLUSTER LABELS python NEEDS troupe_python T
 troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Calls Deadlocks GeneratedLosses Programs Ray RemoteDriver Reservations Stalls WorkerPools)
 if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sanitizer.
   troupe_script_tests(Python python LABELS python jobs shipping sweep NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Inheritance Templates)
-endif()
-if(NOT TROUPE_SANITIZE)
   troupe_script_tests(Python python LABELS python sweep NEEDS troupe_python TESTS Tune)
 endif()
+troupe_script_tests(Python python LABELS python data NEEDS troupe_python TESTS Data)
 troupe_test_needs(Python.Cpp python_peer)
 troupe_test_needs(Python.Table python_table_peer)
 if(TROUPE_SANITIZE)
@@ -21,7 +20,7 @@ if(TROUPE_SANITIZE)
     execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library} OUTPUT_VARIABLE path OUTPUT_STRIP_TRAILING_WHITESPACE)
     string(APPEND preload "${path} ")
   endforeach()
-  set_property(TEST Python.Calls Python.Cpp Python.Deadlocks Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
+  set_property(TEST Python.Calls Python.Cpp Python.Data Python.Deadlocks Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
                     Python.Reservations Python.Stalls Python.Table Python.WorkerPools
                     Python.Ray Python.Utilities
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)

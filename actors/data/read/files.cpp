@@ -308,10 +308,12 @@ Inputs find_inputs(const std::vector<std::string>& places, const detail::Setting
 }
 
 std::vector<std::string> ReadOptions::splits_of(const std::string& place) const {
-  if (std::optional<HubDataset> hub = HubDataset::find(place)) return split_names(hub->listing(), settings_);
+  detail::Settings settings = settings_;
+  settings.has_fields = true;  // A directory of media files has splits too.
+  if (std::optional<HubDataset> hub = HubDataset::find(place)) return split_names(hub->listing(), settings);
   std::vector<File> files = expand_to_files(place, settings_.aside);
   std::optional<fs::path> directory = whole_directory(place, files);
-  return directory ? split_names(listing_of(*directory, files), settings_) : std::vector<std::string>();
+  return directory ? split_names(listing_of(*directory, files), settings) : std::vector<std::string>();
 }
 
 std::vector<File> find_files(const std::string& place) { return expand_to_files(place, {}); }

@@ -1,12 +1,13 @@
 """The formats in which functions and loops get a batch, and the columns that functions return."""
 
+import copyreg
 import io
 import pickle
 from collections.abc import Mapping
 from typing import Any
 
 from .arrow_types import FIXED_TENSOR, extension_of, np, pa
-from .columns import ABSENT, column_of, is_array, make_table, stacked_tensors, values_of
+from .columns import ABSENT, column_of, is_array, make_table, stacked_tensors, values_of, without_metadata
 from .messages import InputError, Package
 
 pandas: Any = Package("pandas", "the batch format pandas")
@@ -24,7 +25,7 @@ def _numpy_column(column: Any, field: Any, is_writable: bool) -> Any:
     try:
         decoded = column.cast(field.type.value_type) if pa.types.is_dictionary(field.type) else column
         array = (decoded.chunk(0) if decoded.num_chunks == 1 else decoded.combine_chunks()).to_numpy(zero_copy_only=False)
-    except pa.ArrowNotImplementedError:
+    except (pa.ArrowNotImplementedError, pa.ArrowInvalid):
         return _objects(column, field)
     return array.copy() if is_writable and not array.flags.writeable else array
 
@@ -48,6 +49,7 @@ def _pickled(values: Any) -> bytes:
     file = io.BytesIO()
     pickler = pickle.Pickler(file, 4)
     pickler.fast = True  # The result then does not depend on which values are the same object.
+    pickler.dispatch_table = {**copyreg.dispatch_table, pa.MonthDayNano: lambda interval: (tuple, (tuple(interval),))}  # It has no pickle.
     pickler.dump(values)
     return file.getvalue()
 
@@ -72,7 +74,8 @@ def result_column(name: str, values: Any, source: Any, batch_format: str, is_pla
         given = values_of(column, field, is_plain) if batch_format == "rows" else column_in(batch_format, column, field)
         if _are_same(values, given):
             return field, column
-    return column_of(name, values, is_plain, field)
+    made_field, made = column_of(name, values, is_plain, field)
+    return (field, made.view(field.type)) if shows_type and isinstance(made, pa.Array) and made.type == field.type else (made_field, made)
 
 
 def columns_of_batch(batch: Any, callee: str) -> tuple[dict[str, Any], int]:
@@ -92,6 +95,6 @@ def columns_of_batch(batch: Any, callee: str) -> tuple[dict[str, Any], int]:
 
 def table_of_batch(batch: Any, callee: str, source: Any = None, batch_format: str = "numpy", is_plain: bool = False) -> Any:
     if isinstance(batch, pa.Table | pa.RecordBatch):
-        return pa.table(batch).replace_schema_metadata()
+        return without_metadata(batch)
     columns, count = columns_of_batch(batch, callee)
     return make_table([result_column(name, values, source, batch_format, is_plain) for name, values in columns.items()], count)

@@ -64,7 +64,7 @@ def receive(description: Request, parts: Parts, is_plain: bool, columns: Sequenc
 
 def serialize(table: Any) -> Any:
     """Returns an IPC stream with one record batch."""
-    batches = table.combine_chunks().to_batches() or [pa.RecordBatch.from_pylist([], table.schema)]
+    batches = table.combine_chunks().to_batches() or [pa.RecordBatch.from_arrays([pa.nulls(0, field.type) for field in table.schema], schema=table.schema)]
 
     def write(sink: Any) -> Any:
         with pa.ipc.new_stream(sink, table.schema) as writer:

@@ -171,6 +171,8 @@ class _Inference:
             kinds = set(map(type, present))
         if kinds <= {int, float}:
             return self._of_numbers(present, kinds)
+        if kinds == {pa.MonthDayNano}:
+            return pa.month_day_nano_interval()
         if kinds <= {list, tuple} and depth < MAX_DEPTH:
             item_hint = hint.value_type if hint is not None and arrow_types.is_list(hint) else None
             return pa.list_(self.type_of(list(itertools.chain.from_iterable(present)), item_hint, depth + 1, is_in_tool))
@@ -229,6 +231,11 @@ def make_table(columns: Sequence[tuple[Any, Any]], count: int) -> Any:
     if not columns:
         return pa.table({"": pa.nulls(count)}).select([])
     return pa.Table.from_arrays([column for _, column in columns], schema=pa.schema([field for field, _ in columns]))
+
+
+def without_metadata(table: Any) -> Any:
+    """Unlike replace_schema_metadata(), this keeps the length of a table that has no columns."""
+    return make_table(list(zip(table.schema, table.columns, strict=True)), len(table))
 
 
 def to_columns(records: Sequence[Record], missing: Any) -> dict[str, list[Any]]:

@@ -61,7 +61,7 @@ def _write_parquet(path: str, schema: Any, tables: Iterable[Any], request: Reque
 
 
 def _schema_of(path: str) -> Any:
-    return with_features(parquet.read_schema(path).empty_table()).schema
+    return with_features(pa.Table.from_batches([], parquet.read_schema(path))).schema
 
 
 def _row_groups(path: str) -> Iterator[Any]:

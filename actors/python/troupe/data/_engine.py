@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from _troupe_data import blocks, operations, schemas
+from _troupe_data import blocks, columns, operations, schemas
 from _troupe_data.arrow_types import extension_class
 
 from .. import _native
@@ -149,7 +149,7 @@ def store(tables: Iterable[Any]) -> tuple[Selection, ...]:
     stored: list[Selection] = []
     first_row = 0
     for table in filter(len, tables):
-        fields, (buffer,) = blocks.send([table.replace_schema_metadata()], False)
+        fields, (buffer,) = blocks.send([columns.without_metadata(table)], False)
         stored += [[one] for one in _native.store_table(json.dumps(fields), buffer, first_row)]
         first_row += len(table)
     return tuple(stored)

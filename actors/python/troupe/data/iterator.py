@@ -53,8 +53,8 @@ def _in_groups(tables: Iterator[Any], size: int, drop_last: bool) -> Iterator[An
     count = 0
     for table in tables:
         if count:
-            rest.append(table.slice(0, size - count))
-            table, count = table.slice(size - count), count + len(rest[-1])
+            rest.append(table[: size - count])
+            table, count = table[size - count :], count + len(rest[-1])
             if count < size:
                 continue
             yield schemas.concatenate(rest, False)
@@ -105,7 +105,7 @@ class DataIterator(abc.ABC):
             # Converting a whole block once is faster, unless a null would change the dtype of the other batches.
             arrays = batches.to_batch(table, "numpy") if batch_format == "numpy" and not any(column.null_count for column in table.columns) else None
             for start in range(0, len(table), size):
-                yield {name: array[start : start + size] for name, array in arrays.items()} if arrays else batches.to_batch(table.slice(start, size), batch_format)
+                yield {name: array[start : start + size] for name, array in arrays.items()} if arrays else batches.to_batch(table[start : start + size], batch_format)
 
     def iter_batches(self, *, prefetch_batches: int = 1, batch_size: int | None = 256, batch_format: str | None = "default", drop_last: bool = False,
                      local_shuffle_buffer_size: int | None = None, local_shuffle_seed: int | None = None) -> Iterable[Any]:
@@ -115,7 +115,7 @@ class DataIterator(abc.ABC):
 
     def iter_rows(self) -> Iterable[dict[str, Any]]:
         return _Repeatable(lambda: (row for table in map(open_selection, self._selections()) for start in range(0, len(table), ROWS_AT_ONCE)
-                                    for row in columns.records_of(table.slice(start, ROWS_AT_ONCE), False)))
+                                    for row in columns.records_of(table[start : start + ROWS_AT_ONCE], False)))
 
     def iter_torch_batches(self, *, dtypes: Any = None, device: Any = "auto", collate_fn: Callable[[Any], Any] | None = None, pin_memory: bool = False,
                            **options: Any) -> Iterable[Any]:

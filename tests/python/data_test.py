@@ -1,0 +1,274 @@
+"""troupe.data. tests/ecosystem/python/data_test.py compares it with Ray Data.
+
+The generated pipelines must give what the same steps give in pyarrow in memory. TROUPE_TEST_SEEDS=FIRST..LAST selects their seeds."""
+
+import contextlib
+import datetime
+import functools
+import io
+import json
+import os
+import random
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+from python_case import TIMEOUT
+from support.packages import require_packages
+from support.waiting import wait_until
+
+os.environ["PYTHONPATH"] += os.pathsep + require_packages("pyarrow==27.0.0", "numpy==2.4.6", "pandas==3.1.2")
+
+import numpy
+import pyarrow as pa
+import pyarrow.compute as pc
+from pyarrow import parquet
+from support.arrow_tables import assert_same_table, generate_table, take
+
+import troupe
+from troupe import data
+
+FIRST_SEED, LAST_SEED = map(int, os.environ.get("TROUPE_TEST_SEEDS", "1..8").split(".."))
+ROWS = 120
+
+
+def check_rows(numbers, bad, victim, marker):
+    if victim in numbers and not marker.exists():
+        marker.touch()
+        os.kill(os.getpid(), signal.SIGKILL)
+    if failing := set(bad) & set(numbers):
+        raise KeyError(f"bad row {min(failing)}")
+
+
+def add_to_row(name, check, row):
+    check([row["id"]])
+    return {**row, name: row["id"] * 2}
+
+
+class AddToBatch:
+    def __init__(self, name, check):
+        self.name, self.check = name, check
+
+    def __call__(self, batch):
+        self.check(numpy.asarray(batch["id"]).tolist())
+        return batch.append_column(self.name, pc.multiply(batch["id"], 2)) if isinstance(batch, pa.Table) else {**batch, self.name: batch["id"] * 2}
+
+
+class Model:
+    """Applies generated steps to a dataset and to a table."""
+
+    def __init__(self, chance, dataset, table, directory):
+        self.chance, self.dataset, self.table, self.directory = chance, dataset, table, directory
+        self.bad = []
+
+    def key(self):
+        return self.chance.choice([name for name in self.table.column_names if name.startswith("key")])
+
+    def keep(self, is_kept):
+        self.table = take(self.table, [index for index, number in enumerate(self.table["id"].to_pylist()) if is_kept(number)])
+
+    def function(self):
+        ids, name = self.table["id"].to_pylist(), f"added {self.table.num_columns} {self.chance.random()}"
+        bad = self.chance.sample(ids, self.chance.choice([0, 2]))
+        check = functools.partial(check_rows, bad=bad, victim=self.chance.choice([-1, self.chance.choice(ids)]), marker=self.directory / name)
+        self.bad += [number for number in ids if number in bad]
+        self.keep(lambda number: number not in bad)
+        self.table = self.table.append_column(name, pc.multiply(self.table["id"], 2))
+        options = {"batch_size": self.chance.choice([None, 7]), "batch_format": self.chance.choice(["numpy", "pyarrow"])}
+        self.dataset = self.chance.choice([
+            self.dataset.map(functools.partial(add_to_row, name, check)),
+            self.dataset.map_batches(AddToBatch(name, check), **options),
+            self.dataset.map_batches(AddToBatch, fn_constructor_args=(name, check), concurrency=1, **options),
+        ])
+
+    def filter(self):
+        divisor = self.chance.randint(3, 9)
+        self.keep(lambda number: number % divisor)
+        self.dataset = self.dataset.filter(lambda row: row["id"] % divisor)
+
+    def flat_map(self):
+        self.table = take(self.table, [index // 2 for index in range(2 * len(self.table))])
+        self.dataset = self.dataset.flat_map(lambda row: [row, row])
+
+    def sort(self):
+        keys = {self.key(): self.chance.random() < 0.5 for _ in range(2)}
+        order = pc.sort_indices(self.table.select(keys), [(key, "descending" if descending else "ascending") for key, descending in keys.items()])
+        self.table, self.dataset = take(self.table, order.to_pylist()), self.dataset.sort(list(keys), list(keys.values()))
+
+    def shuffle(self):
+        order = data.range(len(self.table)).random_shuffle(seed=5).take_all()
+        self.table, self.dataset = take(self.table, [row["id"] for row in order]), self.dataset.random_shuffle(seed=5)
+
+    def columns(self):
+        dropped = self.key()
+        self.table = self.table.drop_columns(dropped)
+        names = {(key := self.key()): f"{key} again"}
+        self.table, self.dataset = self.table.rename_columns(names), self.dataset.drop_columns(dropped).rename_columns(names)
+
+    def repartition(self):
+        self.dataset = self.dataset.repartition(self.chance.randint(1, 9))
+
+
+def rows_of(dataset, column="id"):
+    return [row[column] for row in dataset.iter_rows()]
+
+
+class Data(unittest.TestCase):
+    maxDiff = None
+
+    @classmethod
+    def setUpClass(cls):
+        troupe.init("local", num_cpus=3)
+        cls.addClassCleanup(troupe.shutdown)
+
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(contextlib.chdir(self.directory))
+        self.messages = self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+
+    def check(self, seed):
+        chance, is_in_files = random.Random(seed), seed % 2 == 1
+        table = generate_table(chance, ROWS, is_in_files)
+        if is_in_files:
+            parquet.write_table(table, f"{seed}.parquet", row_group_size=chance.choice([13, ROWS]))
+            model = Model(chance, data.read_parquet(f"{seed}.parquet"), parquet.read_table(f"{seed}.parquet"), self.directory)
+        else:
+            model = Model(chance, data.from_arrow([table.slice(0, 50), table.slice(50)]), table, self.directory)
+        for step in chance.sample([model.function, model.function, model.filter, model.flat_map, model.sort, model.shuffle, model.columns, model.repartition], 4):
+            step()
+        if model.bad:
+            self.assertRaisesRegex(KeyError, "bad row", model.dataset.materialize)
+        model.dataset.context.max_dropped_fraction, model.dataset.context.bad_records_path = 0.2, f"bad{seed}.jsonl"
+        if is_in_files:
+            model.dataset.write_parquet(f"out{seed}")
+        result = parquet.read_table(f"out{seed}") if is_in_files else model.dataset.take_batch(4 * ROWS, batch_format="pyarrow")
+        assert_same_table(self, result, model.table)
+        aside = list(map(json.loads, Path(f"bad{seed}.jsonl").read_text().splitlines())) if model.bad else []
+        self.assertCountEqual([one["problem"].rpartition(": ")[2] for one in aside], [f"'bad row {number}'" for number in model.bad])
+
+    def test_generated_pipelines(self):
+        for seed in range(FIRST_SEED, LAST_SEED + 1):
+            with self.subTest(seed=seed):
+                self.check(seed)
+
+    def test_generated_groups(self):
+        chance = random.Random(FIRST_SEED)
+        table = generate_table(chance, ROWS, False).append_column("x", pa.array([chance.choice([None, chance.randrange(99)]) for _ in range(ROWS)]))
+        dataset = data.from_arrow([table.slice(start, 30) for start in range(0, ROWS, 30)])
+        kinds = {"sum": data.aggregate.Sum, "min": data.aggregate.Min, "max": data.aggregate.Max, "mean": data.aggregate.Mean, "stddev": data.aggregate.Std}
+        for key in chance.sample([name for name in table.column_names if name.startswith("key") and name not in ("key float", "key double")], 4):
+            expected = table.group_by(key).aggregate([("x", name, pc.VarianceOptions(ddof=1) if name == "stddev" else None) for name in kinds] + [([], "count_all")]).sort_by(key)
+            found = dataset.groupby(key).aggregate(*(kind("x") for kind in kinds.values()), data.aggregate.Count()).take_batch(ROWS, batch_format="pyarrow")
+            self.assertEqual(found[key], expected[key])
+            numpy.testing.assert_allclose(found.columns[1:], expected.columns[1:])
+            sizes = dataset.select_columns([key, "id"]).groupby(key).map_groups(lambda group: {"size": [len(group["id"])]})
+            self.assertEqual(rows_of(sizes, "size"), expected["count_all"].to_pylist())
+
+    def test_a_shuffle_is_a_permutation_that_depends_on_the_seed_alone(self):
+        first, same, other = (rows_of(data.range(500, override_num_blocks=blocks).random_shuffle(seed=seed)) for seed, blocks in ((1, 2), (1, 7), (2, 2)))
+        self.assertEqual((first, sorted(first)), (same, list(range(500))))
+        self.assertNotEqual(first, other)
+        self.assertLess(abs(numpy.corrcoef(first, range(500))[0, 1]), 0.2)
+
+    def test_values_of_functions_come_back_equal(self):
+        values = [[1, 2.5], [2**70, 1], [{"a": 1}, {"b": 2}], [datetime.date(2024, 1, 2), None], [{1, 2}, range(3)], ["a", 1], [b"a", None], [True, 2]]
+        dataset = data.range(2, override_num_blocks=2).map(lambda row: {str(index): pair[row["id"]] for index, pair in enumerate(values)})
+        self.assertEqual([list(row.values()) for row in dataset.repartition(1).take_all()], [list(row) for row in zip(*values, strict=True)])
+        images = data.range(3).map(lambda row: {"image": numpy.ones((row["id"] + 1, 2), "uint8")}).take_batch()["image"]
+        self.assertEqual([(image.shape, image.dtype) for image in images], [((size, 2), "uint8") for size in (1, 2, 3)])
+
+    def test_batches_have_their_size(self):
+        dataset = data.range_tensor(100, shape=(2,), override_num_blocks=7)
+        self.assertEqual([batch["data"].shape for batch in dataset.iter_batches(batch_size=32)], [(32, 2)] * 3 + [(4, 2)])
+        sizes = dataset.map_batches(lambda batch: {"size": [len(batch["data"])]}, batch_size=32)
+        self.assertEqual(rows_of(sizes, "size"), [32, 32, 32, 4])
+        mixed = numpy.concatenate([batch["data"][:, 0] for batch in dataset.iter_batches(batch_size=8, local_shuffle_buffer_size=20, local_shuffle_seed=1)]).tolist()
+        self.assertEqual((sorted(mixed), mixed == sorted(mixed)), (list(range(100)), False))
+
+    def test_splits(self):
+        dataset = data.range(23)
+        self.assertEqual([rows_of(split) for split in dataset.split_at_indices([2, 22])], [[0, 1], list(range(2, 22)), [22]])
+        self.assertEqual([split.count() for split in (*dataset.split(3), *dataset.train_test_split(0.25))], [8, 8, 7, 17, 6])
+        self.assertEqual(rows_of(dataset.limit(2).union(dataset.filter(expr="id > 20"))), [0, 1, 21, 22])
+
+    def test_ranks_share_each_epoch(self):
+        @troupe.remote
+        def train(split):
+            return [rows_of(split) for _ in range(2)]
+
+        # The ranks hold all CPUs.
+        ranks = troupe.get([train.remote(split) for split in data.range(100).random_shuffle().streaming_split(3, equal=True)], timeout=TIMEOUT)
+        for epoch in zip(*ranks, strict=True):
+            self.assertEqual((list(map(len, epoch)), len(set().union(*epoch))), ([33] * 3, 99))
+        self.assertNotEqual(*ranks[0])
+
+    def test_files(self):
+        Path("in.csv").write_text("\ufeffid;name;score\r\n1;a;0.5\r\n2;;1\r\n")
+        rows = [{"id": 1, "name": "a", "score": 0.5}, {"id": 2, "name": "", "score": 1.0}]
+        dataset = data.read_csv("in.csv")
+        self.assertEqual(dataset.take_all(), rows)
+        for name in ("csv", "json", "parquet"):
+            getattr(dataset, f"write_{name}")(name)
+            self.assertEqual(getattr(data, f"read_{name}")(name).take_all(), rows)
+        dataset.write_parquet("by id", partition_cols=["id"])
+        self.assertEqual(parquet.read_table("by id").sort_by("score").to_pylist(), rows)
+        self.assertEqual(rows_of(data.read_text("in.csv"), "text")[1:], ["1;a;0.5", "2;;1"])
+        self.assertEqual(data.read_binary_files("in.csv", include_paths=True).take_all(), [{"bytes": Path("in.csv").read_bytes(), "path": os.path.abspath("in.csv")}])
+
+    def test_modes_of_writing(self):
+        for mode, count in (("error", 2), ("append", 4), ("ignore", 4), ("overwrite", 2)):
+            data.range(2).write_parquet("out", mode=mode)
+            self.assertEqual(len(parquet.read_table("out")), count)
+        self.assertRaisesRegex(ValueError, "must be empty", data.range(2).write_parquet, "out", mode="error")
+        self.assertRaises(ZeroDivisionError, data.range(3).map(lambda row: {"id": 1 // (2 - row["id"])}).write_parquet, "out", mode="overwrite")
+        self.assertEqual(parquet.read_table("out")["id"].to_pylist(), [0, 1])
+
+    def test_the_statistics_name_the_slowest_step(self):
+        def slow(row):
+            subprocess.run(["sleep", "0.1"], check=True)
+            return row
+
+        dataset = data.from_items(range(40)).map(slow).limit(40)
+        self.assertEqual(dataset.count(), 40)
+        self.assertIn("map(slow): 40 -> 40 rows", dataset.stats())
+        self.assertIn("The slowest step is map(slow).", dataset.stats())
+
+    def test_an_interrupted_run_continues_from_its_finished_blocks(self):
+        Path("in").mkdir()
+        for number in range(24):
+            parquet.write_table(pa.table({"id": [number]}), f"in/{number:02}.parquet")
+        Path("main.py").write_text(RESUMED)
+        Path("hold").touch()
+        command, environment = [sys.executable, "main.py"], {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
+        environment |= {"TROUPE_HOME": str(self.directory / "home"), "TROUPE_BLOBS": str(self.directory / "blobs")}
+        with subprocess.Popen(command, env=environment) as first:
+            wait_until(Path("held").exists)
+            first.kill()
+        Path("hold").unlink()
+        Path("calls").unlink()
+        subprocess.run(command, env=environment, check=True, timeout=TIMEOUT)
+        self.assertEqual(parquet.read_table("out")["id"].to_pylist(), list(range(24)))
+        self.assertNotIn("0", Path("calls").read_text().split())
+
+
+RESUMED = """
+import os, time, troupe
+
+class Model:
+    def __call__(self, batch):
+        while 23 in batch["id"] and os.path.exists("hold"):
+            os.close(os.open("held", os.O_CREAT))
+            time.sleep(0.01)
+        with open("calls", "a") as calls:
+            print(*batch["id"], file=calls)
+        return batch
+
+troupe.init("local", num_cpus=2)
+troupe.data.read_parquet("in").map_batches(Model, concurrency=1, batch_size=1).write_parquet("out")
+"""
+
+if __name__ == "__main__":
+    unittest.main()
