@@ -6,7 +6,7 @@ import pickle
 from collections.abc import Mapping
 from typing import Any
 
-from .arrow_types import FIXED_TENSOR, extension_of, np, pa
+from .arrow_types import FIXED_TENSOR, array_layout, extension_of, np, pa
 from .columns import ABSENT, column_of, is_array, make_table, stacked_tensors, values_of, without_metadata
 from .messages import InputError, Package
 
@@ -69,7 +69,7 @@ def result_column(name: str, values: Any, source: Any, batch_format: str, is_pla
         return column_of(name, values, is_plain)
     field, column = source.schema.field(name), source[name]
     # The values of these arrays show their type, and comparing them would take longer than converting them.
-    shows_type = isinstance(values, pa.Array | pa.ChunkedArray) or (len(values) and is_array(values[0] if isinstance(values, list) else values) and extension_of(field.type))
+    shows_type = isinstance(values, pa.Array | pa.ChunkedArray) or (len(values) and is_array(values[0] if isinstance(values, list) else values) and array_layout(field.type))
     if len(values) == len(column) and batch_format != "pyarrow" and not shows_type:
         given = values_of(column, field, is_plain) if batch_format == "rows" else column_in(batch_format, column, field)
         if _are_same(values, given):
