@@ -7,6 +7,7 @@ troupe_batch(troupe_actors workers FILES api/workers/*)
 # Linking one of the excepted files registers its actor class.
 troupe_batch(troupe_actors api FILES api/* EXCEPT api/distributed_queue.cpp api/distributed_semaphore.cpp)
 troupe_batch(troupe_actors support FILES support/*)
+add_subdirectory(support/observation)
 add_subdirectory(support/settings)
 add_subdirectory(sweep)
 add_subdirectory(serve)

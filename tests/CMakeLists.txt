@@ -109,7 +109,7 @@ troupe_script_tests(Data data ON_CLUSTER LABELS data NEEDS data_probe
 
 # Sweeps.
 troupe_test_program(sweep_functions SOURCES sweep/functions.cpp DEPENDS troupe_sweep)
-troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Launch Population Readings ReportPage Results Search Termination)
+troupe_script_tests(Sweep sweep ON_CLUSTER LABELS sweep TESTS Isolation Launch Population Readings ReportPage Results Search Termination)
 troupe_test_needs(Sweep.Termination sweep_functions)
 troupe_test_needs(Sweep.Population pbt_digits sweep_digits)
 troupe_test_needs(Sweep.ReportPage sweep_digits)
@@ -153,7 +153,7 @@ troupe_test(Jobs.Spec LABELS jobs NEEDS troupe test_job_spec
 troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Sessions Use)
 troupe_test_needs(Jobs.Use fake_nvml)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
-troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos WorkflowFeatures WorkflowGenerated WorkflowTracking)
+troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos WorkflowFeatures WorkflowGenerated WorkflowObservation WorkflowTracking)
 troupe_test_needs(Jobs.WorkflowApi snippet_workflow workflow_probe)
 # The measured shares follow the weights only while both sweeps submit their trials promptly.
 troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTIES RUN_SERIAL ON

@@ -2,6 +2,6 @@
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 troupe_public_library(workflow ${sources})
 target_include_directories(troupe_workflow SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${XXHASH_INCLUDE})
-target_link_libraries(troupe_workflow PUBLIC troupe_jobs troupe_actors troupe_settings)
+target_link_libraries(troupe_workflow PUBLIC troupe_jobs troupe_actors troupe_observation troupe_settings)
 troupe_use_precompiled(troupe_precompiled_json troupe_workflow)
 troupe_batch(troupe_workflow all LIGHT FILES *)

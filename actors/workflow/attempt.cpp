@@ -9,6 +9,7 @@
 #include <cstring>
 
 #include "actors/support/checked.h"
+#include "actors/support/observation/observation.h"
 #include "actors/workflow/output_store.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
@@ -22,16 +23,25 @@ namespace {
 constexpr std::string_view kOutputEntry = "output ";
 constexpr std::string_view kPreparedEntry = "prepared ";
 constexpr std::string_view kTaskEntry = "task ";
+constexpr std::string_view kObservedEntry = "observed";
 constexpr std::string_view kAttemptFileKind = "troupe attempts 1";
 
+void observe_task(const std::filesystem::path& log, const char* program) {
+  std::vector<std::string> fields = {std::filesystem::absolute(log), std::filesystem::current_path()};
+  for (const std::string& entry : observation::begin_observing(observation::kStepVariable, fields,
+                                                               parent_of(parent_of(fields.front())), program))
+    ::setenv(entry.substr(0, entry.find('=')).c_str(), &entry[entry.find('=') + 1], 1);
+}
+
 // The first task of an attempt removes the outputs, while the others wait for the lock.
-void begin_task(const std::string& path) {
+void begin_task(const std::string& path, const char* program) {
   UniqueFd file(::open(path.c_str(), O_RDWR | O_APPEND | O_CLOEXEC));
   if (!file || ::flock(file.get(), LOCK_EX) != 0) throw_failure(system_error(errno, "cannot use " + path));
   std::vector<std::string> task = text::split(environment_value("TROUPE_TASK"), '.');
   std::vector<std::string> entries = text::split(checked(read_file(path)), '\0');
   if (task.size() < 3 || entries.empty() || entries.front() != kAttemptFileKind)
     throw_invalid("{} is only for the jobs of a workflow", kAttemptArgument);
+  bool is_observed = std::ranges::count(entries, kObservedEntry) > 0;
   if (entries.back().starts_with(kTaskEntry)) {
     auto latest = std::stoul(entries.back().substr(kTaskEntry.size()));
     if (latest > std::stoul(task[1])) throw_invalid("attempt {} has already started", latest);
@@ -43,6 +53,7 @@ void begin_task(const std::string& path) {
   }
   if (!write_fully(file.get(), fmt::format("{}{}.{}{}", kTaskEntry, task[1], task[2], '\0')))
     throw_failure(system_error(errno, "cannot write " + path));
+  if (is_observed) observe_task(fmt::format("{}.{}.{}", path, task[1], task[2]), program);
 }
 
 }  // namespace
@@ -54,6 +65,7 @@ std::filesystem::path attempt_file(const Workflow& workflow, const std::string& 
 void write_attempt_file(const Workflow& workflow, const std::string& job_name, const Step& step,
                         const Values& prepared) {
   std::string content = fmt::format("{}{}", kAttemptFileKind, '\0');
+  if (step.is_observed) content += fmt::format("{}{}", kObservedEntry, '\0');
   for (const std::string& output : step.outputs) {
     if (std::ranges::count(step.resumed, output) == 0)
       content += fmt::format("{}{}{}", prepared.contains(output) ? kPreparedEntry : kOutputEntry,
@@ -70,12 +82,26 @@ bool lacks_task(const std::string& file, std::uint32_t attempt, std::size_t rank
                                        fmt::format("{}{}.{}", kTaskEntry, attempt, rank)) == 0;
 }
 
+std::vector<std::string> access_logs(const std::string& file) {
+  std::vector<std::string> logs;
+  Result<std::string> content = read_file(file);
+  for (const std::string& entry : text::split(content ? *content : "", '\0')) {
+    if (entry.starts_with(kTaskEntry)) logs.push_back(file + "." + entry.substr(kTaskEntry.size()));
+  }
+  return logs;
+}
+
+void remove_attempt_files(const std::string& file) {
+  for (const std::string& log : access_logs(file)) ::unlink(log.c_str());
+  ::unlink(file.c_str());
+}
+
 int start_attempt(char** arguments) {
   if (arguments[0] == nullptr || arguments[1] == nullptr) return 2;
   try {
-    begin_task(arguments[0]);
+    begin_task(arguments[0], arguments[1]);
   } catch (const std::exception& error) {
-    fmt::print(stderr, "troupe: cannot prepare the outputs: {}\n", error.what());
+    fmt::print(stderr, "troupe: cannot prepare the step: {}\n", error.what());
     return EXIT_FAILURE;
   }
   ::execvp(arguments[1], arguments + 1);

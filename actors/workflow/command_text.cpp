@@ -27,27 +27,6 @@ std::string_view name_at(std::string_view text, std::size_t start) {
   return end > start ? text.substr(start, end - start) : "";
 }
 
-bool is_output_option(std::string_view word) {
-  return word == "-o" || word.starts_with("--out") || word.starts_with("--log") || word.starts_with("--save");
-}
-
-std::vector<Word> with_targets(std::vector<Word> words) {
-  std::string_view program;
-  for (std::size_t at = 0; at < words.size(); ++at) {
-    Word& word = words[at];
-    if (word.role == Role::program) program = word.text;
-    if (word.role != Role::argument || at == 0) continue;
-    const std::string& previous = words[at - 1].text;
-    bool is_last = at + 1 == words.size() || words[at + 1].role != Role::argument;
-    if (program == "touch" || program == "mkdir" ||
-        (is_last && text::is_one_of(program, {"cp", "mv", "ln", "install", "rsync"})) ||
-        is_output_option(word.text) ||
-        (is_output_option(previous) && previous.find('=') == std::string::npos))
-      word.role = Role::target;
-  }
-  return words;
-}
-
 // Splits at the spaces and operators outside of quotes.
 class WordSplitter {
  public:
@@ -71,7 +50,7 @@ class WordSplitter {
       }
     }
     end_word();
-    return with_targets(std::move(words_));
+    return std::move(words_);
   }
 
   std::vector<Word> classify(const std::vector<std::string>& arguments) && {
@@ -79,7 +58,7 @@ class WordSplitter {
       word_ = {argument, Role::argument, true};
       end_word();
     }
-    return with_targets(std::move(words_));
+    return std::move(words_);
   }
 
  private:
@@ -166,17 +145,16 @@ void add_with_inner_words(const Word& word, int depth, std::vector<Word>& words)
       depth == 0 ? alternatives_of(word.text) : std::vector<std::string>();
   for (const std::string& one : alternatives) words.push_back({one, word.role, word.is_quoted});
   if (word.role == Role::written || !alternatives.empty()) return;
-  Role role = word.role == Role::target ? Role::target : Role::argument;
   // The first is the value of an option, which may contain further separators.
   if (std::size_t equals = word.text.find('='); equals != std::string::npos)
-    words.push_back({word.text.substr(equals + 1), role, word.is_quoted});
+    words.push_back({word.text.substr(equals + 1), Role::argument, word.is_quoted});
   std::string pieces = word.text;
   std::ranges::replace_if(
       pieces, [](char letter) { return is_among(letter, "=,:@[]"); }, '\0');
   if (pieces == word.text) return;
   for (std::string& piece : text::split(pieces, '\0')) {
     if (!piece.empty() && piece.find_first_of("*?") == std::string::npos)
-      words.push_back({std::move(piece), role, true});
+      words.push_back({std::move(piece), Role::argument, true});
   }
 }
 
@@ -255,19 +233,6 @@ std::size_t add_code_arguments(const std::vector<std::string>& arguments, std::s
   return arguments.size();
 }
 
-// Returns the first word of each item in a list such as "(a.b as c, d)".
-std::vector<std::string> listed_modules(std::string_view list) {
-  std::vector<std::string> modules;
-  for (const std::string& item : text::split(list, ',')) {
-    std::size_t start = item.find_first_not_of(" \t\r\n(\\");
-    if (start == std::string::npos) continue;
-    std::size_t end = start;
-    while (end < item.size() && (is_name_letter(item[end]) || item[end] == '.')) ++end;
-    if (end > start) modules.push_back(item.substr(start, end - start));
-  }
-  return modules;
-}
-
 }  // namespace
 
 std::vector<Word> words_of_script(std::string_view script) {
@@ -305,31 +270,6 @@ std::set<std::string> variables_in(std::string_view text) {
   return names;
 }
 
-std::set<std::string> imports_in(std::string_view source) {
-  constexpr std::size_t kMaxStatementSize = 4096;
-  constexpr std::size_t kMaxModuleSize = 256;
-  std::set<std::string> modules;
-  for (std::size_t start = 0, end = 0; start < source.size(); start = end + 1) {
-    end = std::min(source.find_first_of("\n;", start), source.size());
-    std::string_view statement = text::trim(source.substr(start, end - start));
-    if (statement.starts_with("import ")) {
-      for (std::string& module : listed_modules(statement.substr(7))) modules.insert(std::move(module));
-    }
-    std::size_t import = statement.starts_with("from ") ? statement.find(" import", 5) : statement.npos;
-    if (import > kMaxModuleSize) continue;
-    std::string package(text::trim(statement.substr(5, import - 5)));
-    std::string_view names = statement.substr(import + 7);
-    if (names.find('(') != names.npos && names.find(')') == names.npos) {
-      names = source.substr(names.data() - source.data(), kMaxStatementSize);
-      names = names.substr(0, names.find(')'));
-    }
-    modules.insert(package);
-    if (!package.ends_with('.')) package += '.';
-    for (const std::string& name : listed_modules(names)) modules.insert(package + name);
-  }
-  return modules;
-}
-
 bool is_variable_name(std::string_view name) {
   return !name.empty() && name_at(name, 0) == name && !text::is_digits(name.substr(0, 1));
 }
@@ -348,41 +288,6 @@ std::string expand_variables(std::string_view text, const ValueOf& value_of) {
     }
   }
   return expanded;
-}
-
-// It works from the end, so that a default may contain another one.
-std::string choose_defaults(std::string text, const ValueOf& value_of) {
-  for (std::size_t open = text.rfind("${"); open != std::string::npos;
-       open = open == 0 ? std::string::npos : text.rfind("${", open - 1)) {
-    std::string name(name_at(text, open + 2));
-    std::size_t sign = open + 2 + name.size();
-    bool has_colon = text[sign] == ':';
-    if (has_colon) ++sign;
-    if (name.empty() || !is_among(text[sign], "-=")) continue;
-    std::size_t close = sign;
-    for (int depth = 1; depth > 0 && ++close < text.size();)
-      depth += int(text[close] == '{') - int(text[close] == '}');
-    if (close == text.size()) continue;
-    std::optional<std::string> value = value_of(name);
-    bool is_set = value && !(has_colon && value->empty());
-    text.replace(open, close + 1 - open,
-                 is_set ? "${" + name + "}" : text.substr(sign + 1, close - sign - 1));
-  }
-  return text;
-}
-
-std::string with_wildcards(std::string_view text) {
-  std::string pattern;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    if (text[at] != '$') {
-      pattern += text[at];
-      continue;
-    }
-    if (!pattern.ends_with('*')) pattern += '*';
-    at = text.substr(at).starts_with("${") ? std::min(text.find('}', at), text.size())
-                                           : at + name_at(text, at + 1).size();
-  }
-  return pattern;
 }
 
 }  // namespace troupe::workflow

@@ -1,4 +1,4 @@
-// Finds the names in shell commands and Python programs, without running them.
+// Finds the names in commands and scripts, without running them.
 //
 // The functions are pure and accept any text. They rather find too much than too little.
 #pragma once
@@ -14,9 +14,8 @@
 namespace troupe::workflow {
 
 struct Word {
-  // `directory` follows `cd`, `module` follows `-m`, and `written` follows `>` or `tee`. A `target` is
-  // probably written.
-  enum class Role : std::uint8_t { argument, program, assignment, directory, module, written, target };
+  // `directory` follows `cd`, `module` follows `-m`, and `written` follows `>` or `tee`.
+  enum class Role : std::uint8_t { argument, program, assignment, directory, module, written };
 
   std::string text;  // Its quotes are removed.
   Role role = Role::argument;
@@ -36,16 +35,10 @@ std::vector<CodeArgument> code_arguments_in(const std::vector<std::string>& argu
 
 // Returns the names after `$`, and all names in lines that use arithmetic or look up the environment.
 std::set<std::string> variables_in(std::string_view text);
-// Returns the modules that the import statements may load. A relative one begins with dots.
-std::set<std::string> imports_in(std::string_view source);
 
 bool is_variable_name(std::string_view name);
 // Replaces each $NAME and ${NAME} for which `value_of` returns a value.
 using ValueOf = std::function<std::optional<std::string>(const std::string& name)>;
 std::string expand_variables(std::string_view text, const ValueOf& value_of);
-// Replaces each ${NAME:-DEFAULT} and its variants by ${NAME} or the default, as the shell would choose.
-std::string choose_defaults(std::string text, const ValueOf& value_of);
-// Replaces each $NAME and ${...} by `*`.
-std::string with_wildcards(std::string_view text);
 
 }  // namespace troupe::workflow

@@ -7,7 +7,7 @@
 
 #include "actors/support/settings/section.h"
 #include "actors/workflow/command_text.h"
-#include "actors/workflow/parameters.h"
+#include "actors/workflow/item_records.h"
 #include "core/text/strings.h"
 #include "troupe/text.h"
 
@@ -55,34 +55,13 @@ bool is_step_name(const std::string& name) {
 }
 
 void check_step_keys(const Section& section) {
-  if (section.has("gate")) return section.expect({"gate", "after", "foreach"});
-  section.expect({"command",
-                  "gate",
-                  "inputs",
-                  "outputs",
-                  "after",
-                  "foreach",
-                  "resume",
-                  "restore",
-                  "env",
-                  "cpus",
-                  "gpus",
-                  "memory",
-                  "resources",
-                  "nodes",
-                  "launch",
-                  "node",
-                  "labels",
-                  "retries",
-                  "queue",
-                  "priority",
-                  "estimate",
-                  "time_limit",
-                  "preemptible",
-                  "grace_period",
-                  "require_topology",
-                  "prefer_topology",
-                  "topology_wait"});
+  if (section.has("gate")) return section.expect({"gate", "after", "foreach", "matrix"});
+  // clang-format off
+  section.expect({"command", "gate", "inputs", "outputs", "after", "foreach", "matrix", "always", "observe",
+                  "resume", "restore", "env", "cpus", "gpus", "memory", "resources", "nodes", "launch", "node",
+                  "labels", "retries", "queue", "priority", "estimate", "time_limit", "preemptible",
+                  "grace_period", "require_topology", "prefer_topology", "topology_wait"});
+  // clang-format on
 }
 
 // A step with the keys that only all steps together give a meaning.
@@ -112,7 +91,8 @@ class DefinitionReader {
                    key);
       Section section(node, top_.file(), "the step " + key.text);
       check_step_keys(section);
-      section.has("foreach") ? add_group(key, section) : add(read_step(key, section, {}));
+      section.has("foreach") || section.has("matrix") ? add_group(key, node)
+                                                      : add(read_step(key, section, {}));
     }
     link_steps();
   }
@@ -221,8 +201,8 @@ class DefinitionReader {
   YamlNode read_job_keys(const Section& section) {
     YamlNode job = section.all();
     std::erase_if(job.pairs, [](const settings::YamlPair& pair) {
-      return text::is_one_of(pair.first.text,
-                             {"inputs", "outputs", "after", "gate", "foreach", "resume", "restore"});
+      return text::is_one_of(pair.first.text, {"inputs", "outputs", "after", "gate", "foreach", "matrix",
+                                               "always", "observe", "resume", "restore"});
     });
     if (!section.has("queue") && top_.has("queue")) job.at("queue") = top_.node("queue");
     if (top_.has("env")) {
@@ -256,6 +236,8 @@ class DefinitionReader {
       step.outputs = read_paths(section, "outputs");
       step.resumed = read_resumed(section, step);
       if (section.has("restore")) draft.restores = section.boolean("restore", false);
+      step.runs_always = section.boolean("always", false);
+      step.is_observed = section.boolean("observe", true);
       step.job = read_job_keys(section);
     }
     variables_.set_item({});
@@ -263,19 +245,26 @@ class DefinitionReader {
   }
 
   // Returns the items if they are known.
-  std::optional<std::vector<std::string>> read_source(const Section& section, Step& step, Group& group) {
+  std::optional<std::vector<Values>> read_source(const Section& section, Step& step, Group& group) {
+    if (section.has("matrix") && section.has("foreach"))
+      section.fail("foreach and matrix cannot be combined");
+    if (section.has("matrix"))
+      return items_of_matrix(section.section("matrix", "matrix"), variables_, kMaxMembers);
+    auto has_record = [](const settings::YamlPair& pair) { return pair.second.kind == YamlNode::Kind::map; };
+    if (const YamlNode& node = section.node("foreach");
+        !node.pairs.empty() && std::ranges::all_of(node.pairs, has_record))
+      return items_of_mapping(variables_.applied_to(node));
     if (section.node("foreach").kind != YamlNode::Kind::map) {
       if (const std::string& text = section.node("foreach").text; !text.empty() && !text.starts_with('$'))
         section.fail(fmt::format("foreach must be a list, a parameter, {{files: PATTERN}} or {{from: FILE}}, "
                                  "got \"{}\"",
                                  text),
                      section.node("foreach"));
-      std::vector<std::string> list;
-      for (const YamlNode& item : names_of(section, "foreach")) list.push_back(item.text);
-      if (list.size() == 1 && list.front() == section.node("foreach").text)
-        section.fail(fmt::format("foreach: {} is not under `parameters`", list.front()),
+      std::vector<YamlNode> list = variables_.items_of(section, "foreach", true);
+      if (list.size() == 1 && !list.front().text.empty() && list.front().text == section.node("foreach").text)
+        section.fail(fmt::format("foreach: {} is not under `parameters`", list.front().text),
                      section.node("foreach"));
-      return list;
+      return items_of_list(list);
     }
     Section source = section.section("foreach", "foreach");
     source.expect({"files", "from"});
@@ -286,21 +275,30 @@ class DefinitionReader {
     group = {has_files ? Group::Source::files : Group::Source::file, paths.front()};
     has_files ? step.patterns.push_back(workflow_.path_of(group.path)) : step.inputs.push_back(group.path);
     auto found = items_.find(step.name);
-    return found == items_.end() ? std::nullopt : std::optional(found->second);
+    return found == items_.end() ? std::nullopt : std::optional(items_of_texts(found->second, group.path));
   }
 
   // The group itself has the dependencies that all its members share.
-  void add_group(const YamlNode& key, const Section& section) {
+  void add_group(const YamlNode& key, YamlNode node) {
+    Values fields;
+    rename_fields(node, fields);
+    Section section(node, top_.file(), "the step " + key.text);
     Draft draft{{.name = key.text, .line = key.line}};
     Group group;
-    std::optional<std::vector<std::string>> items = read_source(section, draft.step, group);
-    Draft sample = read_step(key, section, {{kItem, kAnyItem}, {kItemStem, kAnyStem}});
+    std::optional<std::vector<Values>> items = read_source(section, draft.step, group);
+    Values any = {{kItem, kAnyItem}, {kItemStem, kAnyStem}};
+    for (const auto& field : fields) any[field.first] = kAnyItem;
+    if (!fields.empty() || (items && !items->empty() && items->front().contains(kItemKey)))
+      any[kItemKey] = kAnyItem;
+    Draft sample = read_step(key, section, any);
     std::ranges::remove_copy_if(sample.step.inputs, std::back_inserter(draft.step.inputs), varies);
     std::ranges::remove_copy_if(sample.after, std::back_inserter(draft.after), varies, &YamlNode::text);
     for (const std::string& output : sample.step.outputs) {
       if (!varies(output))
         section.fail(
-            fmt::format("with foreach, each output must contain $item or $item_stem, got \"{}\"", output),
+            fmt::format(
+                "with foreach, each output must contain $item, $item_stem or a field of the item, got \"{}\"",
+                output),
             section.node("outputs"));
       group.outputs.push_back(workflow_.path_of(pattern_of_output(output, group)));
     }
@@ -309,20 +307,26 @@ class DefinitionReader {
       if ((members_ += items->size()) > kMaxMembers)
         section.fail(fmt::format("foreach must have at most {} items in all steps together, got {}",
                                  kMaxMembers, members_));
-      for (const std::string& item : *items)
-        draft.step.needs.push_back(add_member(key, section, group, item));
+      for (const Values& item : *items)
+        draft.step.needs.push_back(add_member(key, section, group, item, fields));
     }
     draft.step.group = std::move(group);
     add(std::move(draft));
   }
 
   std::size_t add_member(const YamlNode& key, const Section& section, const Group& group,
-                         const std::string& item) {
+                         const Values& variables, const Values& fields) {
+    const std::string& item = variables.at(kItem);
+    for (const auto& [variable, field] : fields) {
+      if (!variables.contains(variable) || variables.at(variable).find('\0') != std::string::npos)
+        section.fail(
+            fmt::format("the item {} has no valid value for ${{{}}}", text::quote_json(item), field));
+    }
     if (item.empty() || item.size() > kMaxItemSize || !text::is_utf8(item) ||
         item.find('\0') != std::string::npos)
       section.fail(fmt::format("an item of foreach must have 1 to {} bytes of UTF-8, got {}", kMaxItemSize,
                                text::one_line(text::quote_json(item))));
-    Draft member = read_step(key, section, variables_of_item(item));
+    Draft member = read_step(key, section, variables);
     if (indexes_.contains(member.step.name))
       section.fail(fmt::format("foreach has the item {} twice", text::quote_json(item)));
     for (std::size_t at = 0; at < std::min(group.outputs.size(), member.step.outputs.size()); ++at) {

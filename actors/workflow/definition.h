@@ -19,7 +19,8 @@ namespace troupe::workflow {
 using Values = std::map<std::string, std::string>;
 using ItemLists = std::map<std::string, std::vector<std::string>>;  // By the name of a group.
 
-// A step with `foreach` becomes a group, which needs one step for each item. Those are named GROUP@ITEM.
+// A step with `foreach` or `matrix` becomes a group, which needs one step for each item. Those are named
+// GROUP@ITEM.
 struct Group {
   enum class Source : std::uint8_t { list, files, file };
 
@@ -36,13 +37,14 @@ struct Step {
   settings::YamlNode job = {};  // The keys of a job file. A gate or group has none.
   std::optional<Gate> gate = {};
   std::optional<Group> group = {};
-  Values item = {};  // The variables `item` and `item_stem`, if the step belongs to a group.
+  Values item = {};  // The variables of its item, if the step belongs to a group.
   std::vector<std::string> inputs = {}, outputs = {};
-  std::vector<std::string> resumed = {};   // The outputs from which an attempt may continue.
-  std::vector<std::string> patterns = {};  // The absolute patterns that it reads.
-  std::vector<std::size_t> after = {};     // The steps under the key `after`.
-  std::vector<std::size_t> needs = {};     // These, and the steps that produce what it reads.
-  bool is_restorable = false;
+  std::vector<std::string> resumed = {};      // The outputs from which an attempt may continue.
+  std::vector<std::string> patterns = {};     // The absolute patterns that it reads.
+  std::vector<std::size_t> after = {};        // The steps under the key `after`.
+  std::vector<std::size_t> needs = {};        // These, and the steps that produce what it reads.
+  std::set<std::string> observed_needs = {};  // The names of those that only its last job has revealed.
+  bool is_restorable = false, runs_always = false, is_observed = true;
   bool is_selected = true;  // The request needs it.
 
   bool is_job() const { return !gate && !group; }
@@ -66,6 +68,7 @@ struct Workflow {
   std::size_t keep_versions = 3;
   std::uintmax_t keep_bytes = std::uintmax_t{10} << 30;
   std::vector<Step> steps = {};           // Each step comes after all that it needs.
+  std::vector<std::size_t> groups = {};   // The positions of the groups among them.
   PathIndex<std::size_t> producers = {};  // Maps the absolute path of each output to its step.
   std::string former_name = {};           // If it is set, the file had this name when its state was written.
 

@@ -15,10 +15,7 @@ class DependencyFinder {
       : workflow_(workflow), finder_(inherited_variables()), files_(finder_.files()) {}
 
   void run() {
-    for (std::size_t index = 0; index < workflow_.steps.size(); ++index) {
-      add_output_locations(index);
-      if (workflow_.steps[index].group) groups_.push_back(index);
-    }
+    for (std::size_t index = 0; index < workflow_.steps.size(); ++index) add_output_locations(index);
     for (std::size_t index = 0; index < workflow_.steps.size(); ++index) add_link_targets(index);
     // What is declared comes first, because a dependency that would close a cycle is dropped.
     for (std::size_t index = 0; index < workflow_.steps.size(); ++index) link_declared(index);
@@ -73,7 +70,7 @@ class DependencyFinder {
 
   // A group stands for members that are still unknown, and for the directory that the members write to.
   void link_groups(std::size_t index, const std::string& path, bool reads_below) {
-    for (std::size_t other : groups_) {
+    for (std::size_t other : workflow_.groups) {
       const Step& step = workflow_.steps[other];
       if (!step.group) continue;
       auto is_read = [&](const std::string& output) {
@@ -131,7 +128,6 @@ class DependencyFinder {
   Workflow& workflow_;
   NameFinder finder_;
   FileView& files_;
-  std::vector<std::size_t> groups_;
 };
 
 void select_steps(Workflow& workflow) {
@@ -173,6 +169,46 @@ Workflow load_workflow(const std::string& text, const std::string& file, const R
   select_steps(workflow);
   check_requested_steps(workflow);
   return workflow;
+}
+
+void add_observed_needs(Workflow& workflow, const std::function<Values(const Step&)>& paths_of) {
+  for (std::size_t index = 0; index < workflow.steps.size(); ++index) {
+    Step& step = workflow.steps[index];
+    for (const auto& [name, listed] : paths_of(step)) {
+      std::string path = workflow.path_of(name);
+      if (workflow.untracked.has_path(path)) continue;
+      if (!listed.empty() && std::ranges::count(step.patterns, path + "/*") == 0)
+        step.patterns.push_back(path + "/*");
+      for (std::size_t producer : producers_of(workflow, path, !listed.empty())) {
+        const std::string& other = workflow.steps[producer].name;
+        if (group_of(other) == group_of(step.name) || depends_on(workflow, index, producer) ||
+            depends_on(workflow, producer, index))
+          continue;
+        step.needs.push_back(producer);
+        step.observed_needs.insert(other);
+      }
+    }
+  }
+  sort_steps(workflow);
+  select_steps(workflow);
+}
+
+std::vector<std::size_t> producers_of(const Workflow& workflow, const std::string& path,
+                                      bool includes_inside) {
+  std::vector<std::size_t> producers;
+  if (const auto* output = workflow.producers.containing(path)) return {output->second};
+  if (includes_inside) {
+    for (const auto* output : workflow.producers.inside(path)) producers.push_back(output->second);
+  }
+  for (std::size_t index : workflow.groups) {
+    const Step& step = workflow.steps[index];
+    auto may_produce = [&](const std::string& pattern) {
+      return (includes_inside && is_within(fixed_directory_of(pattern), path)) ||
+             (step.awaits_items() && covers(pattern, path));
+    };
+    if (step.group && std::ranges::any_of(step.group->outputs, may_produce)) producers.push_back(index);
+  }
+  return producers;
 }
 
 bool depends_on(const Workflow& workflow, std::size_t step, std::size_t other) {

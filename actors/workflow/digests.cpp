@@ -87,8 +87,10 @@ std::int64_t resolution_of(std::int64_t file_time) {
 }
 
 // The file has a header line, and then the path, identity and digest of each file, which end with NUL.
-Digests::Digests(const Workflow& workflow)
-    : cache_file_(workflow.state_directory() / "digests"), untracked_(workflow.untracked) {
+Digests::Digests(const Workflow& workflow, std::function<bool(const std::string& path)> is_added)
+    : cache_file_(workflow.state_directory() / "digests"),
+      untracked_(workflow.untracked),
+      is_added_(std::move(is_added)) {
   Result<std::string> content = read_file(cache_file_);
   std::size_t header_size = content ? content->find('\n') : std::string::npos;
   if (header_size == std::string::npos) return;
@@ -141,7 +143,8 @@ void Digests::add_entries(const std::string& path, bool is_input, Snapshot& snap
   std::string listing;
   for (const std::string& name : list_directory(path, error)) {
     std::string entry = join_path(path, name);
-    if (is_ignored_name(name) || is_sweep_report(path, name) || untracked_.has_path(entry)) {
+    if (is_ignored_name(name) || is_sweep_report(path, name) || untracked_.has_path(entry) ||
+        is_added_(entry)) {
       ++snapshot.stamp.attributes;
       continue;
     }

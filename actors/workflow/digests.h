@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <unordered_map>
 
@@ -27,8 +28,9 @@ std::int64_t resolution_of(std::int64_t file_time);
 
 class Digests {
  public:
-  // Loads the digests that save() has stored. A missing or damaged file only costs time.
-  explicit Digests(const Workflow& workflow);
+  // Loads the digests that save() has stored. A missing or damaged file only costs time. A directory is
+  // compared without the entries for which `is_added` is true.
+  Digests(const Workflow& workflow, std::function<bool(const std::string& path)> is_added);
 
   // The paths are normal and absolute. This one follows all links, as a reader does.
   Snapshot of_input(const std::string& path);
@@ -52,6 +54,7 @@ class Digests {
 
   std::string cache_file_;
   Untracked untracked_;
+  std::function<bool(const std::string& path)> is_added_;
   std::unordered_map<std::string, KnownFile> files_;
   std::vector<std::string> unsettled_;
   PathIndex<Snapshot> inputs_;

@@ -5,12 +5,12 @@
 #include <algorithm>
 
 #include "actors/workflow/dependencies.h"
+#include "actors/workflow/output_store.h"
+#include "actors/workflow/parameters.h"
 #include "troupe/text.h"
 
 namespace troupe::workflow {
 namespace {
-
-constexpr const char* kPathAdvice = "add its files or directory to inputs or untracked";
 
 // Unlike settings::to_value, this keeps "1.0" and "1" apart, as the command does.
 std::string text_of(const settings::YamlNode& node) {
@@ -20,6 +20,10 @@ std::string text_of(const settings::YamlNode& node) {
   for (const auto& [key, value] : node.pairs) pairs[text_of(key)] = text_of(value);
   for (const auto& [key, value] : pairs) text.append(key).append(value);
   return text;
+}
+
+std::string digest_of_item(const Values& item) {
+  return item.contains(kItemKey) ? key_of(item) : digest_of_text(item.at(kItem));
 }
 
 bool is_kernel_file(const std::string& path) {
@@ -42,23 +46,12 @@ class EvidenceGatherer {
       if (const settings::YamlNode* value = step_.job.find(key))
         found_.fingerprint[fmt::format("its {}", key)] = digest_of_text(text_of(*value));
     }
-    if (!step_.item.empty()) found_.fingerprint["its item"] = digest_of_text(step_.item.begin()->second);
+    if (!step_.item.empty()) found_.fingerprint["its item"] = digest_of_item(step_.item);
     for (const std::string& output : step_.outputs) found_.fingerprint["the output " + output] = "";
     for (const std::string& input : step_.inputs) add_declared(input);
     for (const auto& [path, use] : names_.paths) add_named(path, use, written);
     for (const std::string& name : names_.variables) add_variable(name);
-    for (const std::string& program : names_.programs) {
-      if (!is_covered(program)) warn("the program", program, "add it to inputs or untracked");
-    }
-    for (const std::string& path : names_.unresolved) {
-      if (!is_covered(path) && !has_own_path_in(fixed_directory_of(path.substr(0, path.find('$')) + "*")))
-        warn("the path", path, kPathAdvice);
-    }
-    for (const auto& [path, pattern] : names_.guesses) {
-      auto is_known = [this](const std::string& match) { return is_accounted_for(match); };
-      if (!is_covered(path) && !std::ranges::all_of(finder_.files().matches_of(pattern), is_known))
-        warn("the path", path, kPathAdvice);
-    }
+    found_.patterns = names_.patterns;
     return std::move(found_);
   }
 
@@ -73,26 +66,6 @@ class EvidenceGatherer {
     return is_kernel_file(path) || is_within(path, workflow_.path_of(Workflow::kStateDirectory)) ||
            std::ranges::any_of(step_.inputs, contains_path) ||
            std::ranges::any_of(step_.outputs, contains_path) || workflow_.untracked.has_path(path);
-  }
-
-  // A command usually names such a directory to create it, or to reach the files that the step declares.
-  bool has_own_path_in(const std::string& directory) const {
-    auto is_inside = [&](const std::string& own) { return is_within(workflow_.path_of(own), directory); };
-    return is_within(workflow_.directory(), directory) || std::ranges::any_of(step_.inputs, is_inside) ||
-           std::ranges::any_of(step_.outputs, is_inside);
-  }
-
-  // Returns whether the step declares or names the path, or else all entries of this directory.
-  bool is_accounted_for(const std::string& path) {
-    if (is_covered(path) || is_within(workflow_.directory(), path)) return true;
-    if (finder_.files().kind_of(path) != FileKind::directory) return names_.paths.contains(path);
-    if (found_.inputs.contains(workflow_.shortened(path))) return true;
-    if (!has_own_path_in(path)) return false;
-    int error = 0;
-    std::vector<std::string> names = list_directory(path, error);
-    return error == 0 && std::ranges::all_of(names, [&](const std::string& name) {
-             return is_ignored_name(name) || is_accounted_for(join_path(path, name));
-           });
   }
 
   std::optional<std::size_t> producer_of(const std::string& path) {
@@ -137,19 +110,9 @@ class EvidenceGatherer {
     if (producer && !depends_on(workflow_, index_, *producer))
       return skip("the path", fmt::format("the step {} writes it, but not before this step",
                                           workflow_.steps[*producer].name));
-    if (kind == FileKind::directory && !producer) {
-      if (!has_own_path_in(path)) {
-        skip("the directory", "add it to inputs or untracked");
-      } else if (use.is_read && !is_accounted_for(path)) {
-        skip("the directory", "add its other entries to inputs or untracked");
-      }
-      return;
-    }
-    if (!text::is_utf8(path)) return warn("the file", path, "add its directory to inputs");
+    if ((kind == FileKind::directory && !producer) || !text::is_utf8(path)) return;
     try {
-      InputState& input = add_input(path, digests_.of_input(path), producer);
-      input.is_target = use.is_target;
-      input.is_match = use.is_match;
+      add_input(path, digests_.of_input(path), producer).is_match = use.is_match;
     } catch (const Failure& failure) {
       return warn("the file", path, failure.error().message);
     }
@@ -159,16 +122,10 @@ class EvidenceGatherer {
   }
 
   void add_variable(const std::string& name) {
-    const settings::YamlNode* env = step_.job.find("env");
-    if ((env != nullptr && env->find(name) != nullptr) || step_.item.contains(name)) return;
-    if (auto parameter = workflow_.parameters.find(name); parameter != workflow_.parameters.end()) {
-      found_.fingerprint[std::string(kParameterPart) + name] = digest_of_text(parameter->second);
-      return;
-    }
-    if (workflow_.untracked.variables.contains(name)) return;
-    if (auto inherited = finder_.inherited().find(name); inherited != finder_.inherited().end())
-      found_.fingerprint["the variable " + name] = digest_of_text(inherited->second);
-    if (name == "TROUPE_WORKFLOW_STEP") found_.fingerprint["its name"] = digest_of_text(step_.name);
+    std::string digest = digest_of_variable(workflow_, step_, name, finder_.inherited());
+    std::string part =
+        std::string(workflow_.parameters.contains(name) ? kParameterPart : kVariablePart) + name;
+    if (!digest.empty()) found_.fingerprint[name == kStepVariable ? kNamePart : part] = digest;
   }
 
   const Workflow& workflow_;
@@ -185,6 +142,29 @@ class EvidenceGatherer {
 Evidence gather_evidence(const Workflow& workflow, std::size_t step, const std::set<std::string>& written,
                          NameFinder& finder, Digests& digests) {
   return EvidenceGatherer(workflow, step, finder, digests).gather(written);
+}
+
+std::string digest_of_variable(const Workflow& workflow, const Step& step, const std::string& name,
+                               const Values& inherited) {
+  const settings::YamlNode* env = step.job.find("env");
+  if ((env != nullptr && env->find(name) != nullptr) || step.item.contains(name)) return "";
+  if (workflow.parameters.contains(name)) return digest_of_text(workflow.parameters.at(name));
+  if (workflow.untracked.variables.contains(name)) return "";
+  if (name == kStepVariable) return digest_of_text(step.name);
+  return inherited.contains(name) ? digest_of_text(inherited.at(name)) : "";
+}
+
+bool has_edited_input(const Workflow& workflow, const StepRecord& record, const Evidence& now) {
+  return std::ranges::any_of(now.inputs, [&](const auto& entry) {
+    const auto& [path, input] = entry;
+    auto before = record.fingerprint.find(input_part(path));
+    auto after = now.fingerprint.find(input_part(path));
+    if (!input.producer.empty() || after == now.fingerprint.end()) return false;
+    if (before == record.fingerprint.end()) return input.is_match;
+    return before->second != after->second &&
+           std::ranges::all_of(workflow.producers.inside(workflow.path_of(path)),
+                               [](const auto* output) { return is_present(output->first); });
+  });
 }
 
 }  // namespace troupe::workflow

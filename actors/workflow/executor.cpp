@@ -7,6 +7,7 @@
 
 #include "actors/workflow/attempt.h"
 #include "actors/workflow/dependencies.h"
+#include "actors/workflow/evidence.h"
 #include "actors/workflow/items.h"
 #include "core/text/strings.h"
 
@@ -18,10 +19,13 @@ constexpr int kMaxSinglePolls = 20;
 constexpr std::chrono::seconds kDigestSaveInterval{10};
 
 // A step gets only the parameters that it names, so that it cannot depend on another one unnoticed.
-Values variables_of_step(const Workflow& workflow, const Step& step, const Fingerprint& fingerprint) {
+Values variables_of_step(const Workflow& workflow, const Step& step, const Fingerprint& fingerprint,
+                         const Observation& known) {
   Values variables = step.item;
   for (const auto& [name, value] : workflow.parameters) {
-    if (fingerprint.contains(std::string(kParameterPart) + name)) variables[name] = value;
+    if (fingerprint.contains(std::string(kParameterPart) + name) ||
+        known.contains(std::string(kVariablePart) + name))
+      variables.emplace(name, value);
   }
   return variables;
 }
@@ -40,21 +44,6 @@ void remove_empty_parents(const Workflow& workflow, const std::string& output) {
        !is_within(workflow.directory(), path) && workflow.producers.inside(path).empty() &&
        !std::filesystem::is_symlink(path) && std::filesystem::remove(path, is_in_use);)
     path = parent_of(path);
-}
-
-// Changes of outputs do not count: they are the concern of their own step, and a later step may clean them
-// up.
-bool has_edited_input(const Workflow& workflow, const StepRecord& record, const Evidence& now) {
-  return std::ranges::any_of(now.inputs, [&](const auto& entry) {
-    const auto& [path, input] = entry;
-    auto before = record.fingerprint.find(input_part(path));
-    auto after = now.fingerprint.find(input_part(path));
-    if (!input.producer.empty() || after == now.fingerprint.end()) return false;
-    if (before == record.fingerprint.end()) return input.is_match;
-    return before->second != after->second &&
-           std::ranges::all_of(workflow.producers.inside(workflow.path_of(path)),
-                               [](const auto* output) { return is_present(output->first); });
-  });
 }
 
 }  // namespace
@@ -206,13 +195,24 @@ void Executor::poll() {
     jobs[index] = active.contains(name) ? active[name] : jobs_.find(name);
   }
   survey_.refresh();
+  auto has_ended = [](const auto& entry) {
+    return !entry.second || entry.second->state != StepState::running;
+  };
+  if (std::ranges::any_of(jobs, has_ended)) survey_.follow_jobs();
   for (const auto& [index, job] : jobs) observe(index, job);
+  if (!std::exchange(has_learned_, false)) return;
+  survey_.relink();
+  has_new_steps_ = true;
+}
+
+void Executor::record_step(const std::string& name, const StepRecord& record) {
+  survey_.observations().save(record.observation.value_or(""));
+  journal_.record_step(name, record);
 }
 
 void Executor::record_conclusion(const std::string& name, const StepRecord& record) {
-  journal_.record_step(name, record);
-  std::error_code ignored;
-  std::filesystem::remove(attempt_file(survey_.workflow(), record.job_name), ignored);
+  record_step(name, record);
+  remove_attempt_files(attempt_file(survey_.workflow(), record.job_name));
 }
 
 void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
@@ -225,8 +225,18 @@ void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
     status_at(index).message = job->message;
     return;
   }
-  auto [record, repeats] = survey_.conclude(index, started, job, run_, watched_.contains(started.job_name));
-  if (repeats && ++repeats_[step.name] > kMaxRepeats) {
+  auto conclude = [&] {
+    return survey_.conclude(index, started, job, run_, watched_.contains(started.job_name));
+  };
+  Conclusion conclusion = conclude();
+  // A running job may just have added a file to an input.
+  if (!conclusion.record.stale_reason.empty() && conclusion.record.reclaimed.empty()) {
+    survey_.follow_jobs();
+    conclusion = conclude();
+  }
+  auto& [record, repeats, waits, has_learned] = conclusion;
+  has_learned_ |= has_learned || waits;
+  if ((repeats || waits) && !has_learned && ++repeats_[step.name] > kMaxRepeats) {
     record.state = StepState::failed;
     record.message = fmt::format("{}, in {} jobs in a row", record.stale_reason, kMaxRepeats + 1);
   }
@@ -235,7 +245,7 @@ void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
   record_conclusion(step.name, record);
   // The result of an earlier run counts only if it is up to date, which consider() checks.
   if (record.run != run_ || record.state == StepState::pending ||
-      (repeats && record.state != StepState::failed)) {
+      ((repeats || waits) && record.state != StepState::failed)) {
     if (job && job->state == StepState::pending) print_(fmt::format("{}: {}", step.name, job->message));
     status_at(index) = {};
     return;
@@ -265,8 +275,8 @@ bool Executor::consider(std::size_t index) {
   if (!status_at(index).message.empty() && has_running_dependent(index)) return false;
   const StepRecord* last = journal_.history().find(step.name);
   bool has_run = last != nullptr && last->run == run_;
-  bool is_forced =
-      is_listed(workflow.request.force, step) && (!has_run || last->state != StepState::succeeded);
+  bool is_forced = (step.runs_always || is_listed(workflow.request.force, step)) &&
+                   (!has_run || last->state != StepState::succeeded);
   Assessment found = survey_.assess(index, is_forced, !has_run);
   for (const std::string& warning : found.evidence.warnings) warn(step, warning);
   for (const auto& input : found.evidence.inputs) warn_about_leftover(step, input.first);
@@ -299,7 +309,7 @@ bool Executor::expand(std::size_t index) {
 
 void Executor::accept(std::size_t index, const Assessment& found) {
   const Step& step = step_at(index);
-  if (found.decision.action != Action::keep) journal_.record_step(step.name, found.record);
+  if (found.decision.action != Action::keep) record_step(step.name, found.record);
   if (!found.former_name.empty()) {
     StepRecord former = journal_.history().steps.at(found.former_name);
     former.stale_reason = "it was renamed to " + step.name;
@@ -397,10 +407,11 @@ void Executor::start(std::size_t index, Assessment found) {
     write_attempt_file(workflow, record.job_name, step, record.prepared);
   });
   if (!problem.empty()) return settle(index, StepState::failed, problem);
-  journal_.record_step(step.name, record);
+  record_step(step.name, record);
   seen_.insert(step.name);
   status_at(index) = {StepState::running};
-  Values variables = variables_of_step(workflow, step, record.fingerprint);
+  Values variables = variables_of_step(workflow, step, record.fingerprint,
+                                       *survey_.observations().find(record.observation.value_or("")));
   variables["TROUPE_WORKFLOW_INPUTS"] = key_of(record.fingerprint);
   JobView job = jobs_.submit(step, variables, record.job_name);
   if (job.id != 0)
@@ -442,7 +453,8 @@ bool Executor::verify() {
     StepRecord record = journal_.history().steps.at(step.name);
     bool must_repeat =
         (found.is_overwritten && !record.was_overwritten) ||
-        (record.stale_reason.empty() && has_edited_input(survey_.workflow(), record, found.evidence));
+        (record.stale_reason.empty() && (has_edited_input(survey_.workflow(), record, found.evidence) ||
+                                         (found.has_edited_file && may_start_over)));
     if (std::exchange(record.was_overwritten, found.is_overwritten) != found.is_overwritten)
       journal_.record_step(step.name, record);
     std::string change = fmt::format("{} since {} succeeded", found.decision.reason, step.name);
@@ -467,6 +479,7 @@ void Executor::finish() {
       print_("warning: cannot apply keep_size: " + problem);
   }
   survey_.digests().save();
+  if (has_changed_files_) survey_.observations().remove_others(journal_.history().observations());
   std::vector<StepReport> reports = survey_.reports();
   std::string summary;
   for (StepState state : {StepState::succeeded, StepState::failed, StepState::closed, StepState::skipped}) {

@@ -62,6 +62,7 @@ class Executor {
   bool restore(std::size_t index, const Assessment& found);
   void start(std::size_t index, Assessment found);
   void observe(std::size_t index, const std::optional<JobView>& job);
+  void record_step(const std::string& name, const StepRecord& record);
   void record_conclusion(const std::string& name, const StepRecord& record);
   void disown_partial_outputs(const Step& step);
   void settle(std::size_t index, StepState state, const std::string& message);
@@ -82,6 +83,7 @@ class Executor {
   std::map<std::string, int> repeats_;  // By step.
   std::chrono::steady_clock::time_point saved_ = std::chrono::steady_clock::now();
   bool has_begun_ = false, has_changed_files_ = false, has_started_over_ = false;
+  bool has_learned_ = false;   // A job has revealed a dependency.
   bool has_new_steps_ = true;  // The orphans must be found again.
 };
 

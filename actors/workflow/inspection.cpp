@@ -15,6 +15,7 @@ class Inspector {
       : history_(std::move(history)), survey_(std::move(workflow), history_), jobs_(jobs) {}
 
   Inspection run() && {
+    survey_.follow_jobs();
     orphans_ = find_orphans(survey_.workflow(), history_);
     for (std::size_t index = 0; index < survey_.statuses().size();) {
       const Step& step = survey_.workflow().steps[index];
@@ -84,7 +85,7 @@ class Inspector {
   static bool has_same_inputs(const StepRecord& record, const Assessment& found) {
     const Fingerprint& now = found.evidence.fingerprint;
     return record.origin == Origin::earlier_release ? std::ranges::includes(now, record.fingerprint)
-                                                    : now == record.fingerprint;
+                                                    : !found.has_changed;
   }
 
   History history_;

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/support/checked.h"
+#include "actors/workflow/item_records.h"
 #include "actors/workflow/output_store.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
@@ -45,9 +46,11 @@ std::vector<std::string> parse_items(const std::string& content, const std::stri
   auto array = nlohmann::json::parse(text, nullptr, false);
   if (!array.is_array()) throw_invalid("{} must contain one JSON array", file);
   for (const nlohmann::json& item : array) {
-    if (!item.is_string() && !item.is_number())
-      throw_invalid("the items in {} must be strings or numbers, got {}", file, item.type_name());
-    items.push_back(item.is_string() ? item.get<std::string>() : item.dump());
+    if (!item.is_string() && !item.is_number() && !item.is_object())
+      throw_invalid("the items in {} must be strings or numbers, or records, got {}", file, item.type_name());
+    items.push_back(item.is_string()   ? item.get<std::string>()
+                    : item.is_object() ? kRecordMark + item.dump()
+                                       : item.dump());
   }
   return items;
 }

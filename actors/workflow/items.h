@@ -8,7 +8,7 @@
 
 namespace troupe::workflow {
 
-// Reads a JSON array of strings and numbers, or else one item per line. `file` is for errors.
+// Reads a JSON array of strings, numbers and objects, or else one item per line. `file` is for errors.
 std::vector<std::string> parse_items(const std::string& content, const std::string& file);
 std::vector<std::string> find_items(const Workflow& workflow, const Step& group, const History& history);
 // Reads the file of a gate or group, which must be a regular file of limited size.

@@ -35,6 +35,9 @@ StepRecord read_record(const nlohmann::json& entry) {
   if (entry.contains("written")) entry["written"].get_to(record.written);
   if (entry.contains("touched")) entry["touched"].get_to(record.touched);
   if (entry.contains("targets")) entry["targets"].get_to(record.targets);
+  if (entry.contains("observation")) record.observation = entry["observation"].get<std::string>();
+  if (entry.contains("added")) entry["added"].get_to(record.added);
+  if (entry.contains("reclaimed")) entry["reclaimed"].get_to(record.reclaimed);
   record.was_overwritten = entry.contains("was_overwritten");
   if (!entry.contains("stamps")) return record;
   for (const auto& [path, stamp] : entry["stamps"].items())
@@ -72,9 +75,15 @@ void replay(History& history, std::string_view text) {
     for (const std::string& output : record.outputs) claim_output(history, output, {name, record.origin});
   }
   if (record.is_result() && record.digests) {
-    history.results[key_of(record.fingerprint)] = record;
+    std::vector<StepRecord>& results = history.results[definition_key_of(record.fingerprint)];
+    std::erase_if(results, [&](const StepRecord& other) {
+      return other.observation == record.observation && other.fingerprint == record.fingerprint;
+    });
+    results.push_back(record);
     history.good_outputs.insert(record.digests->begin(), record.digests->end());
   }
+  for (const std::string& path : record.added) history.added[path] = name;
+  for (const std::string& path : record.reclaimed) history.added.erase(path);
   history.written.insert(record.written.begin(), record.written.end());
   history.steps[name] = std::move(record);
 }
@@ -104,6 +113,15 @@ const StepRecord* History::find(const std::string& step) const {
 const StepRecord* History::writer_of(const std::string& output) const {
   const auto* writer = writers.containing(output);
   return writer == nullptr ? nullptr : find(writer->second.step);
+}
+
+std::set<std::string> History::observations() const {
+  std::set<std::string> ids;
+  for (const auto& entry : steps) ids.insert(entry.second.observation.value_or(""));
+  for (const auto& entry : results) {
+    for (const StepRecord& result : entry.second) ids.insert(result.observation.value_or(""));
+  }
+  return ids;
 }
 
 std::optional<std::vector<StepReport>> History::reports_of(const std::string& run) const {
@@ -181,6 +199,9 @@ void Journal::record_step(const std::string& name, const StepRecord& record) {
   if (!record.written.empty()) entry["written"] = record.written;
   if (!record.touched.empty()) entry["touched"] = record.touched;
   if (!record.targets.empty()) entry["targets"] = record.targets;
+  if (record.observation) entry["observation"] = *record.observation;
+  if (!record.added.empty()) entry["added"] = record.added;
+  if (!record.reclaimed.empty()) entry["reclaimed"] = record.reclaimed;
   if (record.was_overwritten) entry["was_overwritten"] = true;
   for (const auto& [path, stamp] : record.stamps)
     entry["stamps"][path] = {stamp.writes, stamp.attributes, stamp.changes};

@@ -19,7 +19,9 @@ struct Writer {
 
 struct History {
   std::map<std::string, StepRecord> steps;
-  std::map<std::string, StepRecord> results;  // The latest result for each key_of() a fingerprint.
+  // The different results for each definition_key_of() a fingerprint. The latest is last.
+  std::map<std::string, std::vector<StepRecord>> results;
+  Values added;  // The step that has created each undeclared path.
   std::set<std::pair<std::string, std::string>> good_outputs;  // The paths and digests of all results.
   std::set<std::string> written;               // The undeclared files that any step has written.
   PathIndex<Writer> writers;                   // The step that last wrote each path that the workflow owns.
@@ -30,6 +32,7 @@ struct History {
   const StepRecord* find(const std::string& step) const;
   // Returns the record of the step that has written the path or a directory around it, or null.
   const StepRecord* writer_of(const std::string& output) const;
+  std::set<std::string> observations() const;  // Returns the identifiers of those that are still in use.
   // Returns the final states, without `log`, or nothing if the run has not finished.
   std::optional<std::vector<StepReport>> reports_of(const std::string& run) const;
 };

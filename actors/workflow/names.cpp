@@ -64,12 +64,12 @@ const NameFinder::Source& NameFinder::source_of(const std::string& path) {
   if (!is_python && !is_shell && !jobs::is_job_file(path)) return source;
   Result<std::string> content = read_file(path, kMaxSourceSize);
   if (!content) return source;
-  if (is_python) return source = {{}, variables_in(*content), imports_in(*content)};
-  if (is_shell) return source = {words_of_script(*content), variables_in(*content), imports_in(*content)};
+  if (is_python) return source = {{}, variables_in(*content)};
+  if (is_shell) return source = {words_of_script(*content), variables_in(*content)};
   try {
     std::vector<std::string> scalars;
     add_scalars(settings::parse_yaml(text::to_utf8(*content), path), scalars);
-    return source = {words_of_arguments(scalars), variables_in(*content), {}, true};
+    return source = {words_of_arguments(scalars), variables_in(*content), true};
   } catch (const InvalidArgument&) {
     return source;  // The command that reads the file reports the error.
   }
@@ -94,9 +94,6 @@ class NameFinder::Search {
     }
     for (const std::string& text : texts) names_.variables.merge(variables_in(text));
     for (const Word& word : words) add_word(word, true);
-    for (const Word& word : words) {
-      for (const std::string& module : imports_in(word.text)) add_module(module, "");
-    }
     for (const std::string& input : step_.inputs) add_path(workflow_.path_of(input), {});
     for (std::size_t next = 0; next < found_files_.size(); ++next) follow(std::string(found_files_[next]));
     return std::move(names_);
@@ -112,18 +109,11 @@ class NameFinder::Search {
     return std::nullopt;
   }
 
-  std::vector<std::string> directories_in(const std::string& variable) const {
-    std::vector<std::string> directories = text::split(value_of(variable).value_or(""), ':');
-    for (std::string& directory : directories) directory = workflow_.path_of(directory);
-    return directories;
-  }
-
   void add_word(const Word& word, bool is_direct) {
     if (word.text.size() > kMaxPathSize) return;
     ValueOf lookup = [this](const std::string& name) { return value_of(name); };
-    std::string text = expand_variables(
-        choose_defaults(word.text.starts_with("~/") ? "$HOME" + word.text.substr(1) : word.text, lookup),
-        lookup);
+    std::string text =
+        expand_variables(word.text.starts_with("~/") ? "$HOME" + word.text.substr(1) : word.text, lookup);
     if (text.empty() || text.size() > kMaxPathSize || text.find('\0') != std::string::npos) return;
     names_.uses_chmod |= text == "chmod";
     runs_troupe_ |= name_in(text) == "troupe";
@@ -136,9 +126,8 @@ class NameFinder::Search {
         add_once(directories_, join_path(base, text));
       return;
     }
-    if (word.role == Word::Role::module) add_module(text + ".__main__", "");
+    if (word.role == Word::Role::module) add_module(text);
     bool is_command = word.role == Word::Role::program && text.find('/') == std::string::npos;
-    if (is_command) add_program(text, is_direct && !word.is_quoted);
     if (is_command && !word.is_quoted) return;
     add_argument(text, word, is_direct && !is_command);
     if (word.is_quoted || text.find(' ') == std::string::npos) return;
@@ -150,38 +139,15 @@ class NameFinder::Search {
     bool has_slash = text.find('/') != std::string::npos;
     bool is_pattern = (text.find_first_of("*?") != std::string::npos && (has_slash || !word.is_quoted)) ||
                       (!word.is_quoted && text.find(']', text.find('[')) != std::string::npos);
-    // A `*` without any letter is more often an operator.
-    bool has_letter = has_alphanumeric(text);
-    std::string guess = with_wildcards(text);
-    bool is_guess =
-        is_direct && word.role != Word::Role::target &&
-        (guess != text ? has_alphanumeric(guess) : is_pattern && !has_letter && has_slash && !word.is_quoted);
-    bool is_unresolved =
-        text.find('$') != std::string::npos && has_slash && text.find_first_of(" \n=:") == std::string::npos;
     for (const std::string& directory : directories_) {
       std::string path = join_path(directory, text);
-      bool is_target = word.role == Word::Role::target;
-      add_path(path, {is_direct, is_written, is_target, false, is_direct && !is_target});
-      if (is_written) continue;
-      if (is_guess) names_.guesses[path] = join_path(directory, guess);
-      if (is_direct && (is_unresolved || (is_pattern && !has_letter && directories_.size() > 1)))
-        names_.unresolved.insert(path);
-      if (!is_pattern || !has_letter || is_unresolved) continue;
+      add_path(path, {is_direct, is_written});
+      // A `*` without any letter is more often an operator.
+      if (is_written || !is_pattern || !has_alphanumeric(text) || text.find('$') != std::string::npos)
+        continue;
       names_.patterns.insert(path);
       for (const std::string& match : finder_.files_.matches_of(path))
         add_path(match, {.is_direct = is_direct, .is_match = true});
-    }
-  }
-
-  void add_program(const std::string& name, bool is_direct) {
-    if (name == "troupe") return;
-    for (const std::string& directory : directories_in("PATH")) {
-      std::string path = join_path(directory, name);
-      if (finder_.files_.kind_of(path) != FileKind::executable) continue;
-      if (is_system_path(finder_.files_.aliases_of(path).back())) return;
-      if (is_within(path, directories_.front())) return add_path(path, {is_direct});
-      if (is_direct) names_.programs.insert(path);
-      return;
     }
   }
 
@@ -189,25 +155,13 @@ class NameFinder::Search {
     auto [entry, is_new] = names_.paths.try_emplace(path);
     NamedPath& named = entry->second;
     named = {named.is_direct || use.is_direct, named.is_written || use.is_written,
-             named.is_target || use.is_target, named.is_match || use.is_match, named.is_read || use.is_read};
+             named.is_match || use.is_match};
     if (is_new && is_file(finder_.files_.kind_of(path))) found_files_.push_back(path);
   }
 
-  // `importer` is the directory of the file with the import statement, if there is one.
-  void add_module(const std::string& module, const std::string& importer) {
-    std::size_t dots = std::min(module.find_first_not_of('.'), module.size());
-    std::vector<std::string> roots = dots == 0 ? directories_in("PYTHONPATH") : std::vector<std::string>();
-    if (dots == 0) roots.insert(roots.end(), directories_.begin(), directories_.end());
-    if (!importer.empty()) roots.push_back(importer);
-    for (std::string path : roots) {
-      for (std::size_t level = 1; level < dots; ++level) path = join_path(path, "..");
-      for (const std::string& part : text::split(module.substr(dots), '.')) {
-        path = join_path(path, part);
-        add_path(path + ".py", {});
-        if (finder_.files_.kind_of(path) != FileKind::directory) break;
-        add_path(path + "/__init__.py", {});
-      }
-    }
+  void add_module(std::string module) {
+    std::ranges::replace(module, '.', '/');
+    for (const std::string& directory : directories_) add_path(join_path(directory, module + ".py"), {});
   }
 
   void follow(const std::string& path) {
@@ -222,7 +176,6 @@ class NameFinder::Search {
     if (source.needs_troupe) add_once(directories_, parent_of(path));
     names_.variables.insert(source.variables.begin(), source.variables.end());
     for (const Word& word : source.words) add_word(word, false);
-    for (const std::string& module : source.imports) add_module(module, parent_of(path));
   }
 
   NameFinder& finder_;

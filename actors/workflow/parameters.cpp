@@ -21,14 +21,10 @@ bool is_scalar(const YamlNode& node) {
   return node.kind == YamlNode::Kind::scalar && node.text.find('\0') == std::string::npos;
 }
 
-bool is_parameter_value(const YamlNode& node) {
-  return node.kind == YamlNode::Kind::list ? std::ranges::all_of(node.items, is_scalar) : is_scalar(node);
-}
+bool is_item_value(const YamlNode& node) { return is_scalar(node) || node.kind == YamlNode::Kind::map; }
 
-std::string joined_text(const YamlNode& node) {
-  std::string joined = node.text;
-  for (const YamlNode& item : node.items) joined += (&item == node.items.data() ? "" : " ") + item.text;
-  return joined;
+bool is_parameter_value(const YamlNode& node) {
+  return node.kind == YamlNode::Kind::list ? std::ranges::all_of(node.items, is_item_value) : is_scalar(node);
 }
 
 YamlNode read_override(const std::string& name, const std::string& value, const YamlNode& usual) {
@@ -73,6 +69,15 @@ Scope read_parameters(const settings::Section& top, const Values& overrides) {
   return scope;
 }
 
+std::string joined_text(const YamlNode& node) {
+  std::string joined = node.text;
+  for (const YamlNode& item : node.items)
+    joined += (&item == node.items.data() ? "" : " ") + joined_text(item);
+  for (const auto& pair : node.pairs)
+    joined += (&pair == node.pairs.data() ? "" : "-") + joined_text(pair.second);
+  return joined;
+}
+
 Values values_of(const Scope& scope) {
   Values values;
   for (const auto& [name, node] : scope) values[name] = joined_text(node);
@@ -93,9 +98,8 @@ std::string name_of_member(const std::string& group, const std::string& item) {
 }
 
 void Substitution::set_item(const Values& item) {
-  scope_.erase(kItem);
-  scope_.erase(kItemStem);
-  for (const auto& [name, value] : item) scope_[name] = {YamlNode::Kind::scalar, value};
+  item_.clear();
+  for (const auto& [name, value] : item) item_[name] = {YamlNode::Kind::scalar, value};
 }
 
 void Substitution::count(std::size_t bytes) {
@@ -104,12 +108,15 @@ void Substitution::count(std::size_t bytes) {
     top_.fail("the steps must have at most 256MiB after their parameters and items are inserted");
 }
 
+const YamlNode* Substitution::find(const std::string& name) const {
+  return item_.contains(name) ? &item_.at(name) : scope_.contains(name) ? &scope_.at(name) : nullptr;
+}
+
 const YamlNode* Substitution::find_whole(const YamlNode& node) const {
   std::string_view name = node.text;
   if (!name.starts_with('$')) return nullptr;
   name = name.starts_with("${") && name.ends_with('}') ? name.substr(2, name.size() - 3) : name.substr(1);
-  auto found = scope_.find(std::string(name));
-  return found == scope_.end() ? nullptr : &found->second;
+  return find(std::string(name));
 }
 
 YamlNode Substitution::applied_to(YamlNode node) {
@@ -117,7 +124,7 @@ YamlNode Substitution::applied_to(YamlNode node) {
   if (find_whole(node) != nullptr) node.quoted = false;  // It may be a number.
   node.text = expand_variables(node.text, [this](const std::string& name) -> std::optional<std::string> {
     if (!has(name)) return std::nullopt;
-    std::string value = joined_text(scope_[name]);
+    std::string value = joined_text(*find(name));
     count(value.size());
     return value;
   });
@@ -129,15 +136,20 @@ YamlNode Substitution::applied_to(YamlNode node) {
       continue;
     }
     for (const YamlNode& value : whole->items) {
-      count(sizeof value + value.text.size());
-      node.items.push_back({YamlNode::Kind::scalar, value.text, true, item.line});
+      count(sizeof value + joined_text(value).size());
+      node.items.push_back({value.kind, value.text, true, item.line, {}, value.pairs});
     }
   }
   return node;
 }
 
-std::vector<YamlNode> Substitution::items_of(const settings::Section& section, const char* key) {
-  return applied_to({.kind = YamlNode::Kind::list, .items = section.items(key)}).items;
+std::vector<YamlNode> Substitution::items_of(const settings::Section& section, const char* key,
+                                             bool allows_records) {
+  const YamlNode& node = section.node(key);
+  bool takes_all =
+      allows_records && node.kind == YamlNode::Kind::list && std::ranges::all_of(node.items, is_item_value);
+  return applied_to({.kind = YamlNode::Kind::list, .items = takes_all ? node.items : section.items(key)})
+      .items;
 }
 
 }  // namespace troupe::workflow

@@ -26,8 +26,8 @@ bool was_changed(const Stamp& before, const Stamp& after) {
          (before.changes != after.changes && before.attributes == after.attributes);
 }
 
-// No metadata shows who has changed a file. A change during one job is attributed to the user, and a change
-// during two jobs in a row to the step.
+// Unless the job was observed to write a file, nothing shows who has changed it. A change during one job is
+// attributed to the user, and a change during two jobs in a row to the step.
 enum class Change : std::uint8_t { none, written, by_user, only_touched, by_step };
 
 Change classify(const StepRecord& record, const Evidence& now, const std::string& path) {
@@ -45,7 +45,7 @@ Change classify(const StepRecord& record, const Evidence& now, const std::string
   if (!record.touched.contains(path))
     return is_equal || input.producer.empty() ? Change::by_user : Change::by_step;
   if (is_equal) return Change::only_touched;
-  return may_be_written && (!input.is_program || input.is_target) ? Change::written : Change::by_step;
+  return may_be_written && (!input.is_program || input.is_written) ? Change::written : Change::by_step;
 }
 
 }  // namespace
@@ -62,6 +62,15 @@ std::string key_of(const Fingerprint& fingerprint) {
   }
   for (const std::string& result : results) text.append(result).append(1, '\0');
   return digest_of_text(text);
+}
+
+std::string definition_key_of(const Fingerprint& fingerprint) {
+  Fingerprint definition;
+  std::ranges::copy_if(fingerprint, std::inserter(definition, definition.end()), [](const auto& entry) {
+    return entry.first == "its command" || entry.first == "its item" ||
+           entry.first.starts_with("the output ");
+  });
+  return key_of(definition);
 }
 
 const char* name_of(StepState state) { return kStateNames.at(static_cast<std::size_t>(state)); }

@@ -16,6 +16,7 @@ namespace troupe::workflow {
 using Fingerprint = std::map<std::string, std::string>;
 inline constexpr std::string_view kInputPart = "the input ";
 inline constexpr std::string_view kParameterPart = "the parameter ";
+inline constexpr std::string_view kVariablePart = "the variable ";
 inline constexpr std::string_view kResultPart = "the result of the step";
 inline std::string input_part(const std::string& path) { return std::string(kInputPart) + path; }
 
@@ -23,6 +24,8 @@ inline constexpr const char* kLinkDigest = "link ";  // It begins the digest of 
 std::string digest_of_text(std::string_view text);
 // Identifies a fingerprint regardless of the names of steps.
 std::string key_of(const Fingerprint& fingerprint);
+// It covers only the command, the item and the outputs, which all releases have recorded alike.
+std::string definition_key_of(const Fingerprint& fingerprint);
 
 // Hashes of the metadata of a path, which show a change even if it was reverted.
 struct Stamp {
@@ -35,13 +38,15 @@ struct InputState {
   Stamp stamp;
   std::int64_t modified = 0;
   std::string producer = {};  // The step that has it among its outputs.
-  bool is_declared = false, is_target = false, is_match = false, is_program = false;
+  bool is_declared = false, is_match = false, is_program = false;
+  bool is_written = false;  // The job was observed to write it.
 };
 
 // What a step depends on at one moment.
 struct Evidence {
   Fingerprint fingerprint = {};
   std::map<std::string, InputState> inputs = {};  // It includes the files that the step is known to write.
+  std::set<std::string> patterns = {};            // The absolute patterns whose matches are among the inputs.
   std::string missing_input = {};
   std::vector<std::string> warnings = {};  // They name what is not tracked.
 };
@@ -71,6 +76,11 @@ struct StepRecord {
   bool was_overwritten = false;              // An output changed between its success and the end of that run.
   // The digests of what the links among its outputs lead to, by path, unless that is an output itself.
   std::map<std::string, std::string> targets = {};
+  // The identifier of its observation. While the step is running, that has what earlier jobs have revealed.
+  // Releases before 0.5 observed nothing.
+  std::optional<std::string> observation = {};
+  std::set<std::string> added = {};      // Undeclared paths that the step has created.
+  std::set<std::string> reclaimed = {};  // Such paths of other steps, which are now part of its outputs.
 
   bool is_result() const { return state == StepState::succeeded && stale_reason.empty(); }
 };

@@ -64,6 +64,10 @@ void sort_steps(Workflow& workflow) {
     step.needs.erase(std::unique(step.needs.begin(), step.needs.end()), step.needs.end());
   }
   workflow.steps = std::move(sorted);
+  workflow.groups.clear();
+  for (std::size_t index = 0; index < places.size(); ++index) {
+    if (workflow.steps[index].group) workflow.groups.push_back(index);
+  }
   for (const auto& [path, index] : workflow.producers.entries()) workflow.producers.set(path, places[index]);
 }
 

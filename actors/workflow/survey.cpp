@@ -6,12 +6,17 @@
 #include <random>
 
 #include "actors/support/checked.h"
-#include "actors/workflow/attempt.h"
 #include "actors/workflow/dependencies.h"
 #include "actors/workflow/evidence.h"
 #include "actors/workflow/items.h"
 
 namespace troupe::workflow {
+namespace {
+
+constexpr const char* kUpToDateForEarlierRelease =
+    "it is up to date, as far as an earlier release has tracked it";
+
+}  // namespace
 
 std::string file_problem_in(const std::function<void()>& work) {
   try {
@@ -30,10 +35,13 @@ std::string new_job_name(const std::string& step) {
 }
 
 Survey::Survey(Workflow workflow, const History& history)
-    : history_(history),
-      digests_(workflow),
+    : workflow_{.file = workflow.file},
+      history_(history),
+      digests_(workflow, [this](const std::string& path) { return observed_.is_added_to_output(path); }),
       store_(workflow_, history, digests_),
-      finder_(inherited_variables()) {
+      finder_(inherited_variables()),
+      observations_(workflow_),
+      observed_(workflow_, history, finder_, digests_) {
   load(std::move(workflow));
 }
 
@@ -43,6 +51,9 @@ void Survey::load(Workflow workflow) {
     known[workflow_.steps[index].name] = std::move(statuses_[index]);
   if (workflow.former_name.empty()) workflow.former_name = workflow_.former_name;
   workflow_ = std::move(workflow);
+  add_observed_needs(workflow_, [this](const Step& step) {
+    return parts_of(observation_of(step.is_job() ? history_.find(step.name) : nullptr), kNeedPart);
+  });
   statuses_.clear();
   std::set<std::string> names, awaiting;
   for (const Step& step : workflow_.steps) {
@@ -90,13 +101,16 @@ void Survey::start_over() {
   load(load_workflow(workflow_.text, workflow_.file, workflow_.request));
 }
 
-std::optional<StepStatus> Survey::find_obstacle(std::size_t index) const {
+std::optional<StepStatus> Survey::find_obstacle(std::size_t index) {
   std::optional<StepStatus> obstacle;
   for (std::size_t needed : workflow_.steps[index].needs) {
     StepState state = statuses_[needed].state;
     if (state == StepState::succeeded) continue;
     const std::string& name = workflow_.steps[needed].name;
-    if (state != StepState::pending && state != StepState::running)
+    bool has_ended = state != StepState::pending && state != StepState::running;
+    if (has_ended && workflow_.steps[index].observed_needs.contains(name) && may_have_other_needs(index))
+      continue;
+    if (has_ended)
       return StepStatus{StepState::skipped, fmt::format("it needs {} ({})", name, name_of(state))};
     if (!obstacle) obstacle = {StepState::pending, "it waits for " + name};
   }
@@ -193,7 +207,7 @@ std::string Survey::find_outdated_decision(std::size_t index) {
 // run.
 StepRecord Survey::upgraded(StepRecord record, const Evidence& evidence) const {
   for (const auto& [part, digest] : evidence.fingerprint) {
-    if (part.starts_with("the variable ") || part == "its name") record.fingerprint[part] = digest;
+    if (part.starts_with(kVariablePart) || part == kNamePart) record.fingerprint[part] = digest;
   }
   for (const auto& [path, input] : evidence.inputs) {
     const StepRecord* producer = history_.find(input.producer);
@@ -235,11 +249,12 @@ void Survey::check_outputs(Assessment& found) {
   record.origin = Origin::upgraded;
   record.digests = digests;
   record.targets = find_targets(record);
-  found.decision = {Action::record, "it is up to date, as far as an earlier release has tracked it"};
+  found.decision = {Action::record, kUpToDateForEarlierRelease};
 }
 
 // Without the name of the step, --adopt takes neither what a failed job has left nor a step without outputs.
-bool Survey::find_adoption(const Step& step, Assessment& found) {
+bool Survey::find_adoption(std::size_t index, Assessment& found) {
+  const Step& step = workflow_.steps[index];
   std::vector<std::string> names = workflow_.request.adopt;
   if (!is_listed(names, step)) return false;
   std::erase(names, kAllSteps);
@@ -247,12 +262,14 @@ bool Survey::find_adoption(const Step& step, Assessment& found) {
   const StepRecord* last = history_.find(step.name);
   if (!is_named && (step.outputs.empty() || (last != nullptr && last->state != StepState::succeeded)))
     return false;
-  StepRecord record{.state = StepState::succeeded,
-                    .job_name = new_job_name(step.name),
-                    .fingerprint = found.evidence.fingerprint,
-                    .outputs = step.outputs,
-                    .prepared = store_.find_prepared(step.outputs, true),
-                    .written = found.record.written};
+  StepRecord record{
+      .state = StepState::succeeded,
+      .job_name = new_job_name(step.name),
+      .fingerprint = found.evidence.fingerprint,
+      .outputs = step.outputs,
+      .prepared = store_.find_prepared(step.outputs, true),
+      .written = found.record.written,
+      .observation = observations_.add(observed_.refreshed(index, observation_of(&found.record), true))};
   record_outputs(record, 0);
   if (record.state != StepState::succeeded && is_named)
     throw_invalid("--adopt requires all outputs of the step, but one is missing");
@@ -267,16 +284,26 @@ bool Survey::find_adoption(const Step& step, Assessment& found) {
   return true;
 }
 
-bool Survey::find_earlier_result(const Step& step, Assessment& found) {
+bool Survey::find_earlier_result(std::size_t index, Assessment& found) {
+  auto results = history_.results.find(definition_key_of(found.evidence.fingerprint));
+  if (results == history_.results.end()) return false;
   std::string key = key_of(found.evidence.fingerprint);
+  return std::any_of(results->second.rbegin(), results->second.rend(), [&](const StepRecord& stored) {
+    StepRecord earlier = with_observation(stored, found.evidence);
+    return key_of(earlier.fingerprint) == key && find_observed_change(index, earlier).reason.empty() &&
+           take_result(workflow_.steps[index], earlier, key_of(stored.fingerprint), found);
+  });
+}
+
+bool Survey::take_result(const Step& step, const StepRecord& earlier, const std::string& key,
+                         Assessment& found) {
   auto renamed = absent_.find(key);
-  auto earlier = history_.results.find(key);
-  if (earlier == history_.results.end() || !find_changed_target(earlier->second).empty()) return false;
+  if (!find_changed_target(earlier).empty()) return false;
   const StepRecord* last = history_.find(step.name);
   bool is_renamed = renamed != absent_.end() && history_.steps.at(renamed->second).is_result();
-  bool is_last = last != nullptr && last->is_result() && last->job_name == earlier->second.job_name;
+  bool is_last = last != nullptr && last->is_result() && last->job_name == earlier.job_name;
   bool must_move = false;
-  for (const auto& [output, digest] : earlier->second.digests.value_or(Values())) {
+  for (const auto& [output, digest] : earlier.digests.value_or(Values())) {
     if (store_.is_in_place(output, digest)) continue;
     if (!store_.has(output, digest)) return false;
     must_move = true;
@@ -286,7 +313,7 @@ bool Survey::find_earlier_result(const Step& step, Assessment& found) {
   };
   if (!must_move && !std::ranges::all_of(step.outputs, exists)) return false;
   if (!step.is_restorable && (must_move || (!is_renamed && !is_last))) return false;
-  found.record = earlier->second;
+  found.record = earlier;
   found.record.fingerprint = found.evidence.fingerprint;
   found.record.prepared = store_.find_prepared(step.outputs, !must_move);
   found.record.was_overwritten = last != nullptr && last->was_overwritten;
@@ -303,20 +330,38 @@ void Survey::assess_job(std::size_t index, bool is_forced, bool may_adopt, Asses
   const Step& step = workflow_.steps[index];
   const StepRecord* last = history_.find(step.name);
   if (last != nullptr)
-    found.record = last->origin == Origin::earlier_release ? upgraded(*last, found.evidence) : *last;
+    found.record = with_observation(
+        last->origin == Origin::earlier_release ? upgraded(*last, found.evidence) : *last, found.evidence);
   found.decision = decide(last == nullptr ? nullptr : &found.record, found.evidence.fingerprint);
+  found.has_changed = found.record.fingerprint != found.evidence.fingerprint;
+  if (!found.has_changed && !is_forced) {
+    ObservedChange change = find_observed_change(index, found.record);
+    found.has_changed = !change.reason.empty();
+    found.has_edited_file = change.is_edit;
+    if (found.has_changed) found.decision = {Action::start, change.reason};
+  }
   if (found.decision.action == Action::resume && step.resumed.empty()) found.decision.action = Action::start;
   if (found.decision.action == Action::keep) check_outputs(found);
-  if (is_forced) found.decision = {Action::start, "it is forced"};
-  if (found.decision.action != Action::start && found.decision.action != Action::resume) return;
-  if (!is_forced && may_adopt && find_adoption(step, found)) return;
-  if (!is_forced && found.decision.action == Action::start && find_earlier_result(step, found)) return;
+  if (found.decision.action == Action::keep && !last->observation)
+    found.decision.reason = kUpToDateForEarlierRelease;
+  if (is_forced) found.decision = {Action::start, step.runs_always ? "it always runs" : "it is forced"};
+  if ((found.decision.action != Action::start && found.decision.action != Action::resume) ||
+      (!is_forced && may_adopt && find_adoption(index, found)) ||
+      (!is_forced && found.decision.action == Action::start && find_earlier_result(index, found))) {
+    std::ranges::move(observed_.warnings_of(observation_of(&found.record)),
+                      std::back_inserter(found.evidence.warnings));
+    return;
+  }
+  bool resumes = found.decision.action == Action::resume;
+  Observation known = observed_.refreshed(index, observation_of(&found.record), resumes);
+  if (resumes) known[kResumedPart] = "";
   found.record = {.fingerprint = found.evidence.fingerprint,
                   .outputs = step.outputs,
                   .prepared = store_.find_prepared(step.outputs),
                   .written = found.record.written,
                   .touched = found.record.touched,
-                  .was_overwritten = found.record.was_overwritten};
+                  .was_overwritten = found.record.was_overwritten,
+                  .observation = observations_.add(step.is_observed ? std::move(known) : Observation())};
   for (const auto& [path, input] : found.evidence.inputs) found.record.stamps[path] = input.stamp;
 }
 
@@ -368,41 +413,6 @@ void Survey::record_outputs(StepRecord& record, std::int64_t ended) {
   }
   record.digests = std::move(digests);
   if (record.state == StepState::succeeded) record.targets = find_targets(record);
-}
-
-Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord record,
-                            const std::optional<JobView>& job, const std::string& run, bool was_watched) {
-  record.state = job && (!job->was_stopped || record.run == run) ? job->state : StepState::pending;
-  record.message = job ? job->message : "the cluster does not know its job";
-  if (record.state == StepState::running) return {record};
-  // The attempt file has the time of the last start, by the clock of the file system.
-  std::int64_t ended = 0;
-  if (std::int64_t started = modification_time(attempt_file(workflow_, record.job_name));
-      job && record.state == StepState::succeeded && !was_watched && started != 0)
-    ended = started + job->duration_ms * 1'000'000 + resolution_of(started);
-  bool repeats = false;
-  std::string problem = file_problem_in([&] {
-    record_outputs(record, ended);
-    repeats = !record.stale_reason.empty();
-    if (record.origin == Origin::earlier_release) return;
-    if (!index) {
-      record.stale_reason = "it was not in the file when its job ended";
-      return;
-    }
-    Evidence now = gather_evidence(workflow_, *index, {}, finder_, digests_);
-    // A target, or a log that other steps write, needs no second job to show who has changed it.
-    for (const auto& [path, input] : now.inputs) {
-      if (input.is_target || (!input.is_declared && history_.written.contains(path)))
-        record.touched.insert(path);
-    }
-    repeats |= review_inputs(record, now);
-  });
-  if (!problem.empty() && record.state == StepState::succeeded) {
-    record.state = StepState::failed;
-    record.message = problem;
-  }
-  record.stamps.clear();
-  return {record, repeats && record.state == StepState::succeeded};
 }
 
 }  // namespace troupe::workflow

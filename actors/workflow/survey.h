@@ -6,7 +6,7 @@
 
 #include <functional>
 
-#include "actors/workflow/names.h"
+#include "actors/workflow/observed_files.h"
 #include "actors/workflow/output_store.h"
 
 namespace troupe::workflow {
@@ -39,11 +39,15 @@ struct Assessment {
   StepRecord record = {};
   std::string former_name = {};  // The step of this name has produced the result.
   bool is_overwritten = false;   // An output exists, but differs from the step's result.
+  bool has_changed = false;      // Something that the last job has depended on is different now.
+  bool has_edited_file = false;  // See ObservedChange::is_edit.
 };
 
 struct Conclusion {
   StepRecord record;
-  bool repeats = false;  // The step should run again at once.
+  bool repeats = false;      // The step should run again at once.
+  bool waits = false;        // It has used the output of a step that has not succeeded yet.
+  bool has_learned = false;  // The job has revealed further dependencies or parameters; see relink().
 };
 
 // Returns the message of a problem with files, or an empty string.
@@ -58,6 +62,7 @@ class Survey {
   std::vector<StepStatus>& statuses() { return statuses_; }
   Digests& digests() { return digests_; }
   OutputStore& store() { return store_; }
+  ObservationStore& observations() { return observations_; }
   // Returns a report, without its log, for each selected step.
   std::vector<StepReport> reports() const;
 
@@ -65,10 +70,12 @@ class Survey {
   void refresh_names();  // This is enough after the store has moved files.
   // Finds the items of a group. It renumbers the steps, or else returns the problem.
   std::string expand(std::size_t index);
-  void start_over();  // It forgets all items and statuses.
+  void relink() { load(workflow_); }  // It adds what jobs have revealed, and renumbers the steps.
+  void follow_jobs();  // It finds the files that the running jobs have added to the outputs of other steps.
+  void start_over();   // It forgets all items and statuses.
 
   // Returns nothing if the step is ready, and otherwise its status.
-  std::optional<StepStatus> find_obstacle(std::size_t index) const;
+  std::optional<StepStatus> find_obstacle(std::size_t index);
   // Returns a declared input that does not exist and that nothing will create, or an empty string.
   std::string find_hopeless_input(std::size_t index);
   // All steps that this one needs must have succeeded.
@@ -81,17 +88,23 @@ class Survey {
   // Returns the record of a running step, updated from the state of its job. There is no index for a step
   // that has left the file. A stopped job fails only the `run` that submitted it. If the job `was_watched`,
   // it has only just ended.
-  Conclusion conclude(std::optional<std::size_t> index, StepRecord record, const std::optional<JobView>& job,
+  Conclusion conclude(std::optional<std::size_t> index, StepRecord started, const std::optional<JobView>& job,
                       const std::string& run, bool was_watched);
 
  private:
   void load(Workflow workflow);
   Evidence gather(std::size_t index, const std::set<std::string>& written);
   void assess_job(std::size_t index, bool is_forced, bool may_adopt, Assessment& found);
+  StepRecord with_observation(StepRecord record, const Evidence& evidence);
+  ObservedChange find_observed_change(std::size_t index, const StepRecord& record);
+  const Observation& observation_of(const StepRecord* record);
+  bool may_have_other_needs(std::size_t index);
+  void review_job(std::size_t index, const JobView* job, Conclusion& conclusion);
   StepRecord upgraded(StepRecord record, const Evidence& evidence) const;
   void check_outputs(Assessment& found);
-  bool find_adoption(const Step& step, Assessment& found);
-  bool find_earlier_result(const Step& step, Assessment& found);
+  bool find_adoption(std::size_t index, Assessment& found);
+  bool find_earlier_result(std::size_t index, Assessment& found);
+  bool take_result(const Step& step, const StepRecord& earlier, const std::string& key, Assessment& found);
   Values find_targets(const StepRecord& record);
   std::string find_changed_target(const StepRecord& record);
   void record_outputs(StepRecord& record, std::int64_t ended);
@@ -101,6 +114,8 @@ class Survey {
   Digests digests_;
   OutputStore store_;
   NameFinder finder_;
+  ObservationStore observations_;
+  ObservedFiles observed_;
   ItemLists items_;
   std::map<std::string, std::string>
       absent_;  // The steps that have left the file, by the key of their result.

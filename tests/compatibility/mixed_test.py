@@ -265,6 +265,68 @@ class Release04(Release03):
         self.assertEqual(self.result(accounts(self.release), "deposit", "account"), "1060")
 
 
+class Release04Workflows(Mixed):
+    """The release found modules, programs and variables by their names, and observed nothing."""
+
+    def run_steps(self, *options: str) -> list[str]:
+        (ROOT / "starts").write_text("")
+        self.call("troupe", "workflow", "run", "w.yaml", *options)
+        return (ROOT / "starts").read_text().split()
+
+    def test_no_finished_step_runs_again(self) -> None:
+        steps = {
+            "train": {"command": "python3 train.py > model", "outputs": ["model"]},
+            "each": {"command": "PATH=tools:$PATH tool $item > $item.txt", "foreach": ["x"], "outputs": ["$item.txt"]},
+            "deploy": {"command": "cat ${FILE:-conf.json} > copy; cp model live", "after": ["each"]},
+            "slow": {"command": "until [ -e go ]; do sleep 0.05; done; python3 train.py > late", "after": ["deploy"], "outputs": ["late"]},
+        }
+        steps = {name: step | {"command": f"echo {name} >> starts; {step['command']}"} for name, step in steps.items()}
+        (ROOT / "w.yaml").write_text(json.dumps({"parameters": {"rate": 1}, "steps": steps}))
+        (ROOT / "tools").mkdir()
+        files = {"train.py": "import network", "network.py": "import os; print(os.environ['rate'], os.environ['WHO'])", "tools/tool": "#!/bin/sh\necho $1"}
+        for name, text in (files | {"conf.json": "1", "starts": ""}).items():
+            (ROOT / name).write_text(text)
+        (ROOT / "tools/tool").chmod(0o755)
+        self.env["WHO"] = "one"
+        self.install("0.4")
+        head = self.start_head()
+        self.start_node()
+        self.assertEqual(self.run_steps("train", "--set", "rate=2"), ["train"])
+        self.call("troupe", "workflow", "run", "w.yaml", "--detach")
+        wait_until(lambda: "slow" in (ROOT / "starts").read_text())
+        self.stop_head(head)
+
+        self.install(CURRENT)
+        self.start_head()
+        controller = max(job["job"] for job in self.records("job", "list") if job["name"].startswith("workflow-"))
+        self.call("troupe", "job", "requeue", controller)
+        (ROOT / "go").touch()
+        self.call("troupe", "job", "wait", controller)
+        self.assertCountEqual((ROOT / "starts").read_text().split(), ["train", *steps])
+        self.assertEqual(self.run_steps(), [])
+        self.assertEqual((self.run_steps("train", "--set", "rate=2"), (ROOT / "model").read_text()), ([], "2 one\n"))
+        self.assertEqual((self.run_steps("train", "--set", "rate=3"), (ROOT / "model").read_text()), (["train"], "3 one\n"))
+        (ROOT / "tools/tool").write_text("#!/bin/sh\necho new")
+        self.assertEqual(self.run_steps("each"), ["each"])
+        (ROOT / "network.py").write_text("print('new')")
+        self.assertCountEqual(self.run_steps(), ["train", "deploy", "slow"])
+
+    def test_a_sweep_continues_with_its_code_and_shared_files(self) -> None:
+        script = "import sys, network; open('cache', 'a').write('.'); print('loss:', len(open('cache').read()))"
+        for name, text in {"train.py": script, "network.py": ""}.items():
+            (ROOT / name).write_text(text)
+        self.install("0.4")
+        self.call("troupe", "sweep", "run", "train.py", "x=1,2,3,4", "--metric", "loss", "--trials", "1", "--set", "troupe.concurrency=1", "--out", "out")
+        self.install(CURRENT)
+        said = self.call("troupe", "sweep", "resume", "out", "--trials", "3")
+        self.assertNotIn("changed", said)
+        self.assertIn("trial 3 read cache", said)
+        self.assertIn("best loss: 1 in trial 1", said)
+        (ROOT / "network.py").write_text("# Edited.")
+        self.assertIn("network.py has changed", self.call("troupe", "sweep", "resume", "out", "--trials", "4"))
+        self.assertEqual((ROOT / "cache").read_text(), "....")
+
+
 class Release04Serving(Release02Serving):
     release = "0.4"
 

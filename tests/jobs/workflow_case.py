@@ -9,7 +9,7 @@ def write_workflow(cluster, steps, **top):
     """Each command first appends the name of its step to the file `starts`, followed by its item if it has one."""
 
     def logged(name, step):
-        item = "@$item" if "foreach" in step else ""
+        item = "@$item" if "foreach" in step or "matrix" in step else ""
         return step | {"command": f'echo "{name}{item}" >> starts; {step["command"]}'} if "command" in step else step
 
     (cluster.work / "w.yaml").write_text(json.dumps({"steps": {name: logged(name, step) for name, step in steps.items()}, **top}, indent=1))

@@ -76,6 +76,11 @@ steps:
             ("steps: {a: {command: [python3, -B, -c, 'print($item)'], foreach: [1]}}", [], "into the code for python3"),
             ("steps: {a: {command: [env, perl, -ne, 'print $item'], foreach: [1]}}", [], "into the code for perl"),
             ("steps: {a: {command: [wrapper, sh, -c, 'echo $item'], foreach: [1]}}", [], "into the code for sh"),
+            ("steps: {a: {command: 'x ${item.b}', foreach: [{a: 1}]}}", [], "has no valid value for ${item.b}"),
+            ("steps: {a: {command: [python3, -c, 'print(${item.a})'], foreach: [{a: 1}]}}", [], "into the code for python3"),
+            ("steps: {a: {command: x, matrix: {a: 1}}}", [], "a must be a list or a parameter"),
+            ("steps: {a: {command: x, matrix: {a: [1]}, foreach: [1]}}", [], "cannot be combined"),
+            (f"steps: {{a: {{command: x, matrix: {dict.fromkeys('abc', list(range(30)))}}}}}", [], "at most 10000 combinations"),
             ("steps: {a: {command: x, outputs: o, resume: [p]}}", [], "a list of the step's outputs"),
             (f"steps: {{a: {{command: x, foreach: {list(range(10_001))}}}}}", [], "at most 10000 items"),
         ):
@@ -101,6 +106,30 @@ class Foreach(WorkflowCase):
         self.assertIn("has no items", self.assert_runs("plan", "join"))
         self.write("wanted", "[[1]]")
         self.assertIn("must be strings or numbers", self.assert_runs("plan", status=1))
+
+    def test_items_may_be_records(self):
+        step = {"command": 'echo "${item.net.width}" > "models/${item.name}"', "outputs": "models/${item.name}"}
+        records = [{"name": "small", "net": {"width": 16}}, {"name": "large", "net": {"width": "$(touch injected)"}}]
+        self.define({"fit": step | {"foreach": records}})
+        self.assert_runs("fit@small", "fit@large")
+        self.assertEqual(self.cluster.lines("models/small") + self.cluster.lines("models/large"), ["16", "$(touch injected)"])
+        records[1]["net"]["width"] = 64
+        self.define({"fit": step | {"foreach": "$models"}}, parameters={"models": records})
+        self.assert_runs("fit@large")
+        self.write("models.json", json.dumps(records))
+        self.define({"fit": step | {"foreach": {"from": "models.json"}}})
+        self.assert_runs()
+        self.define({"get": {"foreach": {"uk": {"url": "a"}, "us": {"url": "b"}}, "command": "echo ${item.url} > $key.txt", "outputs": "${key}.txt"}})
+        self.assert_runs("get@uk", "get@us")
+        self.assertEqual(self.cluster.lines("us.txt"), ["b"])
+
+    def test_a_matrix_has_a_step_for_each_combination(self):
+        fit = {"matrix": {"model": [{"kind": "cnn", "depth": 2}, {"kind": "mlp", "depth": 3}], "seed": "$seeds"}}
+        fit |= {"command": "echo ${item.model.depth} ${item.seed} > out/$key", "outputs": "out/$key"}
+        self.define({"join": {"command": "cat out/* > all", "outputs": "all"}, "fit": fit}, parameters={"seeds": [1, 2]})
+        self.assert_runs("fit@cnn-2-1", "fit@cnn-2-2", "fit@mlp-3-1", "fit@mlp-3-2", "join")
+        self.assert_runs("fit@cnn-2-3", "fit@mlp-3-3", "join", options=["--set", "seeds=2,3"])
+        self.assertEqual(self.cluster.lines("all"), ["2 2", "2 3", "3 2", "3 3"])
 
     def test_an_item_is_never_read_as_code(self):
         name = "$(touch injected).csv"
@@ -159,6 +188,12 @@ class Requests(WorkflowCase):
         self.assert_runs("b", options=["b", "--force"])
         self.assert_runs("a", "b", "c", options=["--force"])
         self.assert_runs()
+
+    def test_later_steps_follow_a_step_that_always_runs_only_if_its_output_changes(self):
+        self.define({"fetch": {"command": "cp remote raw", "outputs": "raw", "always": True}, "use": {"command": "cat raw"}}, untracked=["remote"])
+        for remote, names in (("old", ["fetch", "use"]), ("old", ["fetch"]), ("new", ["fetch", "use"])):
+            self.write("remote", remote)
+            self.assertIn("because it always runs", self.assert_runs(*names))
 
     def test_resume_repeats_a_forced_step_until_it_succeeds(self):
         self.write("w.yaml", """

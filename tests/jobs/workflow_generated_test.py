@@ -2,7 +2,7 @@
 
 After each success, all outputs must equal those of a serial run in an empty directory. No run may start a step that is
 unaffected. TROUPE_SEEDS sets the number of histories, and TROUPE_FIRST_SEED the first one. Even seeds use only the keys
-and options of release 0.3."""
+and options of release 0.3. Steps also read files that they neither declare nor name, and add files to other steps' outputs."""
 
 import collections
 import concurrent.futures
@@ -13,6 +13,7 @@ import os
 import random
 import shutil
 import subprocess
+import sys
 import unittest
 from pathlib import Path
 
@@ -24,6 +25,7 @@ RUNS = 6
 FUNCTIONS = """
 show() { if [ -d "$1" ]; then for file in "$1"/*; do echo "${file##*/}"; [ ! -f "$file" ] || cat "$file"; done; else cat "$1"; fi; }
 show_unnamed() { show "out/$1"; }
+add_to() { echo "$name" > "out/$1/.added-$name"; }
 begin() { name=$1; echo "$name" >> "$CONTROL/begun"; }
 finish() { echo "$name" >> "$CONTROL/finished"; }
 midway() {
@@ -41,6 +43,17 @@ BODIES = {
 }
 BODIES["on_disk"] = BODIES["directory"]  # Its output is a link that the user has made.
 SOURCES = ("a", "b.json", "data")
+PYTHON = f"{sys.executable} -S -E"
+# Each reader has its command, its script in tools/, and the file that it reads without any literal path.
+READERS = {
+    "import": (PYTHON, "import sys; sys.path.insert(0, 'src'); import project.network as n; print(n.WIDTH)", "src/project/network.py"),
+    "open": (PYTHON, "print(open('hidden/' + 'open').read())", "hidden/open"),
+    "native": ("awk -f", 'BEGIN { getline line < ("hidden/" "native"); print line }', "hidden/native"),
+    "child": (PYTHON, "import os; os.spawnve(os.P_WAIT, '/bin/sh', ['sh', 'hidden/' + 'child'], {})", "hidden/child"),
+    "listing": (PYTHON, "import os; print(sorted(os.listdir('hidden/' + 'parts')))", "hidden/parts"),
+    "optional": ("sh", 'name=optional; [ ! -e "hidden/$(echo $name)" ] || echo found', "hidden/optional"),
+}
+HIDDEN_FILES = ("src/project/network.py", "hidden/open", "hidden/native", "hidden/child", "hidden/parts/1", "hidden/optional")
 
 
 @dataclasses.dataclass
@@ -53,6 +66,10 @@ class Step:
     foreach: object = None
     gate_of: str = ""  # It runs after the gate on this step's score, and reads its output without naming it.
     retries: int = 0
+    readers: list = dataclasses.field(default_factory=list)
+    unnamed: list = dataclasses.field(default_factory=list)  # It reads the outputs of these steps, and only its job shows that.
+    adds_to: str = ""  # It adds a file to the output of this step.
+    is_gated: bool = False
 
     @property
     def path(self):
@@ -65,6 +82,8 @@ class Step:
     def command(self, version):
         reads = [f"show {path}" for path in self.declared + self.named] + [f"show_unnamed {self.gate_of}"] * bool(self.gate_of)
         reads += ['show "$item"'] * (self.foreach == {"files": "items/*.in"}) + [f'echo {version} "{self.variable}"']
+        reads += [f"{READERS[reader][0]} tools/{reader}" for reader in self.readers] + [f"show_unnamed {name}" for name in self.unnamed]
+        reads += [f"add_to {self.adds_to}"] * bool(self.adds_to)
         body = BODIES[self.kind].replace("OUT", self.outputs()[0]).replace("NAME", self.name)
         member = "@$item_stem" if self.foreach else ""
         return f'. "$CONTROL/functions"; begin {self.name}{member}; sum=$({{ {"; ".join(reads)}; }} | cksum); {body}; finish'
@@ -102,9 +121,23 @@ def generate_steps(generator, is_recent):
     return steps
 
 
+def add_hidden_uses(generator, steps):
+    for index, step in enumerate(steps):
+        needed = [earlier for earlier in steps[:index] if earlier.name in {Path(path).name for path in step.declared + step.named}]
+        step.is_gated = bool(step.gate_of) or any(earlier.is_gated for earlier in needed)
+        step.readers = generator.sample(list(READERS), generator.choice((0, 1, 1, 2)))
+        # A step whose dependency is unknown starts even if a gate skips that dependency.
+        others = [earlier.name for earlier in steps[:index] if not earlier.is_gated]
+        if others and generator.random() < 0.25:
+            step.unnamed = [generator.choice(others)]
+        directories = [earlier.name for earlier in needed if earlier.kind in ("directory", "on_disk") and not earlier.foreach]
+        if directories and not step.foreach and generator.random() < 0.7:
+            step.adds_to = generator.choice(directories)
+
+
 def contents_of(path):
     if path.is_dir():
-        return {entry.name: contents_of(entry) for entry in sorted(path.iterdir())}
+        return {entry.name: contents_of(entry) for entry in sorted(path.iterdir()) if not entry.name.startswith(".added-")}
     return path.read_text() if path.exists() else None
 
 
@@ -120,13 +153,15 @@ class History:
         self.work, self.control = self.root / "work", self.root / "control"
         self.environment = cluster.env
         self.steps = generate_steps(self.random, self.is_recent)
+        add_hidden_uses(self.random, self.steps)
         self.order = self.random.sample(self.steps, len(self.steps))
         files = {"a": "0", "b.json": "0", "data/1": "0", "score": "9", "items/x.in": "0", "list": "x\ny"}
+        files |= dict.fromkeys(HIDDEN_FILES[:4], "0")
         self.sources = Sources(files, {step.name: 0 for step in self.steps})
         self.earlier_sources = []
         # A history has only some kinds of events, so that one kind does not hide the faults of another.
         events = [self.edit_step, self.revert, self.kill, self.stop, self.damage] + [self.force, self.target] * self.is_recent
-        self.events = [self.edit_file, self.edit_file, *self.random.sample(events, self.random.randint(1, len(events)))]
+        self.events = [self.edit_file, self.edit_file, self.edit_hidden_file, *self.random.sample(events, self.random.randint(1, len(events)))]
         self.options = []
         self.results = collections.defaultdict(list)  # For each job, the signatures that need no further run.
         self.finishes = collections.Counter()
@@ -134,9 +169,11 @@ class History:
         self.log = []
 
     def create(self, work, control):
-        for directory in (control, work / "out", work / "disk"):
+        for directory in (control, work / "out", work / "disk", work / "tools", work / "src/project", work / "hidden/parts"):
             directory.mkdir(parents=True)
         (control / "functions").write_text(FUNCTIONS)
+        for name, (_, script, _) in READERS.items():
+            (work / "tools" / name).write_text(script + "\n")
         (work / "alias").symlink_to("out")
         for step in self.steps:
             if step.kind == "on_disk":
@@ -144,13 +181,15 @@ class History:
                 (work / step.path).symlink_to(f"../disk/{step.name}")
 
     def write_sources(self, work):
-        for path in [*work.glob("data/*"), *work.glob("items/*")]:
+        for path in [*work.glob("data/*"), *work.glob("items/*"), *work.glob("hidden/parts/*"), *work.glob("hidden/optional")]:
             if str(path.relative_to(work)) not in self.sources.files:
                 path.unlink()
         for directory in ("data", "items"):
             (work / directory).mkdir(exist_ok=True)
         for name, content in self.sources.files.items():
-            (work / name).write_text(content + "\n")
+            (work / name).write_text({"src/project/network.py": "WIDTH = ", "hidden/child": "echo "}.get(name, "") + content + "\n")
+            if name.endswith(".py"):  # Python checks its bytecode by the size and the whole seconds.
+                os.utime(work / name, (int(content), int(content)))
 
     def write_workflow(self):
         steps = {"list": {"command": "cp list out/list", "outputs": ["out/list"]}} if self.is_recent else {}
@@ -179,7 +218,7 @@ class History:
         self.write_sources(work)
         outputs, signatures, skipped = {}, {}, set()
         for step in self.steps:
-            reads = step.declared + step.named + ["score"] * (step.kind == "scored")
+            reads = step.declared + step.named + ["score"] * (step.kind == "scored") + [f"out/{name}" for name in step.unnamed]
             is_closed = step.gate_of and (step.gate_of in skipped or int(self.sources.files["score"]) <= 5)
             if is_closed or skipped & {Path(path).name for path in reads}:
                 skipped.add(step.name)
@@ -191,9 +230,22 @@ class History:
                 environment = self.environment | variables | {"CONTROL": str(control), "item": item, "item_stem": Path(item).stem}
                 subprocess.run(["sh", "-ec", command], cwd=work, env=environment, check=True)
                 read = [contents_of(work / path) for path in reads + [item] * item.startswith("items/")]
+                read += [self.seen_by(reader) for reader in step.readers]
                 signatures[step.name + (f"@{Path(item).stem}" if item else "")] = (command, variables.get(step.variable[1:]), read, signatures.get(step.gate_of))
             outputs |= {path: contents_of(work / path) for path in ([step.path] if step.foreach else step.outputs())}
         return outputs, signatures
+
+    def seen_by(self, reader):
+        files = {name: content for name, content in self.sources.files.items() if name.startswith(READERS[reader][2])}
+        return list(files) if reader in ("listing", "optional") else files
+
+    def edit_hidden_file(self):
+        name = self.random.choice(HIDDEN_FILES)
+        if name in HIDDEN_FILES[4:] and name in self.sources.files and self.random.random() < 0.7:
+            del self.sources.files[name]
+        else:
+            self.sources.files[name] = str(self.random.randint(1, 4))
+        return name
 
     def edit_file(self):
         name = self.random.choice(("a", "a", "b.json", "data/1", "data/2", "score", *("items/x.in", "items/y.in", "list") * self.is_recent))
@@ -273,18 +325,20 @@ class History:
         self.log.append((self.root / "output").read_text())
         return run.returncode
 
-    def check_jobs(self, signatures, was_stopped):
+    def check_jobs(self, signatures, was_stopped, has_succeeded):
         finished = lines_of(self.control / "finished")
         begun = lines_of(self.control / "begun")
         self.finishes.update(begun)
         for step in self.steps:
             for name in (name for name in signatures if name.partition("@")[0] == step.name):
                 signature = (signatures[name], self.finishes[step.gate_of])
-                assert name not in begun or f"--force={step.name}" in self.options or signature not in self.results[name], f"{name} ran, but is unaffected"
+                has_lost_file = f".added-{name} was removed" in self.log[-1]
+                assert name not in begun or has_lost_file or f"--force={step.name}" in self.options or signature not in self.results[name], f"{name} ran, but is unaffected"
                 is_restorable = self.is_recent and not step.gate_of
                 if name in begun and (not is_restorable or name not in finished or was_stopped):
                     self.results[name] = []
-                if name in finished and not was_stopped:
+                # A job may have started before a dependency that only the job has revealed.
+                if name in finished and not was_stopped and (has_succeeded or not any(other.unnamed for other in self.steps)):
                     self.results[name].append(signature)
         assert set(begun) <= set(signatures), f"{begun} ran, but a run from nothing has only {list(signatures)}"
 
@@ -305,7 +359,7 @@ class History:
         status = self.run_workflow()
         was_stopped = (self.control / "paused").exists()
         assert status == 0 or was_stopped or (self.control / "used").exists(), "the run has failed without a cause"
-        self.check_jobs(signatures, was_stopped)
+        self.check_jobs(signatures, was_stopped, status == 0)
         targets = [f"out/{option}" for option in self.options if not option.startswith("-")]
         for path, contents in expected.items():
             if status == 0 and (not targets or path in targets):

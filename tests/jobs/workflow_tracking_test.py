@@ -13,7 +13,7 @@ from workflow_case import WorkflowCase, write_workflow
 
 
 class Inputs(WorkflowCase):
-    def test_whatever_a_command_names_is_tracked(self):
+    def test_whatever_a_command_names_or_reads_is_tracked(self):
         cases = {  # The command, and the file that it depends on.
             "option": ("true --config=conf.toml", "conf.toml"),
             "prefixed": ("SEED=1 ./go", "go"),
@@ -51,31 +51,13 @@ class Inputs(WorkflowCase):
         self.assert_runs(RATE="1", SECRET="x", OTHER="x")
         self.assert_runs("a", "b", RATE="2")
 
-    def test_what_is_not_tracked_is_reported_by_every_run(self):
-        self.write("data/1", "")
-        self.define({"a": {"command": "ls data; for n in 1; do cat more/$n || true; done; python3 -c 'open(\"log\", \"a\").write(\"x\")'"}})
+    def test_a_named_file_that_the_step_writes_is_reported_by_every_run(self):
+        self.define({"a": {"command": "python3 -c 'open(\"log\", \"a\").write(\"x\")'"}})
         for names in (["a"], []):
-            text = self.assert_runs(*names)
-            for warning in ("the directory data", "the path more/$n", "the file log"):
-                self.assertIn(f"a: warning: {warning} is not tracked", text)
-        self.assertIn("the directory data is not tracked", self.cluster.text("workflow", "status", "w.yaml"))
-        self.define({"a": {"command": "ls data"}}, untracked=["data", "starts"])
+            self.assertIn("a: warning: the file log is not tracked", self.assert_runs(*names))
+        self.assertIn("the file log is not tracked", self.cluster.text("workflow", "status", "w.yaml"))
+        self.define({"a": {"command": "date > log"}}, untracked=["log", "starts"])
         self.assertNotIn("warning", self.assert_runs("a"))
-
-    def test_computed_names_and_undeclared_neighbors_are_reported(self):
-        for name in ("part1.csv", "data/rows", "own/rows"):
-            self.write(name, "")
-        steps = {
-            "loop": {"command": "for i in 1; do cat part$i.csv; done"},
-            "stars": {"command": "cat */*"},
-            "train": {"command": "true --data data; touch data/model", "outputs": "data/model"},
-            "quiet": {"command": "mkdir -p data; ls own; touch own/model data/other", "inputs": "own/rows", "outputs": ["own/model", "data/other"]},
-        }
-        self.define(steps)
-        text = self.assert_runs(*steps)
-        for warning in ("loop: warning: the path part$i.csv", "stars: warning: the path */*", "train: warning: the directory data"):
-            self.assertIn(f"{warning} is not tracked", text)
-        self.assertNotIn("quiet: warning: the directory", text)
 
     def test_an_input_of_a_finished_step_is_edited_during_the_run(self):
         first = {"a": {"command": "cp source copy", "inputs": "source", "outputs": "copy"}}
@@ -129,12 +111,12 @@ class Inputs(WorkflowCase):
         self.assert_runs("a", "b", "c")
         self.assert_runs()
 
-    def test_a_file_that_a_step_overwrites_costs_at_most_one_more_job(self):
+    def test_a_file_that_a_step_overwrites_costs_no_further_job(self):
         for name in ("live", "log", "other"):
             self.write(name, "old")
         write = "sh -c 'date +%N > ${1#*=}' sh"
         self.define({"a": {"command": "cp w.yaml live"}, "b": {"command": f"{write} --log-file=log"}, "c": {"command": f"{write} other"}})
-        self.assertIn("the file other is not tracked", self.assert_runs(*"abcc"))
+        self.assertIn("the file other is not tracked", self.assert_runs(*"abc"))
         self.assert_runs()
 
     def test_a_missing_input_is_reported_before_any_step_starts(self):
@@ -250,14 +232,14 @@ class Outputs(WorkflowCase):
         self.assertEqual(run.wait(TIMEOUT_SECONDS), 0, run.output())
         self.assertEqual(self.cluster.lines("model"), ["good"])
 
-    def test_a_step_that_writes_into_another_ones_output_is_reported(self):
-        steps = {"a": {"command": "mkdir out", "outputs": "out"}, "b": {"command": "echo x >> out/score", "inputs": "out"}}
+    def test_a_step_that_changes_another_ones_output_is_reported(self):
+        steps = {"a": {"command": "mkdir out; touch out/score", "outputs": "out"}, "b": {"command": "echo x >> out/score", "inputs": "out"}}
         self.define(steps)
         self.assert_runs(*"abab")
         self.assertIn("a: warning: the output out has changed since a succeeded", self.assert_runs(*"ab"))
         self.assertEqual(self.cluster.lines("out/score"), ["x"])
         self.define(steps, untracked=["out/sc*"])
-        self.assert_runs("b")
+        self.assert_runs("a", "b")
         self.assert_runs()
 
     def test_damage_before_the_result_was_recorded_is_found(self):

@@ -117,7 +117,7 @@ class Results(SweepCase):
         for name in ("tokenizer.py", "hf_token.yaml", "secrets.py", "../site.yaml", "../neighbor.yaml"):
             (self.directory / name).write_text("")
         (self.directory / "linked.yaml").symlink_to(outside / "site.yaml")
-        script = 'print("loss: 1")  # tokenizer hf_token secrets neighbor linked'
+        script = 'print("loss: 1")\nfor name in "tokenizer.py hf_token.yaml secrets.py linked.yaml".split(): open(name).close()'
         self.write(script, {"x": [1]}, command=["${env}", "${interpreter}", "${program}", "../site.yaml"])
         self.run_sweep()
         code = self.directory / "out/code"

@@ -6,7 +6,7 @@ set(CMAKE_INSTALL_DEFAULT_COMPONENT_NAME library)
 set(folder ${CMAKE_INSTALL_LIBDIR}/cmake/Troupe)
 install(TARGETS troupe RUNTIME COMPONENT command)
 install(FILES ${CMAKE_CURRENT_LIST_DIR}/chart.js.LICENSE DESTINATION share/doc/troupe COMPONENT command)
-install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_settings troupe_sweep troupe_serve troupe_train troupe_data troupe_finetune
+install(TARGETS troupe_protocol troupe_core troupe_runtime troupe_actors troupe_observation troupe_settings troupe_sweep troupe_serve troupe_train troupe_data troupe_finetune
         troupe_jobs troupe_workflow EXPORT TroupeTargets ARCHIVE)
 if(TROUPE_TOOLCHAIN)
   # tools/portable/assemble.py adds the libraries that these targets name.

@@ -61,6 +61,7 @@ struct Plan {
   std::string program;               // As written in the file. Empty for a function of the driver.
   std::vector<std::string> command;  // With unexpanded macros. Empty if trials are functions.
   std::string directory;             // The working directory of the commands.
+  std::vector<std::string> shared;   // The paths and patterns of the files that trials may share.
   std::string copied_tree;           // The blob of which `directory` is a copy on this node, if any.
   Space space;
   std::vector<Parameters> initial_trials;  // Values for the first trials. The searcher chooses the others.
@@ -108,7 +109,7 @@ struct Plan {
   std::vector<double> losses(std::vector<double> values) const;
 };
 
-inline constexpr int kSweepVersion = 3;
+inline constexpr int kSweepVersion = 4;
 
 // Of the lines that a sweep's own program prints, `troupe sweep run` shows only those that start with this.
 inline constexpr const char* kWarningPrefix = "warning: ";

@@ -139,7 +139,7 @@ void read_own(const Section& from, Plan& to) {
                "trial_time",     "time",           "cpus",     "gpus",           "memory",
                "node",           "nodes",          "keep",     "wandb",          "functions",
                "rank_by",        "metric_pattern", "step_key", "initial_trials", "pbt",
-               "finish_timeout", "grace_period",   "repeats",  "constraints"});
+               "finish_timeout", "grace_period",   "repeats",  "constraints",    "shared"});
   if (from.has("searcher"))
     to.searcher = from.choice("searcher", {"random", "grid", "sobol", "tpe", "bayes", "cma-es"});
   if (from.has("stopping")) to.stopping = read_stopping(from);
@@ -162,6 +162,9 @@ void read_own(const Section& from, Plan& to) {
   to.needs.memory = from.bytes("memory");
   to.needs.node = from.text("node");
   to.keep = static_cast<std::uint32_t>(from.integer("keep", 5, 0, 1'000'000));
+  to.shared = from.paths("shared");
+  if (to.shared.size() > 100)
+    from.fail(fmt::format("shared must have at most 100 paths, got {}", to.shared.size()));
   to.answers_wandb = from.boolean("wandb", true);
   if (from.boolean("functions", false)) to.command.clear();
   if (to.needs.nodes > 1 && (to.command.empty() || !to.needs.node.empty()))

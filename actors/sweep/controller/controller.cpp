@@ -45,7 +45,7 @@ SweepController::SweepController(const std::string& directory, bool keeps_runnin
   troupe::detail::shorten_time_slice();  // Workers wait for its answers while trials occupy all CPUs.
   results_ = std::make_unique<Results>(directory, *plan_);
   files_ = std::make_unique<TrialFiles>(directory, *plan_, *state_);
-  if (!keeps_running_trials) code_ = std::make_unique<CodeFiles>(*plan_, state_->code());
+  if (!keeps_running_trials) code_ = std::make_unique<CodeFiles>(*plan_, state_->code(), directory);
   // Trials that were running when the previous controller exited run again.
   for (const TrialState& trial : state_->trials()) {
     files_->review(trial);
@@ -122,6 +122,20 @@ void SweepController::take_reports(const Message& message) {
                          SweepState::kMaxMetrics));
 }
 
+void SweepController::take_observations(const Message& message) {
+  if (code_ && code_->add(message.code)) record_code(static_cast<std::uint32_t>(state_->trials().size() + 1));
+  if (message.sharing.empty() || !state_->sharing().empty()) return;
+  Record record;
+  record.kind = Record::Kind::sharing;
+  record.trial = message.trial;
+  record.note = message.sharing;
+  record.time = unix_seconds();
+  write(record);
+  state_->apply(record);
+  announce(fmt::format("{}{}, so the sweep will name no best trial\n  {}", kWarningPrefix, record.note,
+                       kSharingAdvice));
+}
+
 void SweepController::record_code(std::uint32_t next_trial) {
   Record record;
   record.kind = Record::Kind::code;
@@ -186,6 +200,7 @@ Assignment SweepController::assign(std::uint32_t worker) {
 Answer SweepController::handle_message(const Message& message) {
   Answer answer;
   take_reports(message);
+  take_observations(message);
   auto active = active_.find(message.worker);
   bool has_timed_out = active != active_.end() && active->second.has_timed_out;
   if (message.ended) {
@@ -292,7 +307,7 @@ Outcome SweepController::outcome() const {
     return Best{trial.number, trial.value, to_json(plan_->parameters(trial.number, trial.at)),
                 state_->objectives(trial)};
   };
-  if (const TrialState* best = state_->best()) out.best = summarize(*best);
+  if (const TrialState* best = state_->winner()) out.best = summarize(*best);
   for (std::uint32_t number : state_->pareto_front())
     out.pareto_front.push_back(summarize(state_->trials()[number - 1]));
   return out;

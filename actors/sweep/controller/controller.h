@@ -73,6 +73,7 @@ class SweepController {
   void commit();
   void announce(const std::string& notice);
   void take_reports(const Message& message);
+  void take_observations(const Message& message);
   void record_code(std::uint32_t next_trial);
   Assignment assign(std::uint32_t worker);
   std::vector<std::uint32_t> end_overdue_functions();

@@ -23,6 +23,8 @@ struct Message {
   std::uint32_t worker = 0, trial = 0, attempt = 0;
   std::vector<Report> reports;
   std::vector<std::string> notices;  // The user sees one notice for each distinct first line.
+  std::vector<std::string> code;     // Files of the program that the trial has read.
+  std::string sharing;               // It describes a read of another trial's file.
   bool ended = false;
   Ending ending = Ending::complete;
   std::string note;

@@ -64,7 +64,7 @@ View view_of(const Plan& plan, const SweepState& state, const Curves& curves) {
       if (trial.status == TrialStatus::running && out.running.size() < kMaxRows)
         out.running.push_back(row_of(plan, trial, curves));
   }
-  if (const TrialState* best = state.best()) {
+  if (const TrialState* best = state.winner()) {
     out.best = row_of(plan, *best, curves);
     out.best.parameters = show(plan.parameters(best->number, best->at));
   }

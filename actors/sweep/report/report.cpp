@@ -198,7 +198,7 @@ std::string report_page(const std::string& directory, const std::vector<std::uin
   if (!plan.metric.name.empty()) metrics.insert(metrics.begin(), plan.metric);
   for (const Metric& metric : metrics)
     data["metrics"].push_back({{"name", metric.name}, {"maximize", metric.maximize}});
-  data["best"] = state.best() != nullptr ? Json(state.best()->number) : Json();
+  data["best"] = state.winner() != nullptr ? Json(state.best()->number) : Json();
   data["parameters"] = parameters_of(plan, state);
   data["trials"] = trials_of(directory, plan, state, data["parameters"], compared);
   // Escapes the user's text, so that no tag can close the enclosing element.

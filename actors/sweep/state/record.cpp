@@ -15,7 +15,8 @@ namespace {
 
 using Json = nlohmann::json;
 
-constexpr const char* kKinds[] = {"plan", "start", "report", "end", "close", "prior", "reopen", "code"};
+constexpr const char* kKinds[] = {"plan",  "start",  "report", "end",    "close",
+                                  "prior", "reopen", "code",   "sharing"};
 
 // Writes JSON directly, because there are thousands of records per second.
 class Object {
@@ -135,7 +136,7 @@ Record decode_record(std::string_view text) {
     Record out;
     std::string kind = json.at("kind");
     while (kind != kKinds[static_cast<int>(out.kind)]) {
-      if (out.kind == Record::Kind::code) throw std::runtime_error("unknown kind " + kind);
+      if (out.kind == Record::Kind::sharing) throw std::runtime_error("unknown kind " + kind);
       out.kind = static_cast<Record::Kind>(static_cast<int>(out.kind) + 1);
     }
     out.time = json.value("time", 0.0);

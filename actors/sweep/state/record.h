@@ -21,6 +21,9 @@ inline constexpr const char* kJournalKind = "troupe sweep 1";
 
 inline constexpr const char* kDone = "done";  // The note of a sweep whose trials have all finished.
 
+inline constexpr const char* kSharingAdvice =
+    "write such files to $TROUPE_TRIAL_DIR, or list them under troupe.shared if they are a cache";
+
 enum class Ending : std::uint8_t {
   complete,  // It finished successfully.
   failed,
@@ -32,14 +35,15 @@ enum class Ending : std::uint8_t {
 
 struct Record {
   enum class Kind : std::uint8_t {
-    plan,    // The first record: source.
-    start,   // A trial starts or resumes: trial, attempt, until, at, parent.
-    report,  // trial, attempt, step, metrics, late, label, metric_source, note (its origin), and verdict
-    end,     // trial, attempt, ending, note
-    close,   // No more trials start. The note has the reason.
-    prior,   // A result of an earlier sweep, which only the searcher uses: at, metrics.
-    reopen,  // The sweep continues although it was closed: max_trials (0 keeps the limit), retries_failed.
-    code,    // The files of the program that are new or have changed for the next trials: files.
+    plan,     // The first record: source.
+    start,    // A trial starts or resumes: trial, attempt, until, at, parent.
+    report,   // trial, attempt, step, metrics, late, label, metric_source, note (its origin), and verdict
+    end,      // trial, attempt, ending, note
+    close,    // No more trials start. The note has the reason.
+    prior,    // A result of an earlier sweep, which only the searcher uses: at, metrics.
+    reopen,   // The sweep continues although it was closed: max_trials (0 keeps the limit), retries_failed.
+    code,     // The files of the program that are new or have changed for the next trials: files.
+    sharing,  // A trial has read a file of another one: trial, note.
   };
   Kind kind = Kind::plan;
   std::uint32_t trial = 0, attempt = 0;

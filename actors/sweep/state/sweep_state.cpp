@@ -117,6 +117,9 @@ void SweepState::apply(const Record& record) {
       return reopen(record);
     case Record::Kind::code:
       return code_.add(record.files);
+    case Record::Kind::sharing:
+      sharing_ = record.note;
+      return;
     case Record::Kind::plan:
       return;
   }

@@ -61,6 +61,9 @@ class SweepState {
   std::vector<double> objectives(const TrialState& trial) const;
   // With repeats, it returns the first trial of the best point.
   const TrialState* best() const;
+  // Describes the first read of another trial's file, or is empty. After one, the sweep has no winner.
+  const std::string& sharing() const { return sharing_; }
+  const TrialState* winner() const { return sharing_.empty() ? best() : nullptr; }
   Repeats repeats(const TrialState& trial) const { return repeats_of(plan_, trials_, trial.number); }
   const CodeHistory& code() const { return code_; }
   std::vector<std::uint32_t> pareto_front() const { return pareto_.front(); }
@@ -106,6 +109,7 @@ class SweepState {
   std::vector<std::uint32_t> last_replaced_;
   ParetoRanks pareto_;
   CodeHistory code_;
+  std::string sharing_;
   std::vector<TrialState> trials_;
   std::unordered_map<std::uint32_t, TrialHistory> histories_;  // Of the trials that may run again.
   std::set<Ranked> open_ranking_;                              // Of the same trials.

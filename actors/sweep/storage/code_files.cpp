@@ -6,11 +6,10 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <set>
-#include <vector>
 
 #include "actors/support/checked.h"
-#include "actors/sweep/storage/directory.h"
+#include "actors/support/observation/observation.h"
+#include "actors/sweep/storage/saved_models.h"
 #include "core/blobs/hash.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
@@ -23,16 +22,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::uint64_t kMaxSourceBytes = 1 << 20, kMaxHashedBytes = 16 << 20;
-constexpr std::size_t kMaxListedEntries = 20'000, kMaxEntriesOfDirectory = 2000, kMaxCodeFiles = 1000;
 constexpr std::uint32_t kMaxCopiedVersions = 100;
 constexpr const char* kOwnProgram = "the program";  // Its trials are functions.
-
-// JSON is missing, because programs write it more often than they read it.
-bool is_source_file(const fs::path& path) {
-  return text::is_one_of(text::lowercase(path.extension().string()),
-                         {".py", ".sh", ".bash", ".r", ".jl", ".js", ".lua", ".pl", ".rb", ".awk", ".yaml",
-                          ".yml", ".toml", ".ini", ".cfg", ".gin"});
-}
 
 // "hf_token.yaml" and "apikeys/" suggest secrets, but "tokenizer.py" and "keypoints/" do not.
 bool suggests_secrets(const fs::path& path) {
@@ -44,107 +35,13 @@ bool suggests_secrets(const fs::path& path) {
   return std::ranges::any_of(kSigns, [&](std::string_view sign) { return words.find(sign) != words.npos; });
 }
 
-// People share a sweep's directory, so a private file is not copied, and a private directory is not searched.
+// People share a sweep's directory, so a private file is not copied.
 bool is_private(const Plan& plan, const fs::path& path) {
   std::error_code error;
   fs::path resolved = fs::relative(path, plan.directory, error);  // It follows symbolic links.
   return resolved.empty() || *resolved.begin() == ".." || suggests_secrets(resolved) ||
          suggests_secrets(path.lexically_relative(plan.directory));
 }
-
-// Follows names from the command to files, and from their text to further files and directories.
-class CodeSearch {
- public:
-  explicit CodeSearch(const Plan& plan) : plan_(plan) {
-    add_words("src __init__ __main__");
-    list(plan.directory);
-    add_named(plan.program);
-    for (const std::string& item : plan.command)
-      for (const std::string& word : text::split(item, ' ')) add_named(word.substr(word.find('=') + 1));
-    for (std::size_t i = 0; i < plan.space.size(); ++i) {
-      add_words(plan.space.name(i));
-      for (const Value& value : plan.space.distribution(i).values)
-        if (const auto* word = std::get_if<std::string>(&value)) add_words(*word);
-    }
-    while (follow_names()) continue;
-  }
-
-  const std::set<std::string>& found() const { return found_; }
-
- private:
-  void add_words(std::string_view text) {
-    for (std::string_view joiners : {"_", "_-"}) {
-      std::string word;
-      for (char letter : std::string(text) + " ") {
-        if (std::isalnum(static_cast<unsigned char>(letter)) != 0 || joiners.find(letter) != joiners.npos) {
-          word += letter;
-        } else if (!word.empty()) {
-          words_.insert(std::exchange(word, {}));
-        }
-      }
-    }
-  }
-
-  // A command also names data and outputs, which are not code.
-  void add_named(const std::string& name) {
-    if (name.empty() || name.starts_with("${")) return;
-    if (!name.starts_with('/')) add_words(name);
-    fs::path path = fs::path(plan_.directory) / name;
-    std::error_code error;
-    if (!fs::is_regular_file(path, error)) return;
-    if (name != plan_.program && !is_source_file(path) && path.extension() != ".json" &&
-        ::access(path.c_str(), X_OK) != 0)
-      return;
-    if (add_file(path) && !is_private(plan_, path)) list(path.parent_path());
-  }
-
-  // Returns whether the file is text.
-  bool add_file(const fs::path& path) {
-    std::string name = path.lexically_normal().lexically_proximate(fs::path(plan_.directory) / "").string();
-    if (found_.size() >= kMaxCodeFiles || !found_.insert(name).second) return false;
-    auto content = read_file(path.string(), kMaxSourceBytes);
-    if (!content || content->find('\0') != std::string::npos) return false;
-    add_words(*content);
-    return true;
-  }
-
-  void list(const fs::path& directory) {
-    std::error_code error;
-    if (is_private(plan_, directory) || !listed_.insert(fs::canonical(directory, error)).second) return;
-    std::size_t count = 0;
-    for (fs::directory_iterator entry(directory, error); !error && entry != fs::end(entry);
-         entry.increment(error)) {
-      if (++count > kMaxEntriesOfDirectory || ++entries_ > kMaxListedEntries) return;
-      candidates_.push_back(entry->path());
-    }
-  }
-
-  // Returns whether it used a candidate.
-  bool follow_names() {
-    bool has_used = false;
-    for (fs::path& path : std::exchange(candidates_, {})) {
-      std::string name = path.filename().string();
-      if (!words_.contains(name.substr(0, name.find('.')))) {
-        candidates_.push_back(std::move(path));
-        continue;
-      }
-      has_used = true;
-      std::error_code error;
-      if (fs::is_regular_file(path, error)) {
-        if (is_source_file(path) && name != plan_.file_name) add_file(path);
-      } else if (!fs::exists(journal_of(path), error) && !fs::exists(path / "pyvenv.cfg", error)) {
-        list(path);
-      }
-    }
-    return has_used;
-  }
-
-  const Plan& plan_;
-  std::set<std::string> words_, found_;
-  std::set<fs::path> listed_;
-  std::vector<fs::path> candidates_;  // The entries of the listed directories that no word has named yet.
-  std::size_t entries_ = 0;
-};
 
 std::string digest_of_code(const std::string& path, const struct stat& status) {
   if (auto program = read_elf_file(path)) return program->build;
@@ -156,14 +53,29 @@ std::string digest_of_code(const std::string& path, const struct stat& status) {
 
 }  // namespace
 
-CodeFiles::CodeFiles(const Plan& plan, const CodeHistory& history) : plan_(plan), history_(history) {
+CodeFiles::CodeFiles(const Plan& plan, const CodeHistory& history, std::string directory)
+    : plan_(plan), history_(history), directory_(std::move(directory)) {
   for (const auto& known : history.digests) files_.try_emplace(known.first);
-  if (plan.command.empty() && plan.program.empty()) {
-    files_.try_emplace(kOwnProgram);
-    return;
+  if (plan.command.empty() && plan.program.empty()) files_.try_emplace(kOwnProgram);
+  std::vector<std::string> names = plan.command;
+  names.push_back(plan.program);
+  for (const std::string& name : names) {
+    fs::path path = (fs::path(plan.directory) / name).lexically_normal();
+    std::error_code missing;
+    if ((name == plan.program || observation::is_source_file(name)) && fs::is_regular_file(path, missing))
+      files_.try_emplace(path.lexically_proximate(fs::path(plan.directory) / ""));
   }
-  CodeSearch search(plan);
-  for (const std::string& name : search.found()) files_.try_emplace(name);
+}
+
+bool CodeFiles::add(const std::vector<std::string>& names) {
+  std::size_t known = files_.size();
+  for (const std::string& name : names) {
+    // A file outside of the project may exist only on the trial's node.
+    if (files_.size() < kMaxCodeFiles && !files_.contains(name) && ::access(path_of(name).c_str(), F_OK) == 0)
+      files_.try_emplace(name);
+  }
+  if (files_.size() > known) next_check_ = {};
+  return files_.size() > known;
 }
 
 std::string CodeFiles::path_of(const std::string& name) const {
@@ -182,7 +94,9 @@ FileDigests CodeFiles::differences() {
                                     status.st_ctim.tv_nsec);
     if (std::exchange(file.stamp, stamp) != stamp) file.digest = exists ? digest_of_code(path, status) : "";
     auto known = history_.digests.find(name);
-    if (known == history_.digests.end() || known->second != file.digest) out[name] = file.digest;
+    if (known != history_.digests.end() && known->second == file.digest) continue;
+    if (std::error_code ignored; !last_writer_of(directory_, fs::weakly_canonical(path, ignored)))
+      out[name] = file.digest;
   }
   // Only a check that finds nothing shows the usual cost.
   auto now = std::chrono::steady_clock::now();

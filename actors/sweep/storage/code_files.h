@@ -1,9 +1,8 @@
-// Finds the files that make up a sweep's program, notices when they change, and copies them into the sweep's
-// directory.
+// Notices when the files that make up a sweep's program change, and copies them into the sweep's directory.
 //
-// These are the program, the scripts and settings that the command names, and the scripts and settings whose
-// names occur in any of these, such as the modules that a script imports. Files that cannot be read count as
-// deleted. One thread at a time may use it.
+// These are the program, and the scripts and settings that the command names or that trials read, unless
+// trials write them. Files that cannot be
+// read count as deleted. One thread at a time may use it.
 #pragma once
 
 #include <chrono>
@@ -15,11 +14,14 @@
 
 namespace troupe::sweep {
 
+inline constexpr std::size_t kMaxCodeFiles = 1000;
+
 class CodeFiles {
  public:
-  // `plan` and `history` must outlive it.
-  CodeFiles(const Plan& plan, const CodeHistory& history);
+  // `plan` and `history` must outlive it. `directory` is the sweep's.
+  CodeFiles(const Plan& plan, const CodeHistory& history, std::string directory);
 
+  bool add(const std::vector<std::string>& names);  // Returns whether any of the files is new.
   // Returns the files that differ from the history. It skips the check while that would take more than a
   // twentieth of the time.
   FileDigests differences();
@@ -36,6 +38,7 @@ class CodeFiles {
 
   const Plan& plan_;
   const CodeHistory& history_;
+  std::string directory_;
   std::map<std::string, File> files_;  // By the path relative to the program's directory.
   std::chrono::steady_clock::time_point next_check_{};
 };

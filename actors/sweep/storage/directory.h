@@ -7,6 +7,8 @@
 //   trials/0007/       for a trial that is a command: log, parameters.json, results.jsonl
 //   trials/0007/files  the trial's $TROUPE_TRIAL_DIR; kept for the best trials
 //   trials/0007/start  under population-based training, a copy of files/ from the start of the generation
+//   trials/0007/.written  its own versions of the other files that it writes, until it has ended
+//   .writers/          the trial that has last written each such file (storage/saved_models.h)
 //   code/1/            the scripts and settings of the program; code/2/ has those that changed
 //   python-DIGEST/     the modules that Python trials load (trial/python_hooks.h)
 #pragma once

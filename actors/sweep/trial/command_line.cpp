@@ -1,5 +1,6 @@
 #include "actors/sweep/trial/command_line.h"
 
+#include <fmt/core.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -98,6 +99,17 @@ std::vector<std::string> command_line(const Plan& plan, const MacroValues& value
                       out[1].find('=') == std::string::npos;
   if (is_plain_env && ::access(out.front().c_str(), X_OK) != 0) out.erase(out.begin());
   return out;
+}
+
+std::string describe_arguments(const Parameters& parameters) {
+  std::string items;
+  for (const auto& [name, value] : parameters) {
+    // JSON would turn infinity into a string.
+    if (std::optional<double> number = as_number(value); number && !std::isfinite(*number)) continue;
+    items += fmt::format("{}[{},{},{}]", items.empty() ? "" : ",", quote_json(name),
+                         quote_json(format_as_python(value)), to_json(value));
+  }
+  return "[" + items + "]";
 }
 
 }  // namespace troupe::sweep

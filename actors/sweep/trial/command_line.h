@@ -20,4 +20,7 @@ struct MacroValues {
 // Throws InvalidArgument for a misspelled macro. Text such as Hydra's ${now:%H} is left to the program.
 std::vector<std::string> command_line(const Plan& plan, const MacroValues& values);
 
+// Returns a JSON array with the name, the text on the command line and the value of each parameter.
+std::string describe_arguments(const Parameters& parameters);
+
 }  // namespace troupe::sweep

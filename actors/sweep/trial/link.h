@@ -23,6 +23,8 @@ class Link {
   Assignment next();
   void report(Report report);
   void notice(std::string text);
+  void add_code(std::string name) { message_.code.push_back(std::move(name)); }
+  void report_sharing(std::string description) { message_.sharing = std::move(description); }
   // Sends the reports that have waited long enough. Without any, it asks for the directive now and then.
   void flush();
   const Directive& directive() const { return directive_; }

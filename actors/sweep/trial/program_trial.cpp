@@ -10,6 +10,7 @@
 #include "actors/sweep/trial/bounded_log.h"
 #include "actors/sweep/trial/drain.h"
 #include "actors/sweep/trial/report_sources.h"
+#include "actors/sweep/trial/trial_observer.h"
 #include "troupe/context.h"
 #include "troupe/errors.h"
 
@@ -103,7 +104,8 @@ std::string copy_hint(const std::string& directory) {
 
 // Returns how the trial ended, unless its own exit status decides that.
 std::optional<Termination> supervise(const Plan& plan, ChildProgram& program, FollowerRuns& followers,
-                                     ReportSources& sources, BoundedLog& log, Link& link) {
+                                     ReportSources& sources, TrialObserver& observer, BoundedLog& log,
+                                     Link& link) {
   ChildProgram::OnOutput on_output = [&](std::string_view text) {
     log.write(text);
     sources.output(text);
@@ -116,6 +118,7 @@ std::optional<Termination> supervise(const Plan& plan, ChildProgram& program, Fo
       std::this_thread::sleep_for(20ms);
     }
     sources.poll();
+    observer.poll();
     link.flush();
     if (termination) continue;
     termination = supervision.check();
@@ -146,8 +149,10 @@ void ProgramRunner::run(const Plan& plan, const std::string& directory, const As
     ++rendezvous.node_rank;
     followers.add(start(trial, rendezvous));
   }
-  std::optional<Termination> termination = supervise(plan, *program, followers, sources, log, link);
+  TrialObserver observer(plan, directory, trial.trial, link);
+  std::optional<Termination> termination = supervise(plan, *program, followers, sources, observer, log, link);
   sources.end(!termination && program->status() == 0);
+  observer.end();
   std::string last = without_escape_codes(log.last_lines(kLastLines));
   log.close();
   if (termination) return link.ended(termination->ending, std::move(termination->note));

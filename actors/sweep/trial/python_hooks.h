@@ -1,5 +1,5 @@
-// The Python modules that trials load at startup (actors/sweep/python). They pass the parameters to wandb,
-// and observe what a trial logs and saves.
+// The Python modules that trials load at startup (actors/sweep/python). They pass the parameters to
+// parsers and wandb, and observe what a trial logs.
 #pragma once
 
 #include <span>

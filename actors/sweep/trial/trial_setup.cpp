@@ -7,6 +7,7 @@
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/command_line.h"
 #include "actors/sweep/trial/python_hooks.h"
+#include "actors/sweep/trial/trial_observer.h"
 #include "core/os/torchrun.h"
 #include "runtime/environment/description.h"
 
@@ -80,7 +81,10 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
     out.environment.push_back(kUploadVariable + ("=" + plan.copied_tree));
     out.environment.push_back(kUploadPathVariable + ("=" + fs::weakly_canonical(plan.directory).string()));
   }
+  if (plan.version >= 4)
+    out.environment.push_back("TROUPE_ARGUMENTS=" + describe_arguments(values.parameters));
   add_rendezvous(plan, rendezvous, out.environment);
+  observe_program(plan, directory, trial.trial, rendezvous.node_rank, out);
   return out;
 }
 

@@ -25,11 +25,14 @@ namespace {
 
 namespace fs = std::filesystem;
 
-std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& trial) {
+std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& trial,
+                    const std::string& directory) {
   std::string out =
       fmt::format(R"({{"trial":{},"state":"{}","best":{},"value":{},"step":{},"parameters":{})", trial.number,
                   to_string(trial.status), sweep::json_number(trial.best), sweep::json_number(trial.value),
                   trial.step, to_json(all.plan().parameters(trial.number, trial.at)));
+  out +=
+      ",\"directory\":" + sweep::quote_json(sweep::trial_directory_of(fs::absolute(directory), trial.number));
   out += sweep::json_details(all.plan(), all.state(), trial);
   if (all.plan().other_metrics.empty()) return out + "}";
   std::string values;
@@ -41,7 +44,7 @@ std::string json_of(const sweep::JournalReader& all, const sweep::TrialState& tr
 struct InspectOptions {
   std::string directory, model;
   std::vector<std::string> facts;
-  bool json = false, watch = false;
+  bool json = false, watch = false, allows_shared = false;
   std::size_t max = 0;
 };
 
@@ -58,7 +61,7 @@ int status(const InspectOptions& options) {
   sweep::JournalReader all(directory);
   sweep::View view = all.view();
   if (options.json) {
-    std::string best = view.best.trial == 0 ? "null" : json_of(all, *all.state().best());
+    std::string best = view.best.trial == 0 ? "null" : json_of(all, *all.state().best(), directory);
     std::printf(
         "{\"folder\":%s,\"begun\":%u,\"running\":%zu,\"complete\":%u,\"stopped\":%u,\"paused\":%u,\"failed\":"
         "%u,\"timed_out\":%u,\"diverged\":%u,"
@@ -118,6 +121,8 @@ int best(const InspectOptions& options) {
   if (found == nullptr)
     throw Failed(fmt::format("no trial has a result for {}; failed and diverged trials do not count",
                              all.plan().metric.name));
+  if (!all.state().sharing().empty() && !options.allows_shared)
+    throw Failed(describe_sharing(all, directory));
   std::vector<std::uint32_t> front = all.state().pareto_front();
   if (front.size() > 1 && !options.model.empty())
     throw Failed(fmt::format(
@@ -127,7 +132,7 @@ int best(const InspectOptions& options) {
   if (options.json) {
     if (front.empty()) front = {found->number};
     for (std::uint32_t number : front)
-      std::printf("%s\n", json_of(all, all.state().trials()[number - 1]).c_str());
+      std::printf("%s\n", json_of(all, all.state().trials()[number - 1], directory).c_str());
   } else if (!front.empty()) {
     std::fputs(pareto_table(all).c_str(), stdout);
   } else {
@@ -141,7 +146,8 @@ int best(const InspectOptions& options) {
 }
 
 int trials(const InspectOptions& options) {
-  sweep::JournalReader all(sweep_directory(options.directory));
+  std::string directory = sweep_directory(options.directory);
+  sweep::JournalReader all(directory);
   std::vector<std::string> titles = {"TRIAL", "STATE", all.plan().ranks_by_last ? "LAST" : "BEST",
                                      "STEP",  "TIME",  "PARAMETERS"};
   if (all.plan().has_repeats()) titles.insert(titles.begin() + 3, {"MEAN", "STANDARD ERROR"});
@@ -149,7 +155,7 @@ int trials(const InspectOptions& options) {
   auto cell = [](double value) { return std::isnan(value) ? "-" : sweep::show_number(value); };
   for (const auto& trial : all.state().trials()) {
     if (options.json) {
-      std::printf("%s\n", json_of(all, trial).c_str());
+      std::printf("%s\n", json_of(all, trial, directory).c_str());
       continue;
     }
     std::vector<std::string> row = {
@@ -212,6 +218,8 @@ Run add_sweep_best(App& app) {
   add_repeated(app, options->facts,
                {"--metadata,--fact", "KEY=VALUE", "metadata to store with the version that --push creates"})
       ->needs("--push");
+  app.add_flag("--allow-shared", options->allows_shared,
+               "name the best trial although trials have read each other's files");
   return [options] { return best(*options); };
 }
 Run add_sweep_trials(App& app) {

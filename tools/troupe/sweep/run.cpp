@@ -119,7 +119,7 @@ void check_is_same_sweep(const std::string& directory, const sweep::PlanSource& 
         "{0} contains the sweep of other inputs of this step; remove it, or add {0} to the step's outputs",
         directory));
   const sweep::CodeHistory& code = stored.state().code();
-  for (const auto& file : sweep::CodeFiles(stored.plan(), code).differences())
+  for (const auto& file : sweep::CodeFiles(stored.plan(), code, directory).differences())
     if (code.digests.contains(file.first)) refuse("since whose start " + file.first + " has changed");
   if (code.version == 0 && !stored.state().trials().empty())
     fmt::print(stderr,

@@ -73,6 +73,13 @@ std::string describe_result(const sweep::JournalReader& all, const sweep::TrialS
                      trial.best_metrics.size() > kMaxShown ? " ..." : "");
 }
 
+std::string describe_sharing(const sweep::JournalReader& all, const std::string& directory) {
+  return fmt::format(
+      "no trial is named the best, because {}; {}. If that was harmless, use `troupe sweep best "
+      "--allow-shared {}`",
+      all.state().sharing(), sweep::kSharingAdvice, directory);
+}
+
 std::string pareto_table(const sweep::JournalReader& all) {
   std::vector<std::string> titles = {"TRIAL", all.plan().metric.name};
   for (const sweep::Metric& metric : all.plan().other_metrics) titles.push_back(metric.name);
@@ -91,7 +98,8 @@ std::string pareto_table(const sweep::JournalReader& all) {
 int print_summary(const sweep::JournalReader& all, const std::string& directory) {
   sweep::View view = all.view();
   if (view.closed != sweep::kDone) fmt::print("sweep ended: {}\n", view.closed);
-  print_best(all, directory);
+  bool has_sharing = !all.state().sharing().empty();
+  has_sharing ? fmt::print(stderr, "{}\n", describe_sharing(all, directory)) : print_best(all, directory);
   warn_if_never_compared(all);
   warn_if_code_changed(all, directory);
   std::string others;
@@ -105,7 +113,7 @@ int print_summary(const sweep::JournalReader& all, const std::string& directory)
     fmt::print("the paused trials are those that early stopping did not continue\n");
   if (failed > 0 && !all.plan().pbt)
     fmt::print("to run the failed trials again: troupe sweep resume --retry-failed {}\n", directory);
-  return view.has_no_result() ? kFailed : kOk;
+  return has_sharing || view.has_no_result() ? kFailed : kOk;
 }
 
 }  // namespace troupe::tools

@@ -8,6 +8,7 @@
 namespace troupe::tools {
 
 // Returns a table of the trials on the Pareto front.
+std::string describe_sharing(const sweep::JournalReader& all, const std::string& directory);
 std::string pareto_table(const sweep::JournalReader& all);
 // Returns lines with the repeats of a trial's point, or else with its other metrics at its best step.
 std::string describe_result(const sweep::JournalReader& all, const sweep::TrialState& trial,

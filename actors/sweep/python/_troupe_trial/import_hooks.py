@@ -2,6 +2,7 @@
 
 This module is loaded at every interpreter start. It imports the rest of the package only on demand."""
 
+import os
 import sys
 
 TYPE_CHECKING = False
@@ -18,11 +19,6 @@ AFTER_IMPORT = {
     "tensorboard.summary.writer.event_file_writer": "event_files.observe_tensorboard",
     "tensorboardX.event_file_writer": "event_files.observe_tensorboardx",
     "tensorflow.python.ops.summary_ops_v2": "event_files.observe_tensorflow",
-    "torch.serialization": "torch_models.observe_torch",
-    "lightning.pytorch.trainer.trainer": "torch_models.observe_lightning_trainer",
-    "pytorch_lightning.trainer.trainer": "torch_models.observe_lightning_trainer",
-    "lightning.fabric.plugins.io.torch_io": "torch_models.observe_lightning_io",
-    "lightning_fabric.plugins.io.torch_io": "torch_models.observe_lightning_io",
     "lightning.pytorch.trainer.connectors.logger_connector.logger_connector": "lightning_metrics.observe",
     "pytorch_lightning.trainer.connectors.logger_connector.logger_connector": "lightning_metrics.observe",
     "lightning.fabric.loggers.csv_logs": "output_directories.observe_lightning_logger",
@@ -32,17 +28,15 @@ AFTER_IMPORT = {
     "lightning.pytorch.loggers.tensorboard": "output_directories.observe_lightning_logger",
     "pytorch_lightning.loggers.tensorboard": "output_directories.observe_lightning_logger",
     "hydra._internal.hydra": "output_directories.observe_hydra",
-    "transformers.trainer": "hugging_face.observe_trainer",
-    "transformers.training_args": "hugging_face.observe_arguments",
-    "transformers.configuration_utils": "hugging_face.observe_save_pretrained",
-    "transformers.feature_extraction_utils": "hugging_face.observe_save_pretrained",
-    "transformers.image_processing_base": "hugging_face.observe_save_pretrained",
-    "transformers.modeling_utils": "hugging_face.observe_save_pretrained",
-    "transformers.processing_utils": "hugging_face.observe_save_pretrained",
-    "transformers.tokenization_utils_base": "hugging_face.observe_save_pretrained",
-    "transformers.tokenization_utils_tokenizers": "hugging_face.observe_save_pretrained",
-    "peft.peft_model": "hugging_face.observe_save_pretrained",
     "accelerate.utils.launch": "launchers.adapt_accelerate",
+}
+PARSERS = {
+    "argparse": "arguments.adapt_argparse",
+    "jsonargparse": "arguments.adapt_jsonargparse",
+    "omegaconf.basecontainer": "arguments.adapt_omegaconf",
+    "hydra.core.override_parser.overrides_parser": "arguments.adapt_hydra",
+    "fire.core": "arguments.adapt_fire",
+    "absl.flags._flagvalues": "arguments.adapt_absl",
 }
 
 
@@ -121,5 +115,9 @@ class _Finder:
 
 
 def install() -> None:
+    if "TROUPE_ARGUMENTS" in os.environ:
+        AFTER_IMPORT.update(PARSERS)
+        for name in PARSERS.keys() & sys.modules.keys():
+            _run_hook(PARSERS, sys.modules[name])
     if not any(isinstance(finder, _Finder) for finder in sys.meta_path):
         sys.meta_path.insert(0, _Finder())

@@ -6,20 +6,17 @@ import importlib
 import os
 from typing import Any
 
-from . import locks, results, trial
+from . import results, trial
 from .patching import wrap
 
 
 def _separate_hydra_directory(config: Any) -> None:
-    """A directory that is named after the time is meant for one run. Any other is kept unless another trial uses it."""
+    """A directory that is named after the time is meant for one run."""
     omegaconf = importlib.import_module("omegaconf")
     run = config.hydra.run
     is_overridden = any(item.startswith("hydra.run.dir=") for item in config.hydra.overrides.hydra)
     if is_overridden or "${now:" not in str(omegaconf.OmegaConf.to_container(run, resolve=False)["dir"]):
-        directory = os.path.realpath(str(run.dir))
-        if directory == os.getcwd() or locks.claim(directory):
-            return
-        results.notice("several running trials have the same hydra.run.dir, so all but one of them use trials/NUMBER/hydra instead")
+        return
     with omegaconf.read_write(run):
         run.dir = trial.hydra_directory()
 
