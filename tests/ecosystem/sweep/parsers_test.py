@@ -36,7 +36,7 @@ TRAINER = """
 class Parsers(SweepCase):
     def run_script(self, script, definition, **variables):
         (self.work / "train.py").write_text(textwrap.dedent(script))
-        self.write_sweep(definition)
+        (self.work / "sweep.yaml").write_text(json.dumps(definition))  # PyYAML would not quote 1e3.
         output = self.call("troupe", "sweep", "run", "sweep.yaml", "--out", "out", **variables)
         return output, read_lines(self.out / "trials.jsonl")
 

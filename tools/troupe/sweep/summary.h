@@ -7,8 +7,9 @@
 
 namespace troupe::tools {
 
-// Returns a table of the trials on the Pareto front.
+// Explains why a sweep whose trials have shared a file names no best trial.
 std::string describe_sharing(const sweep::JournalReader& all, const std::string& directory);
+// Returns a table of the trials on the Pareto front.
 std::string pareto_table(const sweep::JournalReader& all);
 // Returns lines with the repeats of a trial's point, or else with its other metrics at its best step.
 std::string describe_result(const sweep::JournalReader& all, const sweep::TrialState& trial,

@@ -23,6 +23,45 @@ void log_search(const File& file, bool is_found) {
   if (is_found || errno == ENOENT || errno == ENOTDIR) file.log(is_found ? Event::found : Event::missed);
 }
 
+// Rust's tempfile crate, which safetensors uses, renames a new file through a direct system call before it
+// closes it. The name of the descriptor reveals that.
+struct NewFile {
+  int descriptor_plus_one;
+  char path[PATH_MAX];
+};
+NewFile new_files[8];
+constexpr int kNewFileMark = 60;  // The I/O signal tells the descriptor from a later one with its number.
+
+void remember_new_file(const File& /*file*/, const FILE* /*stream*/) {}
+void remember_new_file(const File& file, int descriptor) {
+  static unsigned count = 0;
+  for (NewFile& other : new_files) {
+    if (other.descriptor_plus_one == descriptor + 1) other.descriptor_plus_one = 0;
+  }
+  NewFile& slot =
+      new_files[__atomic_fetch_add(&count, 1, __ATOMIC_RELAXED) % (sizeof new_files / sizeof slot)];
+  std::memcpy(slot.path, file.path(), std::strlen(file.path()) + 1);
+  ::syscall(SYS_fcntl, descriptor, F_SETSIG, kNewFileMark);
+  slot.descriptor_plus_one = descriptor + 1;
+}
+
+void find_hidden_rename(NewFile& slot, int descriptor) {
+  KeepErrno kept;
+  slot.descriptor_plus_one = 0;
+  char name[PATH_MAX] = {};
+  struct stat status {};
+  if (::syscall(SYS_fcntl, descriptor, F_GETSIG) != kNewFileMark || get_status(slot.path, status) ||
+      ::syscall(SYS_readlinkat, AT_FDCWD, Text("/proc/self/fd/").add_number(descriptor).get(), name,
+                sizeof name - 1) <= 0)
+    return;
+  constexpr const char* kDeleted = " (deleted)";
+  if (ends_with(name, kDeleted)) name[std::strlen(name) - std::strlen(kDeleted)] = 0;
+  if (std::strcmp(last_component(name), last_component(slot.path)) == 0) return;
+  File to(AT_FDCWD, name);
+  to.log(Event::created);
+  adopt_renamed({AT_FDCWD, slot.path}, to);
+}
+
 // HDF5 opens a file for updates only to identify it, and then opens it again to truncate it.
 void log_truncation(const File& file, int flags) {
   [[gnu::tls_model("initial-exec")]] static thread_local unsigned long long last_update = 0;
@@ -54,6 +93,7 @@ auto open_file(int directory, const char* path, int flags, Open open) {
   } else {
     if (!is_new && (flags & O_ACCMODE) != O_WRONLY && (flags & O_TRUNC) == 0) file.log_read(status);
     if (!is_new && writes) file.log(Event::changed);
+    if ((flags & O_EXCL) != 0) remember_new_file(file, result);
     log_truncation(file, flags);
     if ((is_new || writes) && !uses_own) finish_write(file, is_new);
   }
@@ -124,6 +164,12 @@ int log_creation(int directory, const char* path, int result) {
   return result;
 }
 
+int log_directory(int directory, const char* path, int result) {
+  KeepErrno kept;
+  if (result == 0 || kept.value == EEXIST) create_own_directory({directory, path});
+  return log_creation(directory, path, result);
+}
+
 void log_source(int directory, const char* path) {
   KeepErrno kept;
   File file(directory, path);
@@ -132,9 +178,12 @@ void log_source(int directory, const char* path) {
   check_writer(file);
 }
 
-int finish_removal(int directory, const char* path, int flags, int result) {
-  KeepErrno kept;
+template <class Remove>
+int remove_file(int directory, const char* path, int flags, Remove remove) {
   File file(directory, path);
+  if (is_unfinished_elsewhere(file)) return 0;
+  int result = remove();
+  KeepErrno kept;
   Text own;
   if (result != 0 && (kept.value != ENOENT || !find_own_version(file, own))) return result;
   file.log(Event::changed);
@@ -219,10 +268,22 @@ TROUPE_WRAP_EXAMINE(statx, at, (int at, const char* path, int flags, unsigned ma
 TROUPE_WRAP_EXAMINE(access, AT_FDCWD, (const char* path, int mode), (used, mode))
 TROUPE_WRAP_EXAMINE(eaccess, AT_FDCWD, (const char* path, int mode), (used, mode))
 TROUPE_WRAP_EXAMINE(faccessat, at, (int at, const char* path, int mode, int flags), (at, used, mode, flags))
-TROUPE_WRAP_CREATE(mkdir, AT_FDCWD, (const char* path, mode_t mode), (path, mode))
-TROUPE_WRAP_CREATE(mkdirat, at, (int at, const char* path, mode_t mode), (at, path, mode))
 TROUPE_WRAP_CREATE(symlink, AT_FDCWD, (const char* target, const char* path), (target, path))
 TROUPE_WRAP_CREATE(symlinkat, at, (const char* target, int at, const char* path), (target, at, path))
+
+TROUPE_WRAP(int, mkdir, (const char* path, mode_t mode)) {
+  return log_directory(AT_FDCWD, path, TROUPE_NEXT(mkdir)(path, mode));
+}
+TROUPE_WRAP(int, mkdirat, (int at, const char* path, mode_t mode)) {
+  return log_directory(at, path, TROUPE_NEXT(mkdirat)(at, path, mode));
+}
+
+TROUPE_WRAP(int, close, (int descriptor)) {
+  for (NewFile& slot : new_files) {
+    if (descriptor >= 0 && slot.descriptor_plus_one - 1 == descriptor) find_hidden_rename(slot, descriptor);
+  }
+  return TROUPE_NEXT(close)(descriptor);
+}
 
 TROUPE_WRAP(int, linkat, (int from_at, const char* from, int at, const char* path, int flags)) {
   log_source(from_at, from);
@@ -246,16 +307,16 @@ TROUPE_WRAP(void*, fdopendir, (int directory)) {
 }
 
 TROUPE_WRAP(int, unlink, (const char* path)) {
-  return finish_removal(AT_FDCWD, path, 0, TROUPE_NEXT(unlink)(path));
+  return remove_file(AT_FDCWD, path, 0, [&] { return TROUPE_NEXT(unlink)(path); });
 }
 TROUPE_WRAP(int, remove, (const char* path)) {
-  return finish_removal(AT_FDCWD, path, 0, TROUPE_NEXT(remove)(path));
+  return remove_file(AT_FDCWD, path, 0, [&] { return TROUPE_NEXT(remove)(path); });
 }
 TROUPE_WRAP(int, rmdir, (const char* path)) {
-  return finish_removal(AT_FDCWD, path, AT_REMOVEDIR, TROUPE_NEXT(rmdir)(path));
+  return remove_file(AT_FDCWD, path, AT_REMOVEDIR, [&] { return TROUPE_NEXT(rmdir)(path); });
 }
 TROUPE_WRAP(int, unlinkat, (int at, const char* path, int flags)) {
-  return finish_removal(at, path, flags, TROUPE_NEXT(unlinkat)(at, path, flags));
+  return remove_file(at, path, flags, [&] { return TROUPE_NEXT(unlinkat)(at, path, flags); });
 }
 
 TROUPE_WRAP(int, rename, (const char* from, const char* to)) {

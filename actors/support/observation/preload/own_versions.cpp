@@ -73,6 +73,16 @@ void adopt(const char* path, const char* source) {
   if (!is_regular(source, status) || !replace_by_link(own.get(), source, false)) remove_file(own.get());
 }
 
+// Another trial may have removed a directory that this one has created. Returns whether it exists now.
+bool restore_parent(const char* path) {
+  Text parent;
+  struct stat status {};
+  if (get_status(parent.add(path, last_component(path) - path).get(), status)) return true;
+  if (!get_status(own_version_of(parent.get()).get(), status)) return false;
+  create_parents(path);
+  return true;
+}
+
 // Gives the trial an empty file under both names. It fails if they are on different file systems.
 bool create_own_version(const char* path, const Text& own) {
   struct stat shared {};
@@ -143,11 +153,14 @@ void check_writer(const File& file) {
 }
 
 bool prepare_open(const File& file, int flags, Text& own) {
-  if (!file.is_in_trial() || (flags & O_EXCL) != 0) return false;
+  if (!file.is_in_trial() || ((flags & O_CREAT) != 0 && !restore_parent(file.path()))) return false;
+  struct stat status {};
+  if ((flags & O_EXCL) != 0) {
+    if (!get_status(file.path(), status)) set_writer(file.path(), setting(kTrial));
+    return false;
+  }
   bool has_own = find_own_version(file, own);
-  if (struct stat status{};
-      (flags & O_TRUNC) != 0 && ((flags & O_CREAT) != 0 || is_regular(file.path(), status))) {
-    if (has_own) create_parents(file.path());
+  if ((flags & O_TRUNC) != 0 && ((flags & O_CREAT) != 0 || is_regular(file.path(), status))) {
     set_writer(file.path(), setting(kTrial));
     return create_own_version(file.path(), own);
   }
@@ -161,10 +174,27 @@ void finish_write(const File& file, bool is_new_file) {
   if (is_new_file) adopt(file.path(), file.path());
 }
 
+void create_own_directory(const File& file) {
+  if (file.is_in_trial()) create_parents(own_version_of(file.path()).add("/").get());
+}
+
+bool is_unfinished_elsewhere(const File& file) {
+  return file.is_in_trial() && std::strncmp(last_component(file.path()), ".tmp", 4) == 0 &&
+         other_writer_of(file.path()) >= 0;
+}
+
 void forget_own_version(const File& file, int flags) {
   if (!file.is_in_trial()) return;
   ::syscall(SYS_unlinkat, AT_FDCWD, own_version_of(file.path()).get(), flags);
   remove_file(writer_entry_of(file.path()).get());
+}
+
+void adopt_renamed(const File& from, const File& to) {
+  if (!to.is_in_trial()) return;
+  set_writer(to.path(), setting(kTrial));
+  Text own = own_version_of(from.path());
+  if (struct stat status{}; is_regular(own.get(), status)) adopt(to.path(), own.get());
+  forget_own_version(from, 0);
 }
 
 bool prepare_rename(const File& from, const File& to, unsigned flags) {
@@ -173,6 +203,7 @@ bool prepare_rename(const File& from, const File& to, unsigned flags) {
   bool is_free = !get_status(to.path(), status) || (flags == 0 && !S_ISDIR(status.st_mode));
   if (!is_free) return false;
   check_writer(from);
+  if (to.is_in_trial()) restore_parent(to.path());
   bool has_own = find_own_version(from, own) && is_regular(own.get(), status);
   if (to.is_in_trial() && (has_own || is_regular(from.path(), status))) {
     set_writer(to.path(), setting(kTrial));

@@ -114,6 +114,10 @@ bool may_be_shared(const char* path);
 bool find_own_version(const File& file, Text& own);
 bool prepare_open(const File& file, int flags, Text& own);
 void finish_write(const File& file, bool is_new_file);
+void create_own_directory(const File& file);
+// Returns whether it is a temporary file that another trial is about to rename, and that must therefore stay.
+bool is_unfinished_elsewhere(const File& file);
+void adopt_renamed(const File& from, const File& to);  // It is for a rename that has already happened.
 void forget_own_version(const File& file, int flags);  // The flags are those of unlinkat().
 // Returns whether it has renamed the trial's own version, so that only finish_rename() is left to do.
 bool prepare_rename(const File& from, const File& to, unsigned flags);
