@@ -36,6 +36,7 @@ class Digests {
   Snapshot of_input(const std::string& path);
   // This one covers the executable bits and the text of each link, and may follow only the path itself.
   Snapshot of_output(const std::string& path, bool follows_link);
+  std::string digest_of_file(const std::string& path, const struct stat& status);  // It must be regular.
 
   // The results are remembered until one of these is called.
   void forget();
@@ -50,7 +51,6 @@ class Digests {
 
   Snapshot examine(const std::string& path, bool is_input, bool follows_link);
   void add_entries(const std::string& path, bool is_input, Snapshot& snapshot);
-  std::string digest_of_file(const std::string& path, const struct stat& status);
 
   std::string cache_file_;
   Untracked untracked_;

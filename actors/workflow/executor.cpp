@@ -435,7 +435,7 @@ void Executor::warn(const Step& step, const std::string& warning) {
 // Finds what has changed since each step succeeded. Returns false if the run starts over, because an input
 // was edited or an output damaged. If an output is damaged twice in a row, a later step is the cause.
 bool Executor::verify() {
-  survey_.refresh();
+  survey_.refresh_for_verification();
   bool starts_over = false;
   bool may_start_over = !has_started_over_ &&
                         std::ranges::count(survey_.statuses(), StepState::failed, &StepStatus::state) == 0;

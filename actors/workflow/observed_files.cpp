@@ -67,8 +67,13 @@ class ObservedFiles::Reviewer {
                                 "observed, as happens if it is linked statically; list them under inputs, "
                                 "and add {0} to untracked",
                                 program));
-    for (const auto& [real, access] : accesses_.files()) {
-      if (owner_.scope_.contains(real)) add(real, owner_.named_path(real), access);
+    // Sorted paths are quicker to examine and to insert, and give the same warnings each time.
+    std::vector<std::pair<std::string_view, const Access*>> files;
+    files.reserve(accesses_.files().size());
+    for (const auto& [real, access] : accesses_.files()) files.emplace_back(real, &access);
+    std::ranges::sort(files);
+    for (const auto& [path, access] : files) {
+      if (std::string real(path); owner_.scope_.contains(real)) add(real, owner_.named_path(real), *access);
     }
     if (known_.contains(kResumedPart)) found_.observation.insert(known_.begin(), known_.end());
     found_.observation.erase(kResumedPart);
@@ -77,7 +82,8 @@ class ObservedFiles::Reviewer {
 
  private:
   void set(std::string_view kind, const std::string& path, std::string digest) {
-    found_.observation[std::string(kind) + workflow_.shortened(path)] = std::move(digest);
+    found_.observation.insert_or_assign(found_.observation.end(),
+                                        std::string(kind) + workflow_.shortened(path), std::move(digest));
   }
   void warn(const std::string& path, const std::string& warning) {
     if (++warnings_ <= kMaxWarnings) found_.observation[std::string(kWarningPart) + warning] = path;
@@ -101,6 +107,13 @@ class ObservedFiles::Reviewer {
     return own_directories_[parent] = is_own;
   }
 
+  std::string alias_of_entry(const std::string& path) {
+    if (workflow_.producers.entries().contains(path)) return path;
+    auto [directory, is_new] = aliases_.try_emplace(parent_of(path));
+    if (is_new) directory->second = owner_.output_alias(directory->first);
+    return join_path(directory->second, name_in(path));
+  }
+
   bool is_untracked(const std::string& path) {
     for (const std::string& pattern : workflow_.untracked.patterns) {
       if (!covers(pattern, path)) continue;
@@ -111,7 +124,11 @@ class ObservedFiles::Reviewer {
   }
 
   void add(const std::string& real, const std::string& path, const Access& access) {
-    std::string alias = owner_.output_alias(path);
+    // A job may have read a million files, so each gets a single system call.
+    struct stat status {};
+    bool exists = ::lstat(path.c_str(), &status) == 0;
+    std::string alias = S_ISLNK(status.st_mode) ? owner_.output_alias(path) : alias_of_entry(path);
+    if (S_ISLNK(status.st_mode)) exists = ::stat(path.c_str(), &status) == 0;
     const auto* output = workflow_.producers.containing(alias);
     if ((output != nullptr && output->second == index_) || is_untracked(path) || is_in_own_directory(real))
       return;
@@ -119,7 +136,8 @@ class ObservedFiles::Reviewer {
     if (access.is_written) return add_written(path, alias, access);
     auto contains_path = [&](const std::string& input) { return is_within(path, workflow_.path_of(input)); };
     bool is_tracked = evidence_.inputs.contains(name) || std::ranges::any_of(step_.inputs, contains_path);
-    if (access.version) add_variables(path);
+    if (access.version && (path.ends_with(".py") || path.ends_with(".sh") || (status.st_mode & S_IXUSR) != 0))
+      add_variables(path);
     if (is_tracked && !owner_.is_added_to_output(alias)) return;
     if (output != nullptr && !add_needs(output->first, "")) {
       if (access.version)
@@ -131,7 +149,8 @@ class ObservedFiles::Reviewer {
         output != nullptr ||
         (!access.is_listed && workflow_.producers.inside(alias).empty() && add_needs(alias, ""));
     bool is_in_project = has_producer || is_within(path, workflow_.directory());
-    if (access.version) return add_read(path, *access.version, is_in_project, has_producer);
+    if (access.version)
+      return add_read(path, exists ? &status : nullptr, *access.version, is_in_project, has_producer);
     if (access.is_listed && (is_in_project || !is_within(workflow_.directory(), path)))
       return add_listing(path);
     if (access.was_found && is_in_project && workflow_.producers.inside(alias).empty() &&
@@ -160,16 +179,14 @@ class ObservedFiles::Reviewer {
                            name));
   }
 
-  void add_read(const std::string& path, std::uint64_t version, bool is_in_project, bool has_producer) {
+  void add_read(const std::string& path, const struct stat* status, std::uint64_t version, bool is_in_project,
+                bool has_producer) {
     std::string name = workflow_.shortened(path);
     bool is_shared = is_in_project || observation::is_source_file(path);  // Other files may be on one node.
-    struct stat status {};
-    bool exists = ::stat(path.c_str(), &status) == 0;
-    if (is_shared && (!exists || version_of(status) != version)) note_change(name, has_producer);
-    if (!is_shared && !exists) return;
-    bool is_hashed = has_producer || (is_shared && status.st_size <= kMaxHashedSize);
+    if (is_shared && (status == nullptr || version_of(*status) != version)) note_change(name, has_producer);
+    if (status == nullptr) return;
     set(kInputPart, path,
-        owner_.present_digest(index_, input_part(name), is_hashed ? "" : std::string(kVersionDigest)));
+        owner_.digest_of(path, *status, has_producer || (is_shared && status->st_size <= kMaxHashedSize)));
     if (!known_.contains(std::string(kWrittenPart) + name)) return;
     set(kWrittenPart, path, "");
     warn_of_own_file(name);
@@ -219,8 +236,6 @@ class ObservedFiles::Reviewer {
   }
 
   void add_variables(const std::string& path) {
-    if (!path.ends_with(".py") && !path.ends_with(".sh") && name_in(path).find('.') != std::string::npos)
-      return;
     for (const std::string& name : owner_.finder_.variables_of(path)) {
       std::string part = std::string(kVariablePart) + name;
       auto known = known_.find(part);
@@ -245,6 +260,7 @@ class ObservedFiles::Reviewer {
   const Evidence& evidence_;
   std::int64_t started_;
   std::unordered_map<std::string, bool> own_directories_;
+  std::unordered_map<std::string, std::string> aliases_;  // Of directories.
   std::size_t warnings_ = 0;
   JobReview found_;
 };
@@ -376,10 +392,15 @@ std::string ObservedFiles::present_digest(std::size_t step, const std::string& p
   if (part.starts_with(kPresencePart)) return is_present(path) ? "present" : "";
   if (int ignored = 0; part.starts_with(kListingPart))
     return fmt::format("{}", fmt::join(list_directory(path, ignored), "/"));
-  if (struct stat status{}; recorded.starts_with(kVersionDigest))
-    return ::stat(path.c_str(), &status) == 0 ? fmt::format("{}{}", kVersionDigest, version_of(status)) : "";
+  struct stat status {};
+  return ::stat(path.c_str(), &status) == 0 ? digest_of(path, status, !recorded.starts_with(kVersionDigest))
+                                            : "";
+}
+
+std::string ObservedFiles::digest_of(const std::string& path, const struct stat& status, bool is_hashed) {
+  if (!is_hashed) return fmt::format("{}{}", kVersionDigest, version_of(status));
   try {
-    return digests_.of_input(path).digest;
+    return S_ISREG(status.st_mode) ? digests_.digest_of_file(path, status) : digests_.of_input(path).digest;
   } catch (const Failure&) {
     return "unreadable";
   }

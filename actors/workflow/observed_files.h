@@ -57,6 +57,7 @@ class ObservedFiles {
   bool takes_all_outputs(std::size_t step, const std::string& directory) const;
   bool counts(std::size_t step, const std::string& path, bool takes_all_outputs);
   std::string present_digest(std::size_t step, const std::string& part, const std::string& recorded);
+  std::string digest_of(const std::string& path, const struct stat& status, bool is_hashed);
   bool has_other_entries(std::size_t step, const std::string& directory, const std::string& before,
                          const std::string& now);
 

@@ -84,7 +84,16 @@ void Survey::refresh() {
   refresh_names();
 }
 
-void Survey::refresh_names() { finder_ = NameFinder(finder_.inherited()); }
+void Survey::refresh_names() {
+  finder_ = NameFinder(finder_.inherited());
+  just_reviewed_.clear();
+}
+
+void Survey::refresh_for_verification() {
+  std::set<std::string> reviewed = just_reviewed_;
+  refresh();
+  just_reviewed_ = std::move(reviewed);
+}
 
 std::string Survey::expand(std::size_t index) {
   return file_problem_in([&] {

@@ -66,8 +66,9 @@ class Survey {
   // Returns a report, without its log, for each selected step.
   std::vector<StepReport> reports() const;
 
-  void refresh();        // Call it whenever files may have changed.
-  void refresh_names();  // This is enough after the store has moved files.
+  void refresh();                   // Call it whenever files may have changed.
+  void refresh_names();             // This is enough after the store has moved files.
+  void refresh_for_verification();  // It trusts the observations of the jobs that have only just ended.
   // Finds the items of a group. It renumbers the steps, or else returns the problem.
   std::string expand(std::size_t index);
   void relink() { load(workflow_); }  // It adds what jobs have revealed, and renumbers the steps.
@@ -116,6 +117,7 @@ class Survey {
   NameFinder finder_;
   ObservationStore observations_;
   ObservedFiles observed_;
+  std::set<std::string> just_reviewed_;  // The names of jobs.
   ItemLists items_;
   std::map<std::string, std::string>
       absent_;  // The steps that have left the file, by the key of their result.

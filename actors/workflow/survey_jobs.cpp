@@ -15,7 +15,7 @@ const Observation& Survey::observation_of(const StepRecord* record) {
 }
 
 ObservedChange Survey::find_observed_change(std::size_t index, const StepRecord& record) {
-  if (!workflow_.steps[index].is_observed) return {};
+  if (!workflow_.steps[index].is_observed || just_reviewed_.contains(record.job_name)) return {};
   if (observations_.find(record.observation.value_or("")) == nullptr)
     return {"the record of the files that it has read is missing"};
   return observed_.find_change(index, observation_of(&record));
@@ -82,6 +82,7 @@ void Survey::review_job(std::size_t index, const JobView* job, Conclusion& concl
     return statuses_[producer].state != StepState::succeeded;
   });
   conclusion.waits = unfinished != review.producers.end();
+  if (review.stale_reason.empty() && review.producers.empty()) just_reviewed_.insert(record.job_name);
   if (!review.stale_reason.empty()) record.stale_reason = review.stale_reason;
   // A file that changes during every job, such as a log, must not keep the step from finishing. The digest
   // stands for its name, which may not be valid in JSON.

@@ -1,5 +1,6 @@
 #include "actors/support/observation/observation.h"
 
+#include <fcntl.h>
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 #include <sys/stat.h>
@@ -54,6 +55,11 @@ std::string install_library(const std::string& preferred) {
   return path;
 }
 
+const std::string& own_directory() {
+  static const std::string kDirectory = fs::path(own_executable()).parent_path();
+  return kDirectory;
+}
+
 bool is_below(std::string_view path, std::string_view directory) {
   return path.starts_with(directory) && (path.size() == directory.size() || path[directory.size()] == '/');
 }
@@ -64,7 +70,9 @@ std::vector<std::string> begin_observing(const char* variable, const std::vector
                                          const std::string& directory, const std::string& program) {
   std::string start = fmt::format("{0}{1}{2}0 {3}{1}", kLogHeader, '\0', static_cast<char>(Event::executing),
                                   fs::path(program).filename().string());
-  checked(replace_file(fields.at(kLog), start, {.mode = kSharedFileMode, .syncs = false}));
+  UniqueFd log(::open(fields.at(kLog).c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, kSharedFileMode));
+  if (!log || !write_fully(log.get(), start))
+    throw_failure(system_error(errno, "cannot write " + fields[kLog]));
   std::string library = install_library(directory);
   if (library.empty()) return {};
   std::vector<std::string> libraries;
@@ -125,17 +133,17 @@ void Accesses::add_entry(Event event, std::uint64_t number, const std::string& p
   access.is_written |= event == Event::created || event == Event::changed;
 }
 
-// Python and ldd run the loader's own static tools to find libraries.
+// Python and ldd run the loader's own static tools to find libraries. W&B's service only writes its logs.
 std::vector<std::string> Accesses::unobserved_programs() const {
   std::vector<std::string> programs;
   for (const auto& [name, count] : unstarted_) {
-    if (count > 0 && !name.starts_with("ldconfig") && !name.starts_with("ld-linux")) programs.push_back(name);
+    bool is_harmless = name.starts_with("ldconfig") || name.starts_with("ld-linux") || name == "wandb-core";
+    if (count > 0 && !is_harmless) programs.push_back(name);
   }
   return programs;
 }
 
-Scope::Scope(std::string project)
-    : project_(std::move(project)), troupe_programs_(fs::path(own_executable()).parent_path()) {
+Scope::Scope(std::string project) : project_(std::move(project)), troupe_programs_(own_directory()) {
   std::error_code ignored;
   if (std::string home = environment_value("TROUPE_HOME"); !home.empty())
     troupe_home_ = fs::weakly_canonical(home, ignored);

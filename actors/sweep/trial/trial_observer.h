@@ -40,7 +40,8 @@ class TrialObserver {
   std::set<std::string> code_;
   std::size_t settings_files_ = 0;
   bool has_reported_sharing_ = false;
-  std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now(), next_poll_ = began_;
+  std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now(),
+                                        next_poll_ = began_ + std::chrono::milliseconds(20);
 };
 
 }  // namespace troupe::sweep
