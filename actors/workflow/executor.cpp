@@ -230,10 +230,8 @@ void Executor::observe(std::size_t index, const std::optional<JobView>& job) {
   };
   Conclusion conclusion = conclude();
   // A running job may just have added a file to an input.
-  if (!conclusion.record.stale_reason.empty() && conclusion.record.reclaimed.empty()) {
-    survey_.follow_jobs();
+  if (!conclusion.record.stale_reason.empty() && conclusion.record.reclaimed.empty() && survey_.follow_jobs())
     conclusion = conclude();
-  }
   auto& [record, repeats, waits, has_learned] = conclusion;
   has_learned_ |= has_learned || waits;
   if ((repeats || waits) && !has_learned && ++repeats_[step.name] > kMaxRepeats) {

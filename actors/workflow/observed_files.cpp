@@ -145,6 +145,10 @@ class ObservedFiles::Reviewer {
                                name, workflow_.steps[output->second].name));
       return;
     }
+    // The job has looked for a directory that other steps were still going to fill.
+    if (output == nullptr && access.was_missed && owner_.takes_all_outputs(index_, path) &&
+        add_needs(alias, "listed") && exists)
+      note_change(name, true);
     bool has_producer =
         output != nullptr ||
         (!access.is_listed && workflow_.producers.inside(alias).empty() && add_needs(alias, ""));

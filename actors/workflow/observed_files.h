@@ -36,6 +36,7 @@ class ObservedFiles {
   // `known` is the observation with which the job has started, at the time `started` of the file system.
   JobReview review(std::size_t step, const observation::Accesses& accesses, const Observation& known,
                    const Evidence& evidence, std::int64_t started);
+  std::size_t count_additions() const { return added_.size(); }
   void forget(const std::string& job_name) { jobs_.erase(job_name); }
   bool has_written(const observation::Accesses& accesses, const std::string& path) const;
 

@@ -13,6 +13,7 @@
 namespace troupe::workflow {
 namespace {
 
+constexpr int kMaxFollowingRounds = 10;
 constexpr const char* kUpToDateForEarlierRelease =
     "it is up to date, as far as an earlier release has tracked it";
 
@@ -147,6 +148,16 @@ std::string Survey::find_hopeless_input(std::size_t index) {
 
 Evidence Survey::gather(std::size_t index, const std::set<std::string>& written) {
   Evidence evidence = gather_evidence(workflow_, index, written, finder_, digests_);
+  // A running job may have added a file to a directory that has not been seen in this state before.
+  auto is_new_directory = [&](const auto& input) {
+    auto digest = evidence.fingerprint.find(input_part(input.first));
+    return digest != evidence.fingerprint.end() && digest->second.starts_with("directory") &&
+           followed_directories_.insert(digest->second).second;
+  };
+  for (int round = 0; round < kMaxFollowingRounds &&
+                      std::ranges::count_if(evidence.inputs, is_new_directory) > 0 && follow_jobs();
+       ++round)
+    evidence = gather_evidence(workflow_, index, written, finder_, digests_);
   for (std::size_t earlier : workflow_.steps[index].after) {
     const Step& step = workflow_.steps[earlier];
     const StepStatus& status = statuses_[earlier];

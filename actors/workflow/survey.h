@@ -72,8 +72,10 @@ class Survey {
   // Finds the items of a group. It renumbers the steps, or else returns the problem.
   std::string expand(std::size_t index);
   void relink() { load(workflow_); }  // It adds what jobs have revealed, and renumbers the steps.
-  void follow_jobs();  // It finds the files that the running jobs have added to the outputs of other steps.
-  void start_over();   // It forgets all items and statuses.
+  // Finds the files that the running jobs have added to the outputs of other steps. Returns whether there
+  // are new ones.
+  bool follow_jobs();
+  void start_over();  // It forgets all items and statuses.
 
   // Returns nothing if the step is ready, and otherwise its status.
   std::optional<StepStatus> find_obstacle(std::size_t index);
@@ -117,7 +119,8 @@ class Survey {
   NameFinder finder_;
   ObservationStore observations_;
   ObservedFiles observed_;
-  std::set<std::string> just_reviewed_;  // The names of jobs.
+  std::set<std::string> just_reviewed_;         // The names of jobs.
+  std::set<std::string> followed_directories_;  // Digests after which the jobs have been followed.
   ItemLists items_;
   std::map<std::string, std::string>
       absent_;  // The steps that have left the file, by the key of their result.

@@ -49,11 +49,14 @@ bool Survey::may_have_other_needs(std::size_t index) {
   return is_edited;
 }
 
-void Survey::follow_jobs() {
+bool Survey::follow_jobs() {
+  std::size_t known = observed_.count_additions();
   for (const auto& [name, record] : history_.steps) {
     if (record.state == StepState::running) observed_.follow(name, record.job_name);
   }
+  if (observed_.count_additions() == known) return false;
   digests_.forget();
+  return true;
 }
 
 void Survey::review_job(std::size_t index, const JobView* job, Conclusion& conclusion) {
@@ -113,7 +116,9 @@ Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord started
     ended = start + job->duration_ms * 1'000'000 + resolution_of(start);
   std::string problem = file_problem_in([&] {
     std::string name = record.job_name.substr(0, record.job_name.rfind('-'));
+    std::size_t known = observed_.count_additions();
     observed_.follow(name, record.job_name);
+    if (observed_.count_additions() != known) digests_.forget();
     observed_.settle_additions(name, record);
     record_outputs(record, ended);
     conclusion.repeats = !record.stale_reason.empty();

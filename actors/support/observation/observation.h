@@ -25,6 +25,7 @@ struct Access {
   std::optional<std::uint64_t> version = {};      // If the file was read, its version_of() at the first time.
   std::optional<bool> was_found = {};             // The result of the last search for the path.
   std::optional<std::uint32_t> other_trial = {};  // The writer of what a trial has read, or 0 for several.
+  bool was_missed = false;                        // Any search has failed.
   bool is_listed = false, is_created = false, is_written = false;
   bool is_read_first = false;  // It was read before it was written.
 };
