@@ -362,7 +362,7 @@ void Survey::assess_job(std::size_t index, bool is_forced, bool may_adopt, Asses
   }
   if (found.decision.action == Action::resume && step.resumed.empty()) found.decision.action = Action::start;
   if (found.decision.action == Action::keep) check_outputs(found);
-  if (found.decision.action == Action::keep && !last->observation)
+  if (found.decision.action == Action::keep && last != nullptr && !last->observation)
     found.decision.reason = kUpToDateForEarlierRelease;
   if (is_forced) found.decision = {Action::start, step.runs_always ? "it always runs" : "it is forced"};
   if ((found.decision.action != Action::start && found.decision.action != Action::resume) ||

@@ -81,8 +81,10 @@ ProgramOptions TrialSetup::prepare(const Plan& plan, const std::string& director
     out.environment.push_back(kUploadVariable + ("=" + plan.copied_tree));
     out.environment.push_back(kUploadPathVariable + ("=" + fs::weakly_canonical(plan.directory).string()));
   }
-  if (plan.version >= 4)
-    out.environment.push_back("TROUPE_ARGUMENTS=" + describe_arguments(values.parameters));
+  constexpr std::size_t kMaxVariableSize = 130'000;  // Linux starts no program with a longer one.
+  if (std::string arguments = describe_arguments(values.parameters);
+      plan.version >= 4 && arguments.size() < kMaxVariableSize)
+    out.environment.push_back("TROUPE_ARGUMENTS=" + arguments);
   add_rendezvous(plan, rendezvous, out.environment);
   observe_program(plan, directory, trial.trial, rendezvous.node_rank, out);
   return out;

@@ -22,8 +22,8 @@
 #define TROUPE_WRAP(result, name, parameters)                                             \
   extern "C" [[gnu::visibility("default")]] result wrap_##name parameters __asm__(#name); \
   result wrap_##name parameters
-// NOLINTEND(bugprone-macro-parentheses)
 #define TROUPE_NEXT(name) troupe::observation::next_function<&wrap_##name>(#name)
+// NOLINTEND(bugprone-macro-parentheses)
 
 namespace troupe::observation {
 

@@ -79,7 +79,8 @@ class _ArgparseTranslation:
 
 
 def _parse_with_argparse(original: Any, parser: Any, args: Any = None, namespace: Any = None) -> Any:
-    if type(parser).__module__.startswith(("jsonargparse", "tyro")):
+    is_launcher = any(action.nargs == "..." for action in parser._actions)  # It passes the arguments on to the script.
+    if is_launcher or type(parser).__module__.startswith(("jsonargparse", "tyro")):
         return original(parser, args, namespace)
     translation = _ArgparseTranslation(parser)
     try:
@@ -115,6 +116,10 @@ def _merge_dotlist(original: Any, config: Any, dotlist: Any) -> Any:
     return original(config, _translated(dotlist, _as_yaml, ("",)) if isinstance(dotlist, (list, tuple)) else dotlist)
 
 
+def _escape_quote(found: re.Match[str]) -> str:
+    return 2 * found[1] + ("\\'" if found[2] else "")
+
+
 def _hydra_text(value: Any) -> str:
     if isinstance(value, list):
         return f"[{','.join(map(_hydra_text, value))}]"
@@ -122,7 +127,7 @@ def _hydra_text(value: Any) -> str:
         pairs = (re.sub(r"([\\()\[\]{}:=, ])", r"\\\1", key) + ":" + _hydra_text(item) for key, item in value.items())
         return "{" + ",".join(pairs) + "}"
     if isinstance(value, str):  # Backslashes are escaped only before a quote.
-        return "'" + re.sub(r"(\\*)('|\Z)", lambda found: 2 * found[1] + ("\\'" if found[2] else ""), value) + "'"
+        return "'" + re.sub(r"(\\*)('|\Z)", _escape_quote, value) + "'"
     return "null" if value is None else repr(value)
 
 
