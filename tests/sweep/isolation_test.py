@@ -47,8 +47,8 @@ class Files(SweepCase):
                 (self.directory / path).write_text("")
                 self.assertEqual([file.read_bytes()[-2] for file in kept], [1, 2])
                 self.assertEqual(list((self.directory / out).glob("trials/*/.written")), [])
-                for marker in self.directory.glob("saved*"):
-                    marker.unlink()
+            for marker in self.directory.glob("saved*"):
+                marker.unlink()
 
     def test_no_winner_is_named_after_a_trial_has_read_the_file_of_another(self):
         self.write(CACHE, {"x": [1, 2]}, {"concurrency": 1})

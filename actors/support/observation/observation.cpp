@@ -129,6 +129,7 @@ void Accesses::add_entry(Event event, std::uint64_t number, const std::string& p
     access.is_read_first = false;
   }
   access.was_missed |= event == Event::missed;
+  access.is_updated |= event == Event::opened_for_update;
   access.is_listed |= event == Event::listed;
   access.is_created |= event == Event::created && !access.is_written;
   access.is_written |= event == Event::created || event == Event::changed;

@@ -27,6 +27,7 @@ struct Access {
   std::optional<std::uint32_t> other_trial = {};  // The writer of what a trial has read, or 0 for several.
   bool was_missed = false;                        // Any search has failed.
   bool is_listed = false, is_created = false, is_written = false;
+  bool is_updated = false;     // `other_trial` is final only once the program has ended.
   bool is_read_first = false;  // It was read before it was written.
 };
 

@@ -23,8 +23,9 @@ enum class Event : char {
   listed = 'L',
   created = 'C',
   changed = 'W',
-  discarded = 'D',     // The last read does not count, because the file was truncated right afterward.
-  read_foreign = 'O',  // The number is that of the other trial that has written the file.
+  opened_for_update = 'U',  // It precedes a `read_foreign` that may be discarded.
+  discarded = 'D',          // The last read does not count, because the file was truncated right afterward.
+  read_foreign = 'O',       // The number is that of the other trial that has written the file.
   // These three have the name of a program instead of a path.
   executing = 'X',
   not_executed = 'F',

@@ -8,6 +8,7 @@
 #include "actors/sweep/storage/code_files.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/storage/saved_models.h"
+#include "actors/sweep/trial/python_hooks.h"
 #include "core/text/strings.h"
 #include "troupe/text.h"
 
@@ -65,7 +66,7 @@ std::string TrialObserver::shown(const std::string& path) const {
 void TrialObserver::poll() {
   auto now = std::chrono::steady_clock::now();
   if (now < next_poll_) return;
-  report();
+  report(false);
   next_poll_ = now + std::min<std::chrono::nanoseconds>((now - began_) / 2, std::chrono::seconds(10));
 }
 
@@ -78,14 +79,16 @@ bool TrialObserver::is_code(const std::string& path, const observation::Access& 
       (path.ends_with(".so") || (fs::path(path).extension().empty() && ::access(path.c_str(), X_OK) == 0));
   if ((!is_settings && !is_program && !observation::is_source_file(path)) || !scope_.contains(path))
     return false;
+  if (path.find(std::string("/python-") + kPythonHooksDigest) != std::string::npos) return false;
   if (is_settings) ++settings_files_;
   return text::is_utf8(path) && code_.size() < kMaxCodeFiles;
 }
 
-void TrialObserver::report() {
+void TrialObserver::report(bool has_ended) {
   for (int rank = 0; rank < plan_.needs.nodes; ++rank) accesses_.read(access_log_of(own_, rank));
   for (const auto& [path, access] : accesses_.files()) {
-    if (access.other_trial && !has_reported_sharing_ && scope_.contains(path))
+    if (access.other_trial && (has_ended || !access.is_updated) && !has_reported_sharing_ &&
+        scope_.contains(path))
       report_foreign_read(path, *access.other_trial, access.is_written);
     if (!is_code(path, access)) continue;
     code_.insert(path);
@@ -106,7 +109,7 @@ void TrialObserver::report_foreign_read(const std::string& path, std::uint32_t w
 }
 
 void TrialObserver::end() {
-  report();
+  report(true);
   for (const std::string& program : accesses_.unobserved_programs())
     link_.notice(
         fmt::format("{}the program {} cannot be observed, as happens if it is linked statically, so the "

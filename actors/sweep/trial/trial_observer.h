@@ -26,7 +26,7 @@ class TrialObserver {
   void end();   // Reports the rest, and copies the trial's models to its $TROUPE_TRIAL_DIR.
 
  private:
-  void report();
+  void report(bool has_ended);
   void report_foreign_read(const std::string& path, std::uint32_t writer, bool is_own_file);
   bool is_code(const std::string& path, const observation::Access& access);
   std::string shown(const std::string& path) const;

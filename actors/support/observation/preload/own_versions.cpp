@@ -164,6 +164,7 @@ bool prepare_open(const File& file, int flags, Text& own) {
     set_writer(file.path(), setting(kTrial));
     return create_own_version(file.path(), own);
   }
+  if ((flags & O_ACCMODE) == O_RDWR && other_writer_of(file.path()) >= 0) file.log(Event::opened_for_update);
   if ((flags & O_ACCMODE) != O_WRONLY && (flags & (O_TRUNC | O_DIRECTORY | O_PATH)) == 0) check_writer(file);
   return has_own;
 }
