@@ -1,7 +1,8 @@
-"""The baselines of data_pipelines: data_pipeline_peers.py pack|chat|shuffle DIRECTORY ARGUMENT...
+"""The Python programs of data_pipelines: data_pipeline_peers.py PROGRAM DIRECTORY ARGUMENT...
 
-Each reads DIRECTORY/shards with two CPUs, and prints "result SECONDS COUNT". The seconds exclude imports and the start of Ray."""
+Each reads DIRECTORY/shards with two CPUs, and prints "result SECONDS COUNT". The seconds exclude imports and the start of a cluster."""
 
+import contextlib
 import functools
 import importlib
 import itertools
@@ -9,6 +10,7 @@ import os
 import sys
 import time
 import types
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -52,22 +54,63 @@ def chat(directory: Path, model: str, length: str) -> tuple[float, int]:
     return time.monotonic() - began, compute.sum(compute.not_equal(compute.list_flatten(rows.data["labels"]), -100)).as_py()
 
 
-def shuffle(directory: Path, store_bytes: str) -> tuple[float, int]:
-    """Counts the records."""
+@contextlib.contextmanager
+def data_api(framework: str, directory: Path, store_bytes: str) -> Iterator[Any]:
+    """Yields ray.data or troupe.data, with a cluster whose workers have started."""
     os.environ.update(ray_environment(directory))
-    ray = package("ray")
-    ray.init(address="local", num_cpus=2, object_store_memory=int(store_bytes), include_dashboard=False, _node_ip_address="127.0.0.1")
+    module, data = package(framework), package(f"{framework}.data")
+    options = {"include_dashboard": False, "_node_ip_address": "127.0.0.1"} if framework == "ray" else {}
+    module.init(address="local", num_cpus=2, object_store_memory=int(store_bytes), **options)
     try:
-        ray.data.read_parquet(str(directory / "shards/00.parquet")).random_shuffle().count()  # This starts the workers.
-        began = time.monotonic()
-        ray.data.read_parquet(str(directory / "shards")).random_shuffle(seed=0).write_parquet(str(directory / "shuffled"), compression="zstd")
-        seconds = time.monotonic() - began
+        data.range(1000).random_shuffle().map_batches(lambda batch: batch).count()
+        yield data
     finally:
-        ray.shutdown()
-    return seconds, package("pyarrow.dataset").dataset(directory / "shuffled").count_rows()
+        module.shutdown()
+
+
+def count_rows(directory: Path) -> int:
+    return int(package("pyarrow.dataset").dataset(directory).count_rows())
+
+
+def shuffle(directory: Path, framework: str, store_bytes: str) -> tuple[float, int]:
+    """Counts the records."""
+    with data_api(framework, directory, store_bytes) as data:
+        began = time.monotonic()
+        data.read_parquet(str(directory / "shards")).random_shuffle(seed=0).write_parquet(str(directory / "shuffled"))
+        return time.monotonic() - began, count_rows(directory / "shuffled")
+
+
+class Brightness:
+    def __call__(self, batch: dict[str, Any]) -> dict[str, Any]:
+        return {"label": batch["image"][:, ::8, ::8].mean(axis=(1, 2)).argmax(axis=1)}
+
+
+def images(directory: Path, framework: str, store_bytes: str) -> tuple[float, int]:
+    """Counts the images."""
+    with data_api(framework, directory, store_bytes) as data:
+        began = time.monotonic()
+        photos = data.read_images(str(directory / "shards"), size=(224, 224), mode="RGB")
+        # An actor that reserved a CPU would leave only one for decoding.
+        photos.map_batches(Brightness, compute=data.ActorPoolStrategy(size=1), batch_size=32, num_cpus=0).write_parquet(str(directory / f"labels of {framework}"))
+        return time.monotonic() - began, count_rows(directory / f"labels of {framework}")
+
+
+def batches(directory: Path, framework: str, store_bytes: str) -> tuple[float, int]:
+    """Counts the rows."""
+    package("torch")
+    with data_api(framework, directory, store_bytes) as data:
+        began = time.monotonic()
+        rows = sum(batch["embedding"].shape[0] for batch in data.read_parquet(str(directory / "shards")).iter_torch_batches(batch_size=256))
+        return time.monotonic() - began, rows
+
+
+def driver_memory(directory: Path, framework: str, store_bytes: str) -> tuple[float, int]:
+    """Counts the KiB of this process's peak memory in a shuffle."""
+    seconds, _ = shuffle(directory, framework, store_bytes)
+    return seconds, next(int(line.split()[1]) for line in Path("/proc/self/status").read_text().splitlines() if line.startswith("VmHWM:"))
 
 
 if __name__ == "__main__":
     os.environ["TOKENIZERS_PARALLELISM"] = "false"
-    peer: Any = {"pack": pack, "chat": chat, "shuffle": shuffle}[sys.argv[1]]
-    print("result", *peer(Path(sys.argv[2]), *sys.argv[3:]), flush=True)
+    programs: Any = {program.__name__: program for program in (pack, chat, shuffle, images, batches, driver_memory)}
+    print("result", *programs[sys.argv[1]](Path(sys.argv[2]), *sys.argv[3:]), flush=True)

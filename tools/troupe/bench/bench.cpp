@@ -27,8 +27,9 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("python_") || name == "sweep_python") return "python_calls";
   if (name.starts_with("shuffle_")) return "shuffle";
   if (name == "sweep_quality" || name == "serve_embeddings") return name;
-  if (name.starts_with("data_parquet") || name == "data_chat" || name == "data_shuffle")
-    return "data_pipelines";
+  for (const char* prefix :
+       {"data_parquet", "data_chat", "data_shuffle", "data_images", "data_batches", "data_driver"})
+    if (name.starts_with(prefix)) return "data_pipelines";
   return name.starts_with("serve_llm") ? "serve_llm" : "";
 }
 
