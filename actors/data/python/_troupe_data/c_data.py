@@ -85,7 +85,7 @@ def describe(table: Any, block: Any) -> str | None:
 
 @_RELEASE  # type: ignore[misc]
 def _mark_released(address: int) -> None:
-    _Schema.from_address(address).release = _RELEASE()
+    _Schema.from_address(address).release = _RELEASE(0)
 
 
 def rebuild(node: dict[str, Any], block: Any) -> Any:

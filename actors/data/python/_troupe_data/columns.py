@@ -22,7 +22,7 @@ SCALARS = (bool, bytes, bytearray, str, datetime.date, datetime.time, datetime.t
 
 
 def conversion_errors() -> tuple[type[Exception], ...]:
-    return (pa.ArrowException, AttributeError, KeyError, OverflowError, TypeError, ValueError)
+    return (pa.ArrowException, AttributeError, ArithmeticError, KeyError, TypeError, ValueError)
 
 
 def has_mark(field: Any, mark: bytes) -> bool:

@@ -99,7 +99,7 @@ def dump_records(records: Iterable[Any]) -> bytes:
 
 def parse_lines(lines: Iterable[bytes]) -> list[Record]:
     text = b"[" + b",".join(lines) + b"]"
-    records: list[Record] = (decode_json if BYTES_KEY.encode() in text else json.loads)(text.decode())
+    records: list[Record] = decode_json(text.decode()) if BYTES_KEY.encode() in text else json.loads(text.decode())
     return records
 
 

@@ -108,7 +108,8 @@ def concatenate(tables: Sequence[Any], is_plain: bool) -> Any:
     if all(table.schema.equals(tables[0].schema, check_metadata=True) for table in tables):
         return pa.concat_tables(tables)
     schemas, irregular = [table.schema for table in tables], arrow_types.irregular_type(is_plain)
-    return with_common_schema(schemas, is_plain, irregular, lambda schema: pa.concat_tables([conform(table, schema, is_plain) for table in tables]))
+    conformed = with_common_schema(schemas, is_plain, irregular, lambda schema: [conform(table, schema, is_plain) for table in tables])
+    return pa.concat_tables(conformed)
 
 
 def with_columns(table: Any, columns: Sequence[tuple[Any, Any]]) -> Any:

@@ -82,7 +82,7 @@ def _scalar(value: Any, column_type: Any, path: str) -> Any:
         if pa.types.is_timestamp(column_type) and column_type.tz and not (value[10:].endswith("Z") or {"+", "-"} & set(value[10:])):
             return pc.assume_timezone(pa.scalar(value).cast(pa.timestamp(column_type.unit)), column_type.tz)
         return pa.scalar(value if pa.types.is_duration(column_type) else str(value)).cast(column_type)
-    except (decimal.InvalidOperation, *conversion_errors()) as error:
+    except conversion_errors() as error:
         raise InputError(f'filter: the field "{path}" has the type {column_type}, so it cannot be compared with {json.dumps(value)}') from error
 
 
@@ -90,9 +90,11 @@ def satisfy(request: Request, parts: Parts) -> PartsReply:
     """Replies with a byte for each row, if the field has a type whose values compare differently from their JSON."""
     condition = request["condition"]
     path = condition["field"]
-    field, column = find_column(_table(request, parts), path) or (None, None)
+    if not (found := find_column(_table(request, parts), path)):
+        return {}, []
+    field, column = found
     kinds = (pa.types.is_temporal, pa.types.is_decimal, pa.types.is_float16, pa.types.is_float32)
-    if field is None or has_mark(field, NULL_IS_ABSENT) or not any(is_kind(field.type) for is_kind in kinds) or {"min_length", "max_length"} & condition.keys():
+    if has_mark(field, NULL_IS_ABSENT) or not any(is_kind(field.type) for is_kind in kinds) or {"min_length", "max_length"} & condition.keys():
         return {}, []
     column = column.cast(pa.float64()) if pa.types.is_floating(field.type) else column
 
@@ -121,7 +123,8 @@ def sortable(column: Any) -> Any:
 
 def order(request: Request, parts: Parts) -> PartsReply:
     """Replies with the indices of a stable sort, unless the keys are plain values of differing types."""
-    table, keys = _table(request, parts), {}
+    table = _table(request, parts)
+    keys: dict[str, Any] = {}
     for path in request["fields"]:
         if not (found := find_column(table, path)):
             if request["is_plain"]:

@@ -97,7 +97,7 @@ def _write_file(path: str, tables: Iterable[Any], request: Request) -> dict[str,
         csv.write_csv(table, path, csv.WriteOptions(**request["options"]))
         return {"schema": ",".join(table.column_names), "irregular": []}
     paths: list[str] = []
-    for _, same in itertools.groupby(storable, lambda table: table.schema.serialize().to_pybytes()):
+    for _, same in itertools.groupby(storable, lambda table: bytes(table.schema.serialize())):
         first = next(same)
         if not first.num_columns and len(request["inputs"]) == 1:
             raise InputError("cannot write records without any field as Parquet; write JSON Lines instead")

@@ -224,7 +224,7 @@ def run_step(step: Request, parts: Parts) -> PartsReply:
     with watching(step):
         run.run_on_batches() if step["role"] == "map_batches" else run.run_on_rows()
     sources = None if run.sources == list(range(run.consumed)) else run.sources
-    fields = {"consumed": run.consumed, "filtered": run.filtered, "sources": sources, "failures": run.failures, **dependencies_of(step)}
+    fields: dict[str, Any] = {"consumed": run.consumed, "filtered": run.filtered, "sources": sources, "failures": run.failures, **dependencies_of(step)}
     fields, buffers = send([join(run.outputs, step["is_plain"])] if run.sources else [], step["is_plain"], **fields)
     if error := run.first_error:
         fields["traceback"] = "" if isinstance(error, InputError) else printable(user_traceback(error))
