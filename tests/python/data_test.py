@@ -121,7 +121,7 @@ class Data(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        troupe.init("local", num_cpus=3)
+        troupe.init("local", num_cpus=3, resources={"card": 1})
         cls.addClassCleanup(troupe.shutdown)
 
     def setUp(self):
@@ -225,6 +225,65 @@ class Data(unittest.TestCase):
         self.assertRaisesRegex(ValueError, "must be empty", data.range(2).write_parquet, "out", mode="error")
         self.assertRaises(ZeroDivisionError, data.range(3).map(lambda row: {"id": 1 // (2 - row["id"])}).write_parquet, "out", mode="overwrite")
         self.assertEqual(parquet.read_table("out")["id"].to_pylist(), [0, 1])
+
+    def test_a_function_may_fill_the_same_array_again(self):
+        buffers = {}
+
+        def fill(values):
+            shared = buffers.setdefault("y", numpy.zeros(2, "int64"))
+            shared[:] = values
+            return {"y": shared}
+
+        numbers = data.range(128, override_num_blocks=1).materialize()
+        self.assertEqual(rows_of(numbers.map_batches(lambda batch: fill(batch["id"]), batch_size=2), "y"), list(range(128)))
+        self.assertEqual([y[0] for y in rows_of(numbers.map(lambda row: fill(row["id"])), "y")], list(range(128)))
+        yielded = numbers.map_batches(lambda batch: (fill(number) for number in batch["id"]))
+        self.assertEqual(rows_of(yielded, "y"), [number // 2 for number in range(256)])
+
+    def test_a_generator_passes_on_its_batches_before_it_ends(self):
+        def expand(batch):
+            for number in range(12):
+                yield {"id": batch["id"] * 100 + number, "pad": numpy.zeros((1, 4 << 20), "uint8")}
+                Path(directory, f"yielded {batch['id'][0]} {number}").touch()
+
+        directory = self.directory
+        seen = data.range(2).map_batches(expand).map(lambda row: {"id": row["id"], "has_ended": Path(directory, f"yielded {row['id'] // 100} 11").exists()}).take_all()
+        self.assertEqual(([row["id"] for row in seen], seen[0]["has_ended"]), ([*range(12), *range(100, 112)], False))
+
+    def test_numbers_stay_exact(self):
+        Path("a.csv").write_text(f"id,x\n{2**60 + 1},1\n")
+        Path("b.csv").write_text(f"id,x\n{2**60 + 2},1.5\n")
+        self.assertEqual(data.read_csv(["a.csv", "b.csv"]).take_all(), [{"id": 2**60 + 1, "x": 1}, {"id": 2**60 + 2, "x": 1.5}])
+        self.assertEqual(data.from_items([{"a": 2**62}] * 4).sum("a"), 2**64)
+        table = pa.table({"id": [2**60 + 1, None, 3], "at": pa.array([1, 2, 3], pa.timestamp("s", "Europe/Paris"))})
+        first_two = data.from_arrow(table).map_batches(lambda batch: {name: values[:2] for name, values in batch.items()}, batch_size=3)
+        self.assertEqual(first_two.take_batch(batch_format="pyarrow"), table[:2])
+
+    def test_a_pool_gives_way_to_a_step_that_needs_its_resources(self):
+        class Same:
+            def __call__(self, batch):
+                return batch
+
+        card = {"resources": {"card": 1}, "num_cpus": 0}
+        for _ in data.range(64, override_num_blocks=64).map_batches(Same, **card).iter_batches(batch_size=1):
+            self.assertEqual(data.range(3).map_batches(Same, **card).count(), 3)
+            break
+
+    def test_each_copy_in_a_union_gets_its_own_random_values(self):
+        sampled = data.range(20).map(lambda row: {"value": os.urandom(8)})
+        sampled.union(sampled).write_parquet("out")
+        self.assertEqual(len(parquet.read_table("out")["value"].unique()), 40)
+
+    def test_a_run_that_a_function_has_failed_starts_over(self):
+        def look_up(row):
+            return {"value": 1 // parquet.read_table(path)["divisor"][row["id"] // 99].as_py()}
+
+        path = self.directory / "divisors.parquet"
+        parquet.write_table(pa.table({"divisor": [1, 0]}), path)
+        self.assertRaises(ZeroDivisionError, data.range(100).map(look_up).write_parquet, "out")
+        parquet.write_table(pa.table({"divisor": [-1, -1]}), path)
+        data.range(100).map(look_up).write_parquet("out")
+        self.assertEqual(parquet.read_table("out")["value"].to_pylist(), [-1] * 100)
 
     def test_the_statistics_name_the_slowest_step(self):
         def slow(row):

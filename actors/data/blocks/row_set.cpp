@@ -210,7 +210,7 @@ std::vector<std::string> RowSet::columns() const {
 }
 
 std::vector<std::string> RowSet::columns_with(const std::optional<UsedFields>& fields) const {
-  const std::vector<std::string> all = columns();
+  std::vector<std::string> all = columns();
   if (!fields) return all;
   auto holds = [](const std::string& name, const std::string& path) {
     return path == name || path.starts_with(name + ".");

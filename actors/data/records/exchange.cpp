@@ -97,7 +97,7 @@ class Exchange final : public PieceSource {
       has_candidates = true;
     }
     if (!has_candidates) return;
-    while (!queue_->has_room()) rows_.add(take_result().rows);
+    while (!queue_->has_capacity()) rows_.add(take_result().rows);
     queue_->push({.rows = std::move(rows), .keying = keying_at(first)});
   }
 
@@ -139,7 +139,7 @@ class Exchange final : public PieceSource {
     for (SelectionReader reader(std::exchange(rows_, {})); reader.left() > 0;)
       reader.move_to(&all_runs.emplace_back(), std::min(rows_per_run, reader.left()));
     for (std::uint64_t position = 0; !all_runs.empty() || queue_->size() > 0;) {
-      if (all_runs.empty() || !queue_->has_room()) {
+      if (all_runs.empty() || !queue_->has_capacity()) {
         add_slices(take_result());
         continue;
       }

@@ -116,6 +116,11 @@ RunHistory write_pipeline(detail::RecordPipeline pipeline, const std::string& di
     writer.commit();
     cache.remove_used_blocks();
     return history;
+  } catch (const InvalidArgument&) {
+    // The user will now change something, and the cache does not see all that a function depends on.
+    writer.directory().keep_staged_files(false);
+    cache.remove_used_blocks();
+    throw;
   } catch (...) {
     if (cache.has_stored()) writer.directory().keep_staged_files(true);
     throw;

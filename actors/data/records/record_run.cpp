@@ -178,6 +178,8 @@ StagePlan RecordRun::plan_stage(const RecordPipeline& pipeline, std::size_t begi
     stage.key += references_.at(&step).digest;
   }
   if (stage.cache.is_on() && !has_texts()) stage.key += key_of_record_steps(pipeline, steps);
+  // A function that samples gives each copy of a dataset in a union its own results.
+  if (!pipeline.settings.is_plain) stage.key += fmt::format(" {} {}", indices_.at(&pipeline), begin);
   return stage;
 }
 

@@ -101,7 +101,7 @@ class SplitSelection final : public RecordStream {
     if (shared_ && is_validation_) pass_.sides[0].push_back(side(false));
     // A copy lets the stores drop the training rows of the same block.
     if (Selection validation = shared_ ? side(true) : Selection(); validation.rows > 0) {
-      while (!copying_->has_room()) pass_.sides[1].push_back(copying_->pop().rows);
+      while (!copying_->has_capacity()) pass_.sides[1].push_back(copying_->pop().rows);
       copying_->push({.rows = std::move(validation)});
     }
     Selection kept = side(is_validation_);
@@ -139,7 +139,7 @@ class Mixture final : public RecordStream {
   std::optional<Block> next() override {
     if (inputs_.empty()) return std::nullopt;
     Selection mixed;
-    while (mixed.bytes < kPart / 2 && mixed.rows < kMaxMixedRows) {
+    while (2 * mixed.bytes < kPart && mixed.rows < kMaxMixedRows) {
       // The next record comes from the input that is furthest behind its share.
       auto progress = [](const Input& input) {
         return (static_cast<double>(input.taken) + 0.5) / input.weight;
@@ -223,7 +223,8 @@ StreamPointer stream_of(std::vector<Selection> blocks) {
 
 StreamPointer drop_duplicate_texts(StreamPointer input, const std::vector<detail::Step>& steps,
                                    Report& report) {
-  return generate([input = std::move(input), deduplicator = std::make_unique<Deduplicator>(steps), &report] {
+  auto deduplicator = std::make_shared<Deduplicator>(steps);
+  return generate([input = std::move(input), deduplicator, &report] {
     std::optional<Block> block = input->next();
     if (block && deduplicator->width() > 0) remove_duplicate_texts(*block, *deduplicator, report);
     return block;

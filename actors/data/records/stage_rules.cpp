@@ -48,13 +48,14 @@ StageRules::StageRules(const RecordPipeline& root) : cpus_(total_amount_of("cpu"
 }
 
 void StageRules::add_pools(const RecordPipeline& pipeline) {
+  has_union_ |= !pipeline.mixed.empty() && pipeline.weights.empty();
   for (const RecordPipeline& input : pipeline.mixed) add_pools(input);
   for (const RecordStep& step : pipeline.steps)
     if (step.runs_on_pool) pools_[&step] = Placement::of(step, 1);
 }
 
-// A pool keeps its resources until its input ends, so another pool of the run could wait forever. The pools
-// that can grow share what the others leave.
+// Pools that do not fit together would have to take turns. The pools that can grow share what the others
+// leave.
 void StageRules::size_pools() {
   std::set<std::string> resources;
   for (auto& [step, pool] : pools_) {
@@ -75,7 +76,7 @@ void StageRules::size_pools() {
       growing += pool.max_workers != pool.min_workers ? 1 : 0;
     }
     const double total = total_amount_of(resource);
-    if (users > 1 && total > 0 && requested > total + 1e-6)
+    if (users > 1 && !has_union_ && total > 0 && requested > total + 1e-6)
       throw_invalid(
           "the {} map_batches steps run at the same time and need {} {}s, but the cluster has {}; "
           "lower their concurrency, or give each actor a fraction of a {}",

@@ -27,6 +27,7 @@ class StageRules {
 
   double cpus_;
   std::map<const detail::RecordStep*, Placement> pools_;
+  bool has_union_ = false;  // Its inputs run one after the other.
   bool pools_hold_all_cpus_ = false;
 };
 

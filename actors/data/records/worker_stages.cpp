@@ -124,7 +124,7 @@ class WorkerStage final : public RecordStream {
   }
 
   void fill() {
-    while (pieces_ && queue_.has_room(pending_.size() - queue_.size())) {
+    while (pieces_ && queue_.has_capacity(pending_.size() - queue_.size())) {
       std::optional<PieceSource::Next> next = pieces_->next();
       if (!next) return pieces_.reset();
       std::string key = cache_.is_on() ? key_of(next->digest) : "";

@@ -24,7 +24,12 @@ ReportBuilder::ReportBuilder(const detail::Settings& settings, std::function<voi
     : settings_(settings), on_progress_(std::move(on_progress)), history_(std::move(earlier)) {
   if (!(settings_.max_dropped_fraction >= 0 && settings_.max_dropped_fraction <= 1))
     throw_invalid("max_dropped_fraction must be from 0 to 1, got {}", settings_.max_dropped_fraction);
-  if (settings_.aside.empty()) return;
+  // troupe.data runs a dataset for many calls, such as schema(), which must not empty the file.
+  if (settings_.is_plain) open_bad_records();
+}
+
+void ReportBuilder::open_bad_records() {
+  if (settings_.aside.empty() || bad_records_.is_open()) return;
   bool continues = std::exchange(history_.bad_records_path, settings_.aside) == settings_.aside;
   bad_records_.open(settings_.aside, continues ? std::ios::app : std::ios::trunc);
   if (!bad_records_) throw_failure(system_error(errno, "cannot write " + settings_.aside));
@@ -70,13 +75,14 @@ void ReportBuilder::fail_for(const StepFailure& failure) const {
           describe(failure.origin), failure.problem, failure.traceback, failure.traceback.empty() ? "" : "\n",
           settings_.is_plain ? "" : "DataContext."));
   error.exception = failure.pickle;
-  throw_failure(std::move(error));
+  throw_failure(error);
 }
 
 void ReportBuilder::add_malformed(const BadRecord& bad) {
   const BrokenRecord record = locate(bad);
   ++history_.report.broken;
   if (settings_.is_strict) throw_invalid("{}:{}: {}", record.file, record.line, record.problem);
+  open_bad_records();
   if (bad_records_.is_open()) {
     nlohmann::ordered_json json = {
         {"file", record.file}, {"line", record.line}, {"problem", record.problem}, {"text", record.text}};
@@ -130,7 +136,9 @@ void ReportBuilder::finish() {
     throw_failure(system_error(errno, "cannot write " + settings_.aside));
   show(true);
   if (history_.report.cached_blocks > 0)
-    warn(fmt::format("data: reused {} cached blocks", history_.report.cached_blocks));
+    warn(fmt::format(
+        "data: reused {} cached blocks{}", history_.report.cached_blocks,
+        settings_.is_plain ? "" : " of an interrupted run; to compute all again, pass resume=False"));
   if (std::string summary = describe_result(history_.report); !summary.empty()) announce(summary);
   if (history_.report.records == 0 && !history_.report.damaged_files.empty())
     throw_invalid("no record could be read; the first error is: " + history_.report.damaged_files.front());

@@ -71,6 +71,7 @@ class ReportBuilder {
  private:
   using Clock = std::chrono::steady_clock;
   void show(bool is_end);
+  void open_bad_records();
   void add_malformed(const BadRecord& bad);
   [[noreturn]] void fail_for(const StepFailure& failure) const;
 

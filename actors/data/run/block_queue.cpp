@@ -1,40 +1,22 @@
 #include "actors/data/run/block_queue.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
-#include <mutex>
 #include <utility>
 
 #include "actors/data/read/record_json.h"
 #include "actors/data/run/outcome.h"
+#include "actors/data/run/stage_pool.h"
 #include "troupe/detail/function_workers.h"
 #include "troupe/nodes.h"
-#include "troupe/pool.h"
 #include "troupe/runtime.h"
 
 namespace troupe::data {
 
-// An actor of a pool, which keeps the user's object between its tasks.
-class BatchWorker {
- public:
-  Worked run(const Plan& plan, const Piece& piece) { return work_in_pool(plan, piece, state_); }
-
- private:
-  PoolState state_;
-};
-
-}  // namespace troupe::data
-
-template <>
-inline constexpr auto troupe::actor<troupe::data::BatchWorker> =
-    troupe::describe<troupe::data::BatchWorker>("troupe::data::BatchWorker")
-        .methods<&troupe::data::BatchWorker::run>();
-
-namespace troupe::data {
 namespace {
 
 using namespace std::chrono_literals;
-
-const LibraryClasses<BatchWorker> batch_worker_class;
 
 constexpr auto kMaxStall = 3s;
 constexpr std::size_t kMaxUnreserved = 2;
@@ -58,25 +40,17 @@ troupe::detail::ResultObjects objects_of(const Worked& worked) {
 
 }  // namespace
 
-struct BlockQueue::Pool : ActorPool<BatchWorker> {
-  using ActorPool::ActorPool;
-};
-
 // The lineage of the blocks shares it, and uses it on other threads, also after the queue has ended.
 struct BlockQueue::Launcher {
   Future<Worked> start(const Piece& piece, bool is_reserved) {
-    std::unique_lock lock(mutex);
-    std::shared_ptr<Pool> actors = pool.lock();
-    lock.unlock();
-    if (actors) return actors->with(CallOptions().retries(kMaxRetries)).call<&BatchWorker::run>(plan, piece);
+    if (std::shared_ptr<StagePool> actors = pool.lock()) return actors->run(plan, piece);
     return troupe::detail::submit_now<&work>(is_reserved ? options : FunctionOptions(options).cpus(0),
                                              {plan, piece});
   }
 
   const Plan plan;
   const FunctionOptions options;
-  std::mutex mutex = {};  // Guards the pool.
-  std::weak_ptr<Pool> pool = {};
+  const std::weak_ptr<StagePool> pool;
 };
 
 Placement Placement::of(const detail::RecordStep& step, double default_cpus) {
@@ -98,8 +72,11 @@ double total_amount_of(const std::string& resource) {
 BlockQueue::BlockQueue(Plan plan, Placement placement, ReportBuilder& report_builder)
     : placement_(std::move(placement)),
       report_builder_(report_builder),
-      launcher_(new Launcher{std::move(plan), options_of<FunctionOptions>(placement_).retries(kMaxRetries)}) {
-}
+      pool_(placement_.is_pool ? std::make_shared<StagePool>(options_of<ActorOptions>(placement_),
+                                                             placement_.min_workers, placement_.max_workers)
+                               : nullptr),
+      launcher_(new Launcher{std::move(plan), options_of<FunctionOptions>(placement_).retries(kMaxRetries),
+                             pool_}) {}
 
 BlockQueue::~BlockQueue() {
   for (Task& task : tasks_)
@@ -119,7 +96,7 @@ std::size_t BlockQueue::workers() {
   return placement_.max_workers > 0 ? std::min(workers_, placement_.max_workers) : workers_;
 }
 
-bool BlockQueue::has_room(std::size_t others) {
+bool BlockQueue::has_capacity(std::size_t others) {
   const std::size_t count = workers();
   // Nothing but their number limits these tasks.
   const bool is_limited = !placement_.is_pool && (placement_.max_workers > 0 || !placement_.reserves_cpus);
@@ -132,20 +109,14 @@ bool BlockQueue::has_room(std::size_t others) {
 }
 
 void BlockQueue::push(Piece piece) {
-  if (placement_.is_pool && !pool_) {
-    pool_ = std::make_shared<Pool>(options_of<ActorOptions>(placement_), placement_.min_workers);
-    std::lock_guard lock(launcher_->mutex);
-    launcher_->pool = pool_;
-  }
-  if (++pushed_ > placement_.min_workers && pushed_ <= placement_.max_workers && pool_)
-    pool_->resize(pushed_);
   auto repeat = [launcher = launcher_, has_pool = placement_.is_pool](troupe::Reader& encoded) {
     Piece again;
     troupe::decode(encoded, again);
     // The task that waits for the lost block may hold the last CPU.
-    return launcher->start(again, has_pool).then([](Worked worked) { return objects_of(worked); });
+    return launcher->start(again, has_pool).then([](const Worked& worked) { return objects_of(worked); });
   };
-  Task task{std::move(piece), {repeat, kMaxRetries, true}, {}, placement_.reserves_cpus};
+  Task task{
+      std::move(piece), {repeat, kMaxRetries, true}, {}, pool_ ? !is_unreserved_ : placement_.reserves_cpus};
   task.result = launcher_->start(task.piece, task.is_reserved);
   tasks_.push_back(std::move(task));
 }
@@ -172,37 +143,56 @@ void BlockQueue::await_oldest() {
   Clock::time_point stalled_since = Clock::now();
   for (auto limit = 0ms; !tasks_.front().result.wait_for(limit); limit = 100ms) {
     report_builder_.tick();
-    if (pool_ || !troupe::detail::waits_for_function_workers(launcher_->options))
-      stalled_since = Clock::now();
-    else if ((has_stalled_ || Clock::now() - stalled_since > kMaxStall) && are_all_cpus_held())
-      run_unreserved();
+    const bool has_no_worker =
+        pool_ ? pool_->awaits_first_actor() : troupe::detail::waits_for_function_workers(launcher_->options);
+    const bool is_stalled = has_no_worker && (is_unreserved_ || Clock::now() - stalled_since > kMaxStall);
+    if (!has_no_worker || (is_stalled && relieve_stall())) stalled_since = Clock::now();
   }
 }
 
-bool BlockQueue::are_all_cpus_held() const {
-  const double cpus = launcher_->options.resources().amount("cpu");
-  bool could_fit = false;
-  for (const NodeDescription& node : schedulable_nodes()) {
-    if (node.free.amount("cpu") >= cpus) return false;
-    could_fit |= node.total.amount("cpu") >= cpus;
+// The resources may be held by something that waits for this stage. Returns whether it has changed anything.
+bool BlockQueue::relieve_stall() {
+  const Resources& needed = launcher_->options.resources();
+  const std::vector<NodeDescription> all = schedulable_nodes();
+  auto fits = [&](const Resources& wanted, Resources NodeDescription::*amounts) {
+    return std::ranges::any_of(all,
+                               [&](const NodeDescription& node) { return (node.*amounts).covers(wanted); });
+  };
+  if (fits(needed, &NodeDescription::free) || !fits(needed, &NodeDescription::total)) return false;
+  if (!is_unreserved_ && StagePool::free_capacity_for(needed, pool_.get())) {
+    warn_once(
+        "data: the pools of some steps give up their actors while other steps need the same resources; to "
+        "avoid "
+        "that, lower their concurrency or their resources");
+    return true;
   }
-  return could_fit;
+  if (!fits(FunctionOptions(launcher_->options).cpus(0).resources(), &NodeDescription::free)) {
+    warn_once(fmt::format(
+        "data: the step {} is waiting for resources that other work holds; `troupe status` shows it",
+        launcher_->plan.steps.empty() ? "read" : launcher_->plan.steps[0].step.name));
+    return false;
+  }
+  run_unreserved();
+  return true;
 }
 
-// The CPUs may be held by actors that wait for this pipeline. The remaining tasks keep their requests, so
-// that they use CPUs that become free and the autoscaler sees the demand.
+// The remaining functions keep their requests, so that they use CPUs that become free and the autoscaler sees
+// the demand.
 void BlockQueue::run_unreserved() {
-  if (!std::exchange(has_stalled_, true))
-    report_builder_.warn(
-        "data: actors or other jobs hold all CPUs; until one is free, two blocks at a time run without "
-        "reserving a CPU");
-  for (std::size_t i = 0; i < std::min(tasks_.size(), kMaxUnreserved); ++i) {
+  warn_once(
+      "data: actors or other jobs hold all CPUs, so a few blocks at a time run without reserving a CPU");
+  if (!std::exchange(is_unreserved_, true) && pool_) pool_->stop_reserving_cpus();
+  for (std::size_t i = 0; i < (pool_ ? tasks_.size() : std::min(tasks_.size(), kMaxUnreserved)); ++i) {
     Task& task = tasks_[i];
-    if (!task.is_reserved || task.result.ready()) continue;
+    if (!task.is_reserved || (!pool_ && task.result.ready())) continue;
     task.result.cancel();
     task.result = launcher_->start(task.piece, false);
     task.is_reserved = false;
   }
+}
+
+void BlockQueue::warn_once(const std::string& line) {
+  if (warnings_.insert(line).second) report_builder_.warn(line);
 }
 
 }  // namespace troupe::data

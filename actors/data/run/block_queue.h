@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "actors/data/report/report_builder.h"
@@ -25,11 +26,13 @@ struct Placement {
   std::map<std::string, std::string> variables = {};
   bool is_pool = false;
   std::size_t min_workers = 1;  // Of a pool. It grows to the maximum if there is enough work.
-  std::size_t max_workers = 0;  // 0 stands for as many as the cluster has room for.
+  std::size_t max_workers = 0;  // 0 stands for as many as the cluster has capacity for.
   bool reserves_cpus = true;    // It is false if the run's own pools hold all CPUs.
 };
 
 double total_amount_of(const std::string& resource);  // On the nodes that are alive.
+
+class StagePool;
 
 class BlockQueue {
  public:
@@ -40,7 +43,7 @@ class BlockQueue {
 
   std::size_t workers();  // Returns how many pieces can be processed at a time.
   // `others` counts the blocks that the stage holds besides those of the queue.
-  bool has_room(std::size_t others = 0);
+  bool has_capacity(std::size_t others = 0);
   std::size_t size() const { return tasks_.size(); }
   void push(Piece piece);
   Block pop();
@@ -48,7 +51,6 @@ class BlockQueue {
  private:
   using Clock = std::chrono::steady_clock;
   struct Launcher;
-  struct Pool;
   struct Task {
     Piece piece;
     troupe::detail::LineageRequest lineage;
@@ -57,19 +59,20 @@ class BlockQueue {
   };
 
   void await_oldest();
-  bool are_all_cpus_held() const;
+  bool relieve_stall();
   void run_unreserved();
+  void warn_once(const std::string& line);
   std::string describe(const Piece& piece) const;
 
   Placement placement_;
   ReportBuilder& report_builder_;
+  std::shared_ptr<StagePool> pool_;
   std::shared_ptr<Launcher> launcher_;
-  std::shared_ptr<Pool> pool_;
   std::deque<Task> tasks_;
-  std::size_t pushed_ = 0;
+  std::set<std::string> warnings_;
   std::size_t workers_ = 1;
   Clock::time_point counted_{};
-  bool has_stalled_ = false;
+  bool is_unreserved_ = false;
 };
 
 }  // namespace troupe::data

@@ -46,7 +46,7 @@ void SourceBlocks::note_damage(std::string problem) {
 }
 
 void SourceBlocks::fill() {
-  while (queue_.has_room(pending_.size() - queue_.size())) {
+  while (queue_.has_capacity(pending_.size() - queue_.size())) {
     std::optional<Sources::Next> next = sources_.next(queue_.workers());
     if (!next) break;
     std::string key = key_of(*next->file, next->number);

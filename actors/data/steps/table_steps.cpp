@@ -87,7 +87,7 @@ RowSet merge_records(const detail::RecordStep& step, const RowSet& rows,
       result.reject(item, error.what());
     }
   }
-  const RowSet input = rows.pick(sources);
+  RowSet input = rows.pick(sources);
   if (sources.empty()) return input;
   // A cast forgets the type of its field, and no column has an empty name.
   const Record settings = parse_json(step.settings);

@@ -9,10 +9,10 @@
 #include "actors/data/steps/fields.h"
 #include "actors/data/steps/open_piece.h"
 #include "actors/data/steps/partition.h"
+#include "actors/data/steps/shard_file.h"
 #include "actors/data/steps/slices.h"
 #include "actors/data/steps/table_steps.h"
 #include "actors/data/steps/text_work.h"
-#include "actors/data/write/shard_file.h"
 #include "actors/support/checked.h"
 
 namespace troupe::data {
@@ -193,13 +193,14 @@ class PieceTask {
       PythonWorker& python = pool_ != nullptr ? pool_->python : PythonWorker::shared();
       const PythonParts reply = python.exchange("run_step", request, parts, &step.code);
       done += reply.fields.at("consumed").get<std::size_t>();
+      request["continues"] = true;
       note_side_results(index, reply, rest);
       if (is_indivisible && reply.fields.contains("traceback")) {
         const Record& fields = reply.fields;
         Error error(ErrorKind::invalid_argument, fields["failures"][0][1].get<std::string>() + "\n" +
                                                      fields["traceback"].get<std::string>());
         if (!request.contains("is_internal")) error.exception = reply.parts.back().bytes;
-        throw_failure(std::move(error));
+        throw_failure(error);
       }
       RowSet output(plan_.settings.is_plain);
       if (!reply.fields.at("parts").empty()) {

@@ -10,9 +10,11 @@
 #include <fstream>
 #include <random>
 
+#include "actors/data/read/dataset_layout.h"
 #include "actors/data/read/s3_inputs.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
+#include "troupe/future.h"
 
 namespace troupe::data {
 namespace {
@@ -64,13 +66,15 @@ class LocalDirectory final : public OutputDirectory {
     fs::create_directories(path_, error);
     UniqueFd lock(error ? -1 : ::open(path_.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
     if (!lock) throw_failure(system_error(error ? error.value() : errno, "cannot create " + path_.string()));
-    if (::flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK)
-      throw_failure(Error(ErrorKind::already_exists, "another run is writing to " + path_.string()));
+    wait_for_lock(lock.get());
     // A writer that was killed in commit() leaves shards without the mark.
     Result<std::string> killed_prefix = read_file(staging_ / kPrefixFile);
     const bool was_killed = fs::exists(staging_ / kSuccessFile);
-    Result<std::string> mark = read_file_part(path_ / kSuccessFile, 0, kSuccessMark.size());
-    check_empty(path_, was_killed || (mark && *mark == kSuccessMark));
+    auto has_mark = [&](const char* name) {
+      Result<std::string> mark = read_file_part(path_ / name, 0, kSuccessMark.size());
+      return mark && *mark == kSuccessMark;
+    };
+    check_empty(path_, was_killed || has_mark(kSuccessFile) || has_mark(kIncompleteFile));
     lock_ = std::move(lock);
     if (was_killed) remove_shards(killed_prefix ? *killed_prefix : "part-");
     if (was_killed || !resumes) fs::remove_all(staging_, error);
@@ -89,14 +93,16 @@ class LocalDirectory final : public OutputDirectory {
       checked(replace_file(staging_ / kPrefixFile, shard_prefix_, {.mode = kSharedFileMode}));
       checked(replace_file(staging_ / kSuccessFile, kSuccessMark, {.mode = kSharedFileMode}));
       is_committing_ = true;
+      write_file(kIncompleteFile, kSuccessMark);
       fs::remove(path_ / kSuccessFile);
       for (const std::string& name : entries())
-        if (is_replaced(name)) fs::remove_all(path_ / name);
+        if (is_replaced(name) && name != kIncompleteFile) fs::remove_all(path_ / name);
       for (const StagedShard& shard : shards) {
         fs::create_directories((path_ / shard.name).parent_path());
         fs::rename(shard.file, path_ / shard.name);
       }
       fs::rename(staging_ / kSuccessFile, path_ / kSuccessFile);
+      fs::remove(path_ / kIncompleteFile);
       is_committing_ = keeps_staged_files_ = false;
       checked(sync_path(path_));
     } catch (const fs::filesystem_error& error) {
@@ -110,6 +116,21 @@ class LocalDirectory final : public OutputDirectory {
 
  private:
   static constexpr const char* kPrefixFile = "prefix";  // Of the shards that a commit moves.
+
+  // Runs that append, such as one for each rank, take turns.
+  void wait_for_lock(int directory) const {
+    using namespace std::chrono_literals;
+    const auto deadline = std::chrono::steady_clock::now() + (mode_ == OutputMode::append ? 1h : 0h);
+    for (bool is_first = true; ::flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+         is_first = false) {
+      if (std::chrono::steady_clock::now() >= deadline)
+        throw_failure(Error(ErrorKind::already_exists, "another run is writing to " + path_.string()));
+      if (is_first)
+        fmt::print(stderr, "data: waiting up to an hour for another run that writes to {}\n", path_.string());
+      Promise<void> never;
+      (void)never.future().wait_for(50ms);  // Unlike a sleep, it notices Ctrl-C in Python.
+    }
+  }
 
   void remove_shards(const std::string& prefix) const {
     std::vector<fs::path> shards;

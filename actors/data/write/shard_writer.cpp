@@ -49,7 +49,7 @@ Record ShardWriter::settings() const {
 }
 
 detail::RecordStep ShardWriter::begin() {
-  staging_ = directory_->begin(options_.mode, !options_.is_plain);
+  staging_ = directory_->begin(options_.mode, options_.resumes);
   // This fails now if pyarrow is missing.
   if (options_.format == "parquet") (void)PythonWorker::shared().exchange("unify_shards", settings());
   detail::RecordStep step{detail::RecordStepKind::write, "write", dump_json(settings())};

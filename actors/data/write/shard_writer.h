@@ -27,6 +27,7 @@ struct OutputOptions {
   Record placement = Record::object();  // Of the write step: its shard_size or shard_rows, if any.
   Record options = Record::object();    // For pyarrow's writer.
   std::vector<std::string> partition_columns = {};
+  bool resumes = false;  // Whether it keeps the shards that an interrupted run has staged.
 };
 
 class ShardWriter {

@@ -214,8 +214,9 @@ class DataRun {
 
 std::string write_dataset(nb::handle description, const std::string& directory, const std::string& output) {
   const Record json = data::parse_json(output);
-  data::OutputOptions options{json.at("format"),    json.at("extension"), json.at("mode"),          false,
-                              json.at("placement"), json.at("options"),   json.at("partition_cols")};
+  data::OutputOptions options{
+      json.at("format"),    json.at("extension"), json.at("mode"),           false,
+      json.at("placement"), json.at("options"),   json.at("partition_cols"), json.at("resumes")};
   RecordPipeline pipeline = shown_pipeline_of(description);
   return describe_history(
       run_engine([&] { return data::write_pipeline(std::move(pipeline), directory, std::move(options)); }));

@@ -6,7 +6,7 @@ import pickle
 from collections.abc import Mapping
 from typing import Any
 
-from .arrow_types import FIXED_TENSOR, array_layout, extension_of, np, pa
+from .arrow_types import FIXED_TENSOR, array_layout, extension_of, np, pa, pc
 from .columns import ABSENT, column_of, is_array, make_table, stacked_tensors, values_of, without_metadata
 from .messages import InputError, Package
 
@@ -20,7 +20,9 @@ def _objects(column: Any, field: Any) -> Any:
 def _numpy_column(column: Any, field: Any, is_writable: bool) -> Any:
     if extension_of(field.type) == FIXED_TENSOR and not column.null_count:
         return stacked_tensors(column, is_writable)
-    if "extension<" in str(field.type):
+    # NumPy would hold these integers as doubles, because of the nulls.
+    is_inexact = column.null_count and pa.types.is_integer(field.type) and any(abs(end or 0) > 2**53 for end in pc.min_max(column).as_py().values())
+    if is_inexact or "extension<" in str(field.type):
         return _objects(column, field)
     try:
         decoded = column.cast(field.type.value_type) if pa.types.is_dictionary(field.type) else column
@@ -56,7 +58,9 @@ def _pickled(values: Any) -> bytes:
 
 def _are_same(values: Any, others: Any) -> bool:
     try:
-        return bool(values.equals(others) if hasattr(values, "iloc") else type(values) is type(others) and _pickled(values) == _pickled(others))
+        if hasattr(values, "iloc"):  # equals() ignores the types of objects.
+            return bool(_pickled(list(values)) == _pickled(list(others)) if values.dtype == object else values.equals(others))
+        return type(values) is type(others) and _pickled(values) == _pickled(others)
     except Exception:  # A function can return values that cannot be pickled.
         return False
 
@@ -75,6 +79,8 @@ def result_column(name: str, values: Any, source: Any, batch_format: str, is_pla
         if _are_same(values, given):
             return field, column
     made_field, made = column_of(name, values, is_plain, field)
+    if batch_format == "numpy" and getattr(field.type, "tz", None) and made.type == pa.timestamp(field.type.unit):  # NumPy has no time zones.
+        return field, made.cast(field.type)
     return (field, made.view(field.type)) if shows_type and isinstance(made, pa.Array) and made.type == field.type else (made_field, made)
 
 

@@ -35,7 +35,7 @@ def take(table: Any, indices: Any) -> Any:
     def taken(column: Any) -> Any:
         try:
             return column.take(indices)
-        except pa.ArrowNotImplementedError:  # Arrow lacks this kernel for some types, such as views.
+        except (pa.ArrowNotImplementedError, pa.ArrowInvalid, pa.ArrowCapacityError):  # Arrow lacks it for views, and beyond 2 GiB.
             return pa.chunked_array([chunk for index in indices.to_pylist() for chunk in column.slice(index, 1).chunks], column.type)
 
     return pa.Table.from_arrays([taken(column) for column in table.columns], schema=table.schema)
@@ -60,6 +60,10 @@ def receive(description: Request, parts: Parts, is_plain: bool, columns: Sequenc
         rows = [rows[index] for index in indices]
         return rows if is_plain else as_table(rows, is_plain)
     return take(rows, pa.Array.from_buffers(pa.int64(), len(indices), [None, pa.py_buffer(indices)]))
+
+
+def receive_table(request: Request, parts: Parts) -> Any:
+    return as_table(receive(request["input"], parts, request["is_plain"], request.get("columns")), request["is_plain"])
 
 
 def serialize(table: Any) -> Any:
@@ -98,6 +102,6 @@ def send(pieces: Sequence[Rows], has_layout: bool, **fields: Any) -> PartsReply:
 
 def gather(request: Request, parts: Parts) -> PartsReply:
     """Replies with one part for each of the `counts`."""
-    table = as_table(receive(request["input"], parts, request["is_plain"], request.get("columns")), request["is_plain"])
+    table = receive_table(request, parts)
     ends = itertools.accumulate(request["counts"])
     return send([table.slice(end - count, count) for end, count in zip(ends, request["counts"], strict=True)], request["has_layout"])

@@ -222,7 +222,8 @@ def column_of(name: str, values: Any, is_plain: bool, hint: Any = None) -> tuple
         values = [None if is_missing else value for value, is_missing in zip(values, values.isna(), strict=True)]
     elif is_array(values) and (values := to_ndarray(values)).dtype.kind != "O" and (values.ndim == 1 or values.size > 0):
         with contextlib.suppress(*conversion_errors()):  # Arrow has no complex numbers.
-            column = pa.array(values) if values.ndim == 1 else tensors_of(values)
+            # Arrow would end a string at its first zero.
+            column = pa.array(values.tolist() if values.dtype.kind in "SU" else values) if values.ndim == 1 else tensors_of(values)
             return pa.field(name, column.type, metadata={FROM_FUNCTION: b"true"} if is_plain and values.ndim > 1 else None), column
     return _infer(name, list(values), is_plain, hint if is_plain else None)
 

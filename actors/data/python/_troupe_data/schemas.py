@@ -99,6 +99,18 @@ def with_common_schema(schemas: Sequence[Any], is_plain: bool, irregular: Any, c
             unfit.add(error.args[0])
 
 
+def _with_wide_indices(table: Any) -> Any:
+    """The chunks of a column can together have more categories than its indices can count."""
+    for number, field in enumerate(table.schema):
+        if pa.types.is_dictionary(field.type) and field.type.bit_width < 32:
+            try:
+                table.column(number).unify_dictionaries()
+            except pa.ArrowInvalid:
+                wide = field.with_type(pa.dictionary(pa.int32(), field.type.value_type, field.type.ordered))
+                table = table.set_column(number, wide, table.column(number).cast(wide.type))
+    return table
+
+
 def concatenate(tables: Sequence[Any], is_plain: bool) -> Any:
     tables = [table for table in tables if len(table)] or tables[:1]
     if len(tables) == 1:
@@ -106,10 +118,10 @@ def concatenate(tables: Sequence[Any], is_plain: bool) -> Any:
     if not any(table.num_columns for table in tables):
         return make_table([], sum(map(len, tables)))
     if all(table.schema.equals(tables[0].schema, check_metadata=True) for table in tables):
-        return pa.concat_tables(tables)
+        return _with_wide_indices(pa.concat_tables(tables))
     schemas, irregular = [table.schema for table in tables], arrow_types.irregular_type(is_plain)
     conformed = with_common_schema(schemas, is_plain, irregular, lambda schema: [conform(table, schema, is_plain) for table in tables])
-    return pa.concat_tables(conformed)
+    return _with_wide_indices(pa.concat_tables(conformed))
 
 
 def with_columns(table: Any, columns: Sequence[tuple[Any, Any]]) -> Any:

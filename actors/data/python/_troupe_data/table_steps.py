@@ -1,19 +1,16 @@
 """The parts of the built-in steps that need pyarrow's kernels. actors/data/steps/table_steps.h describes their use."""
 
+import contextlib
 import decimal
 import json
 from typing import Any
 
 from . import c_data
 from .arrow_types import NULL_IS_ABSENT, array_layout, extension_of, is_list, pa, pc
-from .blocks import as_table, receive, send
+from .blocks import receive_table, send
 from .columns import conversion_errors, has_mark, make_table, records_of, table_of
 from .messages import InputError, Parts, PartsReply, Request, dump_records, parse_lines
 from .schemas import find_column, with_columns
-
-
-def _table(request: Request, parts: Parts) -> Any:
-    return as_table(receive(request["input"], parts, request["is_plain"], request.get("columns")), request["is_plain"])
 
 
 def _without_struct_nulls(value: Any, value_type: Any, is_in_tool: bool) -> Any:
@@ -25,7 +22,7 @@ def _without_struct_nulls(value: Any, value_type: Any, is_in_tool: bool) -> Any:
 
 
 def to_lines(request: Request, parts: Parts) -> PartsReply:
-    table = _table(request, parts)
+    table = receive_table(request, parts)
     records = records_of(table, True)
     for field in table.schema if request["is_for_templates"] else ():
         if field.name == "tools" or "arguments: " in str(field.type):
@@ -46,7 +43,7 @@ def _as_lists(field: Any) -> Any:
 
 def merge(request: Request, parts: Parts) -> PartsReply:
     """Replaces the columns that a step has seen by the records that it has made of them. `sources` says where a field is from."""
-    table = _table(request, parts)
+    table = receive_table(request, parts)
     records = parse_lines(bytes(next(parts)).splitlines())
     names = {name for record in records for name in record}
     found = {name: find_column(table.slice(0, 0), request["sources"].get(name, name)) for name in names}
@@ -56,7 +53,7 @@ def merge(request: Request, parts: Parts) -> PartsReply:
 
 
 def add_columns(request: Request, parts: Parts) -> PartsReply:
-    table = _table(request, parts)
+    table = receive_table(request, parts)
     added = c_data.rebuild(request["layout"], next(parts))
     try:
         added.validate(full=True)
@@ -67,7 +64,7 @@ def add_columns(request: Request, parts: Parts) -> PartsReply:
 
 def arrange_columns(request: Request, parts: Parts) -> PartsReply:
     """`names` has the new and the old name of each column of the result. There is no result if a record lacks a `required` field."""
-    table = _table(request, parts)
+    table = receive_table(request, parts)
     if any(has_mark(table.schema.field(name), NULL_IS_ABSENT) for name in request["required"]):
         return {"parts": []}, []
     return send([make_table([(table.schema.field(old).with_name(new), table[old]) for new, old in request["names"]], len(table))], True)
@@ -90,7 +87,7 @@ def satisfy(request: Request, parts: Parts) -> PartsReply:
     """Replies with a byte for each row, if the field has a type whose values compare differently from their JSON."""
     condition = request["condition"]
     path = condition["field"]
-    if not (found := find_column(_table(request, parts), path)):
+    if not (found := find_column(receive_table(request, parts), path)):
         return {}, []
     field, column = found
     kinds = (pa.types.is_temporal, pa.types.is_decimal, pa.types.is_float16, pa.types.is_float32)
@@ -104,7 +101,8 @@ def satisfy(request: Request, parts: Parts) -> PartsReply:
     def is_listed(key: str) -> Any:
         listed = pa.repeat(False, len(column))
         for value in condition[key]:
-            listed = pc.or_(listed, column.is_null() if value is None else compared(pc.equal, value))
+            with contextlib.suppress(InputError):  # A value of another type equals none.
+                listed = pc.or_(listed, column.is_null() if value is None else compared(pc.equal, value))
         return listed
 
     passes = pc.and_not(is_listed("one_of"), is_listed("none_of")) if condition["one_of"] else pc.invert(is_listed("none_of"))
@@ -123,7 +121,7 @@ def sortable(column: Any) -> Any:
 
 def order(request: Request, parts: Parts) -> PartsReply:
     """Replies with the indices of a stable sort, unless the keys are plain values of differing types."""
-    table = _table(request, parts)
+    table = receive_table(request, parts)
     keys: dict[str, Any] = {}
     for path in request["fields"]:
         if not (found := find_column(table, path)):

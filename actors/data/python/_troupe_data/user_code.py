@@ -16,7 +16,7 @@ from typing import Any
 
 from .fingerprint import is_installed, source_directory, sources_of
 from .messages import InputError, Request
-from .opened_files import MAX_FILES, OpenedFiles
+from .opened_files import MAX_FILES, OpenedFiles, State, state_of
 
 Function = Callable[..., Any]
 MAX_SENT_FUNCTIONS = 16
@@ -25,6 +25,7 @@ opened_files: dict[str, OpenedFiles] = collections.defaultdict(OpenedFiles)  # B
 loaded_functions: dict[str, Function] = {}
 sent_functions: dict[str, Function] = {}
 loaded_sources: dict[str, str] = {}  # The hash of each file.
+module_states: dict[str, State] = {}  # The files that the functions of troupe.data have imported.
 checked_modules = set(sys.modules)
 
 
@@ -95,20 +96,23 @@ def function_of(step: Request) -> Function:
     return loaded_functions[key]
 
 
-def unknown_modules(step: Request) -> Iterator[str]:
-    """Yields warnings about the modules that were imported in ways that the fingerprint cannot follow."""
+def new_modules() -> Iterator[str]:
+    """Yields the files of the project's modules that were imported in ways that a fingerprint cannot follow."""
     for name in set(sys.modules) - checked_modules:
         checked_modules.add(name)
         module = sys.modules.get(name)
         file = vars(module).get("__file__") if type(module) is types.ModuleType and not name.startswith("_") else None
         if isinstance(file, str) and file not in loaded_sources and not is_installed(Path(file)):
-            yield f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on"
+            yield file
 
 
 def dependencies_of(step: Request) -> dict[str, Any]:
     """Returns the part of a reply that tells the cache what the step has used."""
     opened = opened_files[step.get("id") or step["directory"]]
-    warnings = [] if "id" in step else list(unknown_modules(step))
-    if opened.untracked and "id" not in step:
+    if "id" in step:
+        module_states.update({file: state_of(file) for file in (new_modules() if step["is_cached"] else ())})
+        return {"warnings": [], "opened_files": [[path, *state] for path, state in (opened.states | module_states).items()]}
+    warnings = [f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on" for file in new_modules()]
+    if opened.untracked:
         warnings.append(f"data: {step['target']} reads more than {MAX_FILES} files; the cache notices changes of the others only if they are listed in depends_on")
     return {"warnings": warnings, "opened_files": [[path, *state] for path, state in opened.states.items()]}

@@ -9,8 +9,8 @@ from collections.abc import Awaitable, Iterator, Mapping
 from typing import Any
 
 from .batches import columns_of_batch, result_column, table_of_batch, to_batch
-from .blocks import Rows, as_records, as_table, join, receive, send, take
-from .columns import ABSENT, is_array, make_table, to_columns, to_records
+from .blocks import Rows, as_records, as_table, join, open_table, receive, send, serialize, take
+from .columns import ABSENT, is_array, make_table, to_columns, to_ndarray, to_records
 from .messages import InputError, Parts, PartsReply, Record, Request, describe_error, dump_records, printable
 from .schemas import with_columns
 from .user_code import dependencies_of, function_of, user_traceback, watching
@@ -18,6 +18,8 @@ from .user_code import dependencies_of, function_of, user_traceback, watching
 MAX_CONCURRENT_CALLS = 16
 ROWS_AT_ONCE = 256
 MAX_SHOWN_BYTES = 1 << 16  # Of an array or a file in a row that is set aside.
+
+suspended_generators: dict[str, Iterator[Any]] = {}  # By the ID of a step, whose next request continues with the same batch.
 
 
 @functools.cache
@@ -83,6 +85,7 @@ class _Run:
         self._is_plain: bool = step["is_plain"]
         self._function = function_of(step)
         self._size = 0
+        self._owned: Rows = None
         self.consumed = self.filtered = 0
         self.outputs: list[Rows] = []
         self.sources: list[int] = []  # For each row of the outputs, the row that it comes from.
@@ -108,7 +111,8 @@ class _Run:
     def _as_record(self, value: Any) -> Record:
         if not isinstance(value, Mapping):
             raise InputError(f"{self._name} must give a dict for each record, got {type(value).__name__}")
-        return dict(value)
+        # The function may fill the same array again.
+        return {name: to_ndarray(item).copy() if type(item).__name__ in ("ndarray", "Tensor") and item.ndim else item for name, item in value.items()}
 
     def _records_from(self, record: Record, result: Any) -> list[Record]:
         if self._step["role"] == "filter":
@@ -192,30 +196,47 @@ class _Run:
         self.sources += range(start, start + len(rows)) if len(output) == len(rows) else [start] * len(output)
         self._size += sum(map(len, output)) if isinstance(output, list) else output.nbytes
 
-    def _call_on_batch(self, start: int, count: int) -> None:
+    def _own_last_output(self) -> None:
+        """A table shares the memory of the arrays that a function has returned, which it may fill again."""
+        if self.outputs and self.outputs[-1] is not self._owned and not isinstance(self.outputs[-1], list):
+            self.outputs[-1] = self._owned = open_table(serialize(self.outputs[-1]))
+
+    def _call_on_batch(self, start: int, count: int) -> bool:
+        """Returns False if the function's generator has more to give."""
         rows, batch_format = self._rows[start : start + count], self._step["batch_format"]
-        is_lines = isinstance(rows, list) and batch_format == "lists"
-        batch = to_columns(as_records(rows, True), None) if is_lines else to_batch(as_table(rows, self._is_plain), batch_format, not self._step.get("is_zero_copy"))
-        try:
-            if _is_pending(result := self._function(batch)):
-                result = event_loop().run_until_complete(_finished(result))
-            results = list(result) if isinstance(result, Iterator) and not self._is_plain else [result]
-        except Exception as error:
-            if count == 1 or not self._step["allows_failures"]:
-                return self._fail(start, error)
-            results = None  # The halves run after this block, which would keep the memory of the failed call.
-        if results is None:
-            self._call_on_batch(start, count // 2)
-            self._call_on_batch(start + count // 2, count - count // 2)
-        for result in results or ():
-            self._add_batch(result, rows, start)
-        return None
+        earlier = suspended_generators.pop(self._step.get("id", ""), None)
+        if (results := earlier if self._step.get("continues") else None) is None:
+            is_lines = isinstance(rows, list) and batch_format == "lists"
+            batch = to_columns(as_records(rows, True), None) if is_lines else to_batch(as_table(rows, self._is_plain), batch_format, not self._step.get("is_zero_copy"))
+        outputs, sources = len(self.outputs), len(self.sources)
+        while True:
+            self._own_last_output()
+            try:
+                if results is None and _is_pending(result := self._function(batch)):
+                    result = event_loop().run_until_complete(_finished(result))
+                if results is None and isinstance(result, Iterator) and not self._is_plain:
+                    results = result
+                result = result if results is None else next(results, ABSENT)
+            except Exception as error:
+                del self.outputs[outputs:], self.sources[sources:]
+                if count == 1 or not self._step["allows_failures"]:
+                    self._fail(start, error)
+                    return True
+                break  # The halves run after this block, which would keep the memory of the failed call.
+            if result is not ABSENT:
+                self._add_batch(result, rows, start)
+            if result is ABSENT or results is None:
+                return True
+            # If the batch could still be halved, none of its results may leave.
+            if self.is_over and not self._step["allows_failures"]:
+                suspended_generators[self._step["id"]] = results
+                return False
+        return self._call_on_batch(start, count // 2) and self._call_on_batch(start + count // 2, count - count // 2)
 
     def run_on_batches(self) -> None:
         while self.consumed < len(self._rows) and not self.is_over:
             count = min(self._step.get("batch_size") or len(self._rows), len(self._rows) - self.consumed)
-            self._call_on_batch(self.consumed, count)
-            self.consumed += count
+            self.consumed += count if self._call_on_batch(self.consumed, count) else 0
 
 
 def run_step(step: Request, parts: Parts) -> PartsReply:

@@ -115,7 +115,7 @@ class Description:
             print(f"data: set aside {report['bad_rows']} rows. The first is {report['example']}", file=sys.stderr)
         total = sum(step[3] for step in report["steps"]) or 1
         lines = [f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})" for name, before, after, seconds in report["steps"]]
-        slowest = max(report["steps"], key=lambda step: step[3])[0]
+        slowest = max(report["steps"], key=lambda step: float(step[3]))[0]
         return "\n".join([*lines, f"The run took {time.monotonic() - self._began:.2f} s. The slowest step is {slowest}."])
 
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
+import os
 import pickle
+import re
 import secrets
 import sys
 import types
@@ -30,6 +32,8 @@ class _Pickler(cloudpickle.CloudPickler):  # type: ignore[misc]
     """Leaves out what differs between equal runs. The result is never unpickled."""
 
     def persistent_id(self, value: Any) -> Any:
+        if type(value) is str and value in os.environ:  # A function probably reads this variable.
+            return [value.encode(errors="replace"), os.environ[value].encode(errors="replace")]
         if type(value) in (set, frozenset):
             return sorted(map(_digest_of, value))
         if type(value) is ObjectRef:
@@ -54,14 +58,15 @@ def _digest_of(value: Any) -> str:
 
 
 def _project_sources() -> list[bytes]:
-    """A function of a module is pickled by its name, so all modules of the project count."""
+    """A function of a module is pickled by its name, so all modules of the project count, with the variables that they name."""
     modules = (module for name, module in list(sys.modules.items()) if type(module) is types.ModuleType and name.partition(".")[0] not in ("troupe", "_troupe_data"))
     files = {vars(module).get("__file__") for module in modules if module is not sys.modules.get("__main__")}
     sources = []
     for file in sorted(Path(file) for file in files if isinstance(file, str)):
         with contextlib.suppress(OSError):
             sources += [] if is_installed(file) else [file.read_bytes()]
-    return sources
+    quoted = {name for source in sources if b"\0" not in source for name in re.findall(rb"""["'](\w+)["']""", source)}
+    return sources + [name + b"=" + os.environb[name] for name in sorted(quoted & os.environb.keys())]
 
 
 def fingerprint(function: object) -> str:

@@ -7,6 +7,7 @@ import json
 import os
 import sys
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from .. import _native
@@ -35,9 +36,12 @@ def write(plan: Plan, context: DataContext, path: str | os.PathLike[str], file_f
     connect()
     directory, mode = place_of(path), SaveMode(options.pop("mode", "append"))
     sizes = {name: check_count(name, rows) for name in ("max_rows_per_file", "min_rows_per_file", "num_rows_per_file") if (rows := options.pop(name, None)) is not None}
+    resumes = bool(options.pop("resume", True))
     partition_cols = options.pop("partition_cols", None) or [] if file_format == "parquet" else []
     refuse(f"write_{file_format.removesuffix('l')}", {name: value for name, value in options.items() if name not in ("try_create_dir", "concurrency")})
     if entries := _native.output_entries(directory):
+        if "_INCOMPLETE" in entries and mode in (SaveMode.IGNORE, SaveMode.ERROR):
+            raise ValueError(f'{directory} has a part of the files of a write that has not finished; repeat it with mode="overwrite" or mode="append"')
         if mode is SaveMode.IGNORE:
             print(f"data: {directory} is not empty, so nothing is written", file=sys.stderr)
             return ""
@@ -46,9 +50,11 @@ def write(plan: Plan, context: DataContext, path: str | os.PathLike[str], file_f
         if mode is SaveMode.APPEND:
             print(f'data: adding to the files in {directory}; to replace them, pass mode="overwrite"', file=sys.stderr)
     output = {
-        "format": file_format, "extension": file_format.removesuffix("l"), "mode": CONSTANTS.get(mode.value, CONSTANTS["error"]), "options": writer_options,
+        "format": file_format, "extension": file_format.removesuffix("l"), "mode": CONSTANTS.get(mode.value, CONSTANTS["error"]), "options": writer_options, "resumes": resumes,
         "placement": {"shard_rows": next(iter(sizes.values()))} if sizes else {}, "partition_cols": [partition_cols] if isinstance(partition_cols, str) else partition_cols,
     }
+    if context.bad_records_path:
+        Path(context.bad_records_path).write_bytes(b"")
     description, history = Description(plan, context, True), None
     try:
         history = _native.write_dataset(description, directory, json.dumps(output))

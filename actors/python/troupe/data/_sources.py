@@ -6,6 +6,7 @@ must see the files. Their options are `include_paths`, `partitioning`, `file_ext
 from __future__ import annotations
 
 import builtins
+import contextlib
 import copy
 import dataclasses
 import functools
@@ -80,14 +81,25 @@ def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str
     csv.write_csv(table, text)
     content, options, given = text.getvalue(), copy.copy(options or csv.ConvertOptions()), dict(options.column_types if options else {})
     strings = {name: table.field(name).type for name in table.column_names if name in kept}
-    problem = None
-    for types in (inferred, {name: pa.float64() if kind == pa.int64() else kind for name, kind in inferred.items()}):
-        options.column_types = {**types, **strings, **given}
+
+    def read(types: Mapping[str, Any], columns: Sequence[str]) -> Any:
+        options.column_types, options.include_columns = {**types, **strings, **given}, columns
+        return csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
+
+    def widened(name: str) -> Any:
         try:
-            return csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
-        except pa.ArrowInvalid as error:
-            problem = error
-    raise InputError(f"{problem}; the types follow the first rows of the columns {table.column_names}, so set them with convert_options=pyarrow.csv.ConvertOptions(column_types=...)")
+            return read(inferred, [name]).field(0).type
+        except pa.ArrowInvalid:
+            return pa.float64()
+
+    included = list(options.include_columns)
+    with contextlib.suppress(pa.ArrowInvalid):
+        return read(inferred, included)
+    try:
+        return read({name: widened(name) if kind == pa.int64() and name in table.column_names else kind for name, kind in inferred.items()}, included)
+    except pa.ArrowInvalid as error:
+        raise InputError(f"{error}; the types follow the first rows of the columns {table.column_names}, so set them with "
+                         "convert_options=pyarrow.csv.ConvertOptions(column_types=...)") from error
 
 
 def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = None, convert_options: Any = None, **options: Any) -> Dataset:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import itertools
 from collections.abc import Callable, Sequence
@@ -15,6 +16,14 @@ from _troupe_data.table_steps import sortable
 
 from ._tables import group_starts, require_columns
 
+_WIDE_INTEGER = pa.decimal128(38, 0)
+
+
+def _as_key(column: Any) -> Any:
+    """Arrow's groups tell -0.0 from 0.0, but its sort does not."""
+    column = sortable(column)
+    return pc.add(column, pa.scalar(0, column.type)) if pa.types.is_floating(column.type) else column
+
 
 class _Groups:
     """Reduces columns within the groups of a table, which keep the order of their first rows."""
@@ -22,7 +31,7 @@ class _Groups:
     def __init__(self, keys: Sequence[str], table: Any) -> None:
         require_columns(table, keys)
         self.table = table
-        self._keys = {f"key {index}": sortable(table[key]) for index, key in enumerate(keys)} or {"key": pa.repeat(0, len(table))}
+        self._keys = {f"key {index}": _as_key(table[key]) for index, key in enumerate(keys)} or {"key": pa.repeat(0, len(table))}
         self._names = keys
 
     def _grouped(self, more: dict[str, Any], aggregations: list[Any]) -> Any:
@@ -101,6 +110,16 @@ class Count(_BuiltIn):
 
 class Sum(_BuiltIn):
     kernel = "sum"
+
+    def _values(self, groups: _Groups, column: Any) -> list[Any]:
+        """A sum of 64 bits could wrap around."""
+        return super()._values(groups, column.cast(_WIDE_INTEGER) if pa.types.is_integer(column.type) and column.type.bit_width == 64 else column)
+
+    def _result(self, groups: _Groups, partials: list[Any]) -> Any:
+        total = super()._result(groups, partials)
+        with contextlib.suppress(pa.ArrowInvalid):
+            return total.cast(pa.int64()) if total.type == _WIDE_INTEGER else total
+        return total
 
 
 class Min(_BuiltIn):

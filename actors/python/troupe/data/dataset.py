@@ -92,7 +92,7 @@ class Dataset(DataIterator):
         Without `batch_size`, a batch is a block of a few MiB. With `zero_copy_batch`, its arrays are read-only."""
         if batch_size is None and options.get("num_gpus"):
             raise ValueError("map_batches() with num_gpus requires a batch_size that fits the GPU's memory")
-        size = {} if batch_size is None else {"batch_size": check_count("batch_size", AUTOMATIC_BATCH_SIZE if isinstance(batch_size, str) else batch_size)}
+        size: dict[str, Any] = {} if batch_size is None else {"batch_size": check_count("batch_size", AUTOMATIC_BATCH_SIZE if isinstance(batch_size, str) else batch_size)}
         return self._then(function_step("map_batches", fn, options, batch_format=check_batch_format(batch_format), is_zero_copy=zero_copy_batch, **size))
 
     def add_column(self, col: str, fn: Callable[[Any], Any], *, batch_format: str | None = "pandas", **options: Any) -> Dataset:
@@ -288,7 +288,7 @@ class Dataset(DataIterator):
     def write_parquet(self, path: Path, **options: Any) -> None:
         """Each task writes its own files, which appear together when all are done. An interrupted run continues from its finished files.
 
-        The options are `mode` (append, overwrite, ignore or error), `partition_cols`, `min_rows_per_file`, `max_rows_per_file`,
+        The options are `resume` (False starts over), `mode` (append, overwrite, ignore or error), `partition_cols`, `min_rows_per_file`, `max_rows_per_file`,
         `row_group_size`, and those of pyarrow.parquet.ParquetWriter, such as `compression`."""
         names = {*inspect.signature(parquet.ParquetWriter).parameters, "row_group_size"} - {"where", "schema", "filesystem", "options"}
         self._write(path, "parquet", options, {name: options.pop(name) for name in sorted(names & options.keys())})

@@ -6,6 +6,7 @@ import abc
 import collections
 import functools
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 ROWS_AT_ONCE = 1024
+QUIET_WAIT_SECONDS, EPOCH_TIMEOUT_SECONDS = 30, 3600
 
 
 class _Repeatable(Generic[T]):
@@ -170,23 +172,27 @@ class _Dealer:
 
     def __init__(self, dataset: Dataset, count: int, is_equal: bool) -> None:
         self._dataset, self._count, self._is_equal = dataset, count, is_equal
-        self._epochs: dict[int, _Epoch] = {}
-        self._epoch_of = [0] * count
+        self._epoch = _Epoch(dataset._selections(), count, is_equal)
+        self._loops = [0] * count  # How many each rank has begun.
+        self._number = 1
 
-    def begin(self, rank: int) -> int:
-        if earlier := self._epochs.get(self._epoch_of[rank]):
-            del earlier.queues[rank]
-            if not earlier.queues:
-                del self._epochs[self._epoch_of[rank]]
-        number = self._epoch_of[rank] = self._epoch_of[rank] + 1
-        if number not in self._epochs:
-            self._epochs[number] = _Epoch(self._dataset._selections(), self._count, self._is_equal)
-        return number
+    def join(self, rank: int) -> int:
+        """Ends the rank's part in an earlier epoch, and returns the number of its next one."""
+        if 0 < self._loops[rank] == self._number:
+            del self._epoch.queues[rank]
+        self._loops[rank] = min(self._loops[rank], self._number) + 1
+        if min(self._loops) > self._number:
+            self._epoch, self._number = _Epoch(self._dataset._selections(), self._count, self._is_equal), self._number + 1
+        return self._loops[rank]
 
-    def next(self, rank: int, epoch: int) -> Selection | None:
-        if epoch != self._epoch_of[rank]:
+    def absent_from(self, number: int) -> list[int]:
+        """The first epoch begins at once, and each later one when all ranks have joined it."""
+        return [rank for rank, loops in enumerate(self._loops) if loops < number and number > self._number]
+
+    def next(self, rank: int, number: int) -> Selection | None:
+        if number != self._loops[rank]:
             raise RuntimeError(f"another loop over split {rank} has begun, and only one can run at a time")
-        return self._epochs[epoch].next(rank)
+        return self._epoch.next(rank)
 
     def stats(self) -> str:
         return self._dataset.stats()
@@ -200,7 +206,15 @@ class _SplitIterator(DataIterator):
         return self._dataset
 
     def _selections(self) -> Iterator[Selection]:
-        epoch = self._dealer.begin.remote(self._rank).get()
+        epoch, began, has_announced = self._dealer.join.remote(self._rank).get(), time.monotonic(), False
+        while absent := self._dealer.absent_from.remote(epoch).get():
+            waited, reason = time.monotonic() - began, f"loop {epoch} over split {self._rank} waits for the splits {absent}, which must be looped over equally often"
+            if waited > EPOCH_TIMEOUT_SECONDS:
+                raise TimeoutError(reason)
+            if waited > QUIET_WAIT_SECONDS and not has_announced:
+                has_announced = True
+                print(f"data: {reason}", file=sys.stderr, flush=True)
+            time.sleep(min(0.001 + waited / 10, 0.2))
         coming = self._dealer.next.remote(self._rank, epoch)
         while (selection := coming.get()) is not None:
             coming = self._dealer.next.remote(self._rank, epoch)

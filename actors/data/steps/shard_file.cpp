@@ -1,4 +1,4 @@
-#include "actors/data/write/shard_file.h"
+#include "actors/data/steps/shard_file.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
