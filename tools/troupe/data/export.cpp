@@ -7,7 +7,7 @@
 #include "actors/data/base/interruption.h"
 #include "actors/data/bridge/python_files.h"
 #include "actors/data/read/record_json.h"
-#include "actors/data/write/shard_file.h"
+#include "actors/data/steps/shard_file.h"
 #include "actors/data/write/shard_writer.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
