@@ -10,6 +10,7 @@
 #include "actors/jobs/job_options.h"
 #include "actors/jobs/sbatch.h"
 #include "actors/support/settings/section.h"
+#include "core/text/strings.h"
 
 namespace troupe::jobs {
 namespace {
@@ -122,7 +123,7 @@ JobRequest read_request(const Section& all, const fs::path& path) {
 }  // namespace
 
 bool is_job_file(const std::string& path) {
-  std::string end = fs::path(path).extension().string();
+  std::string end = text::lowercase(fs::path(path).extension().string());
   return end == ".yaml" || end == ".yml";
 }
 

@@ -57,6 +57,10 @@ class Environment(SharedClusterCase):
         self.write("activate", "export INSIDE=yes\n")
         self.assertEqual(self.output(self.write("job.yaml", "command: |\n  source ./activate\n  echo $INSIDE\n")), b"yes\n")
 
+    def test_the_extension_of_a_job_file_can_have_any_case(self):
+        for name in ("job.YAML", "job.Yml"):
+            self.assertEqual(self.output(self.write(name, "command: echo $WORD\nenv: {WORD: read}\n")), b"read\n")
+
     def test_numbers_without_units_are_refused(self):
         for key, number in (("time", "30"), ("time_limit", "30"), ("memory", "16")):
             file = self.write("job.yaml", f"command: 'true'\n{key}: {number}\n")
