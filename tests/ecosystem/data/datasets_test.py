@@ -3,11 +3,14 @@
 import gzip
 import hashlib
 import http.server
+import itertools
 import json
 import os
 import random
+import shutil
 import threading
 import urllib.parse
+from pathlib import Path
 
 from data.fine_tuning_test import DataCase
 
@@ -16,6 +19,13 @@ WORDS = [["train", "training"], ["validation", "valid", "dev", "val"], ["test", 
 PATTERNS = ["{}", "{}1", "my-{}.v2", "{}/part-0", "en/{}_0", "2024_{}/a", "{}/{}-7", "data/{}-00000-of-00001"]
 STRAY_FILES = ["download.log", "stats.json", "convert.py", "notes.txt", "LICENSE", "config.json", ".cache/train.jsonl", "__MACOSX/train.jsonl", "extra.csv"]
 STRAY_STEMS = ["data", "contest", "train_test", "extra/more", "trainer", "test/train"]
+READER = """
+import json, pathlib, troupe
+
+datasets = [troupe.data.read_hub("acme/news"), troupe.data.read_hub("acme/news", split="test", revision="v1")]
+datasets += [troupe.data.read_parquet(f"hf://datasets/acme/news/data/{name}") for name in ("train-*", "train-00002-of-00007.parquet")]
+pathlib.Path("texts.json").write_text(json.dumps([[row["text"] for row in dataset.take_all()] for dataset in datasets]))
+"""
 
 
 def generate_layout(seed):
@@ -55,6 +65,7 @@ class DatasetsCase(DataCase):
         run = self.start("troupe", "data", "prepare", "pipeline.yaml", "--json")
         if run.wait(self.timeout) != 0:
             return run.output()
+        self.messages = run.output()
         results = [json.loads(line) for line in run.output().splitlines() if line.startswith("{")]
         shards = {result["split"]: (self.work / result["directory"] / "part-00000.jsonl").read_text() for result in results}
         return {split: sorted(json.loads(line)["text"] for line in lines.splitlines()) for split, lines in shards.items()}
@@ -104,18 +115,28 @@ class Hub(DatasetsCase):
     COMMIT = "a" * 40
 
     def start_hub(self, name, directory):
-        """Serves a directory as a dataset, and returns the list of the files that are downloaded."""
-        files = {str(path.relative_to(directory)): path.read_bytes() for path in directory.rglob("*") if path.is_file()}
-        listing = json.dumps({"id": name, "sha": self.COMMIT, "siblings": [{"rfilename": file, "size": len(content)} for file, content in files.items()]})
+        """Serves a directory as a dataset, and returns the list of the files that are downloaded.
+
+        As on the Hub, the dataset's information has only some of the files, and the tree comes in pages."""
+        files = {str(path.relative_to(directory)): path.read_bytes() for path in sorted(directory.rglob("*")) if path.is_file()}
+        information = json.dumps({"id": name, "sha": self.COMMIT, "siblings": [{"rfilename": file, "size": len(files[file])} for file in list(files)[:2]]})
+        tree = [{"type": "directory", "path": str(path.relative_to(directory)), "oid": "0" * 40} for path in directory.rglob("*") if path.is_dir()]
+        tree += [{"type": "file", "path": file, "size": len(content), "oid": hashlib.sha1(content).hexdigest()} for file, content in files.items()]
+        pages = [f"/api/datasets/{name}/tree/{self.COMMIT}", *(f"/pages/{at}" for at in range(3, len(tree), 3))]
         routes = {f"/datasets/{name}/resolve/{self.COMMIT}/{file}": content for file, content in files.items()}
-        routes |= {f"/api/datasets/{name}{ending}": listing.encode() for ending in ("", "/revision/v1")}
-        downloads, commit = [], self.COMMIT
+        routes |= {f"/api/datasets/{name}{ending}": information.encode() for ending in ("", "/revision/v1", "/revision/main")}
+        routes |= {page: json.dumps(tree[3 * at : 3 * at + 3]).encode() for at, page in enumerate(pages)}
+        downloads, commit, next_pages = [], self.COMMIT, dict(itertools.pairwise(pages))
+        self.last_page, self.statuses = pages[-1], {}
+        statuses = self.statuses
 
         class Handler(http.server.BaseHTTPRequestHandler):
             def do_HEAD(self):
                 path = urllib.parse.unquote(urllib.parse.urlsplit(self.path).path)
                 content = routes.get(path, b"")
-                self.send_response(200 if path in routes else 404)
+                self.send_response(statuses.get(path, 200 if path in routes else 404))
+                if path in next_pages:
+                    self.send_header("Link", f'<http://{self.headers["Host"]}{next_pages[path]}>; rel="next"')
                 for header in (("Content-Length", len(content)), ("ETag", f'"{hashlib.sha1(content).hexdigest()}"'), ("X-Repo-Commit", commit)):
                     self.send_header(*header)
                 self.end_headers()
@@ -130,8 +151,8 @@ class Hub(DatasetsCase):
 
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
         threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
+        self.stop_hub = lambda: (server.shutdown(), server.server_close())
+        self.addCleanup(self.stop_hub)
         self.env = {key: value for key, value in self.env.items() if not key.startswith("HF_")}
         self.env |= {"HF_ENDPOINT": f"http://127.0.0.1:{server.server_port}", "HF_HOME": str(self.directory / "hub"), "NO_PROXY": "127.0.0.1"}
         return downloads
@@ -147,3 +168,58 @@ class Hub(DatasetsCase):
         self.assertEqual(self.texts_by_split(input="hf://datasets/acme/news@v1", config="en"), {name: [f"en/{name}.parquet"] for name in ("train", "test")})
         self.assertEqual(downloads, ["README.md", "en/test.parquet", "en/train.parquet"])
         self.assertRegex(self.texts_by_split(input="acme/olds"), "no input files found at acme/olds, and cannot list the dataset")
+
+    def serve_shards(self):
+        names = [f"data/train-{at:05}-of-00007.parquet" for at in range(7)]
+        for name in (*names, "data/test-00000-of-00001.parquet"):
+            self.write_file("served", name)
+        return names, self.start_hub("acme/news", self.work / "served")
+
+    def test_all_pages_of_the_tree_are_read_or_the_run_fails(self):
+        names, _ = self.serve_shards()
+        self.statuses[self.last_page] = 400
+        self.assertIn("cannot list the dataset acme/news", self.texts_by_split(input="acme/news"))
+        self.statuses.clear()
+        self.assertEqual(self.texts_by_split(input="acme/news", split="train"), {"train": names})
+
+    def test_a_cached_dataset_is_read_without_the_hub(self):
+        names, downloads = self.serve_shards()
+        self.assertEqual(self.texts_by_split(input="acme/news", split="train"), {"train": names})
+        self.statuses["/api/datasets/acme/news"] = 403
+        self.assertIn("cannot list the dataset", self.texts_by_split(input="acme/news", split="train"))
+        self.stop_hub()
+        for variables in ({}, {"HF_HUB_OFFLINE": "1"}):
+            self.env |= variables
+            for place in ("acme/news", f"hf://datasets/acme/news@{self.COMMIT}"):
+                self.assertEqual(self.texts_by_split(input=place, split="train"), {"train": names})
+                self.assertIn(f"warning: using the cached commit {self.COMMIT} of acme/news", self.messages)
+        self.assertEqual(self.texts_by_split(input=f"hf://datasets/acme/news/{names[3]}"), {"train": names[3:4]})
+        self.assertIn("cannot download data/test-00000-of-00001.parquet", self.texts_by_split(input="acme/news", split="test"))
+        self.assertIn("cannot list the dataset", self.texts_by_split(input="acme/news@v1"))
+        self.assertCountEqual(downloads, names)
+
+    def test_a_download_by_the_client_of_the_hub_is_read_without_the_hub(self):
+        names, _ = self.serve_shards()
+        self.call("python", "-c", "import huggingface_hub; huggingface_hub.snapshot_download('acme/news', repo_type='dataset')")
+        self.stop_hub()
+        self.env["HF_HUB_OFFLINE"] = "1"
+        self.assertEqual(self.texts_by_split(input="acme/news", split="train"), {"train": names})
+        self.assertNotIn("may not be all", self.messages)
+        cache = self.directory / "hub/hub/datasets--acme--news"
+        (cache / "snapshots" / self.COMMIT / names[0]).unlink()
+        self.assertIn(f"cannot download {names[0]}", self.texts_by_split(input="acme/news", split="train"))
+        shutil.rmtree(cache / "trees")  # Older clients keep no list of the files.
+        self.assertEqual(self.texts_by_split(input="acme/news", split="test"), {"test": ["data/test-00000-of-00001.parquet"]})
+        self.assertIn("the cache has 7 files, which may not be all", self.messages)
+
+    def test_python_reads_a_dataset_with_and_without_the_hub(self):
+        names, _ = self.serve_shards()
+        self.env["PYTHONPATH"] = str(Path(shutil.which("troupe")).parents[1] / "python")
+        (self.work / "read.py").write_text(READER)
+        expected = [names, ["data/test-00000-of-00001.parquet"], names, names[2:3]]
+        for is_online in (True, False):
+            said = self.call("python", "read.py")
+            self.assertEqual(json.loads((self.work / "texts.json").read_text()), expected)
+            self.assertEqual("using the cached commit" not in said, is_online, said)
+            (self.work / "texts.json").unlink()
+            self.stop_hub()
