@@ -8,6 +8,7 @@ import json
 import os
 import re
 import shutil
+import signal
 import ssl
 import subprocess
 import unittest
@@ -233,7 +234,7 @@ class Release03(Release02):
         self.assertNotIn("mask_version", old)
         self.assertNotIn("cached", self.call("troupe", "data", "prepare", "records.yaml"))
         (new,) = self.records("data", "show", "notes")
-        self.assertEqual((new["mask_version"], new["tokens"]), (2, old["tokens"]))
+        self.assertEqual((new["mask_version"], new["tokens"]), (3, old["tokens"]))
 
     def check_record_files(self) -> None:
         """The command overwrites a directory only if it recognizes the directory as its own output."""
@@ -291,6 +292,23 @@ class Release04(Release03):
 
     release = "0.4"
     test_a_dataset_with_unchecked_masks_is_prepared_again = None  # This release checks the masks.
+
+    def test_a_dataset_with_earlier_masks_is_prepared_again(self) -> None:
+        (old,) = self.records("data", "show", "notes")
+        self.assertNotIn("cached", self.call("troupe", "data", "prepare", "records.yaml"))
+        (new,) = self.records("data", "show", "notes")
+        self.assertEqual((old["mask_version"], new["mask_version"], new["tokens"]), (2, 3, old["tokens"]))
+
+    def test_a_fine_tuning_run_refuses_other_rows(self) -> None:
+        if not (ROOT / "bin" / "training").exists():
+            self.skipTest("resuming needs libtorch")
+        self.start_cluster()
+        state = (ROOT / "run" / "run.json").read_text()
+        (ROOT / "records.jsonl").write_text((ROOT / "records.jsonl").read_text().replace("note", "word"))
+        self.call("troupe", "data", "prepare", "records.yaml")
+        said = self.call("training", "finetune", "finetune.yaml", "parallel.ranks=1", status=-signal.SIGABRT)  # It does not catch the error.
+        self.assertRegex(said, "step 4 whose training data differs.*an earlier release began the run.*each turn of a conversation")
+        self.assertEqual((ROOT / "run" / "run.json").read_text(), state)
 
     def check_notes(self) -> None:
         for name in ("with_state", "without_state", "in_store"):

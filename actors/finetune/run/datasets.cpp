@@ -106,7 +106,8 @@ void check_masks(const Json& metadata) {
   if (metadata.value("mask_version", 1) < data::kMaskVersion)
     train::announce(
         "warning: an earlier release has prepared this dataset, so its loss masks are unchecked or lack "
-        "rows for earlier turns that the chat template rewrites; run `troupe data prepare` again");
+        "rows for earlier turns that the chat template rewrites; run `troupe data prepare` again before a "
+        "new run");
 }
 
 Dataset describe_rows(const data::Prepared& rows, Json source, const RowReader& reader) {

@@ -5,6 +5,7 @@
 #include <array>
 #include <ctime>
 
+#include "actors/data/records/tokenize_setup.h"
 #include "actors/finetune/config.h"
 #include "actors/finetune/model/adapter.h"
 #include "actors/support/checked.h"
@@ -22,6 +23,10 @@ constexpr std::array kProducts = {"result.json", "model", "adapter", "checkpoint
 constexpr const char* kNextState = "run.next.json";
 constexpr const char* kEarlierCheckpoints = "checkpoints.previous";
 constexpr const char* kHowToStartOver = "choose another output, or pass --overwrite to start over";
+constexpr const char* kRowsOfEarlierRelease =
+    "an earlier release began the run, so if the files are unchanged, the cause is that this release trains "
+    "each turn of a conversation after the prompt that it has at inference, which gives other rows; finish "
+    "the run with that release, ";
 
 Json read_state(const fs::path& directory) {
   Json state = read_json_object(directory / "run.json");
@@ -136,9 +141,12 @@ std::string RunDirectory::hub_revision(const Config& config) const {
 void RunDirectory::check_resumable(const Json& fixed, const Json& settings, std::uint64_t steps) const {
   for (const auto& [name, value] : fixed.items()) {
     const Json before = state_.at("fixed").value(name, Json());
-    if (before != value)
-      throw_invalid("{} has a run at step {} whose {} differs: it was {}, and is now {}; {}", path_.string(),
-                    first_step_, name, before.dump(), value.dump(), kHowToStartOver);
+    if (before == value) continue;
+    bool may_be_upgrade = name.ends_with(" data") && state_.value("mask_version", 1) < data::kMaskVersion &&
+                          state_.at("history").back().at("settings").at("data") == settings.at("data");
+    throw_invalid("{} has a run at step {} whose {} differs: it was {}, and is now {}; {}{}", path_.string(),
+                  first_step_, name, before.dump(), value.dump(), may_be_upgrade ? kRowsOfEarlierRelease : "",
+                  kHowToStartOver);
   }
   if (first_step_ > steps)
     throw_invalid("{} has a run at step {}, which is beyond the {} steps requested; {}", path_.string(),
@@ -204,6 +212,7 @@ void RunDirectory::begin(ExportSource& source, const RunOptions& options, const 
   }
   record_stage(stage, steps);
   state_["start_date"] = data_history_.date;
+  state_["mask_version"] = data::kMaskVersion;
   state_["hold_out"] = {{"fraction", datasets.hold_out.fraction},
                         {"is_truncated", datasets.hold_out.is_truncated}};
   bool has_own_tokenizer = source.base.tokenizer != source.base.directory;
