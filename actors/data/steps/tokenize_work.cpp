@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "actors/data/read/record_json.h"
@@ -24,27 +25,41 @@ class Framer {
     if (!settings.at("bos").is_null()) bos_ = settings["bos"].get<Token>();
   }
 
-  // Returns false if the record is dropped.
-  bool frame(Encoded& encoded, StepReport& report) const {
-    auto drop = [&](const char* note) {
-      ++report.notes[note];
-      return false;
-    };
-    if (encoded.tokens.empty()) return drop("dropped as empty");
-    if (!encoded.is_chat) add_special_tokens(encoded);
-    if (remove_repeated_bos(encoded)) ++report.notes["with a second BOS token, which was removed"];
-    bool is_too_long = max_length_ > 0 && encoded.tokens.size() > max_length_;
-    if (is_too_long && overflow_ == Overflow::drop) return drop("dropped as too long");
-    if (is_too_long) truncate(encoded);
-    if (!encoded.loss_mask.empty() && std::ranges::count(encoded.loss_mask, 1) == 0)
-      return drop(is_too_long ? "dropped because truncation left no token in the loss"
-                              : "dropped without a token in the loss");
-    if (is_too_long) ++report.notes["truncated"];
-    for (const std::string& note : encoded.notes) ++report.notes[note];
-    return true;
+  // Returns the examples of a record that are kept. A note counts once, however many of them have it.
+  std::vector<const Encoded*> frame_record(std::vector<Encoded>& examples, StepReport& report) const {
+    std::vector<const Encoded*> framed;
+    std::set<std::string> notes;
+    const char* dropped = nullptr;
+    for (Encoded& example : examples) {
+      if (const char* reason = frame(example, notes))
+        dropped = reason;
+      else
+        framed.push_back(&example);
+    }
+    if (dropped != nullptr) notes.insert(std::string(framed.empty() ? "" : "with a turn ") + dropped);
+    for (const std::string& note : notes) ++report.notes[note];
+    if (framed.size() > 1)
+      report.notes["more rows for earlier turns, which the chat template rewrites"] += framed.size() - 1;
+    return framed;
   }
 
  private:
+  // Returns why the example is dropped, or null.
+  const char* frame(Encoded& encoded, std::set<std::string>& notes) const {
+    if (encoded.tokens.empty()) return "dropped as empty";
+    if (!encoded.is_chat) add_special_tokens(encoded);
+    if (remove_repeated_bos(encoded)) notes.insert("with a second BOS token, which was removed");
+    bool is_too_long = max_length_ > 0 && encoded.tokens.size() > max_length_;
+    if (is_too_long && overflow_ == Overflow::drop) return "dropped as too long";
+    if (is_too_long) truncate(encoded);
+    if (!encoded.loss_mask.empty() && std::ranges::count(encoded.loss_mask, 1) == 0)
+      return is_too_long ? "dropped because truncation left no token in the loss"
+                         : "dropped without a token in the loss";
+    if (is_too_long) notes.insert("truncated");
+    notes.insert(encoded.notes.begin(), encoded.notes.end());
+    return nullptr;
+  }
+
   void add_special_tokens(Encoded& encoded) const {
     encoded.tokens.insert(encoded.tokens.begin(), prefix_.begin(), prefix_.end());
     bool has_eos = kept_suffix_ == 0 && suffix_.size() == 1 && encoded.tokens.back() == suffix_[0];
@@ -116,9 +131,7 @@ void tokenize_records(const Record& settings, const ObjectRef<std::string>& nati
       if (!encoded[i].problem.empty()) throw MalformedRecord(encoded[i].problem);
       std::vector<Encoded>& examples = encoded[i].examples;
       if (examples.empty()) examples.emplace_back();  // The text is blank.
-      std::vector<const Encoded*> framed;
-      for (Encoded& example : examples)
-        if (framer.frame(example, report)) framed.push_back(&example);
+      std::vector<const Encoded*> framed = framer.frame_record(examples, report);
       if (framed.empty()) {
         ++result.block.filtered;
         continue;

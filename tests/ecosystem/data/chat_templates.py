@@ -89,12 +89,28 @@ DESIGNS = {
     ),
     "DeepSeek": Design(
         loop(
-            f"<|assistant|>«{{{{ m.content }}}}{CALLS.replace(' | tojson', ' + []|join')}</s>»",
+            f"<|assistant|>«{{{{ m.content.split('</think>')[-1] }}}}{CALLS.replace(' | tojson', ' + []|join')}</s>»",
             "{% if m.role != 'system' %}{{ '<|' + m.role + '|>' }}{% endif %}{{ m.content }}",
             "<|assistant|><think>{{ '\\n' }}",
             "<s>",
         ),
-        reference=loop(f"<|assistant|>«{{{{ m.content }}}}{CALLS}</s>»", "{% if m.role != 'system' %}{{ '<|' + m.role + '|>' }}{% endif %}{{ m.content }}", "", "<s>"),
+        reference=loop(
+            f"{SPLIT}<|assistant|>{{% if loop.last and not add_generation_prompt %}}<think>{{{{ '\\n' }}}}«"
+            "{{ m.content.removeprefix('<think>\\n') if '</think>' in m.content else reasoning + '\\n</think>\\n\\n' + answer }}"
+            f"{{% else %}}{{{{ m.content.split('</think>')[-1] }}}}{{% endif %}}{CALLS}</s>»",
+            "{% if m.role != 'system' %}{{ '<|' + m.role + '|>' }}{% endif %}{{ m.content }}",
+            "<|assistant|><think>{{ '\\n' }}",
+            "<s>",
+        ),
+        has_reasoning=True,
+    ),
+    "Command R7B": Design(
+        loop(
+            f"<|open|><|assistant|>«{{% if m.tool_calls %}}{CALLS}{{% else %}}<|body|>{{{{ m.content }}}}<|done|>{{% endif %}}<|close|>»",
+            "<|open|>{{ '<|' + m.role + '|>' + m.content }}<|close|>",
+            "<|open|><|assistant|>",
+            after="<|open|><|assistant|>",
+        )
     ),
     "GLM": Design(unclosed(""), reference=unclosed("{{ '<|tool|>' if messages[-1].tool_calls else '<|user|>' }}»"), has_reasoning=True),
     "Mistral Nemo": Design(moving_system_prompt("loop.index0 == ns.user and messages[-1].role != 'assistant'"), reference=moving_system_prompt("loop.index0 == ns.user")),

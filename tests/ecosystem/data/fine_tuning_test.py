@@ -180,9 +180,9 @@ class Chat(DataCase):
         (self.work / "in.jsonl").write_text("".join(json.dumps(record) + "\n" for record in records))
         dataset = self.prepare(input="in.jsonl", tokenize={"tokenizer": "model", "length": 128})["train"]
         chat = tokenizer.apply_chat_template(turns)["input_ids"]
-        self.assert_rows(dataset, [chat, chat, tokenizer("Q: a \U0001f408</s>")["input_ids"], tokenizer("T a</s>")["input_ids"]])
-        targets = [tokenizer.decode(row["input_ids"][row["loss_mask"]]) for row in map(dataset.row, range(4))]
-        self.assertEqual(targets, ["one \u00e9</s>(think)two</s>", "(think)two</s>", " a \U0001f408</s>", "<s>T a</s>"])
+        self.assert_rows(dataset, [tokenizer.apply_chat_template(turns[:2])["input_ids"], chat, chat, tokenizer("Q: a \U0001f408</s>")["input_ids"], tokenizer("T a</s>")["input_ids"]])
+        targets = [tokenizer.decode(row["input_ids"][row["loss_mask"]]) for row in map(dataset.row, range(5))]
+        self.assertEqual(targets, ["(think)one \u00e9</s>", "(think)two</s>", "(think)two</s>", " a \U0001f408</s>", "<s>T a</s>"])
         self.assertRegex(self.messages, "2 malformed records .*in.jsonl:5: .* role and content, got the keys speaker, value")
 
     @slow

@@ -7,7 +7,7 @@ import json
 from .chat_messages import adapt_message, has_null_argument
 from .chat_skeleton import Coverage, MarkedChat, Skeleton
 from .chat_template import Template
-from .chat_turns import EARLIER_TURN, HAS_NULL_ARGUMENT, OMITS_TOOLS, Row, Span, TurnFinder
+from .chat_turns import HAS_NULL_ARGUMENT, OMITS_TOOLS, Row, Span, TurnFinder
 from .messages import InputError, Record
 
 MAX_CACHED_BYTES = 4 << 20
@@ -24,7 +24,7 @@ class Text:
 @dataclasses.dataclass
 class _Shape:
     skeleton: Skeleton
-    row: Row | None = None
+    rows: list[Row] | None = None
 
 
 class ChatRenderer:
@@ -48,25 +48,22 @@ class ChatRenderer:
     def render(self, messages: list[Record], first_target: int, options: Record, assistant_only: bool, is_last_turn_only: bool = False) -> list[Text]:
         """Only the assistant's messages from `first_target` on count in the loss, unless their weight is 0.
 
-        A message that the template rewrites when more follow gets a text that ends with it. The texts are in the order of their ends."""
+        A message that the template rewrites when more follow gets a text that ends with it. The texts are in the order of their ends.
+        With `is_last_turn_only` but without `assistant_only`, there is one text, all of which counts."""
         messages = [adapt_message(message, self._template) for message in messages]
         targets = [index for index in range(first_target if assistant_only else 0, len(messages)) if messages[index]["role"] == "assistant"]
         if assistant_only and not targets:
             roles = ", ".join(dict.fromkeys(message["role"] for message in messages[first_target:]))
             raise InputError(f"the conversation has no message with the role assistant (found: {roles})")
         targets = [index for index in targets if not assistant_only or messages[index].get("weight") != 0]
+        if is_last_turn_only and not assistant_only:
+            targets = []
         if is_last_turn_only and targets:  # The calls of tools since the last question belong to its answer.
             question = max((index for index in range(targets[-1]) if messages[index]["role"] == "user"), default=-1)
             targets = [index for index in targets if index > question]
-        text, rewritten = self._render(messages, options, targets, not assistant_only)
-        texts = [text] if text.spans or not rewritten else []
-        while rewritten:
-            text, rewritten = self._render(messages[: rewritten[-1] + 1], options, rewritten, False)
-            text.notes = {EARLIER_TURN} if texts else text.notes
-            texts.append(text)
-        return texts[::-1]
+        return self._render(messages, options, targets, not assistant_only)
 
-    def _render(self, messages: list[Record], options: Record, targets: list[int], covers_all: bool) -> tuple[Text, list[int]]:
+    def _render(self, messages: list[Record], options: Record, targets: list[int], covers_all: bool) -> list[Text]:
         notes = {OMITS_TOOLS} if options.get("tools") and self._template.ignores_tools else set()
         notes |= {HAS_NULL_ARGUMENT for message in messages if has_null_argument(message)}
         expected = self._template.render(messages, options)
@@ -76,10 +73,13 @@ class ChatRenderer:
                 shape = self._shape_of(chat, options, targets, covers_all)
             except Exception:  # The template accepts the conversation, but not with these marks.
                 continue
-            if shape.skeleton.text.translate(shape.skeleton.fillings(chat)) == expected:
-                shape.row = shape.row or TurnFinder(shape.skeleton).row(targets, covers_all)
-                text, spans = _fill(shape.row, shape.skeleton.fillings(chat))
-                return Text(text, spans, True, notes | shape.row.notes), shape.row.rewritten
+            if shape.skeleton.text.translate(shape.skeleton.fillings(chat)) != expected:
+                continue
+            shape.rows = shape.rows or TurnFinder(shape.skeleton).rows(targets, covers_all)
+            fillings = shape.skeleton.fillings(chat)
+            earlier = [row.skeleton for row in shape.rows if row.skeleton is not shape.skeleton]
+            if all(part.text.translate(fillings) == self._template.render(messages[: len(part.messages)], options) for part in earlier):
+                return [Text(*_fill(row, fillings), True, notes | row.notes) for row in shape.rows]
         raise InputError("cannot locate the messages in the output of the chat template, because it rewrites or compares their text; set chat_template to another one")
 
 

@@ -3,9 +3,10 @@
 import json
 from typing import Any
 
-from .chat_skeleton import REASONING_KEYS
-from .chat_template import Template
+from .chat_template import REASONING_KEYS, Template
 from .messages import InputError, Record
+
+_MEDIA = ("image", "audio", "video", "file")
 
 
 def checked_messages(value: Any, field: str) -> list[Record]:
@@ -70,13 +71,19 @@ def has_null_argument(message: Record) -> bool:
     return any(isinstance(some, dict) and None in some.values() for some in arguments)
 
 
+def _refuse_media(parts: list[Any]) -> None:
+    """A template puts one placeholder where the model's processor would put the tokens of an image."""
+    for part in (without_nulls(part) for part in parts if isinstance(part, dict)):
+        kind = str(part.get("type", next(iter(part)) if len(part) == 1 else ""))
+        if kind.removeprefix("input_").removesuffix("_url") in _MEDIA:
+            raise InputError(f"only text can be tokenized, got content of the type {kind}")
+
+
 def _adapt_content(parts: Any, template: Template) -> Any:
+    _refuse_media(parts if isinstance(parts, list) else [])
     if not isinstance(parts, list) or not all(isinstance(part, dict) and isinstance(part.get("type"), str) for part in parts):
         # The result of a tool can be any value. Only that of a text can be found in the rendering.
         return parts if _has_text(parts) else json.dumps(parts, ensure_ascii=False)
-    # A template puts one placeholder where the model's processor would put the tokens of an image.
-    if media := next((part["type"] for part in parts if part["type"].removeprefix("input_").removesuffix("_url") in ("image", "audio", "video", "file")), None):
-        raise InputError(f"only text can be tokenized, got content of the type {media}")
     if template.takes_content_parts:
         return [without_nulls(part) for part in parts]
     if other := next((part["type"] for part in parts if not isinstance(part.get("text"), str)), None):
@@ -88,6 +95,8 @@ def adapt_message(message: Record, template: Template) -> Record:
     message = {**message, "content": message.get("content", "")}
     if not isinstance(message["content"], str):
         message["content"] = _adapt_content(message["content"], template)
+    if (key := next(filter(message.get, REASONING_KEYS), None)) and template.reasoning_key and not message.get(template.reasoning_key):
+        message[template.reasoning_key] = message.pop(key)
     if "function_call" in message:  # The older form of OpenAI's API.
         message.setdefault("tool_calls", [{"type": "function", "function": message.pop("function_call")}])
     # Some templates test only whether the key exists.

@@ -11,10 +11,9 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from .chat_template import Template
+from .chat_template import REASONING_KEYS, Template
 from .messages import Record
 
-REASONING_KEYS = ("reasoning_content", "thinking", "reasoning")
 SLOT = re.compile("[\U000f0000-\U0010ffef]")
 
 _FIRST_SLOT = 0xF0000
@@ -123,8 +122,11 @@ class Skeleton:
         self._numbers[slot] = int(marked[1])
         return slot
 
+    def with_slots(self, marked: str) -> str:
+        return _MARKED.sub(self._slot, marked)
+
     def render(self, messages: list[Record], **how: bool) -> str:
-        return _MARKED.sub(self._slot, self.template.render(messages, self._options, **how))
+        return self.with_slots(self.template.render(messages, self._options, **how))
 
     def slots_in(self, text: str) -> dict[int, int]:
         """Returns the first position of each text, by its number."""

@@ -10,10 +10,13 @@ from typing import Any
 from .messages import Record
 
 GENERATION_BEGIN, GENERATION_END = "\U0010fff0", "\U0010fff1"
+REASONING_KEYS = ("reasoning_content", "thinking", "reasoning")
 
 _GENERATION_TAG = re.compile(r"\{%([-+]?)\s*(end)?generation\s*([-+]?)%\}")
 _DATE_CALL = re.compile(r"""strftime_now\(\s*(['"])(.*?)\1\s*\)""")
 _TAG = re.compile(r"<[^<>\s'\"]{1,40}>|\[/?[A-Z_]{3,40}\]|(?<=['\"])/[a-z_]{3,20}(?=['\"])")
+_TAGGED_REASONING = re.compile(r"(<[^<>\s]*(?:think|thought|reason)[^<>\s]*>\s*|<[^<>\s]+>thought\s*)WHY(\s*<[^<>\s]+>\s*)", re.IGNORECASE)
+_USUAL_REASONING_TAGS = [("<think>\n", "\n</think>\n\n"), ("<|channel>thought\n", "\n<channel|>")]
 _QUESTION, _ANSWER = {"role": "user", "content": "QUESTION"}, {"role": "assistant", "content": "ANSWER"}
 
 
@@ -28,6 +31,11 @@ def _mark_generation(tag: re.Match[str]) -> str:
     if is_end:
         return f"{{%{before} endif %}}{GENERATION_END}{{% endif {after}%}}"
     return f"{{%{before} if true %}}{GENERATION_BEGIN}{{% if true {after}%}}"
+
+
+def _call_with(arguments: Any) -> Record:
+    call = {"id": "123456789", "type": "function", "function": {"name": "f", "arguments": arguments}}
+    return {"role": "assistant", "content": "", "tool_calls": [call]}
 
 
 class Template:
@@ -46,7 +54,8 @@ class Template:
         # A turn never begins or ends inside one of these.
         self.unit = re.compile(rf"{self.control_token.pattern}|<[^<>\s]*>|\w+")
         # Templates look for such tags in a message, as in content.split("</think>").
-        self.tag = re.compile(f"({_any_of(set(_TAG.findall(source)))})")
+        self._tags = set(_TAG.findall(source.replace("<think>", "<think></think>")))
+        self.tag = re.compile(f"({_any_of(self._tags)})")
 
     def render(self, messages: list[Record], options: Record, is_prompt: bool = False, marks_generation: bool = False) -> str:
         source = self._source_with_marks if marks_generation else self._source
@@ -78,8 +87,24 @@ class Template:
         question, answered = self._probe(_QUESTION), self._probe(_QUESTION, _ANSWER)
         ending = question.rpartition(_QUESTION["content"])[2]
         stop = self.control_token.search(ending)
-        is_unconditional = answered == question + _ANSWER["content"] + ending
-        return ending[stop.end() :].lstrip() if stop and is_unconditional else ""
+        header = ending[stop.end() :].lstrip() if stop else ""
+        return header if answered.startswith(question) and answered.endswith(header) else ""
+
+    def _with_reasoning(self, key: str) -> str:
+        """Some templates render reasoning only before a tool call."""
+        return "".join(self._probe(_QUESTION, {**message, key: "WHY"}, enable_thinking=True) for message in (_ANSWER, _call_with({})))
+
+    @functools.cached_property
+    def reasoning_key(self) -> str:
+        """Returns the key of a message from which the template reads reasoning, or an empty string."""
+        return next((key for key in REASONING_KEYS if "WHY" in self._with_reasoning(key)), "")
+
+    @functools.cached_property
+    def reasoning_tags(self) -> tuple[str, str]:
+        """Returns what the model writes before and after its reasoning. Both are empty if the template does not show that."""
+        if found := _TAGGED_REASONING.search(self._with_reasoning(self.reasoning_key)):
+            return found[1], found[2]
+        return next((pair for pair in _USUAL_REASONING_TAGS if pair[1].strip() in self._tags), ("", ""))
 
     @functools.cached_property
     def ignores_tools(self) -> bool:
@@ -95,10 +120,5 @@ class Template:
     @functools.cached_property
     def takes_arguments_as_text(self) -> bool:
         """Most templates expect an object. The others fail for one, or print it in Python's syntax."""
-
-        def with_arguments(arguments: Any) -> str:
-            call = {"id": "123456789", "type": "function", "function": {"name": "f", "arguments": arguments}}
-            return self._probe(_QUESTION, {"role": "assistant", "content": "", "tool_calls": [call]})
-
-        with_object = with_arguments({"KEY": "value"})
-        return ("KEY" not in with_object or "{'KEY'" in with_object) and '{"KEY"' in with_arguments('{"KEY": "value"}')
+        with_object = self._probe(_QUESTION, _call_with({"KEY": "value"}))
+        return ("KEY" not in with_object or "{'KEY'" in with_object) and '{"KEY"' in self._probe(_QUESTION, _call_with('{"KEY": "value"}'))

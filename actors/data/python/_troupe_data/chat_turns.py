@@ -9,8 +9,8 @@ import itertools
 import os
 import re
 
-from .chat_skeleton import Kind, Skeleton
-from .chat_template import GENERATION_BEGIN, GENERATION_END
+from .chat_skeleton import SLOT, Kind, Skeleton
+from .chat_template import GENERATION_BEGIN, GENERATION_END, REASONING_KEYS
 from .messages import InputError
 
 Span = tuple[int, int]
@@ -18,10 +18,9 @@ Span = tuple[int, int]
 _CLOSING_TAG = re.compile(r"(\s*)</(\w+)>")
 _WHITESPACE = re.compile(r"\s*")
 
-EARLIER_TURN = "more rows for earlier turns, which the chat template rewrites"
 OMITS_REASONING = "of which the chat template omits reasoning or part of a message"
 LACKS_STOP_TOKEN = "with a turn that the chat template does not end with a special token"
-DIFFERS_FROM_PROMPT = "whose last turn does not begin as the chat template's generation prompt does"
+DIFFERS_FROM_PROMPT = "with a turn that does not begin as the chat template's generation prompt does"
 OMITS_TOOLS = "whose tools the chat template omits"
 HAS_NULL_ARGUMENT = "with a null argument in a tool call"
 WARNINGS = {
@@ -29,7 +28,7 @@ WARNINGS = {
     HAS_NULL_ARGUMENT: "tool calls with null arguments are trained as they are; if the nulls are from a Parquet file, tokenize that file directly",
     OMITS_REASONING: "the chat template omits reasoning or part of a message even in the last turn, so it is not trained; to keep it, set chat_template",
     LACKS_STOP_TOKEN: "the chat template does not end the assistant's turn with a special token, so EOS is appended to the conversation",
-    DIFFERS_FROM_PROMPT: "the chat template's generation prompt has text that the answers lack, such as <think>; see chat_template and template_arguments",
+    DIFFERS_FROM_PROMPT: "an answer does not follow the chat template's generation prompt, as when that disables its reasoning; see chat_template and template_arguments",
 }
 
 
@@ -38,26 +37,30 @@ class Row:
     text: str  # With slots.
     spans: list[Span]
     notes: set[str]
-    rewritten: list[int]  # The targets that need a row of their own, because the model saw or wrote another text.
+    skeleton: Skeleton  # Of the messages that the row has.
 
 
-def _around_empty_reasoning(text: str, start: int, rest_of_prompt: str) -> int:
-    """Moves the start of a turn without reasoning to where TRL's training templates have it."""
+def _after_empty_reasoning(text: str, start: int) -> int:
+    """A tokenizer would join the whitespace of an empty reasoning to that of the prompt."""
     closing = _CLOSING_TAG.match(text, start)
-    if closing is None or not text[:start].rstrip().endswith(f"<{closing[2]}>"):
-        return start
-    # Without a rest, a tokenizer would join the whitespace to that of the prompt.
-    return text.rindex("<", 0, start) if rest_of_prompt else closing.end(1)
+    return closing.end(1) if closing and text[start - 1].isspace() and text[:start].rstrip().endswith(f"<{closing[2]}>") else start
 
 
 class TurnFinder:
+    """If the last message is the assistant's, the text is the generation prompt before it, and then what the model would write."""
+
     def __init__(self, skeleton: Skeleton) -> None:
         self._skeleton = skeleton
         self._template = skeleton.template
         self._messages = skeleton.messages
         self._origins = skeleton.origins
         self._notes: set[str] = set()
+        self._spans: dict[int, Span] = {}  # By the index of the message.
         self._set_text(skeleton.text)
+        if self._messages[-1]["role"] == "assistant":
+            last = len(self._messages) - 1
+            prompt = self._prompt(last)
+            self._spans[last] = self._close_last_turn(last, self._follow_prompt(last, prompt) if last > 0 else self._first_slot(self._slots, 0, 0), prompt)
 
     def _set_text(self, text: str) -> None:
         self._text = text
@@ -120,9 +123,7 @@ class TurnFinder:
     def _prompt(self, index: int) -> str:
         return self._skeleton.render(self._messages[:index], is_prompt=True) if index > 0 else ""
 
-    def _span(self, index: int) -> Span:
-        prompt = self._prompt(index)
-        start = _around_empty_reasoning(self._text, *self._turn_start(self._text, index, prompt)) if index > 0 else self._first_slot(self._slots, 0, 0)
+    def _close_last_turn(self, index: int, start: int, prompt: str) -> Span:
         end, has_stop = self._turn_end(self._text, index, start, prompt)
         if not has_stop and not self._text[end:].strip():
             self._set_text(self._text + self._missing_stop(index, start, prompt))
@@ -142,15 +143,36 @@ class TurnFinder:
         self._notes.add(LACKS_STOP_TOKEN)
         return self._template.eos
 
-    def _follow_last_prompt(self, index: int) -> None:
-        """Some templates render the system prompt only if the user speaks last, as is the case at inference."""
-        prompt = self._prompt(index)
+    def _omitted_reasoning(self, index: int) -> str:
+        """Returns the reasoning with its tags, if the template removes it even from the last turn, as that of DeepSeek R1 does."""
+        opening, closing = self._template.reasoning_tags
+        message = self._messages[index]
+        candidates = [opening + message[key].strip() + closing for key in REASONING_KEYS if isinstance(message.get(key), str)]
+        if isinstance(message["content"], str) and (inline := re.match(rf".*{re.escape(closing.strip())}\s*", message["content"], re.DOTALL)):
+            candidates.append(inline[0].lstrip() if inline[0].lstrip().startswith("<") else opening + inline[0].lstrip())
+        texts = [text for text in map(self._skeleton.with_slots, candidates) if SLOT.search(text)]
+        return texts[0] if texts and all(self._slots.keys().isdisjoint(self._skeleton.slots_in(text)) for text in texts) else ""
+
+    def _follow_prompt(self, index: int, prompt: str) -> int:
+        """Puts the generation prompt before the last turn, because many templates render the same messages differently without it.
+
+        Returns the start of the turn."""
         start, rest = self._turn_start(self._text, index, prompt)
-        if rest.strip():
+        turn = self._text[start:]
+        opening, closing = (tag.strip() for tag in self._template.reasoning_tags)
+        is_open, is_closed = (bool(tag) and prompt.rstrip().endswith(tag) for tag in (opening, closing))
+        is_joined = self._messages[index - 1]["role"] == "assistant" and SLOT.match(turn)  # The template omits a second header.
+        if rest.strip() and not (is_open or is_joined or (is_closed and closing not in turn)):
             self._notes.add(DIFFERS_FROM_PROMPT)
-        recovered = self._skeleton.slots_in(prompt).keys() - self._slots.keys()
-        if any(self._messages[self._origins[number].message]["role"] != "assistant" for number in recovered):
-            self._set_text(prompt.removesuffix(rest) + self._text[start:])
+            prompt = prompt.removesuffix(rest)
+        elif closing and not is_closed:
+            reasoning = self._omitted_reasoning(index) or ("".join(self._template.reasoning_tags) if is_open and rest.strip() and closing not in turn else "")
+            if reasoning:
+                supplied = opening + prompt[len(prompt.rstrip()) :] if is_open else ""
+                reasoning = reasoning.removeprefix(os.path.commonprefix([reasoning, supplied]) if reasoning.startswith(opening) else "")
+                turn = reasoning + re.sub(rf"^\s*(({re.escape(opening)})?\s*{re.escape(closing)}\s*)?", "", turn)
+        self._set_text(prompt + turn)
+        return _after_empty_reasoning(self._text, len(prompt))
 
     def _tagged_spans(self) -> list[Span]:
         """Returns the text between the template's {% generation %} tags."""
@@ -168,44 +190,47 @@ class TurnFinder:
                 return self._origins[number].message
         return None
 
-    def _check_completeness(self) -> None:
+    def _check_completeness(self, turns: dict[int, "TurnFinder"], first_message: int) -> None:
+        """`turns` has the finders of shorter conversations by their last message, and gains more."""
+        with_call = {self._origins[number].message for number in self._slots if self._origins[number].kind is Kind.CALL}
         for origin, group in itertools.groupby(range(len(self._origins)), self._origins.__getitem__):
             numbers = set(group)
             # The reasoning can have several keys, and a template need not show all of a call.
             missing = numbers - self._slots.keys() if origin.kind is Kind.CONTENT or numbers.isdisjoint(self._slots) else set()
-            if not missing or origin.kind is Kind.EMPTY:
+            if not missing or origin.kind is Kind.EMPTY or origin.message < first_message:
                 continue
             role = self._messages[origin.message]["role"]
-            if role == "assistant" and missing & self._skeleton.slots_in(self._skeleton.render(self._messages[: origin.message + 1])).keys():
-                continue  # The template omits it only from an earlier turn, as it does at inference.
-            if origin.kind is Kind.REASONING or missing != numbers:
+            if role == "assistant" and origin.message not in turns:
+                turns[origin.message] = TurnFinder(self._skeleton.through(origin.message))
+            if any(missing & finder._slots.keys() for finder in ([turns[origin.message]] if role == "assistant" else turns.values())):
+                continue  # The template omits it only when more messages follow, as it does at inference.
+            if origin.kind is Kind.REASONING or missing != numbers or (origin.kind is Kind.CONTENT and origin.message in with_call):
                 self._notes.add(OMITS_REASONING)
             else:
                 raise InputError(f"the chat template omits the {origin.kind.value} of message {origin.message + 1}, whose role is {role}; set chat_template to one that renders it")
 
-    def _complete_text(self) -> None:
-        if len(self._messages) > 1 and self._messages[-1]["role"] == "assistant":
-            self._follow_last_prompt(len(self._messages) - 1)
+    def _earlier_span(self, index: int) -> tuple[Span, bool]:
+        """Also returns whether the turn has a stop token."""
+        prompt = self._prompt(index)
+        start = _after_empty_reasoning(self._text, self._turn_start(self._text, index, prompt)[0]) if index > 0 else self._first_slot(self._slots, 0, 0)
+        end, has_stop = self._turn_end(self._text, index, start, prompt)
+        return (start, end), has_stop
 
-    def _is_as_produced(self, index: int, end: int) -> bool:
-        """Returns whether the text through a turn is what the model had when it ended that turn."""
-        own = TurnFinder(self._skeleton.through(index))
-        own._complete_text()
-        own._span(index)
-        has_all = all(at < end for number, at in self._slots.items() if self._origins[number].message == index)
-        return has_all and own._text.startswith(self._text[:end])
+    def _adopt(self, index: int, own: "TurnFinder") -> bool:
+        """Takes the last turn of `own` if this text, through that turn, is what the model had when it ended the turn."""
+        start = own._spans[index][0]
+        if not self._text.startswith(own._text[:start]):
+            return False
+        (_, end), has_stop = self._earlier_span(index)
+        positions = [at for slots in (self._slots, own._slots) for number, at in slots.items() if self._origins[number].message == index]
+        if end <= start or max(positions, default=0) >= end or not own._text.startswith(self._text[:end]):
+            return False
+        self._spans[index] = start, end
+        self._notes |= (own._notes & {DIFFERS_FROM_PROMPT}) | (set() if has_stop else {LACKS_STOP_TOKEN})
+        return True
 
-    def row(self, targets: list[int], covers_all: bool) -> Row:
-        """`targets` are the indices of the assistant's messages in the loss. With `covers_all`, so is all else."""
-        self._complete_text()
-        self._check_completeness()
-        found = {index: self._span(index) for index in targets}
-        rewritten = [index for index, (_, end) in found.items() if index + 1 < len(self._messages) and not self._is_as_produced(index, end)]
-        if covers_all:
-            cuts = [0, *itertools.chain.from_iterable(found[index] for index in rewritten), len(self._text)]
-            return Row(self._text, list(zip(cuts[::2], cuts[1::2], strict=True)), self._notes, rewritten)
-        targets = [index for index in targets if index not in rewritten]
-        spans = [found[index] for index in targets]
+    def _row(self, targets: list[int]) -> Row:
+        spans = [self._spans[index] for index in targets]
         if self._template.has_generation_tags:
             # The tags may narrow the turns, unless that would leave out a message or a stop token.
             overlaps = [(max(a[0], b[0]), min(a[1], b[1])) for a, b in itertools.product(self._tagged_spans(), spans)]
@@ -215,4 +240,26 @@ class TurnFinder:
                 spans = tagged
         if (message := self._misplaced_message(spans, targets)) is not None:
             raise InputError(f"cannot separate message {message + 1} from the other turns in the output of the chat template; set a chat_template with {{% generation %}} tags")
-        return Row(self._text, spans, self._notes, rewritten)
+        return Row(self._text, spans, self._notes, self._skeleton)
+
+    def _row_without(self, turns: list[int]) -> Row:
+        """Returns a row whose loss covers all but these turns."""
+        end = len(self._text.removesuffix(self._template.unconditional_prompt))
+        cuts = [0, *itertools.chain.from_iterable(self._earlier_span(index)[0] for index in turns), end]
+        return Row(self._text, list(zip(cuts[::2], cuts[1::2], strict=True)), self._notes, self._skeleton)
+
+    def rows(self, targets: list[int], covers_all: bool) -> list[Row]:
+        """`targets` are the indices of the assistant's messages in the loss. With `covers_all`, so is all else.
+
+        A turn is in the next longer row if it has the same text there, and otherwise ends a row of its own. The shortest row is first."""
+        turns = {index: self if index in self._spans else TurnFinder(self._skeleton.through(index)) for index in targets}
+        self._check_completeness(turns, 0)
+        finders = [self]
+        for index in reversed(targets):
+            if turns[index] is not self and not finders[-1]._adopt(index, turns[index]):
+                finders.append(turns[index])
+                turns[index]._check_completeness(turns, index)
+        rows = [finder._row([index for index in targets if index in finder._spans]) for finder in finders[1 if covers_all else 0 :]]
+        if covers_all:
+            rows.insert(0, self._row_without([index for index in targets if index not in self._spans]))
+        return [row for row in reversed(rows) if row.spans or len(rows) == 1]

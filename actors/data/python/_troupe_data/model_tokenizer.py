@@ -105,7 +105,9 @@ def texts_of_record(tokenizer: Any, record: Record, request: Request) -> list[Te
         "tools": adapt_tools(record.get("tools")),
     }
     source = tokenizer.get_chat_template(request["chat_template"] or None, options["tools"])
-    return renderer_of(tokenizer, source, request["date"]).render(context + targets, len(context), options, request["targets_only"], request["is_last_turn_only"])
+    # Rows that concatenate all tokens cut conversations anywhere, so each conversation is in them once.
+    is_last_turn_only = request["is_last_turn_only"] or (not request["targets_only"] and request["max_length"] == 0)
+    return renderer_of(tokenizer, source, request["date"]).render(context + targets, len(context), options, request["targets_only"], is_last_turn_only)
 
 
 def loss_mask(text: Text, offsets: list[tuple[int, int]]) -> bytearray:
