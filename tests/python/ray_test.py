@@ -89,8 +89,13 @@ class Imports(RayCase):
             from ray.train._internal.session import get_session
             check.assertEqual((isinstance([], Dataset), get_session()), (False, None))
             check.assertRaisesRegex(ImportError, "does not provide ray.train.ScalingConfig;", exec, "from ray.train import ScalingConfig")
-            check.assertRaisesRegex(NotImplementedError, "does not provide ray.data.range;", ray.data.range, 1)
+            check.assertIs(Dataset, troupe.data.Dataset)
+            check.assertRaisesRegex(ImportError, "does not provide ray.data.llm;", exec, "import ray.data.llm")
         """)
+
+    def test_only_the_use_of_ray_data_needs_pyarrow(self):
+        program = "import sys; sys.modules['pyarrow'] = None; import ray.data; print('imported'); ray.data.range(1)"
+        self.assertRegex(self.call(sys.executable, "-u", "-m", "troupe.ray", "-c", program, status=1), r"(?s)^imported\n.*pip install pyarrow")
 
 
 class Defaults(RayCase):

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <random>
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/fingerprint/code_identity.h"
@@ -48,6 +49,7 @@ void resolve_in_place(RecordPipeline& pipeline, const RecordPipeline& root, std:
   if (!pipeline.mixed.empty() || pipeline.stored) return;
   pipeline.settings.aside = root.settings.aside;
   pipeline.inputs = find_inputs(pipeline.places, pipeline.settings);
+  if (pipeline.file_seed) std::ranges::shuffle(pipeline.inputs.files, std::mt19937_64(*pipeline.file_seed));
   if (!used) return;
   pipeline.settings.needed_fields.assign(used->needed.begin(), used->needed.end());
   pipeline.settings.optional_fields.assign(used->optional.begin(), used->optional.end());

@@ -31,7 +31,8 @@ struct detail::RecordPipeline {
   std::map<std::size_t, std::shared_ptr<SharedPass>> shared_passes;  // By the index of a split step.
   std::map<std::size_t, PythonCode> code;                            // By the index of a step of troupe.data.
   std::optional<std::vector<Selection>> stored;
-  std::vector<Step> text_steps;  // Those of the step `texts`.
+  std::optional<std::uint64_t> file_seed;  // With it, the files are read in a random order.
+  std::vector<Step> text_steps;            // Those of the step `texts`.
 
   // resolve() sets these members.
   Inputs inputs;

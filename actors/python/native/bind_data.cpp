@@ -133,8 +133,10 @@ data::detail::Settings settings_of(const Record& json) {
 // See troupe.data._engine.Description.
 RecordPipeline pipeline_of(nb::handle description) {
   auto json = [](nb::handle text) { return data::parse_json(nb::cast<std::string>(text)); };
+  const Record settings = json(description.attr("settings"));
   RecordPipeline pipeline{nb::cast<std::vector<std::string>>(description.attr("paths")),
-                          settings_of(json(description.attr("settings")))};
+                          settings_of(settings)};
+  if (settings.contains("seed")) pipeline.file_seed = settings["seed"].get<std::uint64_t>();
   for (nb::handle input : description.attr("inputs")) pipeline.mixed.push_back(pipeline_of(input));
   if (pipeline.places.empty() && pipeline.mixed.empty()) pipeline.stored.emplace();
   for (nb::handle ranges : description.attr("blocks")) {
@@ -172,8 +174,8 @@ std::string describe_history(const data::RunHistory& history) {
   const data::Report& report = history.report;
   Record described = {{"steps", Record::array()}, {"bad_rows", report.broken}, {"bytes", report.bytes}};
   for (std::size_t i = 0; i < report.steps.size(); ++i)
-    described["steps"].push_back(
-        {report.steps[i].name, report.steps[i].input, report.steps[i].output, history.seconds[i]});
+    described["steps"].push_back({report.steps[i].name, report.steps[i].input, report.steps[i].output,
+                                  history.seconds[i], report.steps[i].notes});
   if (!report.examples.empty())
     described["example"] = fmt::format("{}:{}: {}", report.examples[0].file, report.examples[0].line,
                                        report.examples[0].problem);

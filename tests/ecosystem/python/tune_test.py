@@ -1,63 +1,18 @@
 """Programs in the style of Ray Tune's guides print the same results on Ray and through troupe.ray."""
 
 import contextlib
-import json
-import os
-import re
-import shutil
-import subprocess
-import sys
-from pathlib import Path
 
 import psutil
-from chaos import network
-from support.ecosystem import EcosystemCase, slow
-from support.packages import require_packages
+from support.ecosystem import slow
 from support.waiting import wait_until
 
-PROGRAMS = Path(__file__).parent / "programs"
+from .cases import ComparisonCase
 
 
-class Tune(EcosystemCase):
-    """The programs run in a network namespace without a route to the outside."""
-
+class Tune(ComparisonCase):
     def setUp(self):
-        if not network.available():
-            if path := os.environ.get("TROUPE_NOT_RUN"):
-                with open(path, "a", encoding="utf-8") as file:
-                    print("the comparison with Ray Tune", file=file)
-            self.skipTest("cannot create network namespaces, which requires root and the ip command")
         super().setUp()
-        ray = require_packages("ray==2.61.0")
-        sys.path.remove(ray)  # Ray's dependencies must not replace those of the other tests in this process.
-        self.packages = {"ray": ray, "troupe": os.environ.get("TROUPE_TEST_PACKAGE") or str(Path(shutil.which("troupe")).parents[1] / "python")}
-        self.network = network.Namespaces(1, f"troupe-tune-{os.getpid()}")
-        self.addCleanup(self.network.remove)
-        self.env |= {
-            "HOME": str(self.directory), "RAY_TMPDIR": str(self.directory), "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0", "RAY_USAGE_STATS_ENABLED": "0",
-            "RAY_AUTH_MODE": "disabled", "TUNE_GLOBAL_CHECKPOINT_S": "0.1",
-        }
-        (self.directory / "ray_bootstrap_config.yaml").write_text("{}\n")  # Without it, Ray queries the metadata addresses of clouds.
-
-    def launch(self, framework, program):
-        (work := self.work / framework).mkdir(exist_ok=True)
-        command = [sys.executable, *(("-m", "troupe.ray") if framework == "troupe" else ()), shutil.copy(PROGRAMS / program, work)]
-        with (work / "output").open("w") as output:  # What Ray leaves running would hold a pipe open.
-            process = subprocess.Popen(self.network.command(0, command), cwd=work, env=self.env | {"PYTHONPATH": self.packages[framework]},
-                                       stdout=output, stderr=output, **self.process_defaults)
-        self.addCleanup(self.stop_process, process)
-        return process
-
-    def result(self, framework, program):
-        status = self.launch(framework, program).wait(self.timeout)
-        output = (self.work / framework / "output").read_text()
-        self.assertEqual(status, 0, output)
-        return json.loads(re.search(r"^result (.*)", output, re.MULTILINE)[1])
-
-    def compare(self, program):
-        result = self.result("troupe", program)
-        self.assert_same_json(result, self.result("ray", program))
-        return result
+        self.env["TUNE_GLOBAL_CHECKPOINT_S"] = "0.1"
 
     def test_pytorch(self):
         result = self.compare("tune_pytorch.py")

@@ -35,6 +35,8 @@ def column_in(batch_format: str, column: Any, field: Any, is_writable: bool = Tr
         return [None if value is ABSENT else value for value in values_of(column, field, True)]
     if batch_format == "numpy":
         return _numpy_column(column, field, is_writable)
+    if column.null_count and (pa.types.is_integer(field.type) or pa.types.is_boolean(field.type)):  # NumPy's dtypes would change the values.
+        return pandas.Series(pandas.arrays.ArrowExtensionArray(column), name=field.name)
     return (pandas.Series(_objects(column, field), dtype=object) if "extension<" in str(field.type) else column.to_pandas().copy()).rename(field.name)
 
 

@@ -21,6 +21,9 @@ from .context import DataContext
 
 CONSTANTS: dict[str, int] = json.loads(_native.data_constants)
 LOG_INTERVAL_SECONDS = 60  # Without a terminal.
+# These options tune Ray's executor, and change no result. Only the steps with a user's function apply those that reserve workers.
+HINTS = ("udf_modifying_row_count", "scheduling_strategy", "max_retries", "retry_exceptions", "max_restarts", "max_task_retries", "max_concurrency", "max_calls",
+         "compute", "concurrency", "num_cpus", "memory")
 
 Range = tuple[Any, int, int]  # A block, the first row and the number of rows.
 Selection = list[Range]
@@ -33,7 +36,8 @@ def answer(text: str, parts: list[Any], load: Callable[[], Any] | None) -> tuple
 
 
 def refuse(callee: str, arguments: Mapping[str, Any]) -> None:
-    if given := [name for name, value in arguments.items() if value is not None and value is not False]:
+    arguments = {**arguments, **(arguments.get("ray_remote_args") or {}), "ray_remote_args": None}
+    if given := [name for name, value in arguments.items() if value is not None and value is not False and name not in HINTS]:
         raise TypeError(f"{callee}() of troupe.data does not support the argument {given[0]}")
 
 
@@ -41,6 +45,11 @@ def check_count(name: str, value: Any, minimum: int = 1) -> int:
     if isinstance(value, bool) or not hasattr(value, "__index__") or value < minimum:
         raise ValueError(f"{name} must be an integer >= {minimum}, got {value!r}")
     return int(value)
+
+
+def check_seed(seed: int | None) -> dict[str, int | None]:
+    """Without a seed, each run of the dataset gets another."""
+    return {"seed": None if seed is None else check_count("seed", seed, 0) % 2**64}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -62,6 +71,7 @@ class Plan:
     blocks: tuple[Selection, ...] = ()
     settings: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     steps: tuple[Step, ...] = ()
+    has_loose_rows: bool = False  # The user has not chosen the blocks.
 
     def then(self, step: Step) -> Plan:
         return dataclasses.replace(self, steps=(*self.steps, step))
@@ -78,7 +88,10 @@ class Description:
             "bad_records_path": os.fspath(context.bad_records_path or ""),
         }
         # Only a user's function is worth the spreading of a small input.
-        is_spread = any(step.make_function and "is_internal" not in step.settings for step in plan.steps)
+        of_user = [step.settings for step in plan.steps if step.make_function and "is_internal" not in step.settings]
+        # Without a batch_size, a function expects a table from memory in one piece.
+        takes_blocks = any(settings["role"] == "map_batches" and "batch_size" not in settings for settings in of_user)
+        is_spread = of_user and not (takes_blocks and plan.blocks and not plan.has_loose_rows)
         self.paths, self.blocks = list(plan.paths), plan.blocks
         self.inputs = [Description(one, context, is_resumable) for one in plan.inputs]
         self.settings = json.dumps({"min_blocks": 0 if is_spread else 1, **plan.settings, **errors})
@@ -89,7 +102,8 @@ class Description:
 
     @staticmethod
     def _describe(step: Step, is_resumable: bool) -> str:
-        settings = {**step.settings, "fingerprint": fingerprint(step.make_function)} if is_resumable and step.make_function else step.settings
+        code = step.make_function, step.placement.get("variables")
+        settings = {**step.settings, "fingerprint": fingerprint(code)} if is_resumable and step.make_function else step.settings
         return json.dumps({"kind": CONSTANTS[step.kind], "name": step.name, "settings": settings, "placement": step.placement, "is_pool": step.is_pool})
 
     def show(self, line: str) -> None:
@@ -111,10 +125,13 @@ class Description:
         if history is None:
             return ""
         report = json.loads(history)
-        if report["bad_rows"]:
+        for name, *_, notes in report["steps"]:
+            for note, count in notes.items() if name == "read" else ():
+                print(f"data: read {count} rows {note}", file=sys.stderr)
+        if "example" in report:
             print(f"data: set aside {report['bad_rows']} rows. The first is {report['example']}", file=sys.stderr)
         total = sum(step[3] for step in report["steps"]) or 1
-        lines = [f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})" for name, before, after, seconds in report["steps"]]
+        lines = [f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})" for name, before, after, seconds, _ in report["steps"]]
         slowest = max(report["steps"], key=lambda step: step[3])[0]
         return "\n".join([*lines, f"The run took {time.monotonic() - self._began:.2f} s. The slowest step is {slowest}."])
 

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import os
 from collections.abc import Callable
 from typing import Any
 
+from .._environment import checked_option, variables_of_option
 from .._runtime import RESOURCE_NAMES
 from ._engine import Step, check_count, refuse
-
-# These tune Ray's executor, and change no result.
-HINTS = ("udf_modifying_row_count", "scheduling_strategy", "max_retries", "max_restarts", "max_task_retries", "max_concurrency")
 
 
 @dataclasses.dataclass
@@ -73,7 +72,7 @@ def function_step(role: str, function: Any, options: dict[str, Any], name: str =
     """`options` are those of Dataset.map(), and `settings` are for _troupe_data.user_steps."""
     if not callable(function):
         raise TypeError(f"{role}() takes a function or a class, got {type(function).__name__}")
-    options = {key: value for key, value in options.items() if key not in HINTS}
+    options = {**options, **(options.get("ray_remote_args") or {}), "ray_remote_args": None}
     compute, concurrency = options.pop("compute", None), options.pop("concurrency", None)
     is_class = isinstance(function, type)
     is_pool = is_class or isinstance(compute, ActorPoolStrategy)
@@ -81,6 +80,8 @@ def function_step(role: str, function: Any, options: dict[str, Any], name: str =
     if not is_class and (any(constructor_arguments) or (isinstance(concurrency, tuple) and not is_pool)):
         raise ValueError(f"fn_constructor_args, fn_constructor_kwargs and a range of concurrency require a class, got the function {function!r}")
     placement = _resources(options)
+    if variables := variables_of_option(checked_option(options.pop("runtime_env", None) or {})):
+        placement["variables"] = {os.fsdecode(name): os.fsdecode(value) for name, value in variables.items()}
     if is_pool:
         placement |= _pool_size(compute, concurrency)
     elif (limit := getattr(compute, "size", None) or concurrency) is not None:

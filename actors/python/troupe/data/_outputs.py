@@ -36,7 +36,7 @@ def write(plan: Plan, context: DataContext, path: str | os.PathLike[str], file_f
     directory, mode = place_of(path), SaveMode(options.pop("mode", "append"))
     sizes = {name: check_count(name, rows) for name in ("max_rows_per_file", "min_rows_per_file", "num_rows_per_file") if (rows := options.pop(name, None)) is not None}
     partition_cols = options.pop("partition_cols", None) or [] if file_format == "parquet" else []
-    refuse(f"write_{file_format.removesuffix('l')}", {name: value for name, value in options.items() if name not in ("try_create_dir", "concurrency")})
+    refuse(f"write_{file_format.removesuffix('l')}", {name: value for name, value in options.items() if name != "try_create_dir"})
     if entries := _native.output_entries(directory):
         if mode is SaveMode.IGNORE:
             print(f"data: {directory} is not empty, so nothing is written", file=sys.stderr)

@@ -1,30 +1,34 @@
 """The functions that create datasets.
 
 Those that read files take a path, a directory, a glob pattern, an s3:// or hf://datasets/OWNER/NAME URL, or a list of these. All nodes
-must see the files. Their options are `include_paths`, `partitioning`, `file_extensions` and `override_num_blocks`."""
+must see the files. Their options are `include_paths`, `partitioning`, `file_extensions`, `ignore_missing_paths`, `shuffle` and
+`override_num_blocks`."""
 
 from __future__ import annotations
 
 import builtins
+import codecs
 import copy
 import dataclasses
 import functools
 import io
 import os
+import re
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from _troupe_data import batches, columns, table_reader
+from _troupe_data import batches, columns, schemas, table_reader
 from _troupe_data.arrow_types import np, pa
 from _troupe_data.messages import InputError, require
 from _troupe_data.table_writer import csv
 
 from .._objects import get
-from ._engine import CONSTANTS, Plan, check_count, refuse, store
+from ._engine import CONSTANTS, Plan, check_count, check_seed, refuse, store
 from ._functions import function_step, table_step
 from ._outputs import place_of
 from .dataset import Dataset, MaterializedDataset
-from .datasource import Partitioning
+from .datasource import FileShuffleConfig, Partitioning
 
 Paths = str | os.PathLike[str] | Sequence[str | os.PathLike[str]]
 HIVE = Partitioning("hive")
@@ -33,6 +37,29 @@ AUDIO_EXTENSIONS = ("wav", "flac", "mp3", "ogg", "opus", "aiff", "au", "caf")
 RANGE_BLOCK_BYTES = 512 << 10
 ITEMS_AT_ONCE = 1 << 16
 PARTITION_PATH = "path of the partition"
+
+
+def _encoding(name: str) -> str:
+    """Returns iconv's name for one of Python's encodings. The engine detects UTF-8 itself."""
+    name = codecs.lookup(name).name.replace("euc_", "euc-").replace("mac-roman", "macintosh")
+    return "" if name.startswith("utf-8") else re.sub("-([lb]e)$", r"\1", name)
+
+
+def _places(callee: str, paths: Sequence[str], ignores_missing: bool) -> tuple[str, ...]:
+    places = list(map(place_of, paths))
+    for missing in [place for place in places if "://" not in place and not set("*?[") & set(place) and not os.path.exists(place)]:
+        if not ignores_missing:
+            raise FileNotFoundError(f"{missing} does not exist")
+        print(f"data: skipping {missing}, which does not exist", file=sys.stderr)
+        places.remove(missing)
+    if not places:
+        raise FileNotFoundError(f"{callee}() needs at least one path that exists")
+    return tuple(places)
+
+
+def _with_relative_paths(directory: str, table: Any) -> Any:
+    paths = table["path"].combine_chunks().dictionary_encode()
+    return schemas.with_columns(table, [(table.field("path"), pa.array([os.path.relpath(path, directory) for path in paths.dictionary.to_pylist()]).take(paths.indices))])
 
 
 def _read(callee: str, paths: Paths, file_format: str, options: dict[str, Any], extensions: Sequence[str] = (), partitioning: Partitioning | None = None,
@@ -47,14 +74,17 @@ def _read(callee: str, paths: Paths, file_format: str, options: dict[str, Any], 
     }
     if (blocks := options.pop("override_num_blocks", None) or options.pop("parallelism", -1)) != -1:
         settings["min_blocks"] = check_count("override_num_blocks", blocks)
-    refuse(callee, {name: value for name, value in options.items() if name not in ("concurrency", "parallelism")})
-    places = tuple(map(place_of, [paths] if isinstance(paths, str | os.PathLike) else paths))
-    if missing := [place for place in places if "://" not in place and not set("*?[") & set(place) and not os.path.exists(place)] or not places:
-        raise FileNotFoundError(f"{callee}() needs at least one path" if missing is True else f"{missing[0]} does not exist")
-    dataset = Dataset(Plan(places, settings=settings))
+    if isinstance(shuffle := options.pop("shuffle", None), FileShuffleConfig) or shuffle == "files":
+        settings |= {"seed": None} if shuffle == "files" else {**check_seed(shuffle.seed), "is_reseeded": shuffle.reseed_after_execution}
+    elif shuffle is not None:
+        raise ValueError(f'shuffle must be "files", a FileShuffleConfig or None, got {shuffle!r}')
+    refuse(callee, {name: value for name, value in options.items() if name not in ("ignore_missing_paths", "parallelism")})
+    given = list(map(os.fspath, [paths] if isinstance(paths, str | os.PathLike) else paths))
+    dataset = Dataset(Plan(_places(callee, given, options.get("ignore_missing_paths", False)), settings=settings))
     if partitioning is not None and (is_by_directory or partitioning.field_types):
-        return dataset._then(table_step("partitions", partitioning._apply, settings["path_field"], has_paths))
-    return dataset
+        dataset = dataset._then(table_step("partitions", partitioning._apply, settings["path_field"], has_paths))
+    is_relative = not any(path.startswith(("/", "~")) or "://" in path for path in given)
+    return dataset._then(table_step("paths", _with_relative_paths, os.getcwd())) if has_paths and is_relative else dataset
 
 
 def read_parquet(paths: Paths, *, columns: Sequence[str] | None = None, **options: Any) -> Dataset:
@@ -71,20 +101,21 @@ def read_json(paths: Paths, *, lines: bool = False, **options: Any) -> Dataset:
 def read_text(paths: Paths, *, encoding: str = "utf-8", drop_empty_lines: bool = True, **options: Any) -> Dataset:
     """Each line is a row with the column `text`."""
     refuse("read_text", {"drop_empty_lines=False": not drop_empty_lines})
-    return _read("read_text", paths, "text", options, encoding="" if encoding.lower().replace("-", "") in ("utf8", "utf8sig") else encoding)
+    return _read("read_text", paths, "text", options, encoding=_encoding(encoding))
 
 
 def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str], table: Any) -> Any:
-    """The engine has split the rows into strings, and pyarrow's reader gives them their types."""
-    text = pa.BufferOutputStream()
+    """The engine has split the rows into strings, and pyarrow's reader gives them their types. The columns `kept` are from the path."""
+    added = [(field, table[field.name]) for field in table.schema if field.name in kept]
+    text, table = pa.BufferOutputStream(), table.drop_columns([field.name for field, _ in added])
     csv.write_csv(table, text)
     content, options, given = text.getvalue(), copy.copy(options or csv.ConvertOptions()), dict(options.column_types if options else {})
-    strings = {name: table.field(name).type for name in table.column_names if name in kept}
     problem = None
     for types in (inferred, {name: pa.float64() if kind == pa.int64() else kind for name, kind in inferred.items()}):
-        options.column_types = {**types, **strings, **given}
+        options.column_types = {**types, **given}
         try:
-            return csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
+            typed = csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
+            return schemas.with_columns(typed, added)
         except pa.ArrowInvalid as error:
             problem = error
     raise InputError(f"{problem}; the types follow the first rows of the columns {table.column_names}, so set them with convert_options=pyarrow.csv.ConvertOptions(column_types=...)")
@@ -98,11 +129,14 @@ def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = Non
         refuse("read_csv", {name: getattr(given, name) != getattr(default, name) for name in dir(given or ()) if name not in ignored and not name.startswith("_")
                             and not callable(getattr(default, name, len))})
     if read_options:
-        settings |= {"column_names": read_options.column_names, "encoding": "" if read_options.encoding == "utf8" else read_options.encoding}
-    kept = ["path"] if options.get("include_paths") else []
+        settings |= {"column_names": read_options.column_names, "encoding": _encoding(read_options.encoding)}
     cells = _read("read_csv", paths, "csv", options, (), HIVE, **settings)
-    sample = cells._then(table_step("convert cells", _convert_cells, convert_options, {}, kept)).schema()
-    inferred = {name: kind for name, kind in zip(sample.names, sample.types, strict=True) if not pa.types.is_null(kind)} if sample else {}
+    in_order = dataclasses.replace(cells._plan, settings={key: value for key, value in cells._plan.settings.items() if key != "seed"})
+    own_cells = Dataset(Plan(in_order.paths, settings={**in_order.settings, "has_partitions": False, "path_field": ""}))
+    if (sample := next(iter(own_cells.iter_batches(batch_size=None, batch_format="pyarrow")), None)) is None:
+        return cells
+    kept = [name for name in Dataset(in_order).columns() or () if name not in sample.column_names]
+    inferred = {field.name: field.type for field in _convert_cells(convert_options, {}, (), sample).schema if not pa.types.is_null(field.type)}
     return cells._then(table_step("convert cells", _convert_cells, convert_options, inferred, kept))
 
 
@@ -144,8 +178,8 @@ def read_hub(path: str, name: str | None = None, *, split: str = "train", revisi
     return _read("read_hub", f"hf://datasets/{path}{f'@{revision}' if revision else ''}", "any", options, (), HIVE, split=split, config=name or "")
 
 
-def _of_tables(tables: Iterable[Any], override_num_blocks: int | None = None) -> MaterializedDataset:
-    dataset = MaterializedDataset(Plan(blocks=store(tables)))
+def _of_tables(tables: Iterable[Any], override_num_blocks: int | None = None, has_loose_rows: bool = False) -> MaterializedDataset:
+    dataset = MaterializedDataset(Plan(blocks=store(tables), has_loose_rows=has_loose_rows))
     return dataset if override_num_blocks in (None, -1) else dataset.repartition(override_num_blocks).materialize()
 
 
@@ -155,7 +189,7 @@ def _listed(values: Any) -> list[Any]:
 
 def from_items(items: Iterable[Any], *, parallelism: int = -1, override_num_blocks: int | None = None) -> MaterializedDataset:
     """An item that is not a dict becomes the column `item`."""
-    return _of_tables([columns.table_of([dict(item) if isinstance(item, Mapping) else {"item": item} for item in items], False)], override_num_blocks or parallelism)
+    return _of_tables([columns.table_of([dict(item) if isinstance(item, Mapping) else {"item": item} for item in items], False)], override_num_blocks or parallelism, True)
 
 
 def from_arrow(tables: Any, *, override_num_blocks: int | None = None) -> MaterializedDataset:
@@ -193,7 +227,7 @@ def from_huggingface(dataset: Any, parallelism: int = -1, concurrency: int | Non
     """Copies one split of the datasets library to the object stores. read_hub() lets the tasks read its files instead."""
     if isinstance(dataset, Mapping):
         raise ValueError(f"from_huggingface() takes one split, such as dataset[{next(iter(dataset), 'train')!r}], got all of {list(dataset)}")
-    return _of_tables(map(table_reader.with_features, dataset.with_format("arrow").iter(ITEMS_AT_ONCE)), override_num_blocks or parallelism)
+    return _of_tables(map(table_reader.with_features, dataset.with_format("arrow").iter(ITEMS_AT_ONCE)), override_num_blocks or parallelism, True)
 
 
 def _numbers(shape: tuple[int, ...] | None, bounds: Any) -> Any:

@@ -4,13 +4,33 @@ from __future__ import annotations
 
 import dataclasses
 import sys
+import types
 from typing import Any, ClassVar
 
 
-@dataclasses.dataclass
+class ExecutionResources(types.SimpleNamespace):
+    """Ray's limits for a whole run, which have no effect. The `concurrency` of a step limits its workers."""
+
+    @staticmethod
+    def for_limits(**amounts: float) -> ExecutionResources:
+        return ExecutionResources(**amounts)
+
+    def copy(self, **amounts: float) -> ExecutionResources:
+        return ExecutionResources(**vars(self) | amounts)
+
+
+@dataclasses.dataclass(kw_only=True)
 class ExecutionOptions:
     preserve_order: bool = True  # Rows always keep their order.
     verbose_progress: bool = False
+    actor_locality_enabled: bool = True
+    resource_limits: ExecutionResources = dataclasses.field(default_factory=ExecutionResources)
+    exclude_resources: ExecutionResources = dataclasses.field(default_factory=ExecutionResources)
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        if isinstance(value, ExecutionResources) and vars(value):
+            print(f"data: ExecutionOptions.{name} has no effect; limit a step with its argument concurrency", file=sys.stderr)
+        object.__setattr__(self, name, value)
 
 
 @dataclasses.dataclass

@@ -21,7 +21,7 @@ from _troupe_data.table_reader import parquet
 
 from .._objects import put
 from . import _engine, _outputs, _tables, aggregate, expressions
-from ._engine import Plan, Schema, Selection, Step, check_count, count_rows, open_selection, refuse
+from ._engine import Plan, Schema, Selection, Step, check_count, check_seed, count_rows, open_selection, refuse
 from ._functions import check_batch_format, function_step, table_step
 from .context import DataContext
 from .grouped_data import Columns, GroupedData, as_names
@@ -32,26 +32,37 @@ Path = str | os.PathLike[str]
 AUTOMATIC_BATCH_SIZE = 1024
 
 
-def _seed(seed: int | None) -> dict[str, int | None]:
-    """Without a seed, each run of the dataset gets another."""
-    return {"seed": None if seed is None else check_count("seed", seed, 0) % 2**64}
-
-
-def _seeded(plan: Plan) -> Plan:
+def _seeded(plan: Plan, number: int) -> Plan:
+    """Returns the plan for the run with this number."""
+    settings = dict(plan.settings)
+    if "seed" in settings:  # It orders the files.
+        settings["seed"] = secrets.randbits(63) if settings["seed"] is None else (settings["seed"] + number * settings["is_reseeded"]) % 2**64
     steps = (dataclasses.replace(step, placement={**step.placement, "seed": secrets.randbits(63)}) if step.placement.get("seed", 0) is None else step for step in plan.steps)
-    return dataclasses.replace(plan, inputs=tuple(map(_seeded, plan.inputs)), steps=tuple(steps))
+    return dataclasses.replace(plan, inputs=tuple(_seeded(one, number) for one in plan.inputs), settings=settings, steps=tuple(steps))
+
+
+def _proportional_counts(proportions: Sequence[float], rows: int) -> list[int]:
+    """A split that would be empty takes a row from the one before it."""
+    ends = [rows]
+    for share in reversed(list(itertools.accumulate(proportions))):
+        ends.insert(0, min(int(rows * share), ends[0] - 1))
+    if ends[0] < 1:
+        raise ValueError(f"each split needs at least one row, but the first would get none of the {rows} rows")
+    return [end - start for start, end in itertools.pairwise([0, *ends[:-1]])]
 
 
 class Dataset(DataIterator):
     """Rows with named columns. The functions of troupe.data, such as read_parquet(), create it.
 
     The methods that take a function also take a class, which a pool of actors instantiates once each. Their options are `concurrency`
-    or `compute`, `num_cpus`, `num_gpus`, `memory`, `resources`, `fn_args`, `fn_kwargs`, `fn_constructor_args` and `fn_constructor_kwargs`."""
+    or `compute`, `num_cpus`, `num_gpus`, `memory`, `resources`, `runtime_env`, `fn_args`, `fn_kwargs`, `fn_constructor_args` and
+    `fn_constructor_kwargs`."""
 
     def __init__(self, plan: Plan, context: DataContext | None = None) -> None:
         self._plan = plan
         self.context = copy.deepcopy(context or DataContext.get_current())
         self._statistics = ""
+        self._runs = 0
         self._schema: Schema | None = None
 
     def _then(self, step: Step) -> Dataset:
@@ -67,7 +78,8 @@ class Dataset(DataIterator):
 
     def _selections(self, derived: Dataset | None = None) -> Iterator[Selection]:
         """Runs this dataset, or one that is derived from it for a single call."""
-        return _engine.run(_seeded((derived or self)._plan), self.context, functools.partial(setattr, self, "_statistics"))
+        self._runs += derived is None
+        return _engine.run(_seeded((derived or self)._plan, self._runs), self.context, functools.partial(setattr, self, "_statistics"))
 
     def map(self, fn: Callable[..., Any], **options: Any) -> Dataset:
         """Replaces each row, which is a dict, with the dict that `fn` returns."""
@@ -100,22 +112,26 @@ class Dataset(DataIterator):
         wrap = functools.partial(_tables.add_column, col, check_batch_format(batch_format))
         return self._then(function_step("map_batches", fn, options, "add_column", wrap, batch_format="pyarrow"))
 
-    def with_column(self, column_name: str, expr: expressions.Expr) -> Dataset:
+    def with_column(self, column_name: str, expr: expressions.Expr, **options: Any) -> Dataset:
+        refuse("with_column", options)
         return self._then(table_step("with_column", _tables.with_column, column_name, expr))
 
     def with_columns(self, exprs: Mapping[str, expressions.Expr]) -> Dataset:
         return functools.reduce(lambda dataset, pair: dataset.with_column(*pair), exprs.items(), self)
 
-    def select_columns(self, cols: str | Sequence[str]) -> Dataset:
+    def select_columns(self, cols: str | Sequence[str], **options: Any) -> Dataset:
+        refuse("select_columns", options)
         plan = self._plan
         if plan.paths and not plan.steps and "columns" not in plan.settings:  # Only these columns of a table are then read.
             plan = dataclasses.replace(plan, settings={**plan.settings, "columns": as_names(cols)})
         return Dataset(plan.then(table_step("select_columns", _tables.select, as_names(cols))), self.context)
 
-    def drop_columns(self, cols: str | Sequence[str]) -> Dataset:
+    def drop_columns(self, cols: str | Sequence[str], **options: Any) -> Dataset:
+        refuse("drop_columns", options)
         return self._then(table_step("drop_columns", _tables.drop, as_names(cols)))
 
-    def rename_columns(self, names: Mapping[str, str] | Sequence[str]) -> Dataset:
+    def rename_columns(self, names: Mapping[str, str] | Sequence[str], **options: Any) -> Dataset:
+        refuse("rename_columns", options)
         return self._then(table_step("rename_columns", _tables.rename, names))
 
     def limit(self, limit: int) -> Dataset:
@@ -124,11 +140,11 @@ class Dataset(DataIterator):
     def random_sample(self, fraction: float, *, seed: int | None = None) -> Dataset:
         if not 0 <= fraction <= 1:
             raise ValueError(f"fraction must be from 0 to 1, got {fraction!r}")
-        return self._then(Step("sample", "random_sample", placement={"fraction": fraction, **_seed(seed)}))
+        return self._then(Step("sample", "random_sample", placement={"fraction": fraction, **check_seed(seed)}))
 
     def random_shuffle(self, *, seed: int | None = None, num_blocks: int | None = None) -> Dataset:
         """Orders all rows randomly. The order depends only on the seed and on the order of the input."""
-        shuffled = self._then(Step("shuffle", "random_shuffle", placement=_seed(seed)))
+        shuffled = self._then(Step("shuffle", "random_shuffle", placement=check_seed(seed)))
         return shuffled if num_blocks is None else shuffled.repartition(num_blocks)
 
     def randomize_block_order(self, *, seed: int | None = None) -> Dataset:
@@ -206,8 +222,7 @@ class Dataset(DataIterator):
     def split_proportionately(self, proportions: Sequence[float]) -> list[MaterializedDataset]:
         if not proportions or builtins.min(proportions) <= 0 or math.fsum(proportions) >= 1:
             raise ValueError(f"proportions must be numbers > 0 whose sum is < 1, got {proportions!r}")
-        ends = list(itertools.accumulate(proportions, initial=0))
-        return self._split(lambda rows: [int(rows * end) - int(rows * start) for start, end in itertools.pairwise(ends)])
+        return self._split(functools.partial(_proportional_counts, proportions))
 
     def train_test_split(self, test_size: float, *, shuffle: bool = False, seed: int | None = None) -> tuple[MaterializedDataset, MaterializedDataset]:
         """`test_size` is a fraction or a number of rows, which are the last ones."""
@@ -215,7 +230,7 @@ class Dataset(DataIterator):
         def counts_of(rows: int) -> list[int]:
             if not 0 < test_size < (1 if isinstance(test_size, float) else rows):
                 raise ValueError(f"test_size must be a fraction between 0 and 1, or a number between 0 and the {rows} rows, got {test_size!r}")
-            return [int(rows * (1 - test_size)) if isinstance(test_size, float) else rows - test_size]
+            return _proportional_counts([1 - test_size], rows) if isinstance(test_size, float) else [rows - test_size]
 
         train, test = (self.random_shuffle(seed=seed) if shuffle else self)._split(counts_of)
         return train, test
@@ -262,6 +277,9 @@ class Dataset(DataIterator):
     def to_arrow_refs(self) -> list[Any]:
         return [put(open_selection(selection)) for selection in self._selections()]
 
+    def to_pandas_refs(self) -> list[Any]:
+        return [put(batches.to_batch(open_selection(selection), "pandas")) for selection in self._selections()]
+
     def count(self) -> int:
         is_stored = not (self._plan.paths or self._plan.inputs or self._plan.steps)
         return builtins.sum(builtins.map(count_rows, self._plan.blocks if is_stored else self._selections(self._then(table_step("count", _tables.select, [])))))
@@ -283,7 +301,7 @@ class Dataset(DataIterator):
         return self._statistics
 
     def _write(self, path: Path, file_format: str, options: dict[str, Any], writer_options: Mapping[str, Any]) -> None:
-        self._statistics = _outputs.write(_seeded(self._plan), self.context, path, file_format, options, writer_options)
+        self._statistics = _outputs.write(_seeded(self._plan, self._runs), self.context, path, file_format, options, writer_options)
 
     def write_parquet(self, path: Path, **options: Any) -> None:
         """Each task writes its own files, which appear together when all are done. An interrupted run continues from its finished files.

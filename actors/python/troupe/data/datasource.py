@@ -1,4 +1,4 @@
-"""Describes the fields that the directories of a file stand for."""
+"""Describes the order of files, and the fields that their directories stand for."""
 
 from __future__ import annotations
 
@@ -11,6 +11,16 @@ from typing import Any
 from _troupe_data import columns, schemas
 from _troupe_data.arrow_types import pa
 from _troupe_data.messages import InputError
+
+__path__: list[str] = []  # troupe.ray adds Ray's submodules.
+
+
+@dataclasses.dataclass
+class FileShuffleConfig:
+    """Each run of the dataset reads the files in another order, unless there is a seed and `reseed_after_execution` is false."""
+
+    seed: int | None = None
+    reseed_after_execution: bool = True
 
 
 class PartitionStyle(str, enum.Enum):

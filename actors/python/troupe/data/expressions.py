@@ -58,6 +58,7 @@ class Expr:
     __eq__, __ne__ = _kernel("equal"), _kernel("not_equal")  # type: ignore[assignment]
     __and__, __or__, __invert__, __neg__ = _kernel("and_kleene"), _kernel("or_kleene"), _kernel("invert"), _kernel("negate_checked")
     is_null, is_not_null = _kernel("is_null"), _kernel("is_valid")
+    abs, ceil, floor, round, exp, ln, is_nan = map(_kernel, ("abs_checked", "ceil", "floor", "round", "exp", "ln", "is_nan"))
 
     def is_in(self, values: Iterable[Any]) -> Expr:
         return _kernel("is_in")(self, list(values))

@@ -23,6 +23,20 @@ T = TypeVar("T")
 ROWS_AT_ONCE = 1024
 
 
+class NumpyBatchCollateFn:
+    """The base class of a collate_fn, which names the format of the batches that it gets."""
+
+    batch_format = "numpy"
+
+
+class ArrowBatchCollateFn:
+    batch_format = "pyarrow"
+
+
+class PandasBatchCollateFn:
+    batch_format = "pandas"
+
+
 class _Repeatable(Generic[T]):
     """Each loop over it is another epoch."""
 
@@ -66,17 +80,24 @@ def _in_groups(tables: Iterator[Any], size: int, drop_last: bool) -> Iterator[An
         yield schemas.concatenate(rest, False)
 
 
-def _to_tensors(torch: Any, dtypes: Any, device: Any, pin_memory: bool, batch: dict[str, Any]) -> dict[str, Any]:
+def _to_tensors(torch: Any, dtypes: Any, batch: dict[str, Any]) -> dict[str, Any]:
     tensors = {}
     for name, array in batch.items():
         try:
             tensor = torch.from_numpy(np.stack(array) if array.dtype == object else array if array.flags.writeable else array.copy())
         except (TypeError, ValueError) as error:
             raise TypeError(f'the column "{name}" cannot become a tensor ({error}); drop it, or pass a collate_fn') from error
-        tensor = tensor.pin_memory() if pin_memory else tensor
         dtype = dtypes.get(name) if isinstance(dtypes, Mapping) else dtypes
-        tensors[name] = tensor if device is None and dtype is None else tensor.to(device=device, dtype=dtype, non_blocking=pin_memory)
+        tensors[name] = tensor if dtype is None else tensor.to(dtype)
     return tensors
+
+
+def _moved(torch: Any, device: Any, pin_memory: bool, value: Any) -> Any:
+    if isinstance(value, torch.Tensor):
+        return (value.pin_memory() if pin_memory else value).to(device, non_blocking=pin_memory)
+    if isinstance(value, Mapping):
+        return {name: _moved(torch, device, pin_memory, item) for name, item in value.items()}
+    return type(value)(_moved(torch, device, pin_memory, item) for item in value) if type(value) in (list, tuple) else value
 
 
 class DataIterator(abc.ABC):
@@ -119,15 +140,17 @@ class DataIterator(abc.ABC):
 
     def iter_torch_batches(self, *, dtypes: Any = None, device: Any = "auto", collate_fn: Callable[[Any], Any] | None = None, pin_memory: bool = False,
                            **options: Any) -> Iterable[Any]:
-        """Yields dicts of tensors, or what `collate_fn` makes of each dict of arrays. The other options are those of iter_batches()."""
+        """Yields dicts of tensors, or what `collate_fn` makes of each batch, on the device. The other options are those of iter_batches()."""
         import torch
 
-        if collate_fn is not None and (dtypes is not None or device != "auto"):
-            raise ValueError("collate_fn cannot be combined with dtypes or device; convert and move the tensors in it")
+        if collate_fn is not None and dtypes is not None:
+            raise ValueError("collate_fn cannot be combined with dtypes; convert the tensors in it")
         device = None if device == "auto" else device
-        convert = collate_fn or functools.partial(_to_tensors, torch, dtypes, device, pin_memory)
-        source = self.iter_batches(batch_format="numpy", **options)
-        return _Repeatable(lambda: map(convert, source))
+        convert = collate_fn or functools.partial(_to_tensors, torch, dtypes)
+        source = self.iter_batches(batch_format=getattr(collate_fn, "batch_format", "numpy"), **options)
+        if device is None and not pin_memory:
+            return _Repeatable(lambda: map(convert, source))
+        return _Repeatable(lambda: (_moved(torch, device, pin_memory, convert(batch)) for batch in source))
 
 
 class _Epoch:

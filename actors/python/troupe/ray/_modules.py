@@ -28,7 +28,7 @@ def _named(source: object, names: str) -> Contents:
 def _exceptions() -> Contents:
     ours = {name: value for name, value in vars(exceptions).items() if isinstance(value, type) and issubclass(value, exceptions.TroupeError)}
     aliases = {
-        "TroupeError": "RayError", "TaskError": "RayTaskError", "ActorDiedError": "RayActorError", "AlreadyExistsError": "ActorAlreadyExistsError",
+        "TroupeError": "RayError", "TaskError": "RayTaskError UserCodeException", "ActorDiedError": "RayActorError", "AlreadyExistsError": "ActorAlreadyExistsError",
         "UnavailableError": "ActorUnavailableError", "InfeasibleError": "TaskUnschedulableError ActorUnschedulableError",
         "OverloadedError": "PendingCallsLimitExceeded", "PermissionDeniedError": "AuthenticationError",
     }
@@ -130,6 +130,8 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "_raylet": lambda: _named(sys.modules[PACKAGE], "ActorID JobID NodeID ObjectRef ObjectRefGenerator PlacementGroupID"),
     "actor": lambda: _named(_actors, "ActorClass ActorHandle ActorMethod exit_actor method") | {"ActorProxy": troupe.ActorHandle},
     "cloudpickle": lambda: {name: value for name, value in vars(cloudpickle).items() if not name.startswith("__")} | {"__version__": cloudpickle.__version__},
+    "data.collate_fn": lambda: _named(importlib.import_module("troupe.data.iterator"), "ArrowBatchCollateFn NumpyBatchCollateFn PandasBatchCollateFn"),
+    "data.datasource.partitioning": lambda: _named(importlib.import_module("troupe.data.datasource"), "PartitionStyle Partitioning"),
     "exceptions": _exceptions,
     "experimental": dict,
     "experimental.state": dict,

@@ -1,5 +1,7 @@
 """Modin gives the frames that pandas gives."""
 
+import importlib.util
+
 import modin.pandas
 import numpy
 import pandas
@@ -22,4 +24,8 @@ size = 40_000
 pandas.DataFrame({"order": random.permutation(size), "item": random.integers(50, size=size), "count": random.normal(size=size)}).to_csv("sales.csv", index=False)
 for actual, expected in zip(analyze(modin.pandas), analyze(pandas), strict=True):
     pandas.testing.assert_frame_equal(try_cast_to_pandas(actual), expected)
+if importlib.util.find_spec("pyarrow"):
+    dataset = modin.pandas.read_csv("sales.csv").modin.to_ray().drop_columns(["count"])
+    frame = try_cast_to_pandas(modin.pandas.io.from_ray(dataset)).reset_index(drop=True)
+    pandas.testing.assert_frame_equal(frame, pandas.read_csv("sales.csv").drop(columns="count"))
 print("equal")
