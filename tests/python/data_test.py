@@ -216,7 +216,28 @@ class Data(unittest.TestCase):
         dataset.write_parquet("by id", partition_cols=["id"])
         self.assertEqual(parquet.read_table("by id").sort_by("score").to_pylist(), rows)
         self.assertEqual(rows_of(data.read_text("in.csv"), "text")[1:], ["1;a;0.5", "2;;1"])
-        self.assertEqual(data.read_binary_files("in.csv", include_paths=True).take_all(), [{"bytes": Path("in.csv").read_bytes(), "path": os.path.abspath("in.csv")}])
+        self.assertEqual(data.read_binary_files("in.csv", include_paths=True).take_all(), [{"bytes": Path("in.csv").read_bytes(), "path": "in.csv"}])
+
+    def test_csv_files_that_differ(self):
+        for name, text in {"month=01/a.csv": "id,x\n1,1\n", "month=02/a.csv": f"id,x\n{2**60 + 1},2.5\n"}.items():
+            Path("in", name).parent.mkdir(parents=True)
+            Path("in", name).write_text(text)
+        self.assertEqual(data.read_csv("in", include_paths=True).take_all(),
+                         [{"id": 1, "x": 1, "month": "01", "path": "in/month=01/a.csv"}, {"id": 2**60 + 1, "x": 2.5, "month": "02", "path": "in/month=02/a.csv"}])
+        Path("long.csv").write_text("a,b\n1,2\n3,4,5\n")
+        self.assertRaisesRegex(ValueError, "long.csv:3: the row has 3 fields", lambda: data.read_csv("long.csv").count())
+        Path("short.csv").write_text("a,b\n1,2\n3\n")
+        self.assertEqual(rows_of(data.read_csv("short.csv"), "b"), [2, None])
+        self.assertIn("1 rows with fewer cells than the header", self.messages.getvalue())
+
+    def test_each_epoch_shuffles_the_files(self):
+        for number in range(16):
+            Path(f"{number:02}.txt").write_text(f"{number}\n")
+        first, same = (data.read_text("*.txt", shuffle=data.FileShuffleConfig(seed=1)) for _ in range(2))
+        order = rows_of(first, "text")
+        self.assertCountEqual(order, map(str, range(16)))
+        self.assertEqual(order, rows_of(same, "text"))
+        self.assertNotEqual(order, rows_of(first, "text"))
 
     def test_modes_of_writing(self):
         for mode, count in (("error", 2), ("append", 4), ("ignore", 4), ("overwrite", 2)):

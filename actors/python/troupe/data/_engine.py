@@ -22,7 +22,7 @@ from .context import DataContext
 CONSTANTS: dict[str, int] = json.loads(_native.data_constants)
 LOG_INTERVAL_SECONDS = 60  # Without a terminal.
 # These options tune Ray's executor, and change no result. Only the steps with a user's function apply those that reserve workers.
-HINTS = ("udf_modifying_row_count", "scheduling_strategy", "max_retries", "retry_exceptions", "max_restarts", "max_task_retries", "max_concurrency", "max_calls",
+HINTS = ("udf_modifying_row_count", "scheduling_strategy", "max_retries", "max_restarts", "max_task_retries", "max_concurrency", "max_calls",
          "compute", "concurrency", "num_cpus", "memory")
 
 Range = tuple[Any, int, int]  # A block, the first row and the number of rows.

@@ -111,11 +111,13 @@ def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str
     csv.write_csv(table, text)
     content, options, given = text.getvalue(), copy.copy(options or csv.ConvertOptions()), dict(options.column_types if options else {})
     problem = None
-    for types in (inferred, {name: pa.float64() if kind == pa.int64() else kind for name, kind in inferred.items()}):
+    integers = [name for name, kind in inferred.items() if kind == pa.int64() and name not in given]
+    for types in (inferred, {name: kind for name, kind in inferred.items() if name not in integers}):  # Some of them may continue with fractions.
         options.column_types = {**types, **given}
         try:
             typed = csv.read_csv(pa.BufferReader(content), csv.ReadOptions(block_size=len(content) + 1), csv.ParseOptions(newlines_in_values=True, ignore_empty_lines=False), options)
-            return schemas.with_columns(typed, added)
+            if all(field.type in (pa.int64(), pa.float64(), pa.null()) for field in typed.schema if field.name in integers):
+                return schemas.with_columns(typed, added)
         except pa.ArrowInvalid as error:
             problem = error
     raise InputError(f"{problem}; the types follow the first rows of the columns {table.column_names}, so set them with convert_options=pyarrow.csv.ConvertOptions(column_types=...)")
