@@ -47,7 +47,7 @@ def check_count(name: str, value: Any, minimum: int = 1) -> int:
     return int(value)
 
 
-def check_seed(seed: int | None) -> dict[str, int | None]:
+def check_seed(seed: int | None) -> dict[str, Any]:
     """Without a seed, each run of the dataset gets another."""
     return {"seed": None if seed is None else check_count("seed", seed, 0) % 2**64}
 
@@ -132,7 +132,7 @@ class Description:
             print(f"data: set aside {report['bad_rows']} rows. The first is {report['example']}", file=sys.stderr)
         total = sum(step[3] for step in report["steps"]) or 1
         lines = [f"{name}: {before} -> {after} rows, {seconds:.2f} s in tasks ({seconds / total:.0%})" for name, before, after, seconds, _ in report["steps"]]
-        slowest = max(report["steps"], key=lambda step: step[3])[0]
+        slowest = max(report["steps"], key=lambda step: float(step[3]))[0]
         return "\n".join([*lines, f"The run took {time.monotonic() - self._began:.2f} s. The slowest step is {slowest}."])
 
 

@@ -75,11 +75,11 @@ def _read(callee: str, paths: Paths, file_format: str, options: dict[str, Any], 
     if (blocks := options.pop("override_num_blocks", None) or options.pop("parallelism", -1)) != -1:
         settings["min_blocks"] = check_count("override_num_blocks", blocks)
     if isinstance(shuffle := options.pop("shuffle", None), FileShuffleConfig) or shuffle == "files":
-        settings |= {"seed": None} if shuffle == "files" else {**check_seed(shuffle.seed), "is_reseeded": shuffle.reseed_after_execution}
+        settings |= check_seed(getattr(shuffle, "seed", None)) | {"is_reseeded": getattr(shuffle, "reseed_after_execution", True)}
     elif shuffle is not None:
         raise ValueError(f'shuffle must be "files", a FileShuffleConfig or None, got {shuffle!r}')
     refuse(callee, {name: value for name, value in options.items() if name not in ("ignore_missing_paths", "parallelism")})
-    given = list(map(os.fspath, [paths] if isinstance(paths, str | os.PathLike) else paths))
+    given = [os.fspath(path) for path in ([paths] if isinstance(paths, str | os.PathLike) else paths)]
     dataset = Dataset(Plan(_places(callee, given, options.get("ignore_missing_paths", False)), settings=settings))
     if partitioning is not None and (is_by_directory or partitioning.field_types):
         dataset = dataset._then(table_step("partitions", partitioning._apply, settings["path_field"], has_paths))
@@ -138,7 +138,10 @@ def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = Non
     if (sample := next(iter(own_cells.iter_batches(batch_size=None, batch_format="pyarrow")), None)) is None:
         return cells
     kept = [name for name in Dataset(in_order).columns() or () if name not in sample.column_names]
-    inferred = {field.name: field.type for field in _convert_cells(convert_options, {}, (), sample).schema if not pa.types.is_null(field.type)}
+    try:
+        inferred = {field.name: field.type for field in _convert_cells(convert_options, {}, (), sample).schema if not pa.types.is_null(field.type)}
+    except InputError as error:
+        raise ValueError(str(error)) from None
     return cells._then(table_step("convert cells", _convert_cells, convert_options, inferred, kept))
 
 

@@ -104,7 +104,7 @@ class Dataset(DataIterator):
         Without `batch_size`, a batch is a block of a few MiB. With `zero_copy_batch`, its arrays are read-only."""
         if batch_size is None and options.get("num_gpus"):
             raise ValueError("map_batches() with num_gpus requires a batch_size that fits the GPU's memory")
-        size = {} if batch_size is None else {"batch_size": check_count("batch_size", AUTOMATIC_BATCH_SIZE if isinstance(batch_size, str) else batch_size)}
+        size: dict[str, Any] = {} if batch_size is None else {"batch_size": check_count("batch_size", AUTOMATIC_BATCH_SIZE if isinstance(batch_size, str) else batch_size)}
         return self._then(function_step("map_batches", fn, options, batch_format=check_batch_format(batch_format), is_zero_copy=zero_copy_batch, **size))
 
     def add_column(self, col: str, fn: Callable[[Any], Any], *, batch_format: str | None = "pandas", **options: Any) -> Dataset:
@@ -230,7 +230,7 @@ class Dataset(DataIterator):
         def counts_of(rows: int) -> list[int]:
             if not 0 < test_size < (1 if isinstance(test_size, float) else rows):
                 raise ValueError(f"test_size must be a fraction between 0 and 1, or a number between 0 and the {rows} rows, got {test_size!r}")
-            return _proportional_counts([1 - test_size], rows) if isinstance(test_size, float) else [rows - test_size]
+            return _proportional_counts([1 - test_size], rows) if isinstance(test_size, float) else [rows - int(test_size)]
 
         train, test = (self.random_shuffle(seed=seed) if shuffle else self)._split(counts_of)
         return train, test

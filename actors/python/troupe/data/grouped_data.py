@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from . import _tables, aggregate
 from ._engine import Step
 from ._functions import check_batch_format, function_step, table_step
+from .aggregate import AggregateFn
 
 if TYPE_CHECKING:
     from .dataset import Dataset
@@ -35,8 +36,8 @@ class GroupedData:
             return dataset.repartition(1)
         return dataset._then(Step("sort", "groupby", {"fields": self._keys, "descending": [False] * len(self._keys)}, {"keeps_groups": True}))
 
-    def aggregate(self, *aggs: aggregate.AggregateFn) -> Dataset:
-        if not all(isinstance(one, aggregate.AggregateFn) for one in aggs):
+    def aggregate(self, *aggs: AggregateFn) -> Dataset:
+        if not all(isinstance(one, AggregateFn) for one in aggs):
             raise TypeError(f"aggregate() takes instances of troupe.data.aggregate.AggregateFn, got {aggs!r}")
         partials = self._dataset._then(table_step("aggregate", aggregate.reduce_block, self._keys, aggs))
         return self._gathered(partials)._then(table_step("merge aggregates", aggregate.merge_partials, self._keys, aggs))
@@ -46,7 +47,7 @@ class GroupedData:
         wrap = functools.partial(_tables.map_groups, self._keys, check_batch_format(batch_format))
         return self._gathered(self._dataset)._then(function_step("map_batches", fn, options, "map_groups", wrap, batch_format="pyarrow", is_indivisible=True))
 
-    def _of_columns(self, kind: Callable[..., aggregate.AggregateFn], on: Columns, **options: Any) -> Dataset:
+    def _of_columns(self, kind: Callable[..., AggregateFn], on: Columns, **options: Any) -> Dataset:
         names = as_names(on) or [name for name in self._dataset.columns() or () if name not in self._keys]
         return self.aggregate(*(kind(name, **options) for name in names))
 

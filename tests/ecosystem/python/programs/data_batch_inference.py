@@ -70,7 +70,7 @@ def on_a_table():
     frame = pd.DataFrame(random.normal(size=(200, 3)), columns=["mean radius", "mean texture", "area"])
     frame.assign(target=(frame.sum(axis=1) > 0).astype(int)).to_csv("table.csv", index=False)
     train, test = ray.data.read_csv("table.csv").train_test_split(test_size=0.3)
-    model = LogisticRegression().fit(train.drop_columns(["target"]).to_pandas(), train.to_pandas()["target"])
+    model = LogisticRegression().fit(train.drop_columns(["target"]).to_pandas(), train.to_pandas()["target"].to_numpy("int64"))
     scores = test.drop_columns(["target"]).map_batches(TablePredictor, fn_constructor_args=[model], compute=ray.data.ActorPoolStrategy(min_size=1, max_size=2),
                                                        batch_format="pandas")
     return scores.take_all()
