@@ -306,7 +306,7 @@ class Dataset(DataIterator):
     def write_parquet(self, path: Path, **options: Any) -> None:
         """Each task writes its own files, which appear together when all are done. An interrupted run continues from its finished files.
 
-        The options are `mode` (append, overwrite, ignore or error), `partition_cols`, `min_rows_per_file`, `max_rows_per_file`,
+        The options are `resume` (False starts over), `mode` (append, overwrite, ignore or error), `partition_cols`, `min_rows_per_file`, `max_rows_per_file`,
         `row_group_size`, and those of pyarrow.parquet.ParquetWriter, such as `compression`."""
         names = {*inspect.signature(parquet.ParquetWriter).parameters, "row_group_size"} - {"where", "schema", "filesystem", "options"}
         self._write(path, "parquet", options, {name: options.pop(name) for name in sorted(names & options.keys())})
