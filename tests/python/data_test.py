@@ -239,6 +239,13 @@ class Data(unittest.TestCase):
         self.assertEqual(order, rows_of(same, "text"))
         self.assertNotEqual(order, rows_of(first, "text"))
 
+    def test_vectors_are_lists_in_files_and_an_empty_output_can_be_read(self):
+        data.range(4).map_batches(lambda batch: {"embedding": numpy.ones((len(batch["id"]), 3), "float32")}).write_parquet("out")
+        self.assertEqual(parquet.read_table("out").schema.types, [pa.list_(pa.float32(), 3)])
+        self.assertEqual(data.read_parquet("out").take_batch()["embedding"].shape, (4, 3))
+        data.range(4).filter(expr="id > 9").write_parquet("empty")
+        self.assertEqual(data.read_parquet("empty").take_all(), [])
+
     def test_modes_of_writing(self):
         for mode, count in (("error", 2), ("append", 4), ("ignore", 4), ("overwrite", 2)):
             data.range(2).write_parquet("out", mode=mode)
@@ -321,33 +328,42 @@ class Data(unittest.TestCase):
         for number in range(24):
             parquet.write_table(pa.table({"id": [number]}), f"in/{number:02}.parquet")
         Path("main.py").write_text(RESUMED)
-        Path("hold").touch()
         command, environment = [sys.executable, "main.py"], {name: value for name, value in os.environ.items() if not name.startswith("TROUPE_")}
         environment |= {"TROUPE_HOME": str(self.directory / "home"), "TROUPE_BLOBS": str(self.directory / "blobs")}
-        with subprocess.Popen(command, env=environment) as first:
-            wait_until(Path("held").exists)
-            first.kill()
-        Path("hold").unlink()
-        Path("calls").unlink()
-        subprocess.run(command, env=environment, check=True, timeout=TIMEOUT)
-        self.assertEqual(parquet.read_table("out")["id"].to_pylist(), list(range(24)))
-        self.assertNotIn("0", Path("calls").read_text().split())
+        for output, factor in (("same model", 1), ("new model", 2)):
+            parquet.write_table(pa.table({"factor": [1]}), "model.parquet")
+            Path("hold").touch()
+            Path("held").unlink(missing_ok=True)
+            with subprocess.Popen([*command, output], env=environment) as first:
+                wait_until(Path("held").exists)
+                first.kill()
+            Path("hold").unlink()
+            Path("calls").unlink()
+            if factor != 1:
+                parquet.write_table(pa.table({"factor": [factor]}), "model.parquet")
+            subprocess.run([*command, output], env=environment, check=True, timeout=TIMEOUT)
+            self.assertEqual(parquet.read_table(output)["id"].to_pylist(), list(range(0, 24 * factor, factor)))
+            self.assertEqual("0" in Path("calls").read_text().split(), factor != 1)
 
 
 RESUMED = """
-import os, time, troupe
+import os, sys, time, troupe
+from pyarrow import parquet
 
 class Model:
+    def __init__(self):
+        self.factor = parquet.read_table("model.parquet")["factor"][0].as_py()
+
     def __call__(self, batch):
         while 23 in batch["id"] and os.path.exists("hold"):
             os.close(os.open("held", os.O_CREAT))
             time.sleep(0.01)
         with open("calls", "a") as calls:
             print(*batch["id"], file=calls)
-        return batch
+        return {"id": batch["id"] * self.factor}
 
 troupe.init("local", num_cpus=2)
-troupe.data.read_parquet("in").map_batches(Model, concurrency=1, batch_size=1).write_parquet("out")
+troupe.data.read_parquet("in").map_batches(Model, concurrency=1, batch_size=1).write_parquet(sys.argv[1])
 """
 
 if __name__ == "__main__":

@@ -227,7 +227,8 @@ DatasetSelection select_files(const DatasetListing& listing, const detail::Setti
     bool is_read = settings.extensions.empty() || std::ranges::any_of(settings.extensions, has_extension);
     (is_read ? selection.files : selection.skipped).push_back(i);
   }
-  if (selection.files.empty())
+  const bool is_empty_output = listing.names.size() == 1 && listing.names[0] == "_SUCCESS";
+  if (selection.files.empty() && !is_empty_output)
     throw_failure(Error(ErrorKind::not_found,
                         fmt::format("no input files found at {}: none has one of the file_extensions {}",
                                     listing.path, fmt::join(settings.extensions, ", "))));

@@ -16,6 +16,7 @@ np: Any = Package("numpy", "a column of arrays")
 # These keys of a column's metadata restore what Arrow cannot express. Other readers ignore them.
 NULL_IS_ABSENT = b"troupe.1.null_is_absent"
 WHOLE_IS_INTEGER = b"troupe.1.whole_is_integer"
+VECTOR = b"troupe.1.vector"  # A function has returned these tensors of one dimension. A file has them as lists of a fixed size.
 FEATURE = b"troupe.feature"  # The column's Hugging Face feature. Only blocks have this key and the next.
 FROM_FUNCTION = b"troupe.from_function"  # A function has returned these tensors.
 

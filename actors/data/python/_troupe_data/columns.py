@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from . import arrow_types
-from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, NULL_IS_ABSENT, WHOLE_IS_INTEGER, conversion_of_parts, extension_of, np, pa
+from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, NULL_IS_ABSENT, VECTOR, WHOLE_IS_INTEGER, conversion_of_parts, extension_of, np, pa
 from .messages import InputError, Record, decode_json, encode_json
 
 ABSENT = object()  # The value of a field that a record lacks.
@@ -195,6 +195,12 @@ def _feature_marks(hint: Any, column_type: Any, values: Sequence[Any]) -> dict[b
     return {} if labels and any(isinstance(value, int) and value >= len(labels) for value in values) else {FEATURE: hint.metadata[FEATURE]}
 
 
+def _array_marks(column_type: Any, is_plain: bool) -> dict[bytes, bytes]:
+    if is_plain:
+        return {FROM_FUNCTION: b"true"} if arrow_types.array_layout(column_type) else {}
+    return {VECTOR: b"true"} if extension_of(column_type) == FIXED_TENSOR and len(column_type.shape) == 1 else {}
+
+
 def _infer(name: str, values: Sequence[Any], is_plain: bool, hint: Any) -> tuple[Any, Any]:
     is_sparse = is_plain and any(value is ABSENT for value in values)
     marks = {NULL_IS_ABSENT: b"true"} if is_sparse else {}
@@ -204,7 +210,7 @@ def _infer(name: str, values: Sequence[Any], is_plain: bool, hint: Any) -> tuple
         with contextlib.suppress(*conversion_errors()):
             column_type = inference.type_of(nullable, hint and hint.type, 0, is_plain and name in ("tools", "arguments"))
             is_mixed = is_plain and may_mix_numbers and inference.mixes_numbers
-            more = {WHOLE_IS_INTEGER: b"true"} if is_mixed else {FROM_FUNCTION: b"true"} if is_plain and arrow_types.array_layout(column_type) else {}
+            more = {WHOLE_IS_INTEGER: b"true"} if is_mixed else _array_marks(column_type, is_plain)
             field = pa.field(name, column_type, metadata=marks | more | _feature_marks(hint, column_type, values) or None)
             if (column := fitted(values, field) if is_mixed else to_column(values, field, is_plain)) is not None:
                 return field, column
@@ -224,7 +230,7 @@ def column_of(name: str, values: Any, is_plain: bool, hint: Any = None) -> tuple
         with contextlib.suppress(*conversion_errors()):  # Arrow has no complex numbers.
             # Arrow would end a string at its first zero.
             column = pa.array(values.tolist() if values.dtype.kind in "SU" else values) if values.ndim == 1 else tensors_of(values)
-            return pa.field(name, column.type, metadata={FROM_FUNCTION: b"true"} if is_plain and values.ndim > 1 else None), column
+            return pa.field(name, column.type, metadata=_array_marks(column.type, is_plain) or None), column
     return _infer(name, list(values), is_plain, hint if is_plain else None)
 
 

@@ -6,9 +6,9 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
-from .arrow_types import FEATURE, OBJECT, extension_class, pa
+from .arrow_types import FEATURE, OBJECT, VECTOR, extension_class, pa
 from .blocks import decoded_size, send
-from .columns import column_of, make_table
+from .columns import column_of, has_mark, make_table
 from .messages import InputError, Package, Parts, PartsReply, Request, printable
 from .schemas import concatenate, with_columns
 
@@ -90,6 +90,12 @@ def with_features(table: Any) -> Any:
     return make_table(list(zip(fields, table.columns, strict=True)), len(table))
 
 
+def with_vectors(table: Any) -> Any:
+    lists = [field for field in table.schema if has_mark(field, VECTOR) and pa.types.is_fixed_size_list(field.type)]
+    fields = [field.with_type(pa.fixed_shape_tensor(field.type.value_type, [field.type.list_size])) for field in lists]
+    return with_columns(table, [(field, table[field.name].cast(field.type)) for field in fields])
+
+
 def with_partition(table: Any, partitions: list[dict[str, Any]], is_plain: bool) -> Any:
     """There is one partition for all rows, or one for each."""
     names = [name for name in dict.fromkeys(itertools.chain(*partitions)) if name not in table.column_names]
@@ -134,7 +140,7 @@ def read_table(request: Request, _: Parts) -> PartsReply:
     if table is None:
         return send([], False)
     cursors[key, number + 1] = rest
-    return send([with_partition(with_features(table), [request["partition"]], request["is_plain"])], request["is_plain"])
+    return send([with_partition(with_features(table if request["is_plain"] else with_vectors(table)), [request["partition"]], request["is_plain"])], request["is_plain"])
 
 
 def read_files(request: Request, parts: Parts) -> PartsReply:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
 from . import arrow_types
-from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, extension_of, pa, pc
+from .arrow_types import FEATURE, FIXED_TENSOR, FROM_FUNCTION, VECTOR, extension_of, pa, pc
 from .blocks import as_table, receive, take
 from .columns import column_of, has_mark, make_table, values_of
 from .messages import InputError, Package, Parts, PartsReply, Request
@@ -40,6 +40,8 @@ def _storable(field: Any, column: Any) -> tuple[Any, Any]:
     if has_mark(field, FROM_FUNCTION):  # Each reader of Parquet understands lists.
         field, column = _as_lists(field, column)
         return field.with_metadata({key: value for key, value in field.metadata.items() if key != FROM_FUNCTION}), column
+    if has_mark(field, VECTOR) and extension_of(field.type) == FIXED_TENSOR:  # The datasets library cannot read Arrow's tensors.
+        return field.with_type(field.type.storage_type), column.cast(field.type.storage_type)
     try:
         return column_of(field.name, values_of(column, field, False), True) if arrow_types.OBJECT in str(field.type) else (field, column)
     except InputError as error:

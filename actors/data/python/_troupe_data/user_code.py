@@ -25,7 +25,7 @@ opened_files: dict[str, OpenedFiles] = collections.defaultdict(OpenedFiles)  # B
 loaded_functions: dict[str, Function] = {}
 sent_functions: dict[str, Function] = {}
 loaded_sources: dict[str, str] = {}  # The hash of each file.
-module_states: dict[str, State] = {}  # The files that the functions of troupe.data have imported.
+imported: dict[str, tuple[str, State]] = {}  # The modules that the functions of troupe.data have imported, and their files.
 checked_modules = set(sys.modules)
 
 
@@ -75,6 +75,10 @@ def sent_function(step: Request) -> Function:
             oldest = next(iter(sent_functions))
             del sent_functions[oldest]
             opened_files.pop(oldest, None)
+        for name in [name for name, (file, state) in imported.items() if state_of(file) != state]:  # A new worker would have the new code.
+            del imported[name]
+            sys.modules.pop(name, None)
+            checked_modules.discard(name)
         with watching(step):
             sent_functions[step["id"]] = step["load"]()()
     return sent_functions[step["id"]]
@@ -96,23 +100,24 @@ def function_of(step: Request) -> Function:
     return loaded_functions[key]
 
 
-def new_modules() -> Iterator[str]:
-    """Yields the files of the project's modules that were imported in ways that a fingerprint cannot follow."""
+def new_modules() -> Iterator[tuple[str, str]]:
+    """Yields the names and files of the project's modules that were imported in ways that a fingerprint cannot follow."""
     for name in set(sys.modules) - checked_modules:
         checked_modules.add(name)
         module = sys.modules.get(name)
         file = vars(module).get("__file__") if type(module) is types.ModuleType and not name.startswith("_") else None
         if isinstance(file, str) and file not in loaded_sources and not is_installed(Path(file)):
-            yield file
+            yield name, file
 
 
 def dependencies_of(step: Request) -> dict[str, Any]:
     """Returns the part of a reply that tells the cache what the step has used."""
     opened = opened_files[step.get("id") or step["directory"]]
     if "id" in step:
-        module_states.update({file: state_of(file) for file in (new_modules() if step["is_cached"] else ())})
-        return {"warnings": [], "opened_files": [[path, *state] for path, state in (opened.states | module_states).items()]}
-    warnings = [f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on" for file in new_modules()]
+        imported.update({name: (file, state_of(file)) for name, file in new_modules()})
+        states = opened.states | dict(imported.values()) if step["is_cached"] else {}
+        return {"warnings": [], "opened_files": [[path, *state] for path, state in states.items()]}
+    warnings = [f"data: {step['target']} imports {file}; the cache notices its changes only if it is listed in depends_on" for _, file in new_modules()]
     if opened.untracked:
         warnings.append(f"data: {step['target']} reads more than {MAX_FILES} files; the cache notices changes of the others only if they are listed in depends_on")
     return {"warnings": warnings, "opened_files": [[path, *state] for path, state in opened.states.items()]}

@@ -16,7 +16,7 @@ from _troupe_data.arrow_types import extension_class
 from .. import _native
 from .._runtime import connect
 from ..exceptions import _pickle
-from ._fingerprint import fingerprint
+from ._fingerprint import identify
 from .context import DataContext
 
 CONSTANTS: dict[str, int] = json.loads(_native.data_constants)
@@ -95,16 +95,17 @@ class Description:
         self.paths, self.blocks = list(plan.paths), plan.blocks
         self.inputs = [Description(one, context, is_resumable) for one in plan.inputs]
         self.settings = json.dumps({"min_blocks": 0 if is_spread else 1, **plan.settings, **errors})
-        self.steps = [(self._describe(step, is_resumable), step.make_function) for step in plan.steps]
+        self.steps = [self._describe(step, is_resumable) for step in plan.steps]
         self._is_shown = context.enable_progress_bars and sys.stderr is not None
         self._began = self._logged = time.monotonic()
         self._width = 0
 
     @staticmethod
-    def _describe(step: Step, is_resumable: bool) -> str:
-        code = step.make_function, step.placement.get("variables")
-        settings = {**step.settings, "fingerprint": fingerprint(code)} if is_resumable and step.make_function else step.settings
-        return json.dumps({"kind": CONSTANTS[step.kind], "name": step.name, "settings": settings, "placement": step.placement, "is_pool": step.is_pool})
+    def _describe(step: Step, is_resumable: bool) -> tuple[str, Callable[[], Any] | None]:
+        settings, make_function = dict(step.settings), step.make_function
+        if is_resumable and make_function:
+            settings["fingerprint"], make_function = identify(make_function, step.placement.get("variables"))
+        return json.dumps({"kind": CONSTANTS[step.kind], "name": step.name, "settings": settings, "placement": step.placement, "is_pool": step.is_pool}), make_function
 
     def show(self, line: str) -> None:
         now = time.monotonic()

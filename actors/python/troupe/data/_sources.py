@@ -155,7 +155,8 @@ def decode_image(size: tuple[int, int] | None, mode: str | None, row: dict[str, 
     # Pillow would otherwise pass some files to other programs.
     image = images.open(io.BytesIO(row.pop("bytes")), formats=["JPEG", "PNG", "TIFF", "BMP", "GIF", "WEBP"])
     image = image.resize(size[::-1], resample=images.BILINEAR) if size and image.size != size[::-1] else image
-    return {"image": np.asarray(image.convert(mode) if mode and image.mode != mode else image), **row}
+    mode = mode or ("L" if image.mode == "1" else image.mode)  # Booleans could not share a column with other images.
+    return {"image": np.asarray(image.convert(mode) if image.mode != mode else image), **row}
 
 
 def decode_audio(row: dict[str, Any]) -> dict[str, Any]:

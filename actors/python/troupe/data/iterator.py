@@ -229,6 +229,8 @@ class _SplitIterator(DataIterator):
         return self._dataset
 
     def _selections(self) -> Iterator[Selection]:
+        if (loading := sys.modules.get("torch.utils.data")) and getattr(loading.get_worker_info(), "num_workers", 1) > 1:
+            raise RuntimeError("the workers of a DataLoader cannot share a split; use num_workers=0, and do the work in map() or map_batches()")
         epoch, began, has_announced = self._dealer.join.remote(self._rank).get(), time.monotonic(), False
         while absent := self._dealer.absent_from.remote(epoch).get():
             waited, reason = time.monotonic() - began, f"loop {epoch} over split {self._rank} waits for the splits {absent}, which must be looped over equally often"
