@@ -47,6 +47,7 @@ Outcome drive(const std::string& directory, const detail::Launch& launch, bool i
   warnings.push_back(driver.gpu_warning());
   for (const std::string& warning : warnings)
     if (!warning.empty()) std::fprintf(stderr, "%s%s\n", kWarningPrefix, warning.c_str());
+  std::fputs("note: the files that trials open are not observed; keep them in Trial::directory()\n", stderr);
   for (;;) {
     View view = driver.turn();
     for (const std::string& line : view.update)

@@ -13,6 +13,7 @@ namespace troupe::workflow {
 using Observation = Fingerprint;
 inline constexpr std::string_view kPresencePart = "the presence of ";
 inline constexpr std::string_view kListingPart = "the list of files in ";  // The value has the names.
+inline constexpr std::string_view kLinkPart = "the target of the link ";
 inline constexpr std::string_view kUntrackedPart = "the untracked path ";  // It has hidden a file.
 inline constexpr std::string_view kNeedPart = "needs ";      // The value is empty unless the path was listed.
 inline constexpr std::string_view kWrittenPart = "writes ";  // The file is not an output.

@@ -17,22 +17,19 @@ namespace troupe::workflow {
 namespace {
 
 using observation::Access;
+using observation::version_of;
 
 constexpr std::string_view kVersionDigest = "version ";  // It stands for a size and a modification time.
 constexpr std::int64_t kMaxHashedSize = 256 << 20;
 constexpr std::size_t kMaxAdditions = 10'000;
 constexpr std::size_t kMaxWarnings = 10;
 
-std::uint64_t version_of(const struct stat& status) {
-  return observation::version_of(status.st_mtim.tv_sec, status.st_mtim.tv_nsec, status.st_size);
-}
-
 std::optional<std::string> subject_of(const std::string& part, std::string_view kind) {
   return part.starts_with(kind) ? std::optional(part.substr(kind.size())) : std::nullopt;
 }
 
 std::optional<std::string> path_in(const std::string& part) {
-  for (std::string_view kind : {kInputPart, kPresencePart, kListingPart}) {
+  for (std::string_view kind : {kInputPart, kPresencePart, kListingPart, kLinkPart}) {
     if (part.starts_with(kind)) return part.substr(kind.size());
   }
   return std::nullopt;
@@ -73,7 +70,8 @@ class ObservedFiles::Reviewer {
     for (const auto& [real, access] : accesses_.files()) files.emplace_back(real, &access);
     std::ranges::sort(files);
     for (const auto& [path, access] : files) {
-      if (std::string real(path); owner_.scope_.contains(real)) add(real, owner_.named_path(real), *access);
+      if (std::string real(path); owner_.scope_.contains(real) && stands_for_file(real, *access))
+        add(real, owner_.named_path(real), *access);
     }
     if (known_.contains(kResumedPart)) found_.observation.insert(known_.begin(), known_.end());
     found_.observation.erase(kResumedPart);
@@ -105,6 +103,20 @@ class ObservedFiles::Reviewer {
     if (auto known = own_directories_.find(parent); known != own_directories_.end()) return known->second;
     bool is_own = has_ancestor(real, &Access::is_created) || is_in_own_directory(parent);
     return own_directories_[parent] = is_own;
+  }
+
+  bool is_own_work(const std::string& real) const {
+    auto found = accesses_.files().find(real);
+    return (found != accesses_.files().end() && found->second.is_written) ||
+           (real.size() > 1 && is_own_work(parent_of(real)));
+  }
+
+  // A file is tracked under the name that the job has used, unless the job itself has made a link on the way.
+  bool stands_for_file(const std::string& real, const Access& access) {
+    if (access.is_named) return !access.has_links || access.is_written || !is_own_work(real);
+    return !access.is_written && std::ranges::any_of(access.names, [&](const std::string& name) {
+      return (is_own_work(name) || !owner_.scope_.contains(name)) && !is_untracked(owner_.named_path(name));
+    });
   }
 
   std::string alias_of_entry(const std::string& path) {
@@ -153,6 +165,7 @@ class ObservedFiles::Reviewer {
         output != nullptr ||
         (!access.is_listed && workflow_.producers.inside(alias).empty() && add_needs(alias, ""));
     bool is_in_project = has_producer || is_within(path, workflow_.directory());
+    if (access.link_hash) add_link(path, *access.link_hash, is_in_project, has_producer);
     if (access.version)
       return add_read(path, exists ? &status : nullptr, *access.version, is_in_project, has_producer);
     if (access.is_listed && (is_in_project || !is_within(workflow_.directory(), path)))
@@ -194,6 +207,13 @@ class ObservedFiles::Reviewer {
     if (!known_.contains(std::string(kWrittenPart) + name)) return;
     set(kWrittenPart, path, "");
     warn_of_own_file(name);
+  }
+
+  void add_link(const std::string& path, std::uint64_t hash, bool is_in_project, bool has_producer) {
+    std::string name = workflow_.shortened(path);
+    std::string digest = owner_.present_digest(index_, std::string(kLinkPart) + name, "");
+    if (is_in_project && digest != std::to_string(hash)) note_change(name, has_producer);
+    set(kLinkPart, path, std::move(digest));
   }
 
   void add_presence(const std::string& path, bool was_found, bool has_producer) {
@@ -394,6 +414,10 @@ std::string ObservedFiles::present_digest(std::size_t step, const std::string& p
   std::string path = workflow_.path_of(*name);
   if (workflow_.untracked.has_path(path)) return recorded;
   if (part.starts_with(kPresencePart)) return is_present(path) ? "present" : "";
+  if (std::error_code missing; part.starts_with(kLinkPart)) {
+    std::string target = std::filesystem::read_symlink(path, missing);
+    return missing ? "" : std::to_string(observation::hash_of(target.c_str()));
+  }
   if (int ignored = 0; part.starts_with(kListingPart))
     return fmt::format("{}", fmt::join(list_directory(path, ignored), "/"));
   struct stat status {};

@@ -53,7 +53,11 @@ void Survey::load(Workflow workflow) {
   if (workflow.former_name.empty()) workflow.former_name = workflow_.former_name;
   workflow_ = std::move(workflow);
   add_observed_needs(workflow_, [this](const Step& step) {
-    return parts_of(observation_of(step.is_job() ? history_.find(step.name) : nullptr), kNeedPart);
+    const StepRecord* last = step.is_job() ? history_.find(step.name) : nullptr;
+    if (last == nullptr || last->observation) return parts_of(observation_of(last), kNeedPart);
+    Values inputs = parts_of(last->fingerprint, kInputPart);  // Release 0.4 found them in scripts.
+    for (auto& [path, use] : inputs) use.clear();
+    return inputs;
   });
   statuses_.clear();
   std::set<std::string> names, awaiting;

@@ -21,13 +21,15 @@ ObservedChange Survey::find_observed_change(std::size_t index, const StepRecord&
   return observed_.find_change(index, observation_of(&record));
 }
 
-// Release 0.4 found imported modules and their variables by name. They count as if it had observed them.
+// Release 0.4 found modules, their variables and the paths in scripts by name. They count as observed.
 StepRecord Survey::with_observation(StepRecord record, const Evidence& evidence) {
   if (record.observation) return record;
   Observation observation;
   std::erase_if(record.fingerprint, [&](const auto& entry) {
     std::string part = entry.first;
     if (evidence.fingerprint.contains(part)) return false;
+    if (part.starts_with(kInputPart))
+      observation[std::string(kNeedPart) + part.substr(kInputPart.size())] = "";
     if (part.starts_with(kParameterPart)) part.replace(0, kParameterPart.size(), kVariablePart);
     if (part == kNamePart) part = std::string(kVariablePart) + kStepVariable;
     return (part.starts_with(kInputPart) || part.starts_with(kVariablePart)) &&

@@ -52,8 +52,12 @@ READERS = {
     "child": (PYTHON, "import os; os.spawnve(os.P_WAIT, '/bin/sh', ['sh', 'hidden/' + 'child'], {})", "hidden/child"),
     "listing": (PYTHON, "import os; print(sorted(os.listdir('hidden/' + 'parts')))", "hidden/parts"),
     "optional": ("sh", 'name=optional; [ ! -e "hidden/$(echo $name)" ] || echo found', "hidden/optional"),
+    "own_link": ("sh", 'ln -s ../hidden/linked scratch/$$; cat scratch/$$/x; rm scratch/$$', "hidden/linked/x"),
+    "resolved": (PYTHON, "import os; print(open(os.path.realpath('hidden/' + 'current')).read())", "hidden/current"),
+    "realpath": ("sh", 'cat "$(realpath hidden/current)"', "hidden/current"),
+    "update": (PYTHON, "print(open('../outside/' + 'table', 'r+').read())", "../outside/table"),  # SQLite opens files this way.
 }
-HIDDEN_FILES = ("src/project/network.py", "hidden/open", "hidden/native", "hidden/child", "hidden/parts/1", "hidden/optional")
+HIDDEN_FILES = ("src/project/network.py", "hidden/open", "hidden/native", "hidden/child", "hidden/linked/x", "hidden/current", "../outside/table", "hidden/parts/1", "hidden/optional")
 
 
 @dataclasses.dataclass
@@ -156,7 +160,7 @@ class History:
         add_hidden_uses(self.random, self.steps)
         self.order = self.random.sample(self.steps, len(self.steps))
         files = {"a": "0", "b.json": "0", "data/1": "0", "score": "9", "items/x.in": "0", "list": "x\ny"}
-        files |= dict.fromkeys(HIDDEN_FILES[:4], "0")
+        files |= dict.fromkeys(HIDDEN_FILES[:-2], "0")
         self.sources = Sources(files, {step.name: 0 for step in self.steps})
         self.earlier_sources = []
         # A history has only some kinds of events, so that one kind does not hide the faults of another.
@@ -169,7 +173,7 @@ class History:
         self.log = []
 
     def create(self, work, control):
-        for directory in (control, work / "out", work / "disk", work / "tools", work / "src/project", work / "hidden/parts"):
+        for directory in (control, work / "out", work / "disk", work / "tools", work / "src/project", work / "hidden/parts", work / "hidden/linked", work / "scratch", work.parent / "outside"):
             directory.mkdir(parents=True)
         (control / "functions").write_text(FUNCTIONS)
         for name, (_, script, _) in READERS.items():
@@ -187,8 +191,12 @@ class History:
         for directory in ("data", "items"):
             (work / directory).mkdir(exist_ok=True)
         for name, content in self.sources.files.items():
+            if name == "hidden/current":  # Only the link changes.
+                (work / name).unlink(missing_ok=True)
+                (work / name).symlink_to(f"version{content}")
+                name = f"hidden/version{content}"
             (work / name).write_text({"src/project/network.py": "WIDTH = ", "hidden/child": "echo "}.get(name, "") + content + "\n")
-            if name.endswith(".py"):  # Python checks its bytecode by the size and the whole seconds.
+            if name.endswith((".py", "table")):  # Bytecode and data outside of the project are checked by their size and time.
                 os.utime(work / name, (int(content), int(content)))
 
     def write_workflow(self):
@@ -241,7 +249,7 @@ class History:
 
     def edit_hidden_file(self):
         name = self.random.choice(HIDDEN_FILES)
-        if name in HIDDEN_FILES[4:] and name in self.sources.files and self.random.random() < 0.7:
+        if name in HIDDEN_FILES[-2:] and name in self.sources.files and self.random.random() < 0.7:
             del self.sources.files[name]
         else:
             self.sources.files[name] = str(self.random.randint(1, 4))

@@ -3,7 +3,9 @@
 import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
+from pathlib import Path
 
 from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO
 
@@ -51,6 +53,16 @@ class Observation(WorkflowCase):
         for name, steps in {"notes.py": [], "scratch": [], "rows/1": [], "rows/2": ["lists"], "optional": ["probes"], "real/x": ["follows", "clears"], "helper.py": ["imports"]}.items():
             self.write(name, "1")
             self.assert_runs(*steps)
+
+    def test_code_beside_the_directories_of_the_system_is_tracked(self):
+        modules = [Path(self.enterContext(tempfile.TemporaryDirectory(dir=base)), "setting") for base in ("/var/tmp", "/dev/shm")]
+        for module in modules:
+            module.write_text("1")
+        self.define({"a": self.script("a", "\n".join(f"open('{module}')" for module in modules))})
+        self.assert_runs("a")
+        for module in modules:
+            module.write_text("22")
+            self.assert_runs("a")
 
     def test_native_libraries_and_their_files_are_tracked(self):
         self.write("hidden", "")

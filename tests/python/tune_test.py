@@ -92,6 +92,29 @@ class Tune(unittest.TestCase):
         self.assertEqual([(result.metrics["loss"], result.metrics["is_main"], result.metrics["cwd"]) for result in results], [(1, True, result.path) for result in results])
         self.assertEqual(len({result.metrics["random"] for result in results}), 5)
 
+    def test_no_best_result_after_a_trial_has_read_the_file_of_another(self):
+        def train(config):
+            path, x = config["path"], config["x"]
+            wait_until(lambda: x == 1 or path.with_suffix(".1").exists(), "the first trial to save")
+            os.system(f"echo {x} > {path}") if path.name == "native" else path.write_text(str(x))
+            path.with_suffix(f".{x}").touch()
+            wait_until(path.with_suffix(".2").exists, "the second trial to save")
+            return {"loss": int(path.read_text())}
+
+        for name, shared in (("python", ()), ("native", ()), ("cache", ["cache"])):
+            results = self.tuner(train, {"x": tune.grid_search([1, 2]), "path": self.directory / name}, shared=shared).fit()
+            self.assertEqual(results.get_best_result(allow_shared=not shared).metrics["loss"], 2)
+            if not shared:
+                self.assertRaisesRegex(tune.TuneError, f"read {name}, which trial", results.get_best_result)
+
+    def test_a_best_result_that_has_failed_comes_with_a_warning(self):
+        def train(config):
+            tune.report({"loss": config["x"]})
+            assert config["x"] == 2
+
+        with self.assertWarnsRegex(UserWarning, "failed after it had reported loss"):
+            self.assertEqual(self.tuner(train, {"x": tune.grid_search([1, 2])}).fit().get_best_result().config, {"x": 1})
+
     def test_the_commands_see_the_sweep(self):
         results = self.epochs_tuner(tune.grid_search([2, 1, 3]), scheduler=schedulers.ASHAScheduler(max_t=3, reduction_factor=2), max_concurrent_trials=1).fit()
         self.assertEqual([result.metrics["epoch"] for result in results], [3, 3, 1])

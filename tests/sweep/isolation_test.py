@@ -1,8 +1,11 @@
 """A trial gets its own files and parameters."""
 
 import json
+import sqlite3
 import subprocess
+import tempfile
 import unittest
+from pathlib import Path
 
 from sweep_case import SweepCase
 
@@ -26,6 +29,42 @@ SAVES = {
     "fresh/model.pkl": 'shutil.rmtree("fresh", ignore_errors=True); os.mkdir("fresh"); dump("fresh/model.pkl")',
     "moved/model.pkl": 'os.mkdir("new"); dump("new/model.pkl"); shutil.rmtree("moved", ignore_errors=True); os.rename("new", "moved")',
 }
+# Each pair saves a value, and reads it back after the other trial has saved its own.
+ROUND_TRIPS = {
+    "linked directory": ('Path("alias/a").write_text(value)', 'Path("alias/a").resolve().read_text()'),
+    "link to a file": ('Path("b").write_text(value); value == "2" or os.symlink("b", "best")', 'Path("best" if value == "1" else "b").read_text()'),
+    "own link": ('Path("c" + value).write_text(value); os.system(f"ln -sfn c{value} last")', 'Path("last").read_text()'),
+    "own resolved link": ("pass", 'Path("last").resolve().read_text()'),
+    "long path": ('os.makedirs(deep, exist_ok=True); Path(deep, "d").write_text(value)', 'Path(deep, "d").read_text()'),
+    "program": ('build("-o", "kernel")', 'subprocess.run(["./kernel"]).returncode'),
+    "spawned program": ("pass", 'os.waitpid(os.posix_spawn("./kernel", ["kernel"], {}), 0)[1] >> 8'),
+    "library": ('build("-shared", "-fPIC", "-o", "kernel.so")', 'ctypes.CDLL("./kernel.so").main()'),
+    "listing": ('os.makedirs(f"runs/step-{value}")', '"".join(name[-1] for name in os.listdir("runs"))'),
+    "removed name": ('os.makedirs("old/1", exist_ok=True); Path("old/1/e").write_text(value); value == "1" or shutil.rmtree("old/1")', '"".join(os.listdir("old")) or 2'),
+}
+SMALL_STACKS = """
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+static void* save(void* unused) { fclose(fopen("x", "w")); rename("x", "y"); return unused; }
+static void handle(int number) { save(NULL); }
+int main(void) {
+  pthread_attr_t small;
+  pthread_t thread;
+  pthread_attr_init(&small);
+  pthread_attr_setstacksize(&small, 16384);
+  pthread_create(&thread, &small, save, NULL);
+  pthread_join(thread, NULL);
+  char* memory = mmap(NULL, 65536 + 16384, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  mprotect(memory + 65536, 16384, PROT_READ | PROT_WRITE);
+  sigaltstack(&(stack_t){.ss_sp = memory + 65536, .ss_size = 16384}, NULL);
+  sigaction(SIGUSR1, &(struct sigaction){.sa_handler = handle, .sa_flags = SA_ONSTACK}, NULL);
+  raise(SIGUSR1);
+  puts("loss: 1");
+}
+"""
 CACHE = """
     if not Path("data/rows").exists():
         Path("data").mkdir()
@@ -50,6 +89,77 @@ class Files(SweepCase):
             for marker in self.directory.glob("saved*"):
                 marker.unlink()
 
+    def test_a_trial_gets_its_own_files_however_it_reaches_them(self):
+        (self.directory / "real").mkdir()
+        (self.directory / "alias").symlink_to("real")
+        script = f"""
+            import ctypes, shutil, subprocess
+            value, deep = str(given["x"]), "/".join(["long" * 50] * 3)
+            def build(*options):
+                subprocess.run(["cc", "-x", "c", "-", *options], input="int main(void) {{ return %s; }}" % value, text=True, check=True)
+            if value == "2": wait_for("saved1")
+            for save, _ in {list(ROUND_TRIPS.values())}: exec(save)
+            Path("saved" + value).touch()
+            wait_for("saved2")
+            (files / "model").write_text(json.dumps({{name: str(eval(load)) for name, (_, load) in {ROUND_TRIPS}.items()}}))
+            print("loss: 1")
+        """
+        self.write(script, {"x": [1, 2]})
+        self.assertNotIn("warning", self.run_sweep())
+        for trial in (1, 2):
+            self.assertEqual(json.loads(self.saved(trial)), dict.fromkeys(ROUND_TRIPS, str(trial)))
+
+    def test_trials_lose_nothing_that_they_add_to_a_database_or_under_a_lock(self):
+        (self.directory / "count").write_text("0")
+        script = """
+            import fcntl, sqlite3
+            Path(f"began{given['x']}").touch()
+            wait_for(f"began{3 - given['x']}")
+            for _ in range(60):
+                database = sqlite3.connect("rows.db", timeout=60)
+                database.executescript("pragma synchronous=off; insert into rows values(1)")
+                time.sleep(0.001 * given["x"])
+                database.close()
+                with open("guard", "w") as guard:
+                    fcntl.flock(guard, fcntl.LOCK_EX)
+                    count = int(Path("count").read_text())
+                    time.sleep(0.001)
+                    Path("count").write_text(str(count + 1))
+            print("loss: 1")
+        """
+        database = sqlite3.connect(self.directory / "rows.db")
+        database.executescript("pragma journal_mode=wal; create table rows(x)")
+        database.close()
+        self.write(script, {"x": [1, 2]}, {"shared": ["rows.db", "count"]})
+        self.assertNotIn("warning", self.run_sweep())
+        database = sqlite3.connect(self.directory / "rows.db")
+        self.addCleanup(database.close)
+        self.assertEqual((database.execute("select count(*) from rows").fetchone(), (self.directory / "count").read_text()), ((120,), "120"))
+
+    def test_opening_a_file_is_neither_reading_nor_writing_it(self):
+        for number, (use, status) in enumerate({'open("f", "r+").read()': 0, 'open("f", "a+").write("1")': 0, 'f = open("f", "a+"); f.write("1"); f.seek(0); f.read()': 1, 'f = open("f", "r+"); f.read(); f.write("1")': 1}.items()):
+            with self.subTest(use):
+                (self.directory / "f").write_text("1")
+                self.write(f'{use}\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})
+                self.run_sweep(out=f"out{number}", status=status)
+
+    def test_other_file_systems(self):
+        other = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))
+        self.write(RELOAD.format(save=SAVES["model.pkl"], path="model.pkl"), {"x": [1, 2]})
+        self.run_sweep(out=str(other / "out"))
+        self.assertEqual([(other / f"out/trials/000{trial}/files/model.pkl").read_bytes()[-2] for trial in (1, 2)], [1, 2])
+        self.assertEqual(list(self.directory.glob(".troupe-written*")), [])
+        for marker in self.directory.glob("saved*"):
+            marker.unlink()
+        self.write(RELOAD.format(save=f'dump("{other}/model")', path=other / "model"), {"x": [1, 2]})
+        self.assertIn(f"trial 1 read {other}/model, which trial 2 had written", self.run_sweep(status=1))
+
+    def test_threads_and_signal_handlers_with_small_stacks(self):
+        subprocess.run(["cc", "-pthread", "-x", "c", "-", "-o", self.directory / "fit"], input=SMALL_STACKS, text=True, check=True)
+        self.write("", {"x": [1]}, program="fit")
+        self.run_sweep()
+        self.assertEqual(self.column("state"), ["complete"])
+
     def test_no_winner_is_named_after_a_trial_has_read_the_file_of_another(self):
         self.write(CACHE, {"x": [1, 2]}, {"concurrency": 1})
         output = self.run_sweep(status=1)
@@ -57,6 +167,9 @@ class Files(SweepCase):
         self.assertNotIn("best loss", output)
         self.assertIn("troupe.shared", self.sweep("best", "out", status=1))
         self.assertIsNone(json.loads(self.sweep("status", "out", "--json"))["best"])
+        self.sweep("report", "out")
+        for text in (self.sweep("status", "out"), (self.directory / "out/report.html").read_text(), self.run_sweep("--warm-start", "out", out="next", status=1)):
+            self.assertIn("trial 2 read data/rows", text)
         best = json.loads(self.sweep("best", "out", "--json", "--allow-shared"))
         self.assertEqual((best["value"], best["directory"]), (2, str(self.directory / "out/trials/0001")))
 
@@ -101,13 +214,13 @@ class Arguments(SweepCase):
                 "flag": {"action": "store_true"}, "off": {"action": "store_true"}, "both": {"action": argparse.BooleanOptionalAction, "default": True},
                 "typed": {"type": bool, "default": True}, "depth": {"type": int, "required": True}, "name": {"default": "x"}, "code": {},
                 "sizes": {"type": float, "nargs": "+"}, "tags": {"action": "append", "default": ["old"]}, "shape": {"type": list},
-                "shift": {"type": float}, "literal": {"type": eval},
+                "shift": {"type": float}, "literal": {"type": eval}, "shuffle": {"action": "store_false"}, "cache": {"action": "store_false"},
             }.items():
                 parser.add_argument("--" + name, **options)
             assert json.dumps(vars(parser.parse_args()), sort_keys=True) == json.dumps(given, sort_keys=True), parser.parse_args()
             print("loss: 1")
         """
-        values = {"flag": True, "off": False, "both": False, "typed": False, "depth": None, "name": None, "code": "007"}
+        values = {"flag": True, "off": False, "both": False, "typed": False, "depth": None, "name": None, "code": "007", "shuffle": True, "cache": False}
         values |= {"sizes": [0.5, -1e-05], "tags": ["a b", "1"], "shape": [1, 2], "shift": -1e-05, "literal": [True, None]}
         for macro in ("args", "args_no_equals"):
             self.write(script, {name: {"value": value} for name, value in values.items()}, command=["python3", "${program}", f"${{{macro}}}"])

@@ -1,5 +1,6 @@
 // The sweeps of troupe.tune: their driver, the worker that calls a Python function for each trial, and their
 // directories.
+#include <fcntl.h>
 #include <nanobind/stl/map.h>
 #include <nanobind/stl/optional.h>
 #include <nanobind/stl/pair.h>
@@ -15,6 +16,7 @@
 #include "actors/sweep/driver.h"
 #include "actors/sweep/storage/directory.h"
 #include "actors/sweep/trial/drain.h"
+#include "actors/sweep/trial/function_observer.h"
 #include "actors/sweep/trial/worker.h"
 #include "runtime/worker/interpreter.h"
 
@@ -41,6 +43,14 @@ void run_python_trial(const Value& experiment, const sweep::Plan& plan, const st
     link.report({step, std::move(metrics)});
     return link.directive().kind == sweep::Directive::Kind::proceed && !sweep::node_is_drained();
   };
+  sweep::FunctionObserver observer(plan, directory, trial.trial);
+  auto observe = [&](const nb::bytes& path, int flags) {
+    using Use = sweep::FunctionObserver::Use;
+    bool reads = (flags & O_ACCMODE) != O_WRONLY && (flags & O_APPEND) == 0;
+    observer.add(path.c_str(), (flags & (O_TRUNC | O_EXCL)) != 0 ? Use::replace
+                               : reads                           ? Use::read
+                                                                 : Use::append);
+  };
   std::string failure;
   {
     Cancelable cancelable(*current().call);
@@ -49,12 +59,14 @@ void run_python_trial(const Value& experiment, const sweep::Plan& plan, const st
       failure = nb::cast<std::string>(
           nb::module_::import_("troupe.tune._trial")
               .attr("run")(nb::cpp_function([&] { return to_python(experiment); }), nb::cpp_function(report),
-                           trial.trial, coordinates_of(plan, trial.trial, trial.at), files, trial.until));
+                           nb::cpp_function(observe), trial.trial,
+                           coordinates_of(plan, trial.trial, trial.at), files, trial.until));
     } catch (const nb::python_error& error) {
       failure = error.what();
     }
   }
   if (link.is_broken()) throw_failure(Error(ErrorKind::unavailable, "the sweep's controller is unreachable"));
+  observer.end(link);
   if (sweep::must_end()) return link.ended(sweep::Ending::interrupted, "the trial was interrupted");
   link.ended(failure.empty() ? sweep::Ending::complete : sweep::Ending::failed, failure);
 }
@@ -148,6 +160,11 @@ std::string begin_tuner_sweep(const std::string& base, const std::string& text) 
   return directory;
 }
 
+// Returns why the sweep names no best trial, or an empty string.
+std::string read_sharing(const std::string& directory) {
+  return sweep::JournalReader(directory).state().sharing();
+}
+
 nb::list read_trials(const std::string& directory) {
   sweep::JournalReader all(directory);
   nb::list trials;
@@ -190,6 +207,7 @@ void bind_sweeps(nb::module_& module) {
       .def("release", &SweepDriver::release);
   module.def("begin_sweep", &begin_tuner_sweep);
   module.def("read_trials", &read_trials);
+  module.def("read_sharing", &read_sharing);
   module.def("retry_failed_trials", &retry_failed_trials);
   module.def("is_asked_to_stop", &sweep::is_asked_to_stop);
 }

@@ -2,7 +2,7 @@
 # together with the program.
 add_subdirectory(preload)
 set(preload ${CMAKE_CURRENT_BINARY_DIR}/preload/libtroupe_preload.so)
-file(GLOB preload_files CONFIGURE_DEPENDS protocol.h preload/*)
+file(GLOB preload_files CONFIGURE_DEPENDS protocol.h path_rules.h preload/*)
 # ccache does not see the file that the assembler includes, so the source has the digests of the library's sources.
 set(digests "")
 foreach(file ${preload_files})

@@ -96,6 +96,10 @@ bool Accesses::read(const std::string& log) {
     if (used == 0) break;
     offset += used;
   }
+  for (auto& [path, access] : files_) {
+    if (access.updated_version && !access.is_written)
+      access.is_written = version_of(path) != access.updated_version;
+  }
   return !missing;
 }
 
@@ -111,12 +115,23 @@ std::size_t Accesses::add(std::string_view entries) {
   return used;
 }
 
-void Accesses::add_entry(Event event, std::uint64_t number, const std::string& path) {
+void Accesses::add_entry(Event event, std::uint64_t number, const std::string& text) {
   if (event == Event::executing || event == Event::not_executed || event == Event::started) {
-    unstarted_[path] += event == Event::executing ? 1 : -1;
+    unstarted_[text] += event == Event::executing ? 1 : -1;
     return;
   }
-  if (!path.starts_with('/')) return;
+  if (!text.starts_with('/')) return;
+  std::size_t end = text.find(std::string{kFieldSeparator, '/'});
+  std::string name = text.substr(0, end);
+  Access& named = add_access(event, number, name);
+  named.is_named = true;
+  if (end == std::string::npos) return;
+  named.has_links = true;
+  std::vector<std::string>& names = add_access(event, number, text.substr(end + 1)).names;
+  if (names.empty() || names.back() != name) names.push_back(std::move(name));
+}
+
+Access& Accesses::add_access(Event event, std::uint64_t number, const std::string& path) {
   Access& access = files_[path];
   if (event == Event::read && !access.version) {
     access.version = number;
@@ -124,15 +139,22 @@ void Accesses::add_entry(Event event, std::uint64_t number, const std::string& p
   }
   if (event == Event::found || event == Event::missed) access.was_found = event == Event::found;
   if (event == Event::read_foreign) access.other_trial = static_cast<std::uint32_t>(number);
+  if (event == Event::opened_for_update && !access.updated_version) access.updated_version = number;
+  if (event == Event::read_link && !access.link_hash) access.link_hash = number;
   if (event == Event::discarded) {
     access.other_trial.reset();
     access.is_read_first = false;
   }
   access.was_missed |= event == Event::missed;
-  access.is_updated |= event == Event::opened_for_update;
   access.is_listed |= event == Event::listed;
   access.is_created |= event == Event::created && !access.is_written;
   access.is_written |= event == Event::created || event == Event::changed;
+  return access;
+}
+
+std::optional<std::uint64_t> version_of(const std::string& path) {
+  struct stat status {};
+  return ::stat(path.c_str(), &status) == 0 ? std::optional<std::uint64_t>(version_of(status)) : std::nullopt;
 }
 
 // Python and ldd run the loader's own static tools to find libraries. W&B's service only writes its logs.

@@ -27,13 +27,18 @@ struct Access {
   std::optional<std::uint32_t> other_trial = {};  // The writer of what a trial has read, or 0 for several.
   bool was_missed = false;                        // Any search has failed.
   bool is_listed = false, is_created = false, is_written = false;
-  bool is_updated = false;     // `other_trial` is final only once the program has ended.
-  bool is_read_first = false;  // It was read before it was written.
+  std::optional<std::uint64_t> updated_version = {};  // What it had when it was first opened for updates.
+  std::optional<std::uint64_t> link_hash = {};        // If the text of the link was read, its hash_of().
+  // An access through symbolic links counts both for the path that the program has named and for its target.
+  bool is_named = false, has_links = false;
+  std::vector<std::string> names = {};  // The paths that have led to this target.
+  bool is_read_first = false;           // It was read before it was written.
 };
 
 class Accesses {
  public:
   // Adds the entries that the log has gained since the last call. Returns false if it does not exist.
+  // A file that was opened for updates counts as written once it has changed.
   bool read(const std::string& log);
   // Takes complete entries, and returns the size of those. It skips any that are damaged.
   std::size_t add(std::string_view entries);
@@ -42,12 +47,15 @@ class Accesses {
   std::vector<std::string> unobserved_programs() const;
 
  private:
-  void add_entry(Event event, std::uint64_t number, const std::string& path);
+  void add_entry(Event event, std::uint64_t number, const std::string& text);
+  Access& add_access(Event event, std::uint64_t number, const std::string& path);
 
   std::unordered_map<std::string, Access> files_;  // By the normal, absolute path.
   std::map<std::string, int> unstarted_;           // By the name of a program.
   std::map<std::string, std::uint64_t> offsets_;   // By log.
 };
+
+std::optional<std::uint64_t> version_of(const std::string& path);  // A missing file has none.
 
 // Tells the files of a project from installed software and from the state of tools.
 class Scope {

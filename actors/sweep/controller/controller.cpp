@@ -310,7 +310,7 @@ Outcome SweepController::outcome() const {
                 state_->objectives(trial)};
   };
   if (const TrialState* best = state_->winner()) out.best = summarize(*best);
-  for (std::uint32_t number : state_->pareto_front())
+  for (std::uint32_t number : state_->winning_front())
     out.pareto_front.push_back(summarize(state_->trials()[number - 1]));
   return out;
 }

@@ -84,6 +84,9 @@ WarmStart read_warm_start(const std::string& earlier_directory, const Plan& plan
   JournalReader earlier(earlier_directory);
   if (plan.pbt || earlier.plan().pbt)
     refuse("population-based training does not support it; use initial_trials");
+  if (!earlier.state().sharing().empty())
+    refuse(
+        fmt::format("its results may not be those of their trials, because {}", earlier.state().sharing()));
   if (objectives_of(earlier.plan()) != objectives_of(plan))
     refuse(fmt::format("its objective is \"{}\", but this sweep's is \"{}\"", objectives_of(earlier.plan()),
                        objectives_of(plan)));

@@ -151,11 +151,11 @@ Json trials_of(const std::string& directory, const Plan& plan, const SweepState&
   double best_loss = HUGE_VAL;
   for (const TrialState* trial : sorted_by(state, end_time)) {
     order[trial->number] = ++position;
-    if (loss(*trial) < best_loss) improved.insert(trial->number);
+    if (loss(*trial) < best_loss && state.sharing().empty()) improved.insert(trial->number);
     best_loss = std::min(best_loss, loss(*trial));
   }
   Trials ranked = sorted_by(state, loss);
-  std::vector<std::uint32_t> front = state.pareto_front();
+  std::vector<std::uint32_t> front = state.winning_front();
   std::set<std::uint32_t> shown(front.begin(), front.end());
   shown.insert(improved.begin(), improved.end());
   shown.insert(compared.begin(), compared.end());
@@ -189,6 +189,7 @@ std::string report_page(const std::string& directory, const std::vector<std::uin
                {"rank_by", plan.describe_ranking()},
                {"repeats", plan.repeats.size()},
                {"changed_code", state.code().changed},
+               {"sharing", state.sharing()},
                {"compared", compared},
                {"counts", Json::object()},
                {"metrics", Json::array()}};

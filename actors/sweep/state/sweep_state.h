@@ -67,6 +67,9 @@ class SweepState {
   Repeats repeats(const TrialState& trial) const { return repeats_of(plan_, trials_, trial.number); }
   const CodeHistory& code() const { return code_; }
   std::vector<std::uint32_t> pareto_front() const { return pareto_.front(); }
+  std::vector<std::uint32_t> winning_front() const {
+    return sharing_.empty() ? pareto_front() : std::vector<std::uint32_t>();
+  }
   std::uint32_t running() const { return count(TrialStatus::running); }
   std::uint32_t count(TrialStatus status) const { return counts_[static_cast<int>(status)]; }
 

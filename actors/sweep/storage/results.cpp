@@ -23,7 +23,7 @@ std::string csv_text(const std::string& text) {
 }
 
 std::set<std::uint32_t> front_of(const SweepState& state) {
-  std::vector<std::uint32_t> front = state.pareto_front();
+  std::vector<std::uint32_t> front = state.winning_front();
   return {front.begin(), front.end()};
 }
 

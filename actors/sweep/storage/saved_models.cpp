@@ -6,7 +6,8 @@
 #include <filesystem>
 #include <map>
 
-#include "actors/support/observation/protocol.h"
+#include "actors/support/observation/observation.h"
+#include "actors/support/observation/path_rules.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
 #include "troupe/text.h"
@@ -17,6 +18,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::size_t kMaxSavedFiles = 200;  // A script may also save every sample of a dataset.
+
+constexpr const char* kOwnVersionsPrefix = ".troupe-written-";
 
 using Sources = std::map<fs::path, fs::path>;  // The files to copy, by their path inside files/.
 
@@ -69,11 +72,37 @@ Sources find_saved_files(const std::string& trial_directory, const std::string& 
 
 }  // namespace
 
+std::string create_own_versions(const std::string& trial_directory, const std::string& project) {
+  std::string own = own_versions_of(trial_directory);
+  auto device_of = [](const std::string& path) {
+    struct stat status {};
+    return ::stat(path.c_str(), &status) == 0 ? status.st_dev : 0;
+  };
+  std::error_code error;
+  if (device_of(trial_directory) != device_of(project)) {
+    std::string near =
+        fmt::format("{}/{}{:x}", project, kOwnVersionsPrefix, observation::hash_of(own.c_str()));
+    if (fs::create_directory(near, error)) fs::create_directory_symlink(near, own, error);
+  }
+  fs::create_directories(own, error);
+  return fs::weakly_canonical(own, error);
+}
+
+void remove_own_versions(const std::string& trial_directory) {
+  std::error_code ignored;
+  fs::path near = fs::read_symlink(own_versions_of(trial_directory), ignored);
+  if (near.filename().native().starts_with(kOwnVersionsPrefix)) fs::remove_all(near, ignored);
+  fs::remove_all(own_versions_of(trial_directory), ignored);
+}
+
+bool may_be_model(const std::string& path) { return is_part_of_model(path, {{path, path}}); }
+
 std::optional<std::uint32_t> last_writer_of(const std::string& directory, const std::string& path) {
   std::error_code missing;
-  fs::path writer = fs::read_symlink(
+  fs::path text = fs::read_symlink(
       fmt::format("{}/{}", writers_of(directory), observation::hash_of(path.c_str())), missing);
-  return missing ? std::nullopt : std::optional<std::uint32_t>(std::strtoul(writer.c_str(), nullptr, 10));
+  auto writer = observation::Writers(text.c_str()).of_version(observation::version_of(path).value_or(0));
+  return writer == observation::Writers::kNone ? std::nullopt : std::optional<std::uint32_t>(writer);
 }
 
 // A file that is also in the working directory is copied, because the user may overwrite it there.

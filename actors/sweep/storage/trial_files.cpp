@@ -27,8 +27,8 @@ void TrialFiles::remove_files(std::uint32_t trial) const {
 }
 
 void TrialFiles::review(const TrialState& trial) {
-  if (std::error_code ignored; has_ended(trial.status) && !plan_.command.empty())
-    fs::remove_all(own_versions_of(trial_directory_of(directory_, trial.number)), ignored);
+  if (has_ended(trial.status) && !plan_.command.empty())
+    remove_own_versions(trial_directory_of(directory_, trial.number));
   if (!has_ended(trial.status) || plan_.metric.name.empty()) return;
   if (!plan_.has_repeats()) return keep_if_good(trial);
   Repeats repeats = state_.repeats(trial);

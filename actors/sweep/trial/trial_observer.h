@@ -13,6 +13,18 @@
 
 namespace troupe::sweep {
 
+// Returns the fields of observation::Field, without a log and own versions.
+std::vector<std::string> observation_fields(const Plan& plan, const std::string& directory,
+                                            std::uint32_t trial);
+
+struct ForeignRead {
+  std::string name;          // It is relative for a file of the project.
+  std::uint32_t writer = 0;  // It is 0 for several trials.
+  bool is_own_file = false;  // The reader has also written it.
+};
+// Returns whether the sweep will name no winner. Otherwise, it only warns.
+bool report_foreign_read(const Plan& plan, Link& link, std::uint32_t trial, const ForeignRead& read);
+
 // Adds the variables with which the program is observed on one node. `directory` is the sweep's directory.
 void observe_program(const Plan& plan, const std::string& directory, std::uint32_t trial, int node_rank,
                      ProgramOptions& program);
@@ -27,7 +39,9 @@ class TrialObserver {
 
  private:
   void report(bool has_ended);
-  void report_foreign_read(const std::string& path, std::uint32_t writer, bool is_own_file);
+  std::optional<std::uint32_t> other_updater(const std::string& path,
+                                             const observation::Access& access) const;
+  bool has_own_version(const std::string& path) const;
   bool is_code(const std::string& path, const observation::Access& access);
   std::string shown(const std::string& path) const;
 

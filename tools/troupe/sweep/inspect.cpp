@@ -65,11 +65,12 @@ int status(const InspectOptions& options) {
     std::printf(
         "{\"folder\":%s,\"begun\":%u,\"running\":%zu,\"complete\":%u,\"stopped\":%u,\"paused\":%u,\"failed\":"
         "%u,\"timed_out\":%u,\"diverged\":%u,"
-        "\"driven\":%s,\"ended\":%s,\"best\":%s}\n",
+        "\"driven\":%s,\"ended\":%s,\"best\":%s,\"sharing\":%s}\n",
         sweep::quote_json(directory).c_str(), view.begun, view.running.size(), view.complete, view.stopped,
         view.paused, view.failed, view.timed_out, view.diverged,
         sweep::is_driven(directory) ? "true" : "false",
-        view.closed.empty() ? "null" : sweep::quote_json(view.closed).c_str(), best.c_str());
+        view.closed.empty() ? "null" : sweep::quote_json(view.closed).c_str(), best.c_str(),
+        all.state().sharing().empty() ? "null" : sweep::quote_json(all.state().sharing()).c_str());
     return kOk;
   }
   SweepDisplay display(all.plan(), directory);
@@ -78,6 +79,7 @@ int status(const InspectOptions& options) {
     bool is_interrupted = view.closed.empty() && !sweep::is_driven(directory);
     if (is_interrupted || !options.watch || !view.closed.empty()) {
       display.keep();
+      if (!all.state().sharing().empty()) fmt::print("{}\n", describe_sharing(all, directory));
       if (is_interrupted)
         std::printf("the sweep is not running; resume it with `troupe sweep resume %s`\n", directory.c_str());
       return kOk;

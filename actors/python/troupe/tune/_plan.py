@@ -6,7 +6,7 @@ import dataclasses
 import datetime
 import math
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from .._runs import CheckpointConfig, FailureConfig, RunConfig, check_count, check_mode, refuse
@@ -23,7 +23,9 @@ class TuneConfig:
     """`search_alg` and `scheduler` are objects of troupe.tune.search and troupe.tune.schedulers, or their names.
     `num_samples=-1` runs trials until `time_budget_s` has passed.
 
-    Each trial has a new process. With `reuse_actors`, trials share processes, and with them the state of modules."""
+    Each trial has a new process. With `reuse_actors`, trials share processes, and with them the state of modules.
+
+    `shared` has the paths and patterns of the files that trials may read from each other, such as a cache."""
 
     mode: str | None = None
     metric: str | None = None
@@ -35,6 +37,7 @@ class TuneConfig:
     reuse_actors: bool = False
     trial_name_creator: None = None
     trial_dirname_creator: None = None
+    shared: Sequence[str | os.PathLike[str]] = ()
 
     def __post_init__(self) -> None:
         refuse(self, "trial_name_creator trial_dirname_creator")
@@ -136,6 +139,7 @@ def plan(param_space: dict[str, Any] | None, settings: TuneConfig, run: RunConfi
         "retries": _MAX_RETRIES if retries == -1 else min(int(retries), _MAX_RETRIES), "repeats": int(searcher.repeat), "tuner": {"sequences": space.sequences()},
         "concurrency": min((int(limit) for limit in (settings.max_concurrent_trials, searcher.max_concurrent) if limit), default=None),
         "time": budget and f"{math.ceil(budget.total_seconds() if isinstance(budget, datetime.timedelta) else budget)}s",
+        "shared": [os.fspath(path) for path in ([settings.shared] if isinstance(settings.shared, str | os.PathLike) else settings.shared)],
         "initial_trials": [space.initial_trial(point) for point in searcher.points_to_evaluate or ()],
     }
     goals = [{"name": name, "goal": "maximize" if mode == "max" else "minimize"} for name, mode in objectives.items()]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import warnings
 from collections.abc import Sequence
 from typing import Any
 
@@ -44,6 +45,7 @@ class ResultGrid(Sequence[Result]):
         self.experiment_path = experiment_path
         self.default_metric = experiment.default_metric
         self._modes = experiment.objectives
+        self._sharing = _native.read_sharing(experiment_path)
         trials = _native.read_trials(experiment_path)
         if experiment.population_size:  # The copies of better trials stand for the members that they have replaced.
             stopped = [trial for trial in trials if trial[1] == "stopped"]
@@ -72,8 +74,13 @@ class ResultGrid(Sequence[Result]):
         check_mode(mode)
         return metric, mode
 
-    def get_best_result(self, metric: str | None = None, mode: str | None = None, scope: str = "last", filter_nan_and_inf: bool = True) -> Result:
-        """`scope` is the value that ranks a trial: "last", its best one ("all"), or a mean ("avg", "last-5-avg" or "last-10-avg")."""
+    def get_best_result(self, metric: str | None = None, mode: str | None = None, scope: str = "last", filter_nan_and_inf: bool = True, *, allow_shared: bool = False) -> Result:
+        """`scope` is the value that ranks a trial: "last", its best one ("all"), or a mean ("avg", "last-5-avg" or "last-10-avg").
+
+        Raises TuneError if a trial has read another one's file, unless `allow_shared` is set."""
+        if self._sharing and not allow_shared:
+            raise TuneError(f"no trial is named the best, because {self._sharing}; write such files to the trial's directory, or list them in "
+                            "TuneConfig(shared=...) if they are a cache. If that was harmless, use get_best_result(allow_shared=True)")
         if len(self) == 1:
             return self._results[0]
         metric, mode = self.objective(metric, mode)
@@ -87,7 +94,11 @@ class ResultGrid(Sequence[Result]):
                 scored += [(score, result)] if math.isfinite(score) or not filter_nan_and_inf else []
         if not scored:
             raise RuntimeError(f"no trial has reported a finite value of {metric}; {self.num_errors} of {len(self)} trials have failed")
-        return best_of(scored, key=lambda entry: entry[0])[1]
+        best = best_of(scored, key=lambda entry: entry[0])[1]
+        if best.error is not None:
+            warnings.warn(f"the best result is that of trial {best.metrics['trial_id']}, which failed after it had reported {metric}; "
+                          "`troupe sweep best` ignores failed trials", stacklevel=2)
+        return best
 
     def get_dataframe(self, filter_metric: str | None = None, filter_mode: str | None = None) -> Any:
         """Returns a pandas data frame with the last report of each trial, or with its best one for a metric and a mode."""

@@ -16,6 +16,7 @@ from typing import Any
 
 from .._runs import Checkpoint, Metrics, flattened
 from .._runtime import assignment
+from ._audit import Observe, observing
 from ._plan import DEFAULT_METRIC, Experiment
 from ._space import Coordinates
 from ._trial_files import CHECKPOINT_KEY, TrialFiles
@@ -156,12 +157,13 @@ def _attempt(load: Callable[[], Any], send: Send, number: int, coordinates: Coor
         _call(function, experiment.config(number, coordinates))
 
 
-def run(load: Callable[[], Any], send: Send, number: int, coordinates: Coordinates, directory: str, until: int) -> str:
+def run(load: Callable[[], Any], send: Send, observe: Observe, number: int, coordinates: Coordinates, directory: str, until: int) -> str:
     """Returns why the trial has failed, or an empty string."""
     files = TrialFiles(directory)
     files.rewind()
     try:
-        _attempt(load, send, number, coordinates, files, until)
+        with observing(observe):
+            _attempt(load, send, number, coordinates, files, until)
         return ""
     except BaseException as error:
         if isinstance(error, SystemExit):

@@ -161,6 +161,7 @@ class Tuner:
         shown, shown_at = "", time.monotonic()
         if is_verbose:
             print(f"running the sweep in {self._directory}", flush=True)
+            print("files that only native libraries or child processes open are not observed; keep them in the trial's directory", flush=True)
         while True:
             view = driver.turn()
             for message in view.update:

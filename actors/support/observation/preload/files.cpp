@@ -1,65 +1,17 @@
-// Replaces the functions of the C library that open, examine, list, create and remove files.
+// Replaces the functions of the C library that open, examine, create and remove files.
 #include <cstdio>
 
 #include "actors/support/observation/preload/preload.h"
 
-// These are null unless the program is a Python interpreter. They belong to Python's stable ABI.
-extern "C" {
-[[gnu::weak]] int Py_IsInitialized();
-[[gnu::weak]] int PyGILState_Ensure();
-[[gnu::weak]] void PyGILState_Release(int state);
-[[gnu::weak]] void* PyEval_GetGlobals();
-[[gnu::weak]] void* PyDict_GetItemString(void* dictionary, const char* key);
-[[gnu::weak]] const char* PyUnicode_AsUTF8AndSize(void* text, long* size);
-}
-
 namespace troupe::observation {
 namespace {
 
-bool has_succeeded(int result) { return result >= 0; }
-bool has_succeeded(const void* result) { return result != nullptr; }
+int descriptor_of(int result) { return result; }
+int descriptor_of(FILE* result) { return result == nullptr ? -1 : ::fileno(result); }
+Links links_of(int flags) { return (flags & AT_SYMLINK_NOFOLLOW) != 0 ? Links::keep_last : Links::follow; }
 
 void log_search(const File& file, bool is_found) {
   if (is_found || errno == ENOENT || errno == ENOTDIR) file.log(is_found ? Event::found : Event::missed);
-}
-
-// Rust's tempfile crate, which safetensors uses, renames a new file through a direct system call before it
-// closes it. The name of the descriptor reveals that.
-struct NewFile {
-  int descriptor_plus_one;
-  char path[PATH_MAX];
-};
-NewFile new_files[8];
-constexpr int kNewFileMark = 60;  // The I/O signal tells the descriptor from a later one with its number.
-
-void remember_new_file(const File& /*file*/, const FILE* /*stream*/) {}
-void remember_new_file(const File& file, int descriptor) {
-  static unsigned count = 0;
-  for (NewFile& other : new_files) {
-    if (other.descriptor_plus_one == descriptor + 1) other.descriptor_plus_one = 0;
-  }
-  NewFile& slot =
-      new_files[__atomic_fetch_add(&count, 1, __ATOMIC_RELAXED) % (sizeof new_files / sizeof slot)];
-  std::memcpy(slot.path, file.path(), std::strlen(file.path()) + 1);
-  ::syscall(SYS_fcntl, descriptor, F_SETSIG, kNewFileMark);
-  slot.descriptor_plus_one = descriptor + 1;
-}
-
-void find_hidden_rename(NewFile& slot, int descriptor) {
-  KeepErrno kept;
-  slot.descriptor_plus_one = 0;
-  char name[PATH_MAX] = {};
-  struct stat status {};
-  if (::syscall(SYS_fcntl, descriptor, F_GETSIG) != kNewFileMark || get_status(slot.path, status) ||
-      ::syscall(SYS_readlinkat, AT_FDCWD, Text("/proc/self/fd/").add_number(descriptor).get(), name,
-                sizeof name - 1) <= 0)
-    return;
-  constexpr const char* kDeleted = " (deleted)";
-  if (ends_with(name, kDeleted)) name[std::strlen(name) - std::strlen(kDeleted)] = 0;
-  if (std::strcmp(last_component(name), last_component(slot.path)) == 0) return;
-  File to(AT_FDCWD, name);
-  to.log(Event::created);
-  adopt_renamed({AT_FDCWD, slot.path}, to);
 }
 
 // HDF5 opens a file for updates only to identify it, and then opens it again to truncate it.
@@ -70,33 +22,53 @@ void log_truncation(const File& file, int flags) {
   last_update = is_update && (flags & O_TRUNC) == 0 ? hash_of(file.path()) : 0;
 }
 
+// Programs often open a log with "a+" and never read it. The reads of a stream cannot be observed.
+void log_opening(const File& file, int flags, const struct stat& status, int descriptor, bool is_stream) {
+  bool is_update = (flags & O_ACCMODE) != O_RDONLY;
+  if (is_update) file.log(Event::opened_for_update, version_of(status));
+  if ((flags & O_ACCMODE) == O_WRONLY ||
+      ((flags & O_APPEND) != 0 && !is_stream && wait_for_first_read(descriptor)))
+    return;
+  file.log(Event::read, version_of(status));
+  if (!is_update || status.st_size > 0) check_writer(file);
+}
+
 // `open` takes the path to use.
 template <class Open>
 auto open_file(int directory, const char* path, int flags, Open open) {
-  File file(directory, path);
-  if (!file.is_observed()) return open(path);
+  File file(directory, path, (flags & (O_NOFOLLOW | O_EXCL)) != 0 ? Links::keep_last : Links::follow);
+  if (!file.is_observed()) return open(file.given());
   Text own;
   struct stat status {};
   int earlier_errno = errno;
   bool writes = (flags & O_ACCMODE) != O_RDONLY && (flags & O_DIRECTORY) == 0;
-  bool existed = ::syscall(SYS_newfstatat, directory, path, &status, 0) == 0;
+  bool existed = ::syscall(SYS_newfstatat, directory, file.given(), &status, 0) == 0;
   bool is_new = !existed && (flags & O_CREAT) != 0;
   if (is_new) file.log(Event::created);  // A reader of the log must never find the file first.
-  bool uses_own = prepare_open(file, flags, own);
+  bool uses_own = prepare_open(file, flags, existed ? &status : nullptr, own);
   errno = earlier_errno;
-  auto result = open(uses_own ? own.get() : path);
+  auto result = open(uses_own ? own.get() : file.given());
   KeepErrno kept;
-  if (!has_succeeded(result)) {
+  int descriptor = descriptor_of(result);
+  bool is_stream = __is_same(decltype(result), FILE*);
+  if (descriptor < 0) {
     if (!writes) log_search(file, false);
-  } else if (!is_new && (!S_ISREG(status.st_mode) || (flags & O_PATH) != 0)) {
-    file.log(Event::found);
-  } else {
-    if (!is_new && (flags & O_ACCMODE) != O_WRONLY && (flags & O_TRUNC) == 0) file.log_read(status);
-    if (!is_new && writes) file.log(Event::changed);
-    if ((flags & O_EXCL) != 0) remember_new_file(file, result);
-    log_truncation(file, flags);
-    if ((is_new || writes) && !uses_own) finish_write(file, is_new);
+    return result;
   }
+  if (!is_new && (!S_ISREG(status.st_mode) || (flags & O_PATH) != 0)) {
+    file.log(Event::found);
+    return result;
+  }
+  if ((flags & O_TRUNC) != 0 && uses_own) publish_own_version(file, descriptor);
+  if ((flags & O_TRUNC) != 0 && !is_new) file.log(Event::changed);
+  if ((flags & O_TRUNC) == 0 && !is_new) {
+    log_opening(file, flags, status, descriptor, is_stream);
+    if (writes && !uses_own) note_update(file, status);
+  }
+  // Other trials must be able to join a file that is updated in place, such as the log of a database.
+  if (is_new && !uses_own) note_creation(file, (flags & O_EXCL) != 0);
+  if ((flags & O_EXCL) != 0 && !is_stream) remember_new_file(file, descriptor);
+  log_truncation(file, flags);
   return result;
 }
 
@@ -108,95 +80,76 @@ int flags_of(const char* mode) {
 
 // Python only examines a module whose bytecode is cached, and the loader opens a library without this file.
 template <class Examine>
-int examine_file(int directory, const char* path, Examine examine) {
-  File file(directory, path);
-  if (!file.is_observed()) return examine(path);
+auto examine_file(const File& file, Examine examine) {
+  if (!file.is_observed()) return examine(file.given());
   Text own;
-  int earlier_errno = errno;
   bool uses_own = find_own_version(file, own);
-  errno = earlier_errno;
-  int result = examine(uses_own ? own.get() : path);
+  auto result = examine(uses_own ? own.get() : file.given());
   KeepErrno kept;
-  log_search(file, result == 0);
+  log_search(file, result >= 0);
+  if (result >= 0 && !uses_own) note_found(file);
   struct stat status {};
-  if (result == 0 && (ends_with(file.path(), ".py") || ends_with(file.path(), ".so")) &&
+  if (result >= 0 && (ends_with(file.path(), ".py") || ends_with(file.path(), ".so")) &&
       get_status(file.path(), status) && S_ISREG(status.st_mode))
-    file.log_read(status);
+    file.log(Event::read, version_of(status));
   return result;
 }
 
-// Python lists each directory in which it looks for modules, but the other entries do not matter to it. The
-// interpreter has released its lock for the call, so taking it is safe.
-bool is_search_for_modules(void* caller) {
-  Dl_info calling{};
-  Dl_info python{};
-  if (Py_IsInitialized == nullptr || ::dladdr(caller, &calling) == 0 ||
-      ::dladdr(reinterpret_cast<void*>(&Py_IsInitialized), &python) == 0 ||
-      calling.dli_fbase != python.dli_fbase)
-    return false;
-  if (Py_IsInitialized() == 0) return true;
-  int state = PyGILState_Ensure();
-  void* globals = PyEval_GetGlobals();
-  void* name = globals == nullptr ? nullptr : PyDict_GetItemString(globals, "__name__");
-  const char* module = name == nullptr ? nullptr : PyUnicode_AsUTF8AndSize(name, nullptr);
-  bool is_search = module != nullptr && (std::strstr(module, "importlib") != nullptr ||
-                                         std::strstr(module, "pkg_resources") != nullptr);
-  PyGILState_Release(state);
-  return is_search;
-}
-
-template <class Result>
-Result log_listing(int directory, const char* path, void* caller, Result result) {
+template <class Read>
+long read_link(int directory, const char* path, Read read) {
+  File file(directory, path, Links::keep_last);
+  long result = examine_file(file, read);
   KeepErrno kept;
-  File file(directory, path);
-  if (!file.is_observed() || !step_observer().is_active() || is_search_for_modules(caller)) return result;
-  file.log(has_succeeded(result) ? Event::listed : Event::missed);
+  if (Text target; result >= 0 && file.is_observed() && target.read_link(file.path())) {
+    file.log(Event::read_link, hash_of(target.get()));
+    check_writer(file);
+  }
   return result;
+}
+
+template <class Resolve>
+char* resolve_path(const char* path, Resolve resolve) {
+  File file(AT_FDCWD, path, Links::report);
+  if (file.link_writer() >= 0) file.log(Event::read_foreign, file.link_writer());
+  return resolve(file.given());
 }
 
 int log_creation(int directory, const char* path, int result) {
   KeepErrno kept;
   if (result < 0) return result;
-  File file(directory, path);
+  File file(directory, path, Links::keep_last);
   file.log(Event::created);
-  if (struct stat status{}; get_status(file.path(), status) && S_ISREG(status.st_mode))
-    finish_write(file, true);
+  note_creation(file, true);
   return result;
 }
 
 int log_directory(int directory, const char* path, int result) {
   KeepErrno kept;
-  if (result == 0 || kept.value == EEXIST) create_own_directory({directory, path});
-  return log_creation(directory, path, result);
-}
-
-void log_source(int directory, const char* path) {
-  KeepErrno kept;
-  File file(directory, path);
-  if (struct stat status{}; file.is_observed() && get_status(file.path(), status) && S_ISREG(status.st_mode))
-    file.log_read(status);
-  check_writer(file);
+  bool is_new = (result == 0 || kept.value == EEXIST) && create_own_directory({directory, path});
+  return log_creation(directory, path, is_new ? 0 : result);
 }
 
 template <class Remove>
-int remove_file(int directory, const char* path, int flags, Remove remove) {
-  File file(directory, path);
+int remove_file(int directory, const char* path, Remove remove) {
+  File file(directory, path, Links::keep_last);
   if (is_unfinished_elsewhere(file)) return 0;
-  int result = remove();
+  int result = remove(file.given());
   KeepErrno kept;
-  Text own;
-  if (result != 0 && (kept.value != ENOENT || !find_own_version(file, own))) return result;
+  if (!forget_own_version(file, result == 0 ? 0 : kept.value)) return result;
   file.log(Event::changed);
-  forget_own_version(file, flags);
   return 0;
 }
 
 template <class Rename>
-int rename_file(const File& from, const File& to, unsigned flags, Rename rename) {
-  if (!from.is_observed() && !to.is_observed()) return rename();
+int rename_file(int from_at, const char* from_path, int at, const char* path, unsigned flags, Rename rename) {
+  File from(from_at, from_path, Links::keep_last);
+  File to(at, path, Links::keep_last);
+  if (!from.is_observed() && !to.is_observed()) return rename(from.given(), to.given());
   struct stat status {};
   bool existed = get_status(to.path(), status, AT_SYMLINK_NOFOLLOW);
-  int result = (from.is_in_trial() || to.is_in_trial()) && prepare_rename(from, to, flags) ? 0 : rename();
+  int result = (from.is_in_trial() || to.is_in_trial()) && prepare_rename(from, to, flags)
+                   ? 0
+                   : rename(from.given(), to.given());
   KeepErrno kept;
   if (result != 0) return result;
   from.log(Event::changed);
@@ -207,67 +160,77 @@ int rename_file(const File& from, const File& to, unsigned flags, Rename rename)
 
 }  // namespace
 
+void log_source(const File& file) {
+  KeepErrno kept;
+  if (struct stat status{}; file.is_observed() && get_status(file.path(), status) && S_ISREG(status.st_mode))
+    file.log(Event::read, version_of(status));
+  check_writer(file);
+}
+
 // NOLINTBEGIN(bugprone-reserved-identifier,bugprone-macro-parentheses)
 #define TROUPE_WRAP_OPEN(result, name, directory, flags, parameters, arguments)                              \
   TROUPE_WRAP(result, name, parameters) {                                                                    \
     return open_file(directory, path, flags, [&](const char* used) { return TROUPE_NEXT(name) arguments; }); \
   }
-#define TROUPE_WRAP_EXAMINE(name, directory, parameters, arguments)                                      \
-  TROUPE_WRAP(int, name, parameters) {                                                                   \
-    return examine_file(directory, path, [&](const char* used) { return TROUPE_NEXT(name) arguments; }); \
+#define TROUPE_WRAP_EXAMINE(name, directory, links, parameters, arguments)              \
+  TROUPE_WRAP(int, name, parameters) {                                                  \
+    return examine_file({directory, path, links},                                       \
+                        [&](const char* used) { return TROUPE_NEXT(name) arguments; }); \
   }
 #define TROUPE_WRAP_CREATE(name, directory, parameters, arguments) \
   TROUPE_WRAP(int, name, parameters) { return log_creation(directory, path, TROUPE_NEXT(name) arguments); }
 
 // These functions have a second name for large files. Programs for glibc before 2.33 call __xstat() for
 // stat().
-#define TROUPE_WRAP_WITH_SUFFIX(suffix)                                                                     \
-  TROUPE_WRAP_OPEN(int, open##suffix, AT_FDCWD, flags, (const char* path, int flags, mode_t mode),          \
-                   (used, flags, mode))                                                                     \
-  TROUPE_WRAP_OPEN(int, openat##suffix, at, flags, (int at, const char* path, int flags, mode_t mode),      \
-                   (at, used, flags, mode))                                                                 \
-  TROUPE_WRAP_OPEN(int, __open##suffix##_2, AT_FDCWD, flags, (const char* path, int flags), (used, flags))  \
-  TROUPE_WRAP_OPEN(int, __openat##suffix##_2, at, flags, (int at, const char* path, int flags),             \
-                   (at, used, flags))                                                                       \
-  TROUPE_WRAP_OPEN(int, creat##suffix, AT_FDCWD, flags_of("w"), (const char* path, mode_t mode),            \
-                   (used, mode))                                                                            \
-  TROUPE_WRAP_OPEN(FILE*, fopen##suffix, AT_FDCWD, flags_of(mode), (const char* path, const char* mode),    \
-                   (used, mode))                                                                            \
-  TROUPE_WRAP_OPEN(FILE*, freopen##suffix, AT_FDCWD, flags_of(mode),                                        \
-                   (const char* path, const char* mode, FILE* stream), (used, mode, stream))                \
-  TROUPE_WRAP_EXAMINE(stat##suffix, AT_FDCWD, (const char* path, void* status), (used, status))             \
-  TROUPE_WRAP_EXAMINE(lstat##suffix, AT_FDCWD, (const char* path, void* status), (used, status))            \
-  TROUPE_WRAP_EXAMINE(fstatat##suffix, at, (int at, const char* path, void* status, int flags),             \
-                      (at, used, status, flags))                                                            \
-  TROUPE_WRAP_EXAMINE(__xstat##suffix, AT_FDCWD, (int abi, const char* path, void* status),                 \
-                      (abi, used, status))                                                                  \
-  TROUPE_WRAP_EXAMINE(__lxstat##suffix, AT_FDCWD, (int abi, const char* path, void* status),                \
-                      (abi, used, status))                                                                  \
-  TROUPE_WRAP_EXAMINE(__fxstatat##suffix, at, (int abi, int at, const char* path, void* status, int flags), \
-                      (abi, at, used, status, flags))                                                       \
-  TROUPE_WRAP_CREATE(mkstemp##suffix, AT_FDCWD, (char* path), (path))                                       \
-  TROUPE_WRAP_CREATE(mkostemp##suffix, AT_FDCWD, (char* path, int flags), (path, flags))                    \
-  TROUPE_WRAP_CREATE(mkstemps##suffix, AT_FDCWD, (char* path, int length), (path, length))                  \
-  TROUPE_WRAP(int, scandir##suffix, (const char* path, void* names, void* filter, void* order)) {           \
-    return log_listing(AT_FDCWD, path, nullptr, TROUPE_NEXT(scandir##suffix)(path, names, filter, order));  \
-  }                                                                                                         \
-  TROUPE_WRAP(int, glob##suffix, (const char* pattern, int flags, void* on_error, void* matches)) {         \
-    if (const char* wildcard = std::strpbrk(pattern, "*?[")) {                                              \
-      Text start;                                                                                           \
-      start.truncate(last_component(start.add(pattern, wildcard - pattern).get()) - start.get());           \
-      log_listing(AT_FDCWD, start.add(".").get(), nullptr, 0);                                              \
-    }                                                                                                       \
-    return TROUPE_NEXT(glob##suffix)(pattern, flags, on_error, matches);                                    \
-  }
+#define TROUPE_WRAP_WITH_SUFFIX(suffix)                                                                    \
+  TROUPE_WRAP_OPEN(int, open##suffix, AT_FDCWD, flags, (const char* path, int flags, mode_t mode),         \
+                   (used, flags, mode))                                                                    \
+  TROUPE_WRAP_OPEN(int, openat##suffix, at, flags, (int at, const char* path, int flags, mode_t mode),     \
+                   (at, used, flags, mode))                                                                \
+  TROUPE_WRAP_OPEN(int, __open##suffix##_2, AT_FDCWD, flags, (const char* path, int flags), (used, flags)) \
+  TROUPE_WRAP_OPEN(int, __openat##suffix##_2, at, flags, (int at, const char* path, int flags),            \
+                   (at, used, flags))                                                                      \
+  TROUPE_WRAP_OPEN(int, creat##suffix, AT_FDCWD, flags_of("w"), (const char* path, mode_t mode),           \
+                   (used, mode))                                                                           \
+  TROUPE_WRAP_OPEN(FILE*, fopen##suffix, AT_FDCWD, flags_of(mode), (const char* path, const char* mode),   \
+                   (used, mode))                                                                           \
+  TROUPE_WRAP_OPEN(FILE*, freopen##suffix, AT_FDCWD, flags_of(mode),                                       \
+                   (const char* path, const char* mode, FILE* stream), (used, mode, stream))               \
+  TROUPE_WRAP_EXAMINE(stat##suffix, AT_FDCWD, Links::follow, (const char* path, void* status),             \
+                      (used, status))                                                                      \
+  TROUPE_WRAP_EXAMINE(lstat##suffix, AT_FDCWD, Links::keep_last, (const char* path, void* status),         \
+                      (used, status))                                                                      \
+  TROUPE_WRAP_EXAMINE(fstatat##suffix, at, links_of(flags),                                                \
+                      (int at, const char* path, void* status, int flags), (at, used, status, flags))      \
+  TROUPE_WRAP_EXAMINE(__xstat##suffix, AT_FDCWD, Links::follow, (int abi, const char* path, void* status), \
+                      (abi, used, status))                                                                 \
+  TROUPE_WRAP_EXAMINE(__lxstat##suffix, AT_FDCWD, Links::keep_last,                                        \
+                      (int abi, const char* path, void* status), (abi, used, status))                      \
+  TROUPE_WRAP_EXAMINE(__fxstatat##suffix, at, links_of(flags),                                             \
+                      (int abi, int at, const char* path, void* status, int flags),                        \
+                      (abi, at, used, status, flags))                                                      \
+  TROUPE_WRAP_CREATE(mkstemp##suffix, AT_FDCWD, (char* path), (path))                                      \
+  TROUPE_WRAP_CREATE(mkostemp##suffix, AT_FDCWD, (char* path, int flags), (path, flags))                   \
+  TROUPE_WRAP_CREATE(mkstemps##suffix, AT_FDCWD, (char* path, int length), (path, length))
 TROUPE_WRAP_WITH_SUFFIX()
 TROUPE_WRAP_WITH_SUFFIX(64)
+
+TROUPE_WRAP(char*, __realpath_chk, (const char* path, char* buffer, std::size_t size)) {
+  return resolve_path(path,
+                      [&](const char* used) { return TROUPE_NEXT(__realpath_chk)(used, buffer, size); });
+}
 // NOLINTEND(bugprone-reserved-identifier,bugprone-macro-parentheses)
 
-TROUPE_WRAP_EXAMINE(statx, at, (int at, const char* path, int flags, unsigned mask, void* status),
+TROUPE_WRAP_EXAMINE(statx, at, links_of(flags),
+                    (int at, const char* path, int flags, unsigned mask, void* status),
                     (at, used, flags, mask, status))
-TROUPE_WRAP_EXAMINE(access, AT_FDCWD, (const char* path, int mode), (used, mode))
-TROUPE_WRAP_EXAMINE(eaccess, AT_FDCWD, (const char* path, int mode), (used, mode))
-TROUPE_WRAP_EXAMINE(faccessat, at, (int at, const char* path, int mode, int flags), (at, used, mode, flags))
+TROUPE_WRAP_EXAMINE(access, AT_FDCWD, Links::follow, (const char* path, int mode), (used, mode))
+TROUPE_WRAP_EXAMINE(eaccess, AT_FDCWD, Links::follow, (const char* path, int mode), (used, mode))
+TROUPE_WRAP_EXAMINE(faccessat, at, links_of(flags), (int at, const char* path, int mode, int flags),
+                    (at, used, mode, flags))
+TROUPE_WRAP_EXAMINE(chmod, AT_FDCWD, Links::follow, (const char* path, mode_t mode), (used, mode))
+TROUPE_WRAP_EXAMINE(fchmodat, at, links_of(flags), (int at, const char* path, mode_t mode, int flags),
+                    (at, used, mode, flags))
 TROUPE_WRAP_CREATE(symlink, AT_FDCWD, (const char* target, const char* path), (target, path))
 TROUPE_WRAP_CREATE(symlinkat, at, (const char* target, int at, const char* path), (target, at, path))
 
@@ -278,57 +241,52 @@ TROUPE_WRAP(int, mkdirat, (int at, const char* path, mode_t mode)) {
   return log_directory(at, path, TROUPE_NEXT(mkdirat)(at, path, mode));
 }
 
-TROUPE_WRAP(int, close, (int descriptor)) {
-  for (NewFile& slot : new_files) {
-    if (descriptor >= 0 && slot.descriptor_plus_one - 1 == descriptor) find_hidden_rename(slot, descriptor);
-  }
-  return TROUPE_NEXT(close)(descriptor);
+TROUPE_WRAP(long, readlinkat, (int at, const char* path, char* buffer, std::size_t size)) {
+  return read_link(at, path,
+                   [&](const char* used) { return TROUPE_NEXT(readlinkat)(at, used, buffer, size); });
+}
+TROUPE_WRAP(long, readlink, (const char* path, char* buffer, std::size_t size)) {
+  return wrap_readlinkat(AT_FDCWD, path, buffer, size);
+}
+// dlsym() may find the oldest realpath(), which refuses a null buffer.
+TROUPE_WRAP(char*, canonicalize_file_name, (const char* path)) {
+  return resolve_path(path, TROUPE_NEXT(canonicalize_file_name));
+}
+TROUPE_WRAP(char*, realpath, (const char* path, char* buffer)) {
+  if (buffer == nullptr) return wrap_canonicalize_file_name(path);
+  return resolve_path(path, [&](const char* used) { return TROUPE_NEXT(realpath)(used, buffer); });
 }
 
 TROUPE_WRAP(int, linkat, (int from_at, const char* from, int at, const char* path, int flags)) {
-  log_source(from_at, from);
+  File source(from_at, from, (flags & AT_SYMLINK_FOLLOW) != 0 ? Links::follow : Links::keep_last);
+  log_source(source);
   Text own;
-  const char* used = find_own_version(File(from_at, from), own) ? own.get() : from;
+  const char* used = find_own_version(source, own) ? own.get() : source.given();
   return log_creation(at, path, TROUPE_NEXT(linkat)(from_at, used, at, path, flags));
 }
 TROUPE_WRAP(int, link, (const char* from, const char* path)) {
   return wrap_linkat(AT_FDCWD, from, AT_FDCWD, path, 0);
 }
 
-TROUPE_WRAP(void*, opendir, (const char* path)) {
-  Text own;
-  int earlier_errno = errno;
-  const char* used = find_own_version(File(AT_FDCWD, path), own) ? own.get() : path;
-  errno = earlier_errno;
-  return log_listing(AT_FDCWD, path, __builtin_return_address(0), TROUPE_NEXT(opendir)(used));
-}
-TROUPE_WRAP(void*, fdopendir, (int directory)) {
-  return log_listing(directory, ".", nullptr, TROUPE_NEXT(fdopendir)(directory));
-}
-
-TROUPE_WRAP(int, unlink, (const char* path)) {
-  return remove_file(AT_FDCWD, path, 0, [&] { return TROUPE_NEXT(unlink)(path); });
-}
-TROUPE_WRAP(int, remove, (const char* path)) {
-  return remove_file(AT_FDCWD, path, 0, [&] { return TROUPE_NEXT(remove)(path); });
-}
-TROUPE_WRAP(int, rmdir, (const char* path)) {
-  return remove_file(AT_FDCWD, path, AT_REMOVEDIR, [&] { return TROUPE_NEXT(rmdir)(path); });
-}
+TROUPE_WRAP(int, unlink, (const char* path)) { return remove_file(AT_FDCWD, path, TROUPE_NEXT(unlink)); }
+TROUPE_WRAP(int, remove, (const char* path)) { return remove_file(AT_FDCWD, path, TROUPE_NEXT(remove)); }
+TROUPE_WRAP(int, rmdir, (const char* path)) { return remove_file(AT_FDCWD, path, TROUPE_NEXT(rmdir)); }
 TROUPE_WRAP(int, unlinkat, (int at, const char* path, int flags)) {
-  return remove_file(at, path, flags, [&] { return TROUPE_NEXT(unlinkat)(at, path, flags); });
+  return remove_file(at, path, [&](const char* used) { return TROUPE_NEXT(unlinkat)(at, used, flags); });
 }
 
 TROUPE_WRAP(int, rename, (const char* from, const char* to)) {
-  return rename_file({AT_FDCWD, from}, {AT_FDCWD, to}, 0, [&] { return TROUPE_NEXT(rename)(from, to); });
+  return rename_file(AT_FDCWD, from, AT_FDCWD, to, 0, TROUPE_NEXT(rename));
 }
 TROUPE_WRAP(int, renameat, (int from_at, const char* from, int at, const char* to)) {
-  return rename_file({from_at, from}, {at, to}, 0,
-                     [&] { return TROUPE_NEXT(renameat)(from_at, from, at, to); });
+  return rename_file(from_at, from, at, to, 0, [&](const char* source, const char* target) {
+    return TROUPE_NEXT(renameat)(from_at, source, at, target);
+  });
 }
 TROUPE_WRAP(int, renameat2, (int from_at, const char* from, int at, const char* to, unsigned flags)) {
-  return rename_file({from_at, from}, {at, to}, flags,
-                     [&] { return TROUPE_NEXT(renameat2)(from_at, from, at, to, flags); });
+  return rename_file(from_at, from, at, to, flags, [&](const char* source, const char* target) {
+    return TROUPE_NEXT(renameat2)(from_at, source, at, target, flags);
+  });
 }
 
 }  // namespace troupe::observation

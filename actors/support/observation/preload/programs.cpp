@@ -46,21 +46,34 @@ auto with_observation(char* const* given, Run run) {
   return run(const_cast<char* const*>(variables));
 }
 
-void log_executable(const char* path) {
+// A program may find its libraries and data by its path, so it keeps that unless another trial has replaced
+// it.
+const char* version_to_load(const File& file, Text& own) {
   KeepErrno kept;
-  File file(AT_FDCWD, path);
-  if (struct stat status{}; file.is_observed() && get_status(path, status) && S_ISREG(status.st_mode))
-    file.log_read(status);
+  log_source(file);
+  return find_own_version(file, own) && !is_same_file(own.get(), file.path()) ? own.get() : file.given();
 }
 
-// `start` returns 0 if the program has started.
+// `start` takes the program and the environment, and returns 0 if the program has started.
 template <class Start>
 int start_program(const char* program, char* const* variables, Start start) {
-  if (std::strchr(program, '/') != nullptr) log_executable(program);
+  File file(AT_FDCWD, std::strchr(program, '/') != nullptr ? program : nullptr);
+  Text own;
+  if (file.given() != nullptr) program = version_to_load(file, own);
   log_program(Event::executing, program);
-  int result = with_observation(variables, start);
+  int result = with_observation(variables, [&](char* const* used) { return start(program, used); });
   if (result != 0) log_program(Event::not_executed, program);
   return result;
+}
+
+// Returns null if it fails, or if trials have no versions of the library.
+[[gnu::noinline]] void* load_own_library(const char* path, int flags, void* (*load)(const char*, int)) {
+  File file(AT_FDCWD, path);
+  Text own;
+  const char* used = version_to_load(file, own);
+  void* library = file.is_in_trial() ? load(used, flags) : nullptr;
+  if (library != nullptr && used != own.get()) check_loaded(file);
+  return library;
 }
 
 // system() and popen() pass on the environment of this process, which must not change unless it has to.
@@ -106,10 +119,17 @@ bool is_go_program(const dl_phdr_info& object) {
   return false;
 }
 
+void log_loaded(const char* path, bool is_at_start) {
+  File file(AT_FDCWD, path);
+  log_source(file);
+  if (is_at_start) check_loaded(file);
+}
+
+// `uses_go` is null at the end of the program.
 int log_object(dl_phdr_info* object, std::size_t /*size*/, void* uses_go) {
   if (*object->dlpi_name == 0 && uses_go != nullptr) *static_cast<bool*>(uses_go) |= is_go_program(*object);
   if (object->dlpi_name != own_path && std::strchr(object->dlpi_name, '/') != nullptr)
-    log_executable(object->dlpi_name);
+    log_loaded(object->dlpi_name, uses_go != nullptr);
   return 0;
 }
 
@@ -118,7 +138,7 @@ int log_object(dl_phdr_info* object, std::size_t /*size*/, void* uses_go) {
   if (Dl_info library{}; ::dladdr(&own_path, &library) != 0) own_path = library.dli_fname;
   bool uses_go = false;
   ::dl_iterate_phdr(log_object, &uses_go);
-  log_executable(own_program());
+  log_loaded(own_program(), true);
   if (!uses_go) log_program(Event::started, own_program());
 }
 
@@ -131,13 +151,23 @@ int log_object(dl_phdr_info* object, std::size_t /*size*/, void* uses_go) {
 // NOLINTNEXTLINE(bugprone-reserved-identifier)
 TROUPE_WRAP(const char*, __asan_default_options, ()) { return "verify_asan_link_order=0"; }
 
+// The loader searches the paths of the library that has called it, so the last call must be a jump.
+TROUPE_WRAP(void*, dlopen, (const char* path, int flags)) {
+  auto load = TROUPE_NEXT(dlopen);
+  bool is_path = path != nullptr && std::strchr(path, '/') != nullptr && std::strchr(path, '$') == nullptr;
+  if (void* library = is_path ? load_own_library(path, flags, load) : nullptr) return library;
+  return load(path, flags);
+}
+
 TROUPE_WRAP(int, execve, (const char* path, char* const* words, char* const* variables)) {
-  return start_program(path, variables,
-                       [&](char* const* used) { return TROUPE_NEXT(execve)(path, words, used); });
+  return start_program(path, variables, [&](const char* program, char* const* used) {
+    return TROUPE_NEXT(execve)(program, words, used);
+  });
 }
 TROUPE_WRAP(int, execvpe, (const char* name, char* const* words, char* const* variables)) {
-  return start_program(name, variables,
-                       [&](char* const* used) { return TROUPE_NEXT(execvpe)(name, words, used); });
+  return start_program(name, variables, [&](const char* program, char* const* used) {
+    return TROUPE_NEXT(execvpe)(program, words, used);
+  });
 }
 TROUPE_WRAP(int, fexecve, (int file, char* const* words, char* const* variables)) {
   return with_observation(variables,
@@ -167,8 +197,8 @@ TROUPE_WRAP_EXEC_LIST(execle, wrap_execve, va_arg(rest, char* const*))
   TROUPE_WRAP(int, name,                                                                     \
               (pid_t * child, const char* path, const void* actions, const void* attributes, \
                char* const* words, char* const* variables)) {                                \
-    return start_program(path, variables, [&](char* const* used) {                           \
-      return TROUPE_NEXT(name)(child, path, actions, attributes, words, used);               \
+    return start_program(path, variables, [&](const char* program, char* const* used) {      \
+      return TROUPE_NEXT(name)(child, program, actions, attributes, words, used);            \
     });                                                                                      \
   }
 TROUPE_WRAP_SPAWN(posix_spawn)

@@ -51,6 +51,8 @@ class _ArgparseTranslation:
             return None
         kind = type(action).__name__
         if action.nargs == 0 and isinstance(value, bool):
+            if kind == "_StoreFalseAction" and action.dest == option[2:].replace("-", "_"):
+                return self._assign(action, value)
             if value or kind == "BooleanOptionalAction":
                 return [option if value else f"--no-{option[2:]}"]
             return self._assign(action, False) if kind == "_StoreTrueAction" else []

@@ -21,7 +21,7 @@ const STAIRS = { color: "good", width: 1.5, stepped: true };
 const FRONT = { color: "mark", alpha: 0.5 };
 const BARS = { color: "mark", bars: true };
 
-const leaders = new Set(hasFront ? sweep.trials.filter(({ pareto }) => pareto) : rankedBy(0).slice(0, 1 + RUNNERS_UP));
+const leaders = new Set(hasFront ? sweep.trials.filter(({ pareto }) => pareto) : rankedBy(0).slice(0, sweep.sharing ? 0 : 1 + RUNNERS_UP));
 
 const lookOf = (trial) => {
   if (trial === bestTrial) return LOOKS.best;

@@ -41,6 +41,7 @@ export const describeTrial = (trial) => {
 export const describeBest = () => {
   if (!sweep.total) return "This sweep has no trials yet.";
   if (!sweep.metrics.length) return "This sweep has no metric, so it has no best trial.";
+  if (sweep.sharing) return `No trial is named the best, because ${sweep.sharing}.`;
   if (!bestTrial) return `There is no best trial: no trial has a valid value of ${sweep.metrics[0].name}.`;
   const title = sweep.metrics.length > 1 ? `Best ${sweep.metrics[0].name}` : "Best";
   return `${title}: trial ${bestTrial.number} with ${describeMetrics(bestTrial)}${bestTrial.text ? ` (${bestTrial.text})` : ""}`;
@@ -55,7 +56,7 @@ export const describeCounts = () => {
   if (goals.length) sentences.push(`Goal: ${goals.join(", ")}. Each trial is ranked by ${sweep.rank_by.startsWith("mean") ? "the" : "its"} ${sweep.rank_by}.`);
   if (sweep.repeats > 1) sentences.push(`The ${sweep.repeats} repeats of a point share the mean of these values.`);
   if (sweep.changed_code.length) sentences.push(`These files changed during the sweep: ${sweep.changed_code.join(", ")}.`);
-  if (goals.length > 1) sentences.push(`The Pareto front has ${countTrials(sweep.trials.filter(({ pareto }) => pareto).length)}.`);
+  if (goals.length > 1 && !sweep.sharing) sentences.push(`The Pareto front has ${countTrials(sweep.trials.filter(({ pareto }) => pareto).length)}.`);
   return sentences.join(" ");
 };
 
