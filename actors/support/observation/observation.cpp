@@ -148,7 +148,8 @@ Access& Accesses::add_access(Event event, std::uint64_t number, const std::strin
   access.was_missed |= event == Event::missed;
   access.is_listed |= event == Event::listed;
   access.is_created |= event == Event::created && !access.is_written;
-  access.is_written |= event == Event::created || event == Event::changed;
+  access.is_written |= event == Event::created || event == Event::changed || event == Event::removed;
+  access.was_removed |= event == Event::removed;
   return access;
 }
 

@@ -26,7 +26,7 @@ struct Access {
   std::optional<bool> was_found = {};             // The result of the last search for the path.
   std::optional<std::uint32_t> other_trial = {};  // The writer of what a trial has read, or 0 for several.
   bool was_missed = false;                        // Any search has failed.
-  bool is_listed = false, is_created = false, is_written = false;
+  bool is_listed = false, is_created = false, is_written = false, was_removed = false;
   std::optional<std::uint64_t> updated_version = {};  // What it had when it was first opened for updates.
   std::optional<std::uint64_t> link_hash = {};        // If the text of the link was read, its hash_of().
   // An access through symbolic links counts both for the path that the program has named and for its target.

@@ -23,6 +23,7 @@ enum class Event : char {
   listed = 'L',
   created = 'C',
   changed = 'W',
+  removed = 'G',
   read_link = 'K',          // The number is the hash_of() its text.
   opened_for_update = 'U',  // The number is the version_of() the file.
   discarded = 'D',          // The last read does not count, because the file was truncated right afterward.

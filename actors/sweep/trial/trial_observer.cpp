@@ -154,7 +154,8 @@ void TrialObserver::end() {
     std::optional<std::uint32_t> writer = last_writer_of(directory_, path);
     if (writer == trial_) {
       written.push_back(path);
-    } else if (writer.value_or(0) != 0 && !has_own_version(path) && may_be_model(path)) {
+    } else if (writer.value_or(0) != 0 && !access.was_removed && !access.updated_version &&
+               !has_own_version(path) && may_be_model(path)) {
       link_.notice(
           fmt::format("{}a trial has lost a file that it had saved, because another trial has overwritten "
                       "it\n  trial {} has no copy of {}; save it in $TROUPE_TRIAL_DIR",

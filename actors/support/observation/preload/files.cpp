@@ -136,7 +136,7 @@ int remove_file(int directory, const char* path, Remove remove) {
   int result = remove(file.given());
   KeepErrno kept;
   if (!forget_own_version(file, result == 0 ? 0 : kept.value)) return result;
-  file.log(Event::changed);
+  file.log(Event::removed);
   return 0;
 }
 
@@ -152,7 +152,7 @@ int rename_file(int from_at, const char* from_path, int at, const char* path, un
                    : rename(from.given(), to.given());
   KeepErrno kept;
   if (result != 0) return result;
-  from.log(Event::changed);
+  from.log(Event::removed);
   to.log(existed ? Event::changed : Event::created);
   finish_rename(from, to);
   return result;
