@@ -74,6 +74,13 @@ class Observation(WorkflowCase):
         self.compile("-shared", "-fPIC", "-o", "reader.so", source=READER + "int more;")
         self.assertIn("reader.so has changed", self.assert_runs("a"))
 
+    def test_a_library_is_found_through_the_search_path_of_its_caller(self):
+        self.write("plugins/hidden", "")
+        self.compile("-shared", "-fPIC", "-o", "plugins/reader.so")
+        self.compile("-ldl", "-Wl,--enable-new-dtags,-rpath,$ORIGIN/plugins", "-o", "host", source='#include <dlfcn.h>\nint main(void) { return !dlopen("reader.so", RTLD_NOW); }')
+        self.define({"a": {"command": "./host"}})
+        self.assert_runs("a")
+
     def test_a_program_with_a_sanitizer_is_observed(self):
         self.compile("-fsanitize=address", "-o", "reader")
         self.define({"a": {"command": "./reader; env -i ./reader"}})

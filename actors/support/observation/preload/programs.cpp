@@ -66,14 +66,19 @@ int start_program(const char* program, char* const* variables, Start start) {
   return result;
 }
 
-// Returns null if it fails, or if trials have no versions of the library.
-[[gnu::noinline]] void* load_own_library(const char* path, int flags, void* (*load)(const char*, int)) {
+struct OwnLibrary {
+  bool exists;
+  void* handle;
+};
+
+[[gnu::noinline]] OwnLibrary load_own_library(const char* path, int flags, void* (*load)(const char*, int)) {
   File file(AT_FDCWD, path);
   Text own;
   const char* used = version_to_load(file, own);
-  void* library = file.is_in_trial() ? load(used, flags) : nullptr;
-  if (library != nullptr && used != own.get()) check_loaded(file);
-  return library;
+  if (Text found; !find_own_version(file, found)) return {false, nullptr};
+  void* handle = load(used, flags);
+  if (used != own.get()) check_loaded(file);
+  return {true, handle};
 }
 
 // system() and popen() pass on the environment of this process, which must not change unless it has to.
@@ -155,7 +160,8 @@ TROUPE_WRAP(const char*, __asan_default_options, ()) { return "verify_asan_link_
 TROUPE_WRAP(void*, dlopen, (const char* path, int flags)) {
   auto load = TROUPE_NEXT(dlopen);
   bool is_path = path != nullptr && std::strchr(path, '/') != nullptr && std::strchr(path, '$') == nullptr;
-  if (void* library = is_path ? load_own_library(path, flags, load) : nullptr) return library;
+  auto [is_own, handle] = is_path ? load_own_library(path, flags, load) : OwnLibrary{};
+  if (is_own) return handle;
   return load(path, flags);
 }
 
