@@ -1,11 +1,14 @@
 """A trial gets its own files and parameters."""
 
 import json
+import shutil
 import sqlite3
 import subprocess
 import tempfile
 import unittest
 from pathlib import Path
+
+from support.waiting import wait_until
 
 from sweep_case import SweepCase
 
@@ -142,6 +145,28 @@ class Files(SweepCase):
                 (self.directory / "f").write_text("1")
                 self.write(f'{use}\nprint("loss: 1")', {"x": [1, 2]}, {"concurrency": 1})
                 self.run_sweep(out=f"out{number}", status=status)
+
+    def test_trials_see_each_others_signals_and_what_the_user_removes(self):
+        (self.directory / "hold").mkdir()
+        script = """
+            import glob
+            os.makedirs("hold/inner", exist_ok=True)
+            Path(f"hold/inner/began{given['x']}").touch()
+            while len(glob.glob("hold/inner/began*")) < 2: time.sleep(0.01)
+            Path(f"met{given['x']}").write_text("yes")
+            while len(glob.glob("met*")) < 2: time.sleep(0.01)
+            while os.path.exists("hold") or "hold" in os.listdir(): time.sleep(0.01)
+            print("loss: 1")
+        """
+        self.write(script, {"x": [1, 2]})
+        with self.start("troupe", "sweep", "run", "sweep.json", "--out", "out") as sweep:
+            try:
+                wait_until(lambda: len(list(self.directory.glob("met*"))) == 2, "the trials to meet")
+                shutil.rmtree(self.directory / "hold")
+                wait_until(lambda: sweep.poll() is not None, "the sweep to end")
+            finally:
+                sweep.kill()
+        self.assertEqual(self.column("state"), ["complete"] * 2)
 
     def test_other_file_systems(self):
         other = Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")))

@@ -95,5 +95,6 @@ class Parsers(SweepCase):
         self.assertNotIn("warning", output)
         self.assertEqual([trial["value"] for trial in trials], [0, 0])
         first, second = (self.out / f"trials/000{number}/files/results" for number in (1, 2))
+        self.assertEqual([len(list(results.glob("checkpoint-*"))) for results in (first, second)], [1, 1])
         self.assertLessEqual({"config.json", "model.safetensors"}, set(files_in(first)))
         self.assertNotEqual((first / "model.safetensors").read_bytes(), (second / "model.safetensors").read_bytes())

@@ -133,6 +133,7 @@ template <class Remove>
 int remove_file(int directory, const char* path, Remove remove) {
   File file(directory, path, Links::keep_last);
   if (is_unfinished_elsewhere(file)) return 0;
+  note_removal(file);
   int result = remove(file.given());
   KeepErrno kept;
   if (!forget_own_version(file, result == 0 ? 0 : kept.value)) return result;
@@ -146,6 +147,7 @@ int rename_file(int from_at, const char* from_path, int at, const char* path, un
   File to(at, path, Links::keep_last);
   if (!from.is_observed() && !to.is_observed()) return rename(from.given(), to.given());
   struct stat status {};
+  note_removal(from);
   bool existed = get_status(to.path(), status, AT_SYMLINK_NOFOLLOW);
   int result = (from.is_in_trial() || to.is_in_trial()) && prepare_rename(from, to, flags)
                    ? 0

@@ -61,26 +61,42 @@ Listing* listing_of(const DIR* shared) {
   return nullptr;
 }
 
+bool has_entry(DIR* directory, const char* name, struct stat& status) {
+  return ::syscall(SYS_newfstatat, ::dirfd(directory), name, &status, AT_SYMLINK_NOFOLLOW) == 0;
+}
+
+// Programs signal each other through empty files.
+bool is_marker(DIR* directory, const char* name) {
+  struct stat status {};
+  return has_entry(directory, name, status) && S_ISREG(status.st_mode) && status.st_size == 0;
+}
+
 template <class Read>
 dirent64* read_entry(DIR* shared, Read read) {
   Listing* listing = listing_of(shared);
   if (listing == nullptr) return read(shared);
   KeepErrno kept;
+  struct stat status {};
+  auto hash_of_entry = [&](const dirent64* entry) {
+    return hash_of(entry->d_name, hash_of("/", listing->hash));
+  };
   while (!listing->has_listed_own) {
     dirent64* entry = read(listing->own);
     listing->has_listed_own = entry == nullptr;
     if (entry == nullptr || is_dot_entry(entry->d_name)) continue;
+    if (entry->d_type == DT_DIR && !has_entry(shared, entry->d_name, status) &&
+        !is_removed_by_trial(hash_of_entry(entry)))
+      continue;
     listing->has_own_entries = true;
     return entry;
   }
-  for (struct stat status{};;) {
+  for (;;) {
     errno = kept.value;
     dirent64* entry = read(shared);
     kept.value = errno;
     if (entry == nullptr || !listing->has_own_entries || is_dot_entry(entry->d_name)) return entry;
-    if (::syscall(SYS_newfstatat, ::dirfd(listing->own), entry->d_name, &status, AT_SYMLINK_NOFOLLOW) == 0)
-      continue;
-    if (!listing->may_hide || !is_of_other_trial(hash_of(entry->d_name, hash_of("/", listing->hash))))
+    if (has_entry(listing->own, entry->d_name, status)) continue;
+    if (!listing->may_hide || !is_of_other_trial(hash_of_entry(entry)) || is_marker(shared, entry->d_name))
       return entry;
     set_mark(listing->hash, Mark::has_hidden_entries);
   }
@@ -158,6 +174,8 @@ DIR* add_own_entries(const File& file, DIR* shared, bool may_hide) {
                                                           __ATOMIC_ACQUIRE, __ATOMIC_RELAXED))
       continue;
     unsigned long long hash = hash_of(file.path());
+    // The project's own directory has files for all purposes.
+    may_hide &= !is_inside(trial_observer().fields[kProject], file.path());
     listing = {shared, own, hash, may_hide && !has_mark(hash, Mark::has_found_other_entry), false, false};
     return shared;
   }

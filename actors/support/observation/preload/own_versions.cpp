@@ -18,6 +18,7 @@ struct Entry : Text {
   }
 };
 constexpr const char* kLockSuffix = ".lock";  // It is a hard link to the file that all trials lock.
+constexpr const char* kRemovedSuffix = ".removed";
 
 bool exists(const char* path) { return ::syscall(SYS_faccessat, AT_FDCWD, path, F_OK) == 0; }
 bool is_writable(const char* path) { return ::syscall(SYS_faccessat, AT_FDCWD, path, W_OK) == 0; }
@@ -168,13 +169,26 @@ void note_found(const File& file) {
            Mark::has_found_other_entry);
 }
 
-// Another trial may have removed a directory in which this one has files.
+void note_removal(const File& file) {
+  struct stat status {};
+  if (file.is_in_trial() && get_status(file.path(), status, AT_SYMLINK_NOFOLLOW) && S_ISDIR(status.st_mode))
+    ::syscall(SYS_mknodat, AT_FDCWD, Entry(file.path()).add(kRemovedSuffix).get(), S_IFREG | S_IRUSR, 0);
+}
+
+bool is_removed_by_trial(unsigned long long hash) { return exists(Entry(hash).add(kRemovedSuffix).get()); }
+
 bool find_own_version(const File& file, Text& own) {
   KeepErrno kept;
   struct stat status {};
-  return file.is_in_trial() &&
-         get_status(own.add(setting(kOwnFiles)).add(file.path()).get(), status, AT_SYMLINK_NOFOLLOW) &&
-         (!S_ISDIR(status.st_mode) || !exists(file.path()));
+  if (!file.is_in_trial() ||
+      !get_status(own.add(setting(kOwnFiles)).add(file.path()).get(), status, AT_SYMLINK_NOFOLLOW))
+    return false;
+  if (!S_ISDIR(status.st_mode)) return true;
+  for (Text path(file.path()); path.size() > 0 && !exists(path.get());
+       path.truncate(last_component(path.get()) - 1 - path.get())) {
+    if (is_removed_by_trial(hash_of(path.get()))) return true;
+  }
+  return false;
 }
 
 void check_writer(const File& file) {

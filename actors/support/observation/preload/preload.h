@@ -155,6 +155,9 @@ enum class Mark : unsigned char { has_found_other_entry, has_hidden_entries, is_
 void set_mark(unsigned long long hash, Mark mark);
 bool has_mark(unsigned long long hash, Mark mark);
 void note_found(const File& file);
+// A trial keeps a directory that another trial has removed or renamed, but not one that the user has.
+void note_removal(const File& file);  // Call it first.
+bool is_removed_by_trial(unsigned long long hash);
 // These two return whether `own` has become the path to use. `shared` is null for a missing file.
 bool find_own_version(const File& file, Text& own);
 bool prepare_open(const File& file, int flags, const struct stat* shared, Text& own);
