@@ -3,7 +3,9 @@
 import shutil
 import subprocess
 import sys
+import tempfile
 import unittest
+from pathlib import Path
 
 from support.job_cluster import TIMEOUT_SECONDS, UNTIL_GO
 
@@ -52,6 +54,16 @@ class Observation(WorkflowCase):
             self.write(name, "1")
             self.assert_runs(*steps)
 
+    def test_code_beside_the_directories_of_the_system_is_tracked(self):
+        modules = [Path(self.enterContext(tempfile.TemporaryDirectory(dir=base)), "setting") for base in ("/var/tmp", "/dev/shm")]
+        for module in modules:
+            module.write_text("1")
+        self.define({"a": self.script("a", "\n".join(f"open('{module}')" for module in modules))})
+        self.assert_runs("a")
+        for module in modules:
+            module.write_text("22")
+            self.assert_runs("a")
+
     def test_native_libraries_and_their_files_are_tracked(self):
         self.write("hidden", "")
         self.compile("-shared", "-fPIC", "-o", "reader.so")
@@ -61,6 +73,13 @@ class Observation(WorkflowCase):
         self.assert_runs("a")
         self.compile("-shared", "-fPIC", "-o", "reader.so", source=READER + "int more;")
         self.assertIn("reader.so has changed", self.assert_runs("a"))
+
+    def test_a_library_is_found_through_the_search_path_of_its_caller(self):
+        self.write("plugins/hidden", "")
+        self.compile("-shared", "-fPIC", "-o", "plugins/reader.so")
+        self.compile("-ldl", "-Wl,--enable-new-dtags,-rpath,$ORIGIN/plugins", "-o", "host", source='#include <dlfcn.h>\nint main(void) { return !dlopen("reader.so", RTLD_NOW); }')
+        self.define({"a": {"command": "./host"}})
+        self.assert_runs("a")
 
     def test_a_program_with_a_sanitizer_is_observed(self):
         self.compile("-fsanitize=address", "-o", "reader")
