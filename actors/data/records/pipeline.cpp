@@ -49,6 +49,7 @@ void resolve_in_place(RecordPipeline& pipeline, const RecordPipeline& root, std:
   if (!pipeline.mixed.empty() || pipeline.stored) return;
   pipeline.settings.aside = root.settings.aside;
   pipeline.inputs = find_inputs(pipeline.places, pipeline.settings);
+  if (pipeline.inputs.files.empty()) pipeline.stored.emplace();  // The output of a dataset without rows.
   if (pipeline.file_seed) std::ranges::shuffle(pipeline.inputs.files, std::mt19937_64(*pipeline.file_seed));
   if (!used) return;
   pipeline.settings.needed_fields.assign(used->needed.begin(), used->needed.end());
