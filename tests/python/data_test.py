@@ -173,6 +173,12 @@ class Data(unittest.TestCase):
         self.assertNotEqual(first, other)
         self.assertLess(abs(numpy.corrcoef(first, range(500))[0, 1]), 0.2)
 
+    def test_a_shuffle_that_starts_while_it_reads_has_the_same_order(self):
+        for number in range(40):
+            parquet.write_table(pa.table({"id": range(number * 10, number * 10 + 10)}), f"{number:02}.parquet")
+        padded = data.read_parquet(".").map_batches(lambda batch: {**batch, "pad": numpy.zeros((len(batch["id"]), 1 << 20), "uint8")})
+        self.assertEqual(rows_of(padded.random_shuffle(seed=3).select_columns("id")), rows_of(data.range(400).random_shuffle(seed=3)))
+
     def test_values_of_functions_come_back_equal(self):
         values = [[1, 2.5], [2**70, 1], [{"a": 1}, {"b": 2}], [datetime.date(2024, 1, 2), None], [{1, 2}, range(3)], ["a", 1], [b"a", None], [True, 2]]
         dataset = data.range(2, override_num_blocks=2).map(lambda row: {str(index): pair[row["id"]] for index, pair in enumerate(values)})

@@ -15,20 +15,22 @@ namespace troupe::data {
 namespace {
 
 // Runs and partitions grow with the square root of the data, so that their slices do not become too small.
-constexpr double kMinRunBytes = 32 << 20, kMinSliceBytes = 128 << 10;
+constexpr double kMinRunBytes = 16 << 20, kMinSliceBytes = 128 << 10;
+constexpr double kBytesForEstimate = 128 << 20;
 constexpr double kBytesPerRowTag = sizeof(RowTag);
 constexpr std::size_t kMaxSamples = 4096;
 
 class Exchange final : public PieceSource {
  public:
   Exchange(StreamPointer input, const detail::RecordStep& step, std::unique_ptr<BlockQueue> copying,
-           std::uint64_t min_partitions, bool is_plain, StepCounts counts)
+           std::uint64_t min_partitions, bool is_plain, bool follows_reading, StepCounts counts)
       : input_(std::move(input)),
         options_(parse_json(step.placement)),
         order_(step.kind == detail::RecordStepKind::sort ? step.settings : ""),
         queue_(std::move(copying)),
         min_partitions_(min_partitions),
         is_plain_(is_plain),
+        starts_early_(follows_reading && order_.empty() && !is_sample()),
         counts_(counts) {
     digest_.add(step.placement).add(order_);
   }
@@ -36,7 +38,9 @@ class Exchange final : public PieceSource {
   std::optional<Next> next() override {
     if (input_) {
       collect();
+      if (!partitioning_ && rows_.rows > 0) plan(1);
       partition();
+      while (queue_->size() > 0) add_slices(take_result());
     }
     for (; !partitions_.empty(); partitions_.pop_front()) {
       if (partitions_.front().empty()) continue;
@@ -72,10 +76,20 @@ class Exchange final : public PieceSource {
       for (std::string& keys : block->samples) add_sample({std::move(keys), position});
       const std::uint64_t first = std::exchange(position, position + block->rows.rows);
       is_sample() ? keep_candidates(std::move(block->rows), first) : rows_.add(block->rows);
+      if (starts_early_) partition_early();
     }
     input_.reset();
-    while (queue_->size() > 0) rows_.add(take_result().rows);
-    if (order_.empty()) counts_->output = is_sample() ? smallest_keys_.size() : rows_.rows;
+    while (is_sample() && queue_->size() > 0) rows_.add(take_result().rows);
+    if (order_.empty()) counts_->output = is_sample() ? smallest_keys_.size() : position;
+  }
+
+  // A shuffle needs only an estimate of its size, so its input need not wait on the disks of the stores.
+  void partition_early() {
+    const Report& report = counts_.report_builder->report();
+    const bool is_reading = report.bytes > 0 && 2 * report.bytes < report.all_bytes;
+    if (!partitioning_ && is_reading && rows_.bytes >= kBytesForEstimate)
+      plan(static_cast<double>(report.bytes) / static_cast<double>(report.all_bytes));
+    if (partitioning_ && tagged_bytes() >= run_bytes_) partition();
   }
 
   void add_sample(Sample sample) {
@@ -125,32 +139,36 @@ class Exchange final : public PieceSource {
     return chosen_positions;
   }
 
+  double tagged_bytes() const { return rows_.bytes + kBytesPerRowTag * static_cast<double>(rows_.rows); }
+
+  // The rows so far are this share of all.
+  void plan(double share) {
+    const double total = tagged_bytes() / share;
+    run_bytes_ = std::max(kMinRunBytes, std::sqrt(total * kMinSliceBytes));
+    const auto runs = static_cast<std::uint64_t>(std::ceil(total / run_bytes_));
+    const auto rows = static_cast<std::uint64_t>(static_cast<double>(rows_.rows) / share);
+    partitioning_ = {std::min(std::max(runs, min_partitions_), rows), keying_at(0).max_key};
+    if (!order_.empty()) boundary_positions_ = choose_boundaries(*partitioning_);
+    partitions_.resize(partitioning_->count);
+    digest_.add(partitioning_->count);
+  }
+
   void partition() {
     if (rows_.rows == 0) return;
-    const double total = rows_.bytes + kBytesPerRowTag * static_cast<double>(rows_.rows);
-    const auto runs = static_cast<std::uint64_t>(
-        std::ceil(total / std::max(kMinRunBytes, std::sqrt(total * kMinSliceBytes))));
+    const auto runs = static_cast<std::uint64_t>(std::max(tagged_bytes() / run_bytes_, 1.0));
     const std::uint64_t rows_per_run = (rows_.rows + runs - 1) / runs;
-    Partitioning partitioning{std::min(std::max(runs, min_partitions_), rows_.rows), keying_at(0).max_key};
-    const std::vector<std::uint64_t> positions =
-        order_.empty() ? std::vector<std::uint64_t>() : choose_boundaries(partitioning);
-    partitions_.resize(partitioning.count);
     std::deque<Selection> all_runs;
     for (SelectionReader reader(std::exchange(rows_, {})); reader.left() > 0;)
       reader.move_to(&all_runs.emplace_back(), std::min(rows_per_run, reader.left()));
-    for (std::uint64_t position = 0; !all_runs.empty() || queue_->size() > 0;) {
-      if (all_runs.empty() || !queue_->has_capacity()) {
-        add_slices(take_result());
-        continue;
-      }
+    for (; !all_runs.empty(); all_runs.pop_front()) {
+      while (!queue_->has_capacity()) add_slices(take_result());
       Piece piece{.bytes = all_runs.front().bytes,
                   .rows = std::move(all_runs.front()),
                   .order = order_,
-                  .partitioning = partitioning};
-      all_runs.pop_front();
-      if (order_.empty() && !is_sample()) piece.keying = keying_at(position);
-      if (!keeps_groups()) piece.partitioning->earlier = earlier_than(positions, position);
-      position += piece.rows.rows;
+                  .partitioning = partitioning_};
+      if (order_.empty() && !is_sample()) piece.keying = keying_at(partitioned_rows_);
+      if (!keeps_groups()) piece.partitioning->earlier = earlier_than(boundary_positions_, partitioned_rows_);
+      partitioned_rows_ += piece.rows.rows;
       queue_->push(std::move(piece));
     }
   }
@@ -173,10 +191,14 @@ class Exchange final : public PieceSource {
   const std::string order_;
   std::unique_ptr<BlockQueue> queue_;
   std::uint64_t min_partitions_;
-  bool is_plain_;
+  bool is_plain_, starts_early_;
   StepCounts counts_;
   Hash digest_;
-  Selection rows_;
+  Selection rows_;  // Those that no task has got yet.
+  std::optional<Partitioning> partitioning_;
+  std::vector<std::uint64_t> boundary_positions_;
+  double run_bytes_ = 0;
+  std::uint64_t partitioned_rows_ = 0;
   std::priority_queue<std::uint64_t> smallest_keys_;
   std::vector<Sample> samples_;
   std::size_t seen_samples_ = 0, sample_stride_ = 1;
@@ -187,9 +209,9 @@ class Exchange final : public PieceSource {
 
 std::unique_ptr<PieceSource> exchange_rows(StreamPointer input, const detail::RecordStep& step,
                                            std::unique_ptr<BlockQueue> copying, std::uint64_t min_partitions,
-                                           bool is_plain, StepCounts counts) {
+                                           bool is_plain, bool follows_reading, StepCounts counts) {
   return std::make_unique<Exchange>(std::move(input), step, std::move(copying), min_partitions, is_plain,
-                                    counts);
+                                    follows_reading, counts);
 }
 
 }  // namespace troupe::data

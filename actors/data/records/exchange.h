@@ -14,9 +14,10 @@
 namespace troupe::data {
 
 // `step` is a shuffle, or a sort whose samples are in the blocks. The tasks run with the plan and the
-// placement of `copying`, which has no steps. Small inputs get `min_partitions`.
+// placement of `copying`, which has no steps. Small inputs get `min_partitions`. `follows_reading` says that
+// the run's progress through its files is also that of the input.
 std::unique_ptr<PieceSource> exchange_rows(StreamPointer input, const detail::RecordStep& step,
                                            std::unique_ptr<BlockQueue> copying, std::uint64_t min_partitions,
-                                           bool is_plain, StepCounts counts);
+                                           bool is_plain, bool follows_reading, StepCounts counts);
 
 }  // namespace troupe::data

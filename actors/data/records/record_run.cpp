@@ -250,7 +250,8 @@ StreamPointer RecordRun::open(const RecordPipeline& pipeline, StreamPointer stre
     } else if (last.kind == RecordStepKind::shuffle || last.kind == RecordStepKind::sort) {
       shares = 1;
       exchanged = exchange_rows(std::exchange(stream, {}), last, copying_queue(pipeline),
-                                rules_.min_blocks(pipeline), pipeline.settings.is_plain, counts_of(&last));
+                                rules_.min_blocks(pipeline), pipeline.settings.is_plain,
+                                &pipeline == &pipeline_ && pipeline.mixed.empty(), counts_of(&last));
     } else if (runs_in_driver(last) || needs_keys_in_driver(last)) {
       if (last.kind == RecordStepKind::take) shares = rules_.min_blocks(pipeline);
       stream = apply_in_driver(std::move(stream), pipeline, end - 1);

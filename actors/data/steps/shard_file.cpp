@@ -75,9 +75,8 @@ void write_shard(const Record& settings, const RowSet& rows, Block& block) {
       block.shard_contents.push_back(put(checked(read_file(directory / name))));
       continue;
     }
-    checked(sync_path(directory / name));
-    block.opened_files.push_back(
-        state_of_file(directory / name));  // A cached block is valid only with its shards.
+    // A cached block is valid only with its shards.
+    block.opened_files.push_back(state_of_file(directory / name));
   }
 }
 

@@ -64,6 +64,7 @@ void ShardWriter::add(const Block& block) {
     if (i >= first_content)
       checked(replace_file(staging_ / shard.name, open_bytes(block.shard_contents[i - first_content]).bytes,
                            {.mode = kSharedFileMode}));
+    checked(sync_path(staging_ / shard.name));  // A task would keep its CPU idle meanwhile.
     if (names_.insert(shard.name).second) continue;
     // A file that is listed twice has found its own result in the cache.
     shard.name += fmt::format("-{}", shards_.size());
