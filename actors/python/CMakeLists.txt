@@ -34,7 +34,7 @@ target_link_libraries(troupe_python PRIVATE troupe_sweep)
 get_target_property(nanobind_library troupe_python LINK_LIBRARIES)
 list(FILTER nanobind_library INCLUDE REGEX "^nanobind")
 set_target_properties(${nanobind_library} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0)
-target_link_libraries(troupe_python PRIVATE troupe_data troupe_jobs troupe_actors fmt::fmt)
+target_link_libraries(troupe_python PRIVATE troupe_data troupe_train troupe_jobs troupe_actors fmt::fmt)
 target_include_directories(troupe_python SYSTEM PRIVATE ${DLPACK_INCLUDE} ${NLOHMANN_INCLUDE})
 # Other extensions, such as PyTorch, have their own copies of the same libraries.
 target_link_options(troupe_python PRIVATE LINKER:--exclude-libs,ALL)
@@ -49,6 +49,7 @@ troupe_batch(troupe_python bindings LIGHT FILES native/bind_groups.cpp native/bi
 troupe_batch(troupe_python cluster LIGHT FILES native/bind_cluster.cpp)
 troupe_batch(troupe_python data LIGHT FILES native/bind_data.cpp)
 troupe_batch(troupe_python sweeps LIGHT FILES native/bind_sweeps.cpp)
+troupe_batch(troupe_python train LIGHT FILES native/bind_train.cpp)
 troupe_batch(troupe_python calls FILES native/*)
 add_dependencies(troupe_python troupe)
 add_library(troupe_python_headers INTERFACE)  # For tools/lint.

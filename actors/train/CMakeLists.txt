@@ -5,4 +5,5 @@ target_include_directories(troupe_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE} ${ZST
 target_link_libraries(troupe_train PUBLIC troupe_actors PRIVATE ${ZSTD_LIBRARY})
 troupe_use_precompiled(troupe_precompiled_json troupe_train)
 troupe_batch(troupe_train rank FILES checkpoint/* parameter_server/* rank/*)
+troupe_batch(troupe_train loops FILES loops/*)
 troupe_batch(troupe_train run LIGHT FILES *)

@@ -32,17 +32,7 @@ void create_gang(PyGang* self, const std::vector<std::map<std::string, double>>&
   for (std::size_t i = 0; i < amounts.size(); ++i) {
     for (const auto& [resource, amount] : amounts[i]) bundles[i].resource(resource, amount);
   }
-  GangOptions options = GangOptions().name(name).detached(is_detached);
-  if (strategy == "SPREAD")
-    options.spread();
-  else if (strategy == "STRICT_PACK")
-    options.strict_pack();
-  else if (strategy == "STRICT_SPREAD")
-    options.strict_spread();
-  else if (strategy != "PACK")
-    throw nb::value_error(
-        fmt::format("strategy must be PACK, SPREAD, STRICT_PACK or STRICT_SPREAD, got '{}'", strategy)
-            .c_str());
+  const GangOptions options = with_strategy(GangOptions().name(name).detached(is_detached), strategy);
   new (self) PyGang(without_gil([&] { return Gang(bundles, options); }));
 }
 
@@ -157,6 +147,20 @@ void bind_collectives(nb::class_<PyGroup>& type) {
 }
 
 }  // namespace
+
+GangOptions with_strategy(GangOptions options, const std::string& strategy) {
+  if (strategy == "SPREAD")
+    options.spread();
+  else if (strategy == "STRICT_PACK")
+    options.strict_pack();
+  else if (strategy == "STRICT_SPREAD")
+    options.strict_spread();
+  else if (strategy != "PACK")
+    throw nb::value_error(
+        fmt::format("strategy must be PACK, SPREAD, STRICT_PACK or STRICT_SPREAD, got '{}'", strategy)
+            .c_str());
+  return options;
+}
 
 void bind_groups(nb::module_& module) {
   nb::class_<PyGang> gang(module, "Gang");

@@ -18,6 +18,10 @@ void bind_groups(nb::module_& module);
 void bind_jobs(nb::module_& module);
 void bind_cluster(nb::module_& module);
 void bind_data(nb::module_& module);
+void bind_train(nb::module_& module);
+
+// Takes Ray's name of a strategy, such as PACK. Throws ValueError for another text.
+GangOptions with_strategy(GangOptions options, const std::string& strategy);
 
 // Throws ValueError for a negative number. A very long time counts as a century.
 std::chrono::nanoseconds duration_of(double seconds, const char* name);

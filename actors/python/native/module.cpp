@@ -126,4 +126,5 @@ NB_MODULE(_native, module) {
   bind_jobs(module);
   bind_cluster(module);
   bind_data(module);
+  bind_train(module);
 }

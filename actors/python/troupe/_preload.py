@@ -129,6 +129,11 @@ def for_trials(seen: dict[int, object]) -> str:
     return ",".join(filter(None, (modules, "torch._dynamo" if modules == "torch" and uses_optimizer else "", "troupe.tune")))
 
 
+def variables_for_ranks() -> dict[str, str]:
+    """Each attempt of a training has new processes, as each trial does."""
+    return {"TROUPE_PRELOAD": "torch,torch._dynamo,troupe.train.torch"} if _heaviest({"torch"}) else {}
+
+
 def _uses_a_gpu() -> bool:
     if (torch := sys.modules.get("torch")) and torch.cuda.is_initialized():
         return True

@@ -20,12 +20,10 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr auto kTimeout = 1s;       // The wait for elastic ranks.
-constexpr auto kQuietWait = 5s;     // A longer wait is announced.
-constexpr auto kGracePeriod = 10s;  // For an elastic rank that is preempted.
+constexpr auto kTimeout = 1s;    // The wait for elastic ranks.
+constexpr auto kQuietWait = 5s;  // A longer wait is announced.
 constexpr auto kGpuJoinTimeout = 5min;
-constexpr int kElasticPriority = -1000;  // Any other work may preempt an elastic rank.
-constexpr int kRetries = 3;              // For a call whose rank has died.
+constexpr int kRetries = 3;  // For a call whose rank has died.
 
 ActorOptions with_rank_resources(ActorOptions options, const Settings& settings) {
   if (settings.cpus > 0) options.cpus(settings.cpus);
@@ -72,10 +70,9 @@ RankGroup::RankGroup(const detail::Recipe& recipe, const Settings& settings)
   for (int i = 0; i < count; ++i)
     required_.push_back(spawn<Rank>(seat(i), recipe, settings, static_cast<std::uint32_t>(i)));
   wait_for_resources();
-  auto places = GangOptions().priority(kElasticPriority).preemptible(kGracePeriod);
   for (std::uint32_t i = settings.ranks; i < settings.most_ranks; ++i) {
     Extra& extra = extras_.emplace_back();
-    extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), places);
+    extra.gang = Gang(1, Bundle().cpus(settings.cpus).gpus(settings.gpus), elastic_gang_options());
     extra.rank = spawn<Rank>(with_rank_resources(extra.gang.seat(0), settings), recipe, settings, i);
     prepare(extra);
   }

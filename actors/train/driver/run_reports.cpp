@@ -45,12 +45,6 @@ std::vector<StepMetrics> merge_steps(const std::vector<Report>& reports) {
   return merged;
 }
 
-std::string describe_straggler(const Straggler& slow, const RankView& rank) {
-  return fmt::format(
-      "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
-      slow.rank, rank.node, rank.pid, slow.times);
-}
-
 }  // namespace
 
 void TrainingRun::record_steps(const std::vector<Report>& reports) {

@@ -14,4 +14,11 @@ inline GangOptions gang_options_of(const Settings& settings) {
       .prefer_topology(topology.preferred, std::chrono::milliseconds(topology.wait_ms));
 }
 
+// Any other work may preempt an elastic rank.
+inline constexpr int kElasticPriority = -1000;
+
+inline GangOptions elastic_gang_options() {
+  return GangOptions().priority(kElasticPriority).preemptible(std::chrono::seconds(10));
+}
+
 }  // namespace troupe::train

@@ -1,6 +1,10 @@
 #include "actors/train/policy/straggler_detector.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
+
+#include "troupe/train.h"
 
 namespace troupe::train {
 namespace {
@@ -9,6 +13,12 @@ constexpr double kSlow = 1.5, kSlightlySlow = 1.2;
 constexpr int kSlowRanges = 5, kSlightlySlowRanges = 10;
 
 }  // namespace
+
+std::string describe_straggler(const Straggler& slow, const RankView& rank) {
+  return fmt::format(
+      "rank {} on {} (process {}) is a straggler: it takes {:.1f} times as long as the other ranks",
+      slow.rank, rank.node, rank.pid, slow.times);
+}
 
 std::optional<Straggler> StragglerDetector::observe(const std::vector<double>& seconds) {
   if (seconds.size() < 2) return std::nullopt;

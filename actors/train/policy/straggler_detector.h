@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <vector>
 
 namespace troupe::train {
@@ -12,6 +13,9 @@ struct Straggler {
   double times = 0;  // Its time for the same work, relative to the others.
   bool operator==(const Straggler&) const = default;
 };
+
+struct RankView;
+std::string describe_straggler(const Straggler& slow, const RankView& rank);
 
 class StragglerDetector {
  public:

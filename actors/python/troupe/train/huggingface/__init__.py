@@ -1,0 +1,1 @@
+"""Connects the libraries of Hugging Face to a training."""

@@ -1,0 +1,1 @@
+"""Connects other libraries to the trials of a sweep."""
