@@ -88,7 +88,7 @@ class Imports(RayCase):
             from ray.data.dataset import Dataset
             from ray.train._internal.session import get_session
             check.assertEqual((isinstance([], Dataset), get_session()), (False, None))
-            check.assertRaisesRegex(ImportError, "does not provide ray.train.ScalingConfig;", exec, "from ray.train import ScalingConfig")
+            check.assertRaisesRegex(ImportError, "does not provide ray.train.xgboost;", exec, "import ray.train.xgboost")
             check.assertIs(Dataset, troupe.data.Dataset)
             check.assertRaisesRegex(ImportError, "does not provide ray.data.llm;", exec, "import ray.data.llm")
         """)

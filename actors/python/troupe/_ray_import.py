@@ -69,8 +69,6 @@ class _Finder:
                 loader = _Alias(library)
             elif sys._getframe(2).f_code.co_name != "_find_and_load_unlocked":
                 return None  # importlib.util.find_spec() only asks whether it exists.
-            elif (absent := importlib.import_module(f"{PACKAGE}._absent")).can_import(relative[1:]) and not _library(f".{relative.split('.')[1]}"):
-                loader = absent.LOADER if is_own else loader
             else:
                 raise ModuleNotFoundError(missing(f"ray{relative}"), name=f"ray{relative}")
         return importlib.machinery.ModuleSpec(name, loader, is_package=True)

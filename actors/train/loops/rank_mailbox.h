@@ -7,6 +7,7 @@
 
 #include "actors/train/loops/messages.h"
 #include "troupe/actor.h"
+#include "troupe/handle.h"
 #include "troupe/task.h"
 
 namespace troupe::train {

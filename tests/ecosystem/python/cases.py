@@ -48,11 +48,17 @@ class TwoHostsCase(IsolatedCase):
     def on(self, index, prefix=()):
         return {"prefix": self.network.command(index, prefix), "TROUPE_HOME": str(self.directory / self.hosts[index])}
 
+    def start_own_head(self):
+        self.start_head("--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", self.heartbeat_timeout, **self.on(0))
+
+    def start_own_node(self, index, prefix=()):
+        return self.start_node("--name", self.hosts[index], "--host", self.network.address(index), "--resource", f"{self.hosts[index]}=1", "--object-memory", "256MiB",
+                               **self.on(index, prefix))
+
     def start_cluster(self, heartbeat_timeout="60s", second_prefix=()):
-        self.start_head("--host", self.network.address(0), "--port", "7000", "--heartbeat-timeout", heartbeat_timeout, **self.on(0))
-        for index, host in enumerate(self.hosts):
-            self.start_node("--name", host, "--host", self.network.address(index), "--resource", f"{host}=1", "--object-memory", "256MiB",
-                            **self.on(index, second_prefix if index else ()))
+        self.heartbeat_timeout = heartbeat_timeout
+        self.start_own_head()
+        self.nodes = [self.start_own_node(0), self.start_own_node(1, second_prefix)]
 
     def launch(self, program, *arguments, python=(sys.executable,)):
         command = self.network.command(0, [*python, shutil.copy(PROGRAMS / program, self.work), *arguments])

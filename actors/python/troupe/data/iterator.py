@@ -147,7 +147,9 @@ class DataIterator(abc.ABC):
 
         if collate_fn is not None and dtypes is not None:
             raise ValueError("collate_fn cannot be combined with dtypes; convert the tensors in it")
-        device = None if device == "auto" else device
+        if device == "auto":
+            training = sys.modules.get("troupe.train._session")
+            device = f"cuda:{training.running[0].gpus[0]}" if training and training.running and training.running[0].gpus else None
         convert = collate_fn or functools.partial(_to_tensors, torch, dtypes)
         source = self.iter_batches(batch_format=getattr(collate_fn, "batch_format", "numpy"), **options)
         if device is None and not pin_memory:

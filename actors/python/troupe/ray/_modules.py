@@ -96,6 +96,13 @@ def _debugger() -> Contents:
     return _named(troupe.debugger, "set_trace")
 
 
+def _train_session() -> Contents:
+    """Libraries ask it whether their caller is in a training."""
+    from ..train._session import running
+
+    return {"get_session": lambda: running[0] if running else None}
+
+
 def _of_tune(module: str, names: str) -> Callable[[], Contents]:
     return lambda: _named(importlib.import_module(f"troupe.tune{module}"), names)
 
@@ -105,7 +112,6 @@ _TUNE = {
     "air": _of_tune("", _RUNS),
     "air.config": _of_tune("", _RUNS),
     "air.session": _of_tune("", "get_checkpoint report"),
-    "train": _of_tune("", f"{_RUNS} get_checkpoint get_context report"),  # Trials of older programs use these.
     "tune.error": _of_tune("", "TuneError"),
     "tune.result_grid": _of_tune("", "ResultGrid"),
     "tune.schedulers.async_hyperband": _of_tune(".schedulers", "ASHAScheduler AsyncHyperBandScheduler"),
@@ -144,6 +150,8 @@ CONTENTS: dict[str, Callable[[], Contents]] = {
     "runtime_env": lambda: _named(_api, "RuntimeEnv") | {"RuntimeEnvConfig": dict},
     "services": _services,
     "state": _state,
+    "train._internal": dict,
+    "train._internal.session": _train_session,
     **_TUNE,
     "types": lambda: _named(troupe, "ObjectRef"),
     "util": lambda: _named(troupe, f"ActorPool deregister_serializer get_node_ip_address list_named_actors register_serializer {_GROUPS}") | _named(_api, "as_completed"),

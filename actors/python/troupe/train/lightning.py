@@ -96,7 +96,8 @@ def prepare_trainer(trainer: Any) -> Any:
         if has_path or (checkpoint := get_checkpoint()) is None:
             return plain_fit(*args, **kwargs)
         with checkpoint.as_directory() as directory:
-            return plain_fit(*args, **kwargs | {"ckpt_path": os.path.join(directory, ReportCallback.CHECKPOINT_NAME)})
+            saved = os.path.join(directory, ReportCallback.CHECKPOINT_NAME)
+            return plain_fit(*args, **kwargs | ({"ckpt_path": saved} if os.path.exists(saved) else {}))  # The loop restores its own formats.
 
     trainer.fit = fit
     return trainer

@@ -116,6 +116,7 @@ def _param_space(given: dict[str, Any] | None, searcher: search.Searcher) -> dic
 
 def plan(param_space: dict[str, Any] | None, settings: TuneConfig, run: RunConfig) -> tuple[Experiment, dict[str, Any]]:
     """Returns the experiment and its sweep file, both without resources."""
+    RunConfig.__post_init__(run)  # That of troupe.train allows more.
     searcher = _named("search_alg", settings.search_alg or "random", search.Searcher, {name: search.Searcher(own) for name, own in search.BY_NAME.items()})
     scheduler = _named("scheduler", settings.scheduler or "fifo", schedulers.TrialScheduler, {name: kind() for name, kind in schedulers.BY_NAME.items()})
     own = scheduler.settings()

@@ -52,7 +52,7 @@ def _loader_of(dataset: Any) -> Any:
 
 
 def prepare_trainer(trainer: Any) -> Any:
-    """Lets the Trainer take the batches of a dataset shard. Its train() continues from the training's checkpoint, unless it is given another."""
+    """Lets the Trainer take the batches of a dataset shard. Its train() continues from ReportCallback's checkpoint, unless it is given another."""
     base = type(trainer)
 
     def get_train_dataloader(self: Any) -> Any:
@@ -68,7 +68,7 @@ def prepare_trainer(trainer: Any) -> Any:
             return base.train(self, resume_from_checkpoint, *args, **kwargs)
         with checkpoint.as_directory() as directory:
             saved = os.path.join(directory, ReportCallback.CHECKPOINT_NAME)
-            return base.train(self, saved if os.path.isdir(saved) else directory, *args, **kwargs)
+            return base.train(self, saved if os.path.isdir(saved) else None, *args, **kwargs)  # The loop restores its own formats.
 
     trainer.__class__ = type(base.__name__, (base,), {method.__name__: method for method in (get_train_dataloader, get_eval_dataloader, train)})
     return trainer
