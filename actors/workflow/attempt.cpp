@@ -10,6 +10,7 @@
 
 #include "actors/support/checked.h"
 #include "actors/support/observation/observation.h"
+#include "actors/workflow/digests.h"
 #include "actors/workflow/output_store.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
@@ -80,6 +81,11 @@ bool lacks_task(const std::string& file, std::uint32_t attempt, std::size_t rank
   Result<std::string> content = read_file(file);
   return content && std::ranges::count(text::split(*content, '\0'),
                                        fmt::format("{}{}.{}", kTaskEntry, attempt, rank)) == 0;
+}
+
+std::int64_t latest_end_of(const std::string& file, std::int64_t duration_ms) {
+  std::int64_t start = modification_time(file);
+  return start == 0 ? 0 : start + duration_ms * 1'000'000 + resolution_of(start);
 }
 
 std::vector<std::string> access_logs(const std::string& file) {

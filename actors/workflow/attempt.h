@@ -6,6 +6,7 @@
 // Failure.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,9 @@ void write_attempt_file(const Workflow& workflow, const std::string& job_name, c
                         const Values& prepared);
 // Returns whether the file exists, and lacks the task.
 bool lacks_task(const std::string& file, std::uint32_t attempt, std::size_t rank);
+// Returns a time by which the last attempt had certainly ended, in nanoseconds by the clock of the file
+// system, or 0 if the file is missing.
+std::int64_t latest_end_of(const std::string& file, std::int64_t duration_ms);
 // Returns the logs of the files that the tasks have used, which need not exist.
 std::vector<std::string> access_logs(const std::string& file);
 void remove_attempt_files(const std::string& file);  // It ignores errors.

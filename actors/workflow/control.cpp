@@ -6,6 +6,7 @@
 #include <thread>
 #include <utility>
 
+#include "actors/workflow/attempt.h"
 #include "actors/workflow/cluster_jobs.h"
 #include "actors/workflow/dependencies.h"
 #include "actors/workflow/request.h"
@@ -56,6 +57,16 @@ bool runs_elsewhere(const Workflow& workflow) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
   return true;
+}
+
+// No controller has recorded the outputs of a job that has succeeded during a stop. The next run notices an
+// edit of them only if that is later than the job's latest possible end.
+void wait_until_edits_show(const Workflow& workflow, const std::string& job_name, const JobView& job) {
+  constexpr std::chrono::nanoseconds kMaxWait = std::chrono::seconds(5);  // The clocks may differ.
+  std::int64_t ended = latest_end_of(attempt_file(workflow, job_name), job.duration_ms);
+  std::chrono::nanoseconds until(ended + resolution_of(ended));
+  std::this_thread::sleep_for(
+      std::min(until - std::chrono::system_clock::now().time_since_epoch(), kMaxWait));
 }
 
 // Represents a cluster that this process cannot query, and whose controller keeps the journal current.
@@ -256,10 +267,15 @@ std::optional<std::size_t> stop_workflow(const std::string& path, const HeadAddr
   jobs::stop_and_wait(session, controllers);
   ClusterJobs cluster(&session, workflow);
   jobs::JobIds steps;
-  for (const std::string& name : running_jobs_in(read_history(workflow))) {
+  std::vector<std::string> names = running_jobs_in(read_history(workflow));
+  for (const std::string& name : names) {
     if (auto job = cluster.find(name); job && job->state == StepState::running) steps.push_back(job->id);
   }
   jobs::stop_and_wait(session, steps);
+  for (const std::string& name : names) {
+    if (auto job = cluster.find(name); job && job->state == StepState::succeeded)
+      wait_until_edits_show(workflow, name, *job);
+  }
   return controllers.empty() && steps.empty() ? std::nullopt : std::optional(steps.size());
 }
 

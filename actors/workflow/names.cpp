@@ -59,13 +59,13 @@ const NameFinder::Source& NameFinder::source_of(const std::string& path) {
           files_.kind_of(path) == FileKind::executable ? read_file_part(path, 0, 128) : std::string();
       start && start->starts_with("#!"))
     first_line = start->substr(0, start->find('\n')) + " ";
-  bool is_script = path.ends_with(".py") || path.ends_with(".sh") ||
-                   first_line.find("python") != std::string::npos ||
-                   first_line.find("sh ") != std::string::npos;
-  if (!is_script && !jobs::is_job_file(path)) return source;
+  bool is_python = path.ends_with(".py") || first_line.find("python") != std::string::npos;
+  bool is_shell = path.ends_with(".sh") || first_line.find("sh ") != std::string::npos;
+  if (!is_python && !is_shell && !jobs::is_job_file(path)) return source;
   Result<std::string> content = read_file(path, kMaxSourceSize);
   if (!content) return source;
-  if (is_script) return source = {{}, variables_in(*content)};
+  if (is_python) return source = {{}, variables_in(*content)};
+  if (is_shell) return source = {words_of_script(*content), variables_in(*content)};
   try {
     std::vector<std::string> scalars;
     add_scalars(settings::parse_yaml(text::to_utf8(*content), path), scalars);

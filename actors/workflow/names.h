@@ -1,6 +1,5 @@
-// Finds the paths and variables that a step names: in its command and `env`, and in the files of Troupe's own
-// commands that these name. They order the steps before any job has been observed. Of a script, only the
-// variables count, because no observation shows them.
+// Finds the paths and variables that a step names: in its command and `env`, and in the scripts and files of
+// Troupe's own commands that these name. They order the steps before any job has been observed.
 //
 // It remembers what it has read, so use a new finder after files have changed. Thread: one at a time. A file
 // that cannot be read leads nowhere.

@@ -21,7 +21,7 @@ ObservedChange Survey::find_observed_change(std::size_t index, const StepRecord&
   return observed_.find_change(index, observation_of(&record));
 }
 
-// Release 0.4 found modules, their variables and the paths in scripts by name. They count as observed.
+// Release 0.4 found imported modules and their variables by name. They count as if it had observed them.
 StepRecord Survey::with_observation(StepRecord record, const Evidence& evidence) {
   if (record.observation) return record;
   Observation observation;
@@ -111,11 +111,9 @@ Conclusion Survey::conclude(std::optional<std::size_t> index, StepRecord started
   record.state = job && (!job->was_stopped || record.run == run) ? job->state : StepState::pending;
   record.message = job ? job->message : "the cluster does not know its job";
   if (record.state == StepState::running) return conclusion;
-  // The attempt file has the time of the last start, by the clock of the file system.
   std::int64_t ended = 0;
-  if (std::int64_t start = modification_time(attempt_file(workflow_, record.job_name));
-      job && record.state == StepState::succeeded && !was_watched && start != 0)
-    ended = start + job->duration_ms * 1'000'000 + resolution_of(start);
+  if (job && record.state == StepState::succeeded && !was_watched)
+    ended = latest_end_of(attempt_file(workflow_, record.job_name), job->duration_ms);
   std::string problem = file_problem_in([&] {
     std::string name = record.job_name.substr(0, record.job_name.rfind('-'));
     std::size_t known = observed_.count_additions();

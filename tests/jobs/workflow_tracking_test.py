@@ -78,6 +78,30 @@ class Inputs(WorkflowCase):
         })
         self.assert_runs("each@x", "edit", "each@y", "ship")
 
+    def test_a_gate_holds_back_the_first_job_of_a_script_that_names_a_gated_output(self):
+        self.write("n.json", '{"n": 0}')
+        self.write("ship.sh", "cat model\n")
+        self.define({
+            "gate": {"gate": {"file": "n.json", "condition": "n > 0"}},
+            "export": {"command": "touch model", "outputs": "model", "after": "gate"},
+            "ship": {"command": "sh ship.sh"},
+        })
+        self.assert_runs()
+
+    def test_an_edit_right_after_a_stop_is_noticed_in_the_output_of_a_job_that_succeeded_meanwhile(self):
+        slow_start = "sleep 1; touch .troupe-workflow/w.yaml/attempts/*"  # That file has the time at which the command has started.
+        self.define({"a": {"command": f"{slow_start} waiting; {UNTIL_GO}; echo 1 > result", "outputs": "result"}})
+        self.cluster.text("workflow", "run", "w.yaml", "--detach")
+        wait_until(self.path("waiting").exists)
+        controller, job = sorted(job["job"] for job in self.cluster.jobs())[-2:]
+        self.cluster.run("job", "stop", controller)
+        self.cluster.wait_for_state(controller, "stopped")
+        self.cluster.go()
+        self.cluster.wait_for_state(job, "succeeded")
+        self.cluster.text("workflow", "stop", "w.yaml")
+        self.write("result", "damaged")
+        self.assertIn("changed after the job had ended", self.assert_runs("a"))
+
     def test_a_named_output_orders_the_steps_unless_that_makes_a_cycle(self):
         self.path("links").mkdir()
         self.path("links/rows").symlink_to("../rows")
