@@ -41,13 +41,18 @@ const Error* time_limit_of(const Error& death) {
   return nullptr;
 }
 
-// A function whose process dies is at fault, unless the process was killed from outside.
-bool is_at_fault(const Plan& plan, const Error& death) {
-  const Error* cause = &death;
-  while (cause->wait_status < 0 && cause->cause) cause = cause->cause.get();
-  int status = cause->wait_status;
-  bool was_killed = WIFSIGNALED(status) && (WTERMSIG(status) == SIGKILL || WTERMSIG(status) == SIGTERM);
-  return plan.command.empty() && status >= 0 && !was_killed;
+// Returns the exit of the worker's process, or else the first cause of its death.
+const Error& cause_of(const Error& death) {
+  return death.wait_status < 0 && death.cause ? cause_of(*death.cause) : death;
+}
+
+// A function whose process dies is at fault, unless the process was killed from outside. As in Ray Tune, a
+// Tuner's trial is also at fault if it may have run out of memory.
+bool is_at_fault(const Plan& plan, const Error& cause) {
+  int status = cause.wait_status;
+  int signal = status >= 0 && WIFSIGNALED(status) ? WTERMSIG(status) : 0;
+  if (signal == SIGKILL || cause.kind == ErrorKind::resource_exhausted) return plan.is_tuner;
+  return plan.command.empty() && status >= 0 && signal != SIGTERM;
 }
 
 // The head refuses every worker of a sweep that its queue cannot run.
@@ -151,10 +156,8 @@ void Driver::collect() {
         continue;
       }
       throw_if_refused(death.error());
-      bool at_fault = is_at_fault(plan_, death.error());
-      const Error* why = &death.error();
-      while (!at_fault && why->cause) why = why->cause.get();
-      report_lost(worker, *why, at_fault);
+      const Error& cause = cause_of(death.error());
+      report_lost(worker, cause, is_at_fault(plan_, cause));
     } catch (const Infeasible&) {
       if (!has_run_) throw;
       capacity_ = 0;  // Its nodes may rejoin.

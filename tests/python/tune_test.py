@@ -125,13 +125,75 @@ class Tune(unittest.TestCase):
         self.assertIn('"state":"stopped"', Path(results.experiment_path, "report.html").read_text())
         self.assertIn("Tuner.restore", command("sweep", "resume", status=1).output)
 
+    def test_the_commands_show_lists_and_the_steps_of_a_sweep_without_a_metric(self):
+        def train(_):
+            yield from [{"loss": 1}] * 3
+
+        values = [[8, 8], {"kind": "a", "sizes": [1.5, None]}]
+        results = self.tuner(train, {"layers": tune.grid_search(values)}, metric=None, mode=None).fit()
+        trials = [json.loads(line) for line in command("sweep", "trials", "--json").output.splitlines()]
+        self.assertEqual([(trial["parameters"]["layers"], trial["step"]) for trial in trials], [(value, 3) for value in values])
+        self.assertEqual(json.loads(Path(results[1].path, "params.json").read_text()), {"layers": values[1]})
+        searcher = search.OptunaSearch(points_to_evaluate=[{"layers": value} for value in values])
+        self.assertEqual([result.config["layers"] for result in self.tuner(train, {"layers": tune.choice(values)}, search_alg=searcher, num_samples=2).fit()], values)
+
+    def test_a_second_fit_starts_a_sweep_and_each_path_restores_its_own(self):
+        tuner = self.epochs_tuner(1, epochs=1)
+        paths = [tuner.fit().experiment_path for _ in range(2)]
+        self.assertEqual((len(self.epochs()), [Path(path).name for path in paths]), (2, ["test", "test-2"]))
+        for path in paths:
+            restored = tune.Tuner.restore(path, count_epochs)
+            self.assertEqual((restored.get_results().experiment_path, restored.fit().experiment_path, self.epochs().total()), (path, path, 2))
+        self.assertIn(f"the latest one is {paths[1]}", self.messages.getvalue())
+
+    def test_the_median_rule_compares_trials_that_report_at_different_times(self):
+        def train(config):
+            for epoch in range(1, 9):
+                tune.report({"loss": config["x"], "seconds": epoch * (300 + 7 * config["x"])})
+
+        results = self.tuner(train, {"x": tune.grid_search([1, 2, 4, 5, 2])}, scheduler=schedulers.MedianStoppingRule("seconds"), max_concurrent_trials=1, reuse_actors=True).fit()
+        self.assertEqual([result.metrics["training_iteration"] for result in results], [8, 8, 8, 1, 8])
+
+    def test_a_killed_trial_uses_its_retries_and_names_its_signal(self):
+        def train(config):
+            with config["log"].open("a") as log:
+                log.write("x")
+            os.kill(os.getpid(), signal.SIGKILL)
+
+        for retries in (0, 1):
+            log = self.directory / f"log{retries}"
+            result = self.tuner(train, {"log": log}, {"failure_config": tune.FailureConfig(retries)}).fit()[0]
+            self.assertEqual(log.read_text(), "x" * (retries + 1))
+            self.assertRegex(str(result.error), "^worker process .*(SIGKILL|signal 9)")
+            self.assertEqual(Path(result.path, "error.txt").read_text(), f"{result.error}\n")
+
+    def test_the_best_config_of_a_repeater_has_the_best_mean_of_all_its_repeats(self):
+        def train(config):
+            return {"loss": {"lucky": [0, 10], "fragile": [1], "steady": [3, 2]}[config["kind"]][config["__trial_index__"]]}
+
+        kinds = ["lucky", "fragile", "steady"]
+        searcher = search.Repeater(search.OptunaSearch(points_to_evaluate=[{"kind": kind} for kind in kinds]), 2)
+        best = self.tuner(train, {"kind": tune.choice(kinds)}, search_alg=searcher, num_samples=6).fit().get_best_result()
+        self.assertEqual((best.config["kind"], Path(best.path).parent), ("steady", Path(json.loads(command("sweep", "best", "--json").output)["directory"])))
+
+    def test_results_are_read_from_their_directories(self):
+        space = {"x": tune.grid_search([2, 1]), "epochs": 2, "directory": str(self.directory)}
+        path = tune.run(count_epochs, config=space, verbose=0, sync_config=tune.SyncConfig(sync_artifacts=True)).experiment_path
+        analysis = tune.ExperimentAnalysis(path, default_metric="loss", default_mode="min")
+        best = analysis.best_trial
+        self.assertEqual((best.evaluated_params, analysis.get_all_configs(prefix=True)[best.trial_id]["config/x"]), ({"x": 1}, 1))
+        self.assertEqual(analysis.get_last_checkpoint(best).get_metadata(), {"epoch": 2})
+        self.assertEqual(tune.Result.from_path(best.path), best.result)
+        self.assertRaisesRegex(RuntimeError, "not the directory", tune.Result.from_path, path)
+
     def test_hyperband_repeats_no_epoch(self):
         results = self.epochs_tuner(tune.uniform(0, 1), 20, scheduler=schedulers.HyperBandScheduler(max_t=9), num_samples=9).fit()
         self.assertEqual(sorted(result.metrics["training_iteration"] for result in results), [1] * 6 + [3, 3, 9])
         self.assertEqual((set(self.epochs().values()), results.get_best_result().metrics["epoch"], results.num_terminated), ({1}, 9, 9))
 
     def test_an_interrupted_sweep_continues_from_its_checkpoints(self):
-        for interrupt, error in ((lambda: os.kill(os.getpid(), signal.SIGINT), KeyboardInterrupt), (lambda: command("sweep", "stop"), tune.TuneError)):
+        hints = []
+        for interrupt, error in ((lambda: os.kill(os.getpid(), signal.SIGINT), KeyboardInterrupt), (lambda: hints.append(command("sweep", "stop").output), tune.TuneError)):
             for name in ("held", "epochs"):
                 (self.directory / name).unlink(missing_ok=True)
             (self.directory / "hold").touch()
@@ -143,16 +205,20 @@ class Tune(unittest.TestCase):
             results = tune.Tuner.restore("sweeps/test", count_epochs).fit()
             self.assertEqual([[row["training_iteration"] for row in result.metrics_history] for result in results], [[1, 2, 3, 4]] * 3)
             self.assertEqual(list(self.epochs().values()), [1] * 12)
+        self.assertIn('resume with: tune.Tuner.restore("sweeps/test-2", trainable).fit()', hints[0])
+        self.assertIn(f"continuing {results.experiment_path}, which was given the same name", self.messages.getvalue())
 
     def test_failed_trials_are_resumed_or_restarted_on_request(self):
         for policy, runs_of_first_epoch in (("resume_errored", 1), ("restart_errored", 2)):
             (self.directory / "fail2").touch()
             results = self.epochs_tuner(tune.grid_search([1, 2])).fit()
             self.assertIsInstance(results[1].error, KeyError)
+            self.assertIn('raise KeyError("broken")', (error_file := Path(results[1].path, "error.txt")).read_text())
             (self.directory / "fail2").unlink()
             self.assertEqual(tune.Tuner.restore(results.experiment_path, count_epochs).fit().num_errors, 1)
             results = tune.Tuner.restore(results.experiment_path, count_epochs, **{policy: True}).fit()
             self.assertEqual((results.errors, self.epochs()[f"{results[1].metrics['trial_id']} 1"]), ([], runs_of_first_epoch))
+            self.assertFalse(error_file.exists())
 
     def test_all_samples_run_although_the_first_ones_fail(self):
         def train(config):
@@ -220,6 +286,7 @@ class Tune(unittest.TestCase):
             "brackets": self.tuner(print, space, scheduler=schedulers.ASHAScheduler(brackets=2)).fit, "sampler": lambda: search.OptunaSearch(sampler=1),
             "grid_search": self.tuner(print, space, search_alg="bayes").fit, "export_formats": lambda: tune.run(print, export_formats=[1]),
             "mode": self.tuner(print, space, mode="minimum").fit, "search_alg": self.tuner(print, space, search_alg="ax").fit,
+            r"named n\.a": self.tuner(print, {"n": {"a": tune.uniform(0, 1)}, "n.a": tune.randint(0, 3)}).fit,
         }.items():
             self.assertRaisesRegex((TypeError, ValueError), name, attempt)
         self.assertFalse((self.directory / "sweeps").exists())

@@ -243,7 +243,7 @@ void Dashboard::stop_sweep(const Visit& visit, const std::string& directory) {
   visit.ask(log_worker_, [=](HeadClient&) {
     if (!sweep::ask_to_stop(directory))
       return refusal(visit.reply)("the sweep in " + directory + " is not running");
-    visit.finish("stopping the sweep; resume with: troupe sweep resume " + directory);
+    visit.finish("stopping the sweep; resume with: " + sweep::resume_command(directory));
   });
 }
 

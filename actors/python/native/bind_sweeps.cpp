@@ -165,6 +165,8 @@ std::string read_sharing(const std::string& directory) {
   return sweep::JournalReader(directory).state().sharing();
 }
 
+bool is_sweep_over(const std::string& directory) { return sweep::JournalReader(directory).state().over(); }
+
 nb::list read_trials(const std::string& directory) {
   sweep::JournalReader all(directory);
   nb::list trials;
@@ -206,6 +208,7 @@ void bind_sweeps(nb::module_& module) {
       .def("close", &SweepDriver::close)
       .def("release", &SweepDriver::release);
   module.def("begin_sweep", &begin_tuner_sweep);
+  module.def("is_sweep_over", &is_sweep_over);
   module.def("read_trials", &read_trials);
   module.def("read_sharing", &read_sharing);
   module.def("retry_failed_trials", &retry_failed_trials);

@@ -178,6 +178,13 @@ class Result:
     best_checkpoints: list[tuple[Checkpoint, Metrics]] = dataclasses.field(default_factory=list)
     metrics_history: list[Metrics] = dataclasses.field(default_factory=list)  # All reports.
 
+    @classmethod
+    def from_path(cls, path: str | os.PathLike[str]) -> Result:
+        """Reads the result of a Tuner's trial from its `path`."""
+        from .tune._results import read_result
+
+        return read_result(local_path("path", path))
+
     @property
     def config(self) -> dict[str, Any] | None:
         return self.metrics.get("config")

@@ -49,8 +49,8 @@ std::string StatusPublisher::json_of(const TrialState& trial) {
     curve += (curve.empty() ? "[" : ",[") + std::to_string(step) + "," + few_digits(value) + "]";
   constexpr std::size_t kShownMetrics = 20;
   std::string metrics;
-  for (const auto& [index, value] :
-       std::span(trial.best_metrics).first(std::min(kShownMetrics, trial.best_metrics.size())))
+  const IndexedMetrics& shown = plan_.metric.name.empty() ? trial.metrics : trial.best_metrics;
+  for (const auto& [index, value] : std::span(shown).first(std::min(kShownMetrics, shown.size())))
     metrics += (metrics.empty() ? "[" : ",[") + telemetry::quote(state_.names()[index], 100) + "," +
                few_digits(value) + "]";
   return "{\"metrics\":[" + metrics + "],\"state\":" + quote_json(to_string(trial.status)) +

@@ -109,6 +109,8 @@ std::string RivalReadings::warning(Source chosen) const {
   for (const Occurrence* one : shown)
     text += fmt::format("\n  {}{} from {}", show_number(one->value),
                         one->source == chosen ? "" : " (ignored)", one->origin);
+  if (chosen != Source::returned && std::ranges::count(shown, Source::returned, &Occurrence::source) > 0)
+    text += "\n  to rank the trials by the Hydra function's result, name the metric return_value";
   return text;
 }
 

@@ -25,7 +25,10 @@ std::unique_ptr<Rule> rule_of_one_repeat(const Plan& plan) {
     case Stopping::Kind::hyperband:
       return hyperband_rule({asked.min, asked.max, eta});
     case Stopping::Kind::median:
-      return median_rule({.startup = asked.min_trials, .warmup = asked.min - 1});
+      return median_rule({.startup = asked.min_trials,
+                          .warmup = asked.min - 1,
+                          .min = plan.is_tuner ? asked.min_trials : 1,
+                          .fills_gaps = plan.is_tuner});
   }
   return std::make_unique<NoRule>();
 }

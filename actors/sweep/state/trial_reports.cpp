@@ -126,6 +126,7 @@ Verdict SweepState::report(const Record& record, std::optional<Verdict> written)
   if (record.trial == 0 || record.trial > trials_.size()) return Verdict::stop;
   TrialState& trial = trials_[record.trial - 1];
   std::optional<double> value = find_value(record.metrics, plan_.metric.name);
+  if (plan_.metric.name.empty() && plan_.is_tuner) trial.step = record.step;
   if (!value || trial.status != TrialStatus::running) {
     store_metrics(trial, record.metrics);
     for (bool late : {true, false}) store_best_metrics(trial, record, late);

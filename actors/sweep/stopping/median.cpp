@@ -34,33 +34,44 @@ class MedianRule final : public Rule {
     ++ended_;
     auto found = running_.find(number);
     if (found == running_.end()) return;
-    for (const auto& [step, loss] : found->second.curve) {
-      Step& at = steps_[step];
-      ++at.trials;
-      if (std::isnan(loss)) continue;
-      at.losses.add({loss, number});
-      at.losses.keep((at.losses.size() + 1) / 2);
+    if (options_.fills_gaps) {
+      curves_.push_back(std::move(found->second.curve));
+    } else {
+      for (const auto& [step, loss] : found->second.curve) steps_[step].add(number, loss);
     }
     running_.erase(found);
   }
   void failed(std::uint32_t number) override { running_.erase(number); }
 
  private:
+  using Curve = std::vector<std::pair<std::int64_t, double>>;
   struct Trial {
-    std::vector<std::pair<std::int64_t, double>> curve;
+    Curve curve;
     double best = std::numeric_limits<double>::quiet_NaN();
   };
   struct Step {
     std::uint32_t trials = 0;
     Ranks losses;
+
+    void add(std::uint32_t number, double loss) {
+      ++trials;
+      if (std::isnan(loss)) return;
+      losses.add({loss, number});
+      losses.keep((losses.size() + 1) / 2);
+    }
   };
 
   bool is_worse(double best, std::int64_t step) const {
     if (std::isnan(best)) return true;
+    Step filled;
+    for (const Curve& curve : curves_) {
+      auto later = std::ranges::upper_bound(curve, step, {}, &Curve::value_type::first);
+      if (later != curve.begin() && curve.back().first >= step)
+        filled.add(filled.trials, (later - 1)->second);
+    }
     auto found = steps_.find(step);
-    if (found == steps_.end() || found->second.trials < options_.min || !found->second.losses.has_best())
-      return false;
-    const Ranks& losses = found->second.losses;
+    const auto& [trials, losses] = found == steps_.end() ? filled : found->second;
+    if (trials < options_.min || !losses.has_best()) return false;
     double median = losses.last_of_best().first;
     if (losses.size() % 2 == 0) {
       double above = losses.first_of_rest().first;
@@ -73,6 +84,7 @@ class MedianRule final : public Rule {
   std::uint32_t ended_ = 0;
   std::unordered_map<std::uint32_t, Trial> running_;
   std::unordered_map<std::int64_t, Step> steps_;
+  std::vector<Curve> curves_;  // With `fills_gaps`, it replaces `steps_`.
 };
 
 }  // namespace

@@ -60,6 +60,8 @@ struct MedianOptions {
   std::int64_t warmup = 0;    // No trial stops before this step.
   std::int64_t interval = 1;  // The steps between two checks after the warm-up.
   std::uint32_t min = 1;      // The minimum number of trials that have reached the step.
+  // A completed trial that has skipped the step counts with its preceding loss, as steps may be seconds.
+  bool fills_gaps = false;
 };
 std::unique_ptr<Rule> median_rule(const MedianOptions& options);
 

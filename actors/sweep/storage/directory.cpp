@@ -92,6 +92,12 @@ std::string plan_record(const std::string& directory) {
   return out;
 }
 
+std::string resume_command(const std::string& directory) {
+  if (!read_plan(decode_record(plan_record(directory)).source).is_tuner)
+    return "troupe sweep resume " + directory;
+  return fmt::format("tune.Tuner.restore({}, trainable).fit()", quote_json(directory));
+}
+
 RecordFile lock_sweep(const std::string& directory) {
   auto deadline = std::chrono::steady_clock::now() + kObserverTimeout;
   Backoff backoff(std::chrono::milliseconds(1), std::chrono::milliseconds(8));

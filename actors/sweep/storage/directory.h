@@ -41,6 +41,8 @@ void amend_sweep(const std::string& directory, const Record& record);
 
 // Returns the journal's first record. Throws NotFound or InvalidArgument.
 std::string plan_record(const std::string& directory);
+// Returns the command that continues the sweep, or the Python call for that of a Tuner. Throws likewise.
+std::string resume_command(const std::string& directory);
 
 // The process that runs the sweep holds this lock. Throws AlreadyExists if another process holds it.
 RecordFile lock_sweep(const std::string& directory);

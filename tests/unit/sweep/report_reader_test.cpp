@@ -212,6 +212,8 @@ TEST(ReportReader, AReturnedValueCountsOnlyWithoutAnotherSource) {
   EXPECT_THAT(reports({"loss=0.1\n"}, returned), ElementsAre("1: loss=0.1"));
   EXPECT_THAT(notices_of("loss", "loss=0.1\n", returned),
               testing::HasSubstr("0.5 (ignored) from the return"));
+  EXPECT_THAT(notices_of("loss", "epoch 1 train loss: 0.1\n", returned),
+              testing::HasSubstr("name the metric return_value"));
   EXPECT_EQ(notices_of("loss", "loss=0.1\nloss=0.5\n", returned), "");
 }
 

@@ -27,6 +27,6 @@ export const drawTrial = async (query) => {
     top: [box("div", "bar", [make("h2", `Trial ${number} of ${sweep}`), back]), numbers, ...(trial.note ? [make("p", trial.note)] : [])],
     charts: lineChart(`${trial.metric}${best ? `: this trial (thick line) and the best one, trial ${best.trial}` : ""}`, "Step", [[best?.curve ?? [], THIN_LINE], [trial.curve, THICK_LINE]]),
     bottom: [table("Parameters", ["Name", "Value", ...(best ? ["Best trial"] : [])], parameters, "The trial has no parameters."),
-      table("Metrics at the best step", ["Name", "Value"], (trial.metrics ?? []).map(([name, value]) => [name, formatValue(value)]), "The trial has reported nothing."), box("div", "panel", [make("h2", "Log"), log])],
+      table(trial.metric ? "Metrics at the best step" : "Last metrics", ["Name", "Value"], (trial.metrics ?? []).map(([name, value]) => [name, formatValue(value)]), "The trial has reported nothing."), box("div", "panel", [make("h2", "Log"), log])],
   };
 };

@@ -81,7 +81,8 @@ int status(const InspectOptions& options) {
       display.keep();
       if (!all.state().sharing().empty()) fmt::print("{}\n", describe_sharing(all, directory));
       if (is_interrupted)
-        std::printf("the sweep is not running; resume it with `troupe sweep resume %s`\n", directory.c_str());
+        std::printf("the sweep is not running; resume it with `%s`\n",
+                    sweep::resume_command(directory).c_str());
       return kOk;
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(500));
@@ -185,7 +186,7 @@ int stop(const InspectOptions& options) {
           "the sweep is still running {}s after the stop request; its trials are slow to exit", timeout));
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
   }
-  std::printf("stopped; resume with: troupe sweep resume %s\n", directory.c_str());
+  std::printf("stopped; resume with: %s\n", sweep::resume_command(directory).c_str());
   return kOk;
 }
 

@@ -157,10 +157,8 @@ void warn_if_repeated(const std::string& earlier, const sweep::PlanSource& sourc
 int resume(const ResumeOptions& options) {
   std::string directory = sweep_directory(options.directory);
   if (sweep::read_plan(sweep::decode_record(sweep::plan_record(directory)).source).is_tuner)
-    throw Failed(
-        fmt::format("the trials of {0} are a Python function; resume it with tune.Tuner.restore(\"{0}\", "
-                    "trainable).fit()",
-                    directory));
+    throw Failed(fmt::format("the trials of {0} are a Python function; resume it with {1}", directory,
+                             sweep::resume_command(directory)));
   if (options.trials || options.retries_failed) {
     sweep::JournalReader all(directory);
     sweep::View view = all.view();

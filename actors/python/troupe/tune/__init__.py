@@ -14,7 +14,7 @@ The controller of `troupe sweep` runs the sweep. Data frames need pandas. See do
 
 from .._runs import Checkpoint, CheckpointConfig, FailureConfig, Result, RunConfig
 from . import schedulers, search
-from ._analysis import CLIReporter, ExperimentAnalysis, JupyterNotebookReporter, run
+from ._analysis import CLIReporter, ExperimentAnalysis, JupyterNotebookReporter, SyncConfig, run
 from ._domains import (choice, grid_search, lograndint, loguniform, qlograndint, qloguniform, qrandint, qrandn, quniform, randint, randn, sample_from,
                        uniform)
 from ._plan import TuneConfig
@@ -25,7 +25,7 @@ from ._tuner import Tuner
 
 __all__ = [
     "CLIReporter", "Checkpoint", "CheckpointConfig", "ExperimentAnalysis", "FailureConfig", "JupyterNotebookReporter", "PlacementGroupFactory", "Result",
-    "ResultGrid", "RunConfig", "Trainable", "TuneConfig", "TuneContext", "TuneError", "Tuner", "choice", "get_checkpoint", "get_context", "grid_search",
+    "ResultGrid", "RunConfig", "SyncConfig", "Trainable", "TuneConfig", "TuneContext", "TuneError", "Tuner", "choice", "get_checkpoint", "get_context", "grid_search",
     "lograndint", "loguniform", "qlograndint", "qloguniform", "qrandint", "qrandn", "quniform", "randint", "randn", "report", "run", "sample_from",
     "schedulers", "search", "uniform", "with_parameters", "with_resources",
 ]

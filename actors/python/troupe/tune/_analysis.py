@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import dataclasses
+import os
+from pathlib import Path
 from typing import Any
 
-from .._runs import Checkpoint, FailureConfig, Metrics, Result, RunConfig
-from ._plan import TuneConfig
-from ._results import ResultGrid, TuneError
+from .._runs import Checkpoint, FailureConfig, Metrics, Result, RunConfig, data_frame, flattened, local_path
+from ._plan import DEFAULT_METRIC, TuneConfig
+from ._results import ResultGrid, TuneError, read_experiment
 from ._trainable import with_resources
 from ._tuner import Tuner
 
@@ -25,9 +27,16 @@ class CLIReporter:
 JupyterNotebookReporter = CLIReporter
 
 
+class SyncConfig(dict[str, Any]):
+    """Programs pass it as `sync_config`. It holds no settings, because all files of a trial always reach `storage_path`."""
+
+    def __init__(self, sync_period: int = 300, sync_timeout: int = 1800, sync_artifacts: bool = False, sync_artifacts_on_checkpoint: bool = True) -> None:
+        super().__init__()
+
+
 class Trial:
-    def __init__(self, result: Result) -> None:
-        self.result = result
+    def __init__(self, result: Result, evaluated_params: Metrics) -> None:
+        self.result, self.evaluated_params = result, evaluated_params
         self.trial_id: str = result.metrics["trial_id"]
         self.config, self.last_result, self.checkpoint, self.path = result.config, result.metrics, result.checkpoint, result.path
         self.status = "ERROR" if result.error else "TERMINATED"
@@ -37,12 +46,17 @@ class Trial:
 
 
 class ExperimentAnalysis:
-    """The result of run()."""
+    """The result of run(), or of the sweep in a directory."""
 
-    def __init__(self, results: ResultGrid) -> None:
-        self._results = results
-        self.experiment_path = results.experiment_path
-        self.trials = [Trial(result) for result in results]
+    def __init__(self, experiment_checkpoint_path: str | os.PathLike[str] | ResultGrid, *, default_metric: str | None = None, default_mode: str | None = None) -> None:
+        given = experiment_checkpoint_path
+        self.experiment_path = given.experiment_path if isinstance(given, ResultGrid) else local_path("experiment_checkpoint_path", given)
+        experiment = read_experiment(Path(self.experiment_path))
+        experiment.default_metric = default_metric or experiment.default_metric or (default_mode and DEFAULT_METRIC)
+        if default_mode and experiment.default_metric:
+            experiment.objectives[experiment.default_metric] = default_mode
+        self._results = given if isinstance(given, ResultGrid) else ResultGrid(self.experiment_path, experiment)
+        self.trials = [Trial(result, experiment.space.parameters_in(result.metrics["config"])) for result in self._results]
 
     def get_best_trial(self, metric: str | None = None, mode: str | None = None, scope: str = "last", filter_nan_and_inf: bool = True) -> Trial:
         best = self._results.get_best_result(metric, mode, scope, filter_nan_and_inf)
@@ -53,6 +67,12 @@ class ExperimentAnalysis:
 
     def get_best_checkpoint(self, trial: Trial, metric: str | None = None, mode: str | None = None) -> Checkpoint | None:
         return trial.checkpoint and trial.result.get_best_checkpoint(*self._results.objective(metric, mode))
+
+    def get_last_checkpoint(self, trial: Trial | None = None, metric: str = "training_iteration", mode: str = "max") -> Checkpoint | None:
+        return (trial or self.get_best_trial(metric, mode)).checkpoint
+
+    def get_all_configs(self, prefix: bool = False) -> dict[str, Any]:
+        return {trial.trial_id: flattened({"config": trial.config}) if prefix else trial.config for trial in self.trials}
 
     def dataframe(self, metric: str | None = None, mode: str | None = None) -> Any:
         return self._results.get_dataframe(metric, mode)
@@ -72,6 +92,14 @@ class ExperimentAnalysis:
     @property
     def best_checkpoint(self) -> Checkpoint | None:
         return self.get_best_checkpoint(self.best_trial)
+
+    @property
+    def best_result_df(self) -> Any:
+        return data_frame([self.best_result]).set_index("trial_id")
+
+    @property
+    def best_dataframe(self) -> Any:
+        return self.best_trial.result.metrics_dataframe
 
     @property
     def results_df(self) -> Any:

@@ -60,6 +60,7 @@ class Experiment:
     reuses_processes: bool
     indexed_repeats: int  # It is 0 unless the config has the index of its repeat.
     population_size: int
+    repeats: int = 1
     name: str = ""
     resources: dict[str, float] = dataclasses.field(default_factory=dict)
     prefix: str = dataclasses.field(default_factory=lambda: os.urandom(3).hex()[:5])
@@ -144,5 +145,5 @@ def plan(param_space: dict[str, Any] | None, settings: TuneConfig, run: RunConfi
     }
     goals = [{"name": name, "goal": "maximize" if mode == "max" else "minimize"} for name, mode in objectives.items()]
     experiment = Experiment(space, objectives, next(iter(metrics or objectives), None), scheduler.time_attr, run, checkpoints, settings.reuse_actors,
-                            searcher.repeat * searcher.sets_index, count if "pbt" in own else 0)
+                            searcher.repeat * searcher.sets_index, count if "pbt" in own else 0, int(searcher.repeat))
     return experiment, {"metrics": goals or None, "run_cap": count if count > 0 else None, "parameters": space.settings(), "troupe": own}

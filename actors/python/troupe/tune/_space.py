@@ -13,7 +13,7 @@ from ._domains import Categorical, Domain, Float, Function
 
 Keys = tuple[Any, ...]
 Coordinates = list[tuple[float, Any]]  # For each parameter, a position in [0, 1), and the value if it is a number.
-_MAX_LABEL = 100
+_MAX_LABEL, _MAX_CONTAINER_LABEL = 100, 1000
 _MUTATION_SAMPLES = 256
 
 
@@ -43,7 +43,10 @@ def _lookup(container: Any, keys: Keys) -> Any:
     return _lookup(container[keys[0]], keys[1:]) if keys else container
 
 
-def _label(value: Any) -> Any:
+def label_of(value: Any) -> Any:
+    """Returns what stands for the value in JSON."""
+    if type(value) in (list, tuple, dict) and len(ascii(value)) <= _MAX_CONTAINER_LABEL:
+        return {str(label_of(key)): label_of(item) for key, item in value.items()} if isinstance(value, dict) else [label_of(item) for item in value]
     if type(value).__module__ == "numpy" and getattr(value, "ndim", 1) == 0:
         value = value.item()
     is_number = type(value) in (bool, int, float) and abs(value) < 2**63
@@ -109,9 +112,9 @@ class Parameter:
         return ".".join(map(str, self.keys))
 
     def labels(self) -> list[Any]:
-        labels = [_label(value) for value in self.values]
-        is_ambiguous = len(set(labels)) < len(labels)
-        return [f"{index}: {label}" if is_ambiguous and isinstance(label, str) else label for index, label in enumerate(labels)]
+        labels = [label_of(value) for value in self.values]
+        is_ambiguous = len(set(map(repr, labels))) < len(labels)
+        return [f"{index}: {label}" if is_ambiguous and isinstance(label, str | list | dict) else label for index, label in enumerate(labels)]
 
     def value_at(self, position: float, number: float) -> Any:
         return self.distribution.cast(number) if self.distribution else self.values[int(position * len(self.values))]
@@ -120,7 +123,7 @@ class Parameter:
         """Gives the trials these values in turn. Population-based training may also choose the further ones."""
         unique = {_identity(value): value for value in (*further, *sequence)}
         self.distribution, self.values, self.stride = None, list(unique.values()), 1
-        if all(type(_label(value)) in (int, float) for value in self.values):
+        if all(type(label_of(value)) in (int, float) for value in self.values):
             self.values.sort()
         positions = {_identity(value): index for index, value in enumerate(self.values)}
         self.indexes = [positions[_identity(value)] for value in sequence]
@@ -195,6 +198,10 @@ class Space:
             old.values = one.values
 
     def settings(self) -> dict[str, Any]:
+        named: dict[str, Keys] = {}
+        for one in self.parameters:
+            if (keys := named.setdefault(one.name, one.keys)) != one.keys:
+                raise ValueError(f"the parameters at {list(keys)} and {list(one.keys)} of param_space would both be named {one.name}; rename one of the keys")
         return {one.name: one.distribution.settings() if one.distribution else {"values": one.labels()} for one in self.parameters}
 
     def sequences(self) -> list[dict[str, Any]]:
@@ -210,10 +217,14 @@ class Space:
                 continue
             if not one.distribution and value not in one.values:
                 raise ValueError(f"{one.name} in points_to_evaluate must be one of {one.values}, got {value!r}")
-            trial[one.name] = _label(value) if one.distribution else one.labels()[one.values.index(value)]
+            trial[one.name] = label_of(value) if one.distribution else one.labels()[one.values.index(value)]
         if unknown := [key for key in point if key.partition("/")[0] not in self.constants and key not in self.constants]:
             raise ValueError(f"points_to_evaluate has the keys {unknown}, which param_space lacks")
         return trial
+
+    def parameters_in(self, config: dict[str, Any]) -> dict[str, Any]:
+        """Returns the values that are not constants. Slashes join their keys."""
+        return {"/".join(map(str, one.keys)): _lookup(config, one.keys) for one in self.parameters}
 
     def config(self, coordinates: Coordinates) -> dict[str, Any]:
         config = dict(self.constants)

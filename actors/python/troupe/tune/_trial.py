@@ -154,7 +154,9 @@ def _attempt(load: Callable[[], Any], send: Send, number: int, coordinates: Coor
             os.chdir(files.directory)
         if files.reports:  # The controller may lack the report of the checkpoint, and the function may have nothing left to do.
             context.submit(files.reports[-1][0], {})
-        _call(function, experiment.config(number, coordinates))
+        config = experiment.config(number, coordinates)
+        files.save_config(config)
+        _call(function, config)
 
 
 def run(load: Callable[[], Any], send: Send, observe: Observe, number: int, coordinates: Coordinates, directory: str, until: int) -> str:

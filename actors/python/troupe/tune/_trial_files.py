@@ -6,19 +6,30 @@ from __future__ import annotations
 
 import contextlib
 import io
+import json
 import os
 import pickle
 import shutil
+import traceback
 from pathlib import Path
+from typing import Any
 
 import cloudpickle
 
 from .._runs import Checkpoint, CheckpointConfig, Metrics
 from ..exceptions import _pack, _unpack
-from ._space import Coordinates
+from ._space import Coordinates, label_of
 
 CHECKPOINT_KEY = "checkpoint_dir_name"
+_ERROR_TEXT_FILE, _CONFIG_FILE = "error.txt", "params.json"  # These are only for people.
 _VERSION = 1
+
+
+def describe_error(directory: Path, text: str) -> None:
+    """Keeps an existing description."""
+    directory.mkdir(parents=True, exist_ok=True)
+    if not (directory / _ERROR_TEXT_FILE).exists():
+        (directory / _ERROR_TEXT_FILE).write_text(text, "utf-8", "backslashreplace")
 
 
 class TrialFiles:
@@ -44,6 +55,7 @@ class TrialFiles:
     def rewind(self) -> None:
         """Starts an attempt, which repeats everything after the latest checkpoint."""
         self._error_file.unlink(missing_ok=True)
+        (self.directory / _ERROR_TEXT_FILE).unlink(missing_ok=True)
         checkpoints = self.checkpoints()
         while self.reports and not (checkpoints and self.reports[-1][0] is checkpoints[-1][1]):
             self.reports.pop()
@@ -63,7 +75,7 @@ class TrialFiles:
         """Returns the name of the copy, which counts only once a report has it."""
         names = [metrics[CHECKPOINT_KEY] for metrics, _ in self.reports if metrics[CHECKPOINT_KEY]]
         target = self.directory / f"checkpoint_{len(names):06}"
-        own = [*names, self._reports_file.name]
+        own = [*names, self._reports_file.name, _CONFIG_FILE]
         if Path(checkpoint.path).resolve() != target.resolve():
             shutil.rmtree(target, ignore_errors=True)
             shutil.copytree(checkpoint.path, target, ignore=lambda parent, _: own if os.path.samefile(parent, self.directory) else [])
@@ -74,8 +86,12 @@ class TrialFiles:
         for checkpoint in {one for one, _ in checkpoints[:-1]} - {one for one, _ in config.kept(checkpoints)}:
             shutil.rmtree(checkpoint.path)
 
+    def save_config(self, config: dict[str, Any]) -> None:
+        (self.directory / _CONFIG_FILE).write_text(json.dumps(config, indent=2, skipkeys=True, default=label_of) + "\n")
+
     def save_error(self, error: BaseException) -> None:
         self._error_file.write_bytes(pickle.dumps(_pack(error)))
+        describe_error(self.directory, "".join(traceback.format_exception(error)))
 
     def error(self) -> BaseException | None:
         return _unpack(*pickle.loads(self._error_file.read_bytes())) if self._error_file.exists() else None

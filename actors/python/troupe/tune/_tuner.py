@@ -21,10 +21,10 @@ from .._cluster import cluster_resources
 from .._runs import FailureConfig, RunConfig, local_path
 from .._runtime import connect
 from ._plan import Experiment, TuneConfig, plan
-from ._results import ResultGrid, TuneError
+from ._results import STATE_FILE, STATE_VERSION, ResultGrid, TuneError, read_experiment
 from ._trainable import Configured
+from ._trial_files import describe_error
 
-_STATE_FILE, _STATE_VERSION = "tuner.pickle", 1
 _SUCCESSOR_FILE = "successor"  # It names the latest sweep that was given the name of this directory.
 _PROGRESS_SECONDS = 5
 _PLAN_RESOURCES = {"CPU": "cpus", "GPU": "gpus", "memory": "memory"}
@@ -40,10 +40,11 @@ class _StatePickler(cloudpickle.CloudPickler):  # type: ignore[misc]
         return (_LostReference, ()) if isinstance(value, _native.ObjectRef | ActorHandle) else super().reducer_override(value)
 
 
-def _latest(path: str | os.PathLike[str]) -> Path:
-    directory = Path(local_path("path", path))
+def _sweeps_named(directory: Path) -> list[Path]:
+    """Returns the Tuner's sweep in the directory, and the latest one that was given its name, as far as they exist."""
     successor = directory / _SUCCESSOR_FILE
-    return directory.with_name(successor.read_text()) if successor.exists() else directory
+    later = [directory.with_name(successor.read_text())] if successor.exists() else []
+    return [one for one in (directory, *later) if (one / STATE_FILE).exists()]
 
 
 def _progress(view: _native.SweepView, experiment: Experiment) -> str:
@@ -62,30 +63,27 @@ class Tuner:
         self._experiment: Experiment | None = None
         self._directory = ""
         self._failed_trials = "skip"
+        self._restored: list[Path] = []  # The sweep that restore() has opened, and its successor.
 
     @classmethod
     def can_restore(cls, path: str | os.PathLike[str]) -> bool:
-        return (_latest(path) / _STATE_FILE).exists()
+        return bool(_sweeps_named(Path(local_path("path", path))))
 
     @classmethod
     def restore(cls, path: str | os.PathLike[str], trainable: Any, resume_unfinished: bool = True, resume_errored: bool = False, restart_errored: bool = False,
                 param_space: dict[str, Any] | None = None) -> Tuner:
         """Returns a Tuner whose fit() continues the sweep in the directory. Unfinished trials continue from their checkpoints.
-        Failed ones do so with `resume_errored`, and start over with `restart_errored`.
+        Failed ones do so with `resume_errored`, and start over with `restart_errored`. If that leaves nothing to do, fit() continues
+        the latest sweep that was given the same name, unless that has finished too.
 
         `param_space` is needed only if it has object references or actor handles."""
         if not resume_unfinished:
             raise ValueError("Troupe does not support resume_unfinished=False; get_results() returns the results without running any trial")
-        if not cls.can_restore(path):
-            raise RuntimeError(f"{path} has no sweep of a Tuner; its directory is storage_path/name of the RunConfig")
-        tuner = cls(trainable)
-        tuner._directory = str(_latest(path))
-        with open(Path(tuner._directory, _STATE_FILE), "rb") as file:
-            if (version := pickle.load(file)) != _STATE_VERSION:
-                raise ValueError(f"{file.name} has version {version}, and this release reads version {_STATE_VERSION}")
-            tuner._experiment = experiment = pickle.load(file)
-        if param_space is not None:
-            experiment.space.take_objects(param_space)
+        tuner, named = cls(trainable, param_space=param_space), Path(local_path("path", path))
+        tuner._restored = sweeps = _sweeps_named(named) or [named]
+        if sweeps != [named]:
+            print(f"warning: opening {sweeps[0]}; several sweeps were named {named.name}, and the latest one is {sweeps[-1]}", file=sys.stderr)
+        tuner._open(sweeps[0])
         tuner._failed_trials = "restart" if restart_errored else "resume" if resume_errored else "skip"
         return tuner
 
@@ -97,9 +95,17 @@ class Tuner:
 
     def fit(self) -> ResultGrid:
         """Returns when all trials have ended, also if some have failed. After KeyboardInterrupt, or the TuneError that
-        `troupe sweep stop` causes, another call continues the sweep."""
+        `troupe sweep stop` causes, another call continues the sweep. After its end, another call starts a new sweep,
+        unless this Tuner was restored."""
         connect()
-        experiment, sweep_file = (self._experiment, None) if self._experiment else self._plan()
+        if self._restored and not self._has_work(self._directory):
+            if not self._has_work(str(self._restored[-1])):
+                print(f"the sweep in {self._directory} has already finished", file=sys.stderr)
+            else:
+                print(f"the sweep in {self._directory} has finished; continuing {self._restored[-1]}, which was given the same name", file=sys.stderr)
+                self._open(self._restored[-1])
+        earlier = self._experiment
+        experiment, sweep_file = (earlier, None) if earlier and (self._restored or self._has_work(self._directory)) else self._plan()
         custom = {name: amount for name, amount in experiment.resources.items() if name not in _PLAN_RESOURCES}
         driver = _native.SweepDriver((self._trainable, experiment), custom, experiment.reuses_processes)
         if sweep_file:
@@ -114,7 +120,23 @@ class Tuner:
             print(f"the sweep was interrupted; continue it with Tuner.restore({self._directory!r}, trainable).fit()", file=sys.stderr)
             raise
         driver.release(False)
-        return self.get_results()
+        results = self.get_results()
+        for result in results:
+            if result.error is not None:  # A trial whose process has died could not describe that itself.
+                describe_error(Path(result.path), f"{result.error}\n")
+        return results
+
+    def _open(self, directory: Path) -> None:
+        experiment, param_space = read_experiment(directory), self._arguments[0]
+        if param_space is not None:
+            experiment.space.take_objects(param_space)
+        self._directory, self._experiment = str(directory), experiment
+
+    def _trials_to_retry(self, directory: str) -> list[str]:
+        return [files for _, state, _, _, files in _native.read_trials(directory) if state == "failed"] if self._failed_trials != "skip" else []
+
+    def _has_work(self, directory: str) -> bool:
+        return not _native.is_sweep_over(directory) or bool(self._trials_to_retry(directory))
 
     def _plan(self) -> tuple[Experiment, dict[str, Any]]:
         experiment, sweep_file = plan(*self._arguments)
@@ -133,21 +155,21 @@ class Tuner:
 
     def _begin(self, experiment: Experiment, sweep_file: dict[str, Any]) -> None:
         state = io.BytesIO()
-        pickle.dump(_STATE_VERSION, state)
+        pickle.dump(STATE_VERSION, state)
         _StatePickler(state).dump(experiment)
         default = os.path.expanduser("~/ray_results") if _ray_import.FINDER.answers_ray else os.path.abspath("sweeps")
         named = Path(experiment.run_config.storage_path or default, experiment.name)
         self._directory = _native.begin_sweep(str(named), json.dumps(sweep_file, ensure_ascii=False, default=lambda number: number.item()))
-        partial = Path(self._directory, f"{_STATE_FILE}.partial")
+        partial = Path(self._directory, f"{STATE_FILE}.partial")
         partial.write_bytes(state.getvalue())
-        partial.replace(partial.with_name(_STATE_FILE))
+        partial.replace(partial.with_name(STATE_FILE))
         if experiment.run_config.name and self._directory != str(named):
             (named / _SUCCESSOR_FILE).write_text(Path(self._directory).name)
         self._experiment = experiment
 
     def _retry_failed_trials(self) -> None:
+        failed = self._trials_to_retry(self._directory)
         policy, self._failed_trials = self._failed_trials, "skip"
-        failed = [directory for _, state, _, _, directory in _native.read_trials(self._directory) if state == "failed"] if policy != "skip" else []
         if failed and self._experiment and self._experiment.population_size:
             raise ValueError("resume_errored and restart_errored do not apply to population-based training, which has replaced its failed trials")
         if failed:

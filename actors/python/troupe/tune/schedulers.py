@@ -68,7 +68,7 @@ class HyperBandScheduler(TrialScheduler):
 
 @dataclasses.dataclass
 class MedianStoppingRule(TrialScheduler):
-    """Stops a trial whose best value is worse than the median of the complete trials at the same step."""
+    """Stops a trial whose best value is worse than the median of the complete trials at the same `time_attr`."""
 
     time_attr: str = "time_total_s"
     grace_period: float = 60
