@@ -120,7 +120,7 @@ class ResultGrid(Sequence[Result]):
         if scope not in _AVERAGED_REPORTS:
             raise ValueError(f"scope must be one of {', '.join(_AVERAGED_REPORTS)}, got {scope!r}")
         best_of = max if mode == "max" else min
-        scores = {}
+        scores: dict[int, float] = {}
         for index, result in enumerate(self):
             if values := [value for value, _ in _values(result, metric)][-_AVERAGED_REPORTS[scope]:]:
                 score = best_of((one for one in values if not math.isnan(one)), default=math.nan) if scope == "all" else sum(values) / len(values)
