@@ -14,6 +14,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "troupe/detail/library_abi.h"
+
 // The interface prescribes this guard, so that several libraries can declare its structs.
 #ifndef ARROW_C_DATA_INTERFACE
 #define ARROW_C_DATA_INTERFACE

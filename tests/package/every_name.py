@@ -41,6 +41,7 @@ def main():
     used = subprocess.run([*command, "-MM"], input=includes, capture_output=True, text=True, check=True).stdout.split()
     names = declared_names(pathlib.Path(path) for path in used if path.endswith(".h"))
     assert {"Work", "Bundle", "Gang", "PlacementGroup", "Tokenizer", "Metrics", "Result"} <= names, names
+    names -= {"ArrowArray", "ArrowSchema"}  # Arrow's C data interface prescribes these global names.
     names |= {"Structure", "Inside", "Outside"}
     return subprocess.run([*command, "-fsyntax-only"], input=program(includes, sorted(names)), text=True, check=False).returncode
 

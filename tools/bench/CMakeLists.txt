@@ -23,8 +23,8 @@ target_link_libraries(troupe-bench-counter PRIVATE troupe_actors)
 add_dependencies(troupe-bench troupe-bench-nodes troupe-bench-counter)
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
-foreach(script tune_peer.py jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_pipelines
-               finetune finetune_peer.py parallel shuffle cluster local_cluster.py serve_embeddings shuffle_peer.py workflows
+foreach(script tune_peer.py train_peer.py jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_pipelines
+               finetune finetune_peer.py train_peer.py parallel shuffle cluster local_cluster.py serve_embeddings shuffle_peer.py workflows
                data_pipeline_peers.py python_calls python_peer.py)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()

@@ -33,5 +33,6 @@ class RankMailbox {
 template <>
 inline constexpr auto troupe::actor<troupe::train::RankMailbox> =
     troupe::describe<troupe::train::RankMailbox>("troupe::train::RankMailbox")
+        .concurrent(2)
         .methods<&troupe::train::RankMailbox::post, &troupe::train::RankMailbox::direct,
                  &troupe::train::RankMailbox::take>();

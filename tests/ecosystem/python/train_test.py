@@ -13,7 +13,7 @@ import signal
 import sys
 import tempfile
 import time
-import unittest
+import unittest.mock
 from pathlib import Path
 
 import torch
@@ -75,6 +75,27 @@ class OneMachine(unittest.TestCase):
         self.assertEqual(Path(result.get_best_checkpoint("score", "max").path).name, "checkpoint_000001")
         self.assertEqual(self.fit(lambda: train.get_checkpoint().path).return_value, result.checkpoint.path)
 
+    def test_checkpoints_in_s3(self):
+        train, s3_server = self.train, importlib.import_module("support.s3_server")
+        store = s3_server.Store()
+        self.addCleanup(store.close)
+        variables = {name: value for name, value in s3_server.isolated_environment(self.directory).items() if name.startswith("AWS_")} | store.variables()
+        self.enterContext(unittest.mock.patch.dict(os.environ, variables))
+
+        def loop():
+            rank, checkpoint = train.get_context().get_world_rank(), train.get_checkpoint()
+            earlier = Path(checkpoint.to_directory(), "parts", str(rank)).read_text() if checkpoint else ""
+            (directory := Path(tempfile.mkdtemp(), "parts")).mkdir()
+            (directory / str(rank)).write_text(earlier + str(rank))
+            train.report({}, train.Checkpoint(directory.parent))
+            assert checkpoint, "the first attempt fails"
+
+        run = train.RunConfig("one", "s3://runs/trainings", failure_config=train.FailureConfig(1), checkpoint_config=train.CheckpointConfig(1), worker_runtime_env={"env_vars": variables})
+        result = train.TorchTrainer(loop, scaling_config=train.ScalingConfig(2), run_config=run).fit()
+        with result.checkpoint.as_directory() as directory:
+            self.assertEqual({path.name: path.read_text() for path in Path(directory, "parts").iterdir()}, {"0": "00", "1": "11"})
+        self.assertEqual(len(result.best_checkpoints), 1)
+
     def test_a_straggler_is_named(self):
         done = self.directory / "done"
 
@@ -93,7 +114,7 @@ class OneMachine(unittest.TestCase):
 
 class Faults(TwoHostsCase):
     node_defaults = {"--cpus": "2"}
-    timeout = 300
+    timeout = 150
 
     def setUp(self):
         super().setUp()

@@ -53,6 +53,7 @@ RULES = {
     "actors/sweep/report/charts/": "sweep dashboard",
     "actors/torch/": "torch",
     "actors/train/": "train finetune health torch",
+    "actors/train/loops/": "train python",
     "actors/troupe/": "actors compatibility",
     "actors/workflow/": "workflow",
     "tools/backends/": "serve",

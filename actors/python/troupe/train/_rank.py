@@ -15,8 +15,8 @@ from collections.abc import Callable
 import cloudpickle
 import torch.distributed
 
-from .. import _native
-from ..exceptions import _pack
+from .. import _native, _worker
+from ..exceptions import TroupeError, _pack
 from ._session import TrainContext, Work, running
 from .torch import get_device
 
@@ -58,7 +58,10 @@ class _Heartbeat:
         while True:
             is_still = samples and samples[0][1] == samples[-1][1]
             stack = _own_frames(traceback.extract_stack(sys._current_frames()[threading.main_thread().ident or 0])) if is_still else ""
-            directive = self._link.beat(running[0].next_report if running else 0, samples, stack)
+            try:
+                directive = self._link.beat(running[0].next_report if running else 0, samples, stack)
+            except TroupeError:
+                os._exit(1)  # The attempt is over.
             self._offset_ms = directive.clock_ms - time.monotonic() * 1000
             for context in running:
                 context.wants_checkpoint = directive.wants_checkpoint
@@ -73,7 +76,7 @@ def _printable(text: str) -> str:
 
 
 def _own_frames(frames: traceback.StackSummary) -> str:
-    return _printable("".join(traceback.format_list([frame for frame in frames if frame.filename != __file__])))
+    return _printable("".join(traceback.format_list([frame for frame in frames if os.path.isfile(frame.filename) and frame.filename not in (__file__, _worker.__file__)])))
 
 
 def _join_group(context: TrainContext) -> None:

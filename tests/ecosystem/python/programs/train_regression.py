@@ -1,7 +1,7 @@
 """Usage: train_regression.py NAME ddp|fsdp2 MIN_RANKS MAX_RANKS [STORAGE]
 
 Trains a small network with dropout, with a checkpoint every third step. Each rank writes its process to NAME.rank.N, and the result is NAME.json.
-Before the step or the checkpoint that the file NAME.pause names, rank 0 creates NAME.paused and waits until the first is gone."""
+Before the step or the checkpoint that the file NAME.pause names, rank 0 creates NAME.paused and waits until the first changes."""
 
 import json
 import os
@@ -29,7 +29,7 @@ def pause_at(place, step):
     pause = Path(f"{PREFIX}.pause")
     if train.get_context().get_world_rank() == 0 and pause.exists() and pause.read_text() == f"{place} {step}":
         Path(f"{PREFIX}.paused").touch()
-        while pause.exists():
+        while pause.read_text() == f"{place} {step}":
             time.sleep(0.01)
 
 
