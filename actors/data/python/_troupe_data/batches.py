@@ -90,7 +90,7 @@ def columns_of_batch(batch: Any, callee: str) -> tuple[dict[str, Any], int]:
     """Returns the columns of what a function has returned, and their length."""
     if isinstance(batch, Mapping) or hasattr(batch, "iloc") and hasattr(batch, "columns"):
         levels = [] if isinstance(batch, Mapping) else [name for name in batch.index.names if name is not None and name not in batch.columns]
-        columns = {str(name): values for name, values in (batch.reset_index(levels) if levels else batch).items()}  # type: ignore[union-attr]
+        columns = {str(name): values for name, values in (batch.reset_index(levels) if levels else batch).items()}
     elif hasattr(batch, "column_names") and hasattr(batch, "schema"):
         columns = dict(zip(batch.column_names, batch.columns, strict=True))
     else:
