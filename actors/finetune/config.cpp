@@ -66,6 +66,11 @@ const char* name_in(Enum value, std::initializer_list<const char*> names) {
   return names.begin()[static_cast<std::size_t>(value)];
 }
 
+// It rounds up, as transformers does.
+std::uint64_t share_of_steps(double share, std::uint64_t steps) {
+  return static_cast<std::uint64_t>(std::ceil(share * static_cast<double>(steps)));
+}
+
 Json describe_data(const DataConfig& data) {
   if (!data.prepared.empty()) return {{"prepared", data.prepared}};
   Json out = {{"files", data.files},
@@ -89,7 +94,8 @@ std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions
   check_data(config.data, finder);
   finder.check(!config.output.empty(), "output", "is required, as in \"output: runs/assistant\"");
   finder.check(config.output.find("://") == std::string::npos, "output",
-               fmt::format("must be a directory, got \"{}\"", config.output));
+               fmt::format("must be a directory, got \"{}\"; checkpoint_dir keeps the checkpoints in S3",
+                           config.output));
   finder.check(config.steps > 0 || config.epochs > 0, "steps", "or epochs is required");
   finder.check(config.steps == 0 || config.epochs == 0, "epochs", "cannot be combined with steps");
   if (config.lora) {
@@ -128,6 +134,7 @@ std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions
 
 void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
   std::vector<std::string> known = lora_targets(decoder);
+  if (lora.targets == std::vector<std::string>{"all-linear"}) lora.targets.clear();
   for (const std::string& target : lora.targets) {
     if (std::ranges::count(known, target) == 0)
       throw_invalid(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
@@ -170,12 +177,24 @@ double peak_learning_rate(const Config& config) {
   return config.optimizer.lr.value_or(config.lora ? 2e-4 : 2e-5);
 }
 
-double learning_rate_at(const Config& config, std::uint64_t step, std::uint64_t steps) {
+std::uint64_t count_steps(const Config& config, const FurtherSettings& further, std::uint64_t rows) {
+  if (config.steps > 0) return config.steps;
+  if (further.drops_last && rows < config.batch_size)
+    throw_invalid("batch_size must be at most the {} rows with drop_last, got {}", rows, config.batch_size);
+  std::uint64_t per_epoch = (rows + (further.drops_last ? 0 : config.batch_size - 1)) / config.batch_size;
+  return further.fractional_epochs > 0 ? share_of_steps(further.fractional_epochs, per_epoch)
+                                       : config.epochs * per_epoch;
+}
+
+const char* name_of(Precision precision) { return name_in(precision, {"f32", "bf16", "fp16"}); }
+
+double learning_rate_at(const Config& config, const FurtherSettings& further, std::uint64_t step,
+                        std::uint64_t steps) {
   double peak = peak_learning_rate(config);
-  std::uint64_t warmup = config.optimizer.warmup_steps;
+  std::uint64_t warmup = config.optimizer.warmup_steps + share_of_steps(further.warmup_ratio, steps);
   if (step < warmup) return peak * static_cast<double>(step) / static_cast<double>(warmup);
   double done = step >= steps ? 1 : static_cast<double>(step - warmup) / static_cast<double>(steps - warmup);
-  return train::decayed_rate(config.optimizer.schedule, peak, 0, done);
+  return train::decayed_rate(config.optimizer.schedule, peak, further.min_lr, done);
 }
 
 Json describe_config(const Config& config) {
@@ -201,7 +220,7 @@ Json describe_config(const Config& config) {
   out["gradient_accumulation"] = config.gradient_accumulation;
   out[config.steps > 0 ? "steps" : "epochs"] = config.steps + config.epochs;
   out["seed"] = config.seed;
-  out["precision"] = name_in(config.precision, {"f32", "bf16"});
+  out["precision"] = name_of(config.precision);
   out["activation_checkpointing"] = config.activation_checkpointing;
   out["parallel"] = describe_parallel(config.parallel);
   if (config.router_aux_loss_coef > 0) out["router_aux_loss_coef"] = config.router_aux_loss_coef;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "actors/finetune/further_settings.h"
 #include "actors/finetune/io/files.h"
 #include "troupe/finetune.h"
 
@@ -14,6 +15,15 @@ struct ConfigProblem {
   std::string message;
 };
 
+struct WholeFile {
+  Config config;
+  RunOptions options;
+  FurtherSettings further;
+};
+
+// Like read_training_file(), but it accepts all keys.
+WholeFile read_whole_file(const std::string& file, const std::vector<std::string>& overrides = {},
+                          bool has_gpus = false);
 // Like read_config(), but of `data`, only max_length counts, and `output` and the length are optional.
 Config read_config_for_planning(const std::string& file, const std::vector<std::string>& overrides,
                                 bool has_gpus);
@@ -29,8 +39,12 @@ DecoderPlan decoder_plan_of(const Config& config);
 std::uint32_t micro_batch_size(const Config& config);
 
 double peak_learning_rate(const Config& config);
+// Returns the steps of the whole training on this number of rows.
+std::uint64_t count_steps(const Config& config, const FurtherSettings& further, std::uint64_t rows);
 // Returns the learning rate after `step` of `steps` completed steps.
-double learning_rate_at(const Config& config, std::uint64_t step, std::uint64_t steps);
+double learning_rate_at(const Config& config, const FurtherSettings& further, std::uint64_t step,
+                        std::uint64_t steps);
+const char* name_of(Precision precision);
 
 // Returns the settings with their defaults, under the keys of the training file.
 Json describe_config(const Config& config);

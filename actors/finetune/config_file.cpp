@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <cmath>
 #include <cstdlib>
 #include <sstream>
 
@@ -101,8 +102,9 @@ void read_count(const Section& section, const char* key, Integer& to, std::int64
 }
 
 DataConfig read_data(const Section& section) {
-  section.expect({"files", "format", "field", "max_length", "packing", "loss", "chat_template",
-                  "validation_files", "validation_fraction", "max_dropped_fraction", "prepared"});
+  section.expect(with_further_keys(
+      "data", {"files", "format", "field", "max_length", "chat_template", "validation_files",
+               "validation_fraction", "max_dropped_fraction", "prepared"}));
   DataConfig data{paths_of(section, "files"), paths_of(section, "validation_files"),
                   section.text("prepared")};
   for (const auto& [key, value] : section.all().pairs) {
@@ -114,8 +116,9 @@ DataConfig read_data(const Section& section) {
   data.format = enum_of(section, "format", data.format, {"auto", "chat", "completion", "text"});
   data.field = section.text("field");
   read_count(section, "max_length", data.max_length, 2, 1 << 24);
-  data.packing = enum_of(section, "packing", data.packing, {"none", "best_fit", "concatenate"});
-  data.loss_on_all_tokens = section.choice("loss", {"assistant", "all"}) == "all";
+  const data::TokenizeOptions tokenize = data::read_tokenize_keys(section).options;
+  data.packing = tokenize.packing;
+  data.loss_on_all_tokens = tokenize.loss_on_all_tokens;
   data.validation_fraction = section.number("validation_fraction");
   data.max_dropped_fraction = section.number("max_dropped_fraction", data.max_dropped_fraction);
   data.chat_template = section.text("chat_template");
@@ -151,8 +154,8 @@ RunOptions read_options(const Section& top) {
 }
 
 OptimizerConfig read_optimizer(const Section& section) {
-  section.expect(
-      {"lr", "weight_decay", "warmup_steps", "schedule", "beta1", "beta2", "epsilon", "max_grad_norm"});
+  section.expect(with_further_keys("optimizer", {"lr", "weight_decay", "warmup_steps", "schedule", "beta1",
+                                                 "beta2", "epsilon", "max_grad_norm"}));
   OptimizerConfig optimizer{section.number("lr")};
   optimizer.weight_decay = section.number("weight_decay", optimizer.weight_decay);
   optimizer.beta1 = section.number("beta1", optimizer.beta1);
@@ -191,9 +194,10 @@ void read_layout(const Section& section, ParallelConfig& parallel) {
 }
 
 ParallelConfig read_parallel(const Section& section) {
-  section.expect({"ranks", "zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context",
-                  "attention", "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus",
-                  "gpus"});
+  section.expect(with_further_keys(
+      "parallel",
+      {"ranks", "zero", "tensor", "pipeline", "stages_per_rank", "layers_per_stage", "context", "attention",
+       "tokens_per_rank", "expert", "auto", "ranks_per_node", "cluster", "cpus", "gpus"}));
   ParallelConfig parallel{.cpus = section.number("cpus"), .gpus = section.number("gpus")};
   parallel.is_automatic = section.boolean("auto", false);
   if (section.has("cluster")) parallel.cluster_file = path_of(section, "cluster");
@@ -273,35 +277,42 @@ Precision default_precision(const Config& config, bool has_gpus) {
   }
 }
 
+std::uint64_t read_epochs(const Section& top) {
+  double epochs = top.number("epochs", 0);
+  if (top.has("epochs") && !(epochs > 0 && epochs <= 1e6))
+    top.fail(fmt::format("epochs must be > 0 and at most 1000000, got {}", epochs), top.node("epochs"));
+  return static_cast<std::uint64_t>(std::ceil(epochs));
+}
+
 Config read_settings(const Section& top, bool has_gpus = false) {
-  top.expect({"model",
-              "revision",
-              "initialize",
-              "data",
-              "lora",
-              "optimizer",
-              "batch_size",
-              "gradient_accumulation",
-              "steps",
-              "epochs",
-              "seed",
-              "precision",
-              "activation_checkpointing",
-              "parallel",
-              "evaluate_every",
-              "checkpoint_every",
-              "keep_checkpoints",
-              "peak_tflops",
-              "output",
-              "router_aux_loss_coef",
-              "local_sgd",
-              "require_topology",
-              "prefer_topology",
-              "topology_wait",
-              "peer_checkpoint_every",
-              "add_tokens",
-              "result",
-              "samples"});
+  top.expect(with_further_keys("", {"model",
+                                    "revision",
+                                    "initialize",
+                                    "data",
+                                    "lora",
+                                    "optimizer",
+                                    "batch_size",
+                                    "gradient_accumulation",
+                                    "steps",
+                                    "epochs",
+                                    "seed",
+                                    "precision",
+                                    "activation_checkpointing",
+                                    "parallel",
+                                    "evaluate_every",
+                                    "checkpoint_every",
+                                    "keep_checkpoints",
+                                    "peak_tflops",
+                                    "output",
+                                    "router_aux_loss_coef",
+                                    "local_sgd",
+                                    "require_topology",
+                                    "prefer_topology",
+                                    "topology_wait",
+                                    "peer_checkpoint_every",
+                                    "add_tokens",
+                                    "result",
+                                    "samples"}));
   Config config;
   read_locations(top, config);
   config.starts_from_random_weights = top.choice("initialize", {"pretrained", "random"}) == "random";
@@ -313,10 +324,10 @@ Config read_settings(const Section& top, bool has_gpus = false) {
   config.gradient_accumulation = default_micro_batches(config);
   read_count(top, "gradient_accumulation", config.gradient_accumulation, 1);
   read_count(top, "steps", config.steps, 1);
-  read_count(top, "epochs", config.epochs, 1, 1'000'000);
+  config.epochs = read_epochs(top);
   read_count(top, "seed", config.seed, 0, INT64_MAX);
   read_count(top, "evaluate_every", config.evaluate_every, 1);
-  read_count(top, "checkpoint_every", config.checkpoint_every, 1);
+  if (!has_checkpoint_duration(top)) read_count(top, "checkpoint_every", config.checkpoint_every, 1);
   read_count(top, "peer_checkpoint_every", config.peer_checkpoint_every, 1);
   config.topology = {top.text("require_topology"), top.text("prefer_topology")};
   if (top.has("require_topology") && config.topology.required.empty())
@@ -325,7 +336,7 @@ Config read_settings(const Section& top, bool has_gpus = false) {
   if (top.has("topology_wait"))
     config.topology.wait_ms = static_cast<std::int64_t>(1000 * top.seconds("topology_wait"));
   read_count(top, "keep_checkpoints", config.keep_checkpoints, 1);
-  config.precision = enum_of(top, "precision", default_precision(config, has_gpus), {"f32", "bf16"});
+  config.precision = enum_of(top, "precision", default_precision(config, has_gpus), {"f32", "bf16", "fp16"});
   config.activation_checkpointing = top.boolean("activation_checkpointing", false);
   config.peak_tflops = top.number("peak_tflops", 0);
   config.router_aux_loss_coef = top.number("router_aux_loss_coef", 0);
@@ -351,6 +362,35 @@ YamlNode read_tree(const std::string& file, const std::vector<std::string>& over
     expand_automatic_layout(tree);
   }
   return tree;
+}
+
+// Returns null unless the node is a mapping with the key.
+YamlNode* member_of(YamlNode* node, const char* key) {
+  return node == nullptr || node->find(key) == nullptr ? nullptr : &node->at(key);
+}
+
+// Makes the paths absolute that read_further_settings() takes as they are.
+void resolve_further_paths(YamlNode& tree, const std::string& file) {
+  Section top(tree, file, "the training file");
+  auto resolve = [&](YamlNode* node) {
+    if (node != nullptr && node->kind == YamlNode::Kind::scalar && !node->text.empty())
+      node->text = resolve_path(top, *node);
+  };
+  YamlNode* checkpoints = member_of(&tree, "checkpoint_dir");
+  // Trials cannot share checkpoints.
+  if (checkpoints != nullptr && checkpoints->line != kOverrideLine &&
+      std::getenv("TROUPE_TRIAL_DIR") != nullptr)
+    *checkpoints = {};
+  resolve(checkpoints);
+  resolve(member_of(member_of(member_of(&tree, "data"), "read"), "bad_records_path"));
+  YamlNode* steps = member_of(member_of(&tree, "data"), "steps");
+  if (steps == nullptr) return;
+  for (YamlNode& step : steps->items) {
+    for (auto& [verb, value] : step.pairs) {
+      YamlNode* function = value.find("python") == nullptr ? &value : &value.at("python");
+      if (function->text.find(".py:") != std::string::npos) resolve(function);
+    }
+  }
 }
 
 Config read_without_inputs(YamlNode tree, const std::string& file, bool has_gpus = false) {
@@ -385,11 +425,24 @@ Config read_config_for_cluster(const std::string& file, const std::vector<std::s
 
 TrainingFile read_training_file(const std::string& file, const std::vector<std::string>& overrides,
                                 bool has_gpus) {
+  auto [config, options, further] = read_whole_file(file, overrides, has_gpus);
+  if (!further.written.empty())
+    throw_invalid("{}: a TrainingFile cannot hold the settings {}; use run_file()", file,
+                  further.written.dump());
+  return {config, options};
+}
+
+WholeFile read_whole_file(const std::string& file, const std::vector<std::string>& overrides, bool has_gpus) {
   YamlNode tree = read_tree(file, overrides);
+  resolve_further_paths(tree, file);
   Section top(tree, file, "the training file");
   Config config = read_settings(top, has_gpus);
   if (auto problem = find_problem(config)) top.fail(problem->message, node_of_key(tree, problem->key));
-  return {config, read_options(top)};
+  FurtherSettings further = read_further_settings(top, config);
+  // A sweep would read the event file in addition to the reports, and it writes event files of its own.
+  if (std::getenv("TROUPE_TRIAL_DIR") != nullptr && !top.has("tensorboard"))
+    further.writes_tensorboard = false;
+  return {config, read_options(top), further};
 }
 
 Config read_config_for_planning(const std::string& file, const std::vector<std::string>& overrides,

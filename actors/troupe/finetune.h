@@ -19,7 +19,7 @@
 namespace troupe::finetune {
 
 enum class DataFormat : std::uint8_t { automatic, chat, completion, text };
-enum class Precision : std::uint8_t { f32, bf16 };
+enum class Precision : std::uint8_t { f32, bf16, fp16 };
 
 struct DataConfig {
   std::vector<std::string> files = {}, validation_files = {};
@@ -115,7 +115,7 @@ struct TrainingFile {
   RunOptions options;
 };
 
-// Like read_config_for_cluster().
+// Like read_config_for_cluster(). It refuses the keys that neither struct has, which run_file() accepts.
 TrainingFile read_training_file(const std::string& file, const std::vector<std::string>& overrides = {},
                                 bool has_gpus = false);
 
@@ -163,6 +163,8 @@ struct Backend {
 };
 
 Result run(const Config& config, const Backend& backend, const RunOptions& options = {});
+Result run_file(const std::string& file, const std::vector<std::string>& overrides, bool overwrite,
+                const Backend& backend);
 
 }  // namespace detail
 }  // namespace troupe::finetune

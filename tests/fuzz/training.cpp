@@ -6,6 +6,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "actors/finetune/config.h"
 #include "actors/finetune/model/adapter.h"
 #include "actors/finetune/planner/hardware.h"
 #include "actors/sweep/config/config.h"
@@ -29,7 +30,7 @@ void read_sweep(const std::string& file, const std::string& content) {
 }
 
 void read_training(const std::string& file, const std::string&) {
-  finetune::Config config = finetune::read_training_file(file).config;
+  finetune::Config config = finetune::read_whole_file(file).config;
   require(config.batch_size >= 1 && config.gradient_accumulation >= 1, "a batch is not empty");
 }
 

@@ -55,12 +55,18 @@ Adapter read_adapter(const std::string& directory) {
   ConfigKeys keys{object, file};
   check_variant(keys);
   Adapter adapter{{keys.size("r"), keys.positive("lora_alpha"), keys.number("lora_dropout", 0)}};
+  if (const Json base = object.value("base_model_name_or_path", Json()); base.is_string())
+    base.get_to(adapter.base_model);
   LoraConfig& lora = adapter.lora;
   if (keys.flag("use_rslora")) lora.alpha = lora.alpha_or_default() * std::sqrt(lora.rank);
 
   std::string path = std::filesystem::absolute(directory) / kAdapterWeights;
   for (const auto& [stored, tensor] : train::map_all(train::SafetensorsReader(path), path)) {
     std::string name = stored.starts_with(kPrefix) ? stored.substr(kPrefix.size()) : stored;
+    if (is_for_images(name)) {
+      adapter.adapts_images = true;
+      continue;
+    }
     if (name.ends_with(kTokenRows)) {
       add_token_rows(keys, name.substr(0, name.size() - kTokenRows.size()), tensor, adapter);
       continue;
@@ -74,7 +80,7 @@ Adapter read_adapter(const std::string& directory) {
         std::ranges::count(lora.targets, target) == 0)
       lora.targets.push_back(target);
   }
-  if (lora.targets.empty()) throw_invalid("{} has no LoRA matrices", path);
+  if (lora.targets.empty()) throw_invalid("{} has no LoRA matrices for the language model", path);
   return adapter;
 }
 

@@ -19,6 +19,8 @@ struct Adapter {
   WeightMap weights = {};  // Under the names of the model's files, such as model.layers.0.mlp.up_proj.lora_A.
   // The trained row of each token, for each of the token_layers().
   std::map<std::string, std::map<std::int64_t, MappedTensor>> token_rows = {};
+  bool adapts_images = false;   // The weights of those layers are left out.
+  std::string base_model = {};  // Its name or path, if the adapter records it.
 };
 
 Adapter read_adapter(const std::string& directory);

@@ -11,6 +11,7 @@
 #include "actors/support/checked.h"
 #include "actors/support/directories/temporary.h"
 #include "actors/train/checkpoint/safetensors.h"
+#include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
 
 namespace troupe::finetune {
@@ -27,6 +28,18 @@ Architecture load_architecture(const fs::path& directory) {
   return Architecture::load(directory);
 }
 
+// A cache that lacks them must not stop a training without a network.
+void download_other_files(const std::string& name, const Json& revision) try {
+  Json ignored = kWeightFiles;
+  ignored.push_back("*/*");
+  data::PythonWorker::shared().call(
+      "download_model",
+      {{"name", name}, {"revision", revision}, {"patterns", nullptr}, {"ignored", ignored}});
+} catch (const Failure& failure) {
+  train::announce("warning: the export may lack files of the base model, such as its license: " +
+                  failure.error().message);
+}
+
 // The architecture is checked before the weights are downloaded.
 BaseModel from_hub(const Config& config) {
   auto download = [&](const std::string& revision, const Json& patterns) {
@@ -41,6 +54,7 @@ BaseModel from_hub(const Config& config) {
   if (!config.starts_from_random_weights) {
     download(base.version,
              Json::array({"model.safetensors", "model-*.safetensors", "model.safetensors.index.json"}));
+    download_other_files(config.model, base.version);
   }
   base.lineage = {{"source", "hub"}, {"name", config.model}, {"revision", base.version}};
   return base;
@@ -139,8 +153,9 @@ WeightMap map_weights(const std::string& directory, const Architecture& architec
   WeightMap weights = to_decoder_names(train::detail::map_safetensors(path), architecture);
   const std::string head = std::string(kOutputLayer) + ".weight";
   const std::string embedding = std::string(kEmbedding) + ".weight";
-  if (config.ties_embeddings && weights.contains(head) && weights.contains(embedding)) {
-    if (!train::MappedWeights(weights).are_equal(head, embedding, DType::f32))
+  if (config.ties_embeddings && weights.contains(head)) {
+    bool has_both = !weights.emplace(embedding, weights.at(head)).second;
+    if (has_both && !train::MappedWeights(weights).are_equal(head, embedding, DType::f32))
       throw_invalid("{}: tie_word_embeddings is true, but {} differs from {}; set it to false in config.json",
                     directory, head, embedding);
     weights.erase(head);

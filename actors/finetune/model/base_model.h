@@ -14,7 +14,25 @@
 
 namespace troupe::finetune {
 
-// The files that a trained model takes over from its base model.
+// Patterns of the files with weights or the state of a training, which a trained model does not take over.
+inline constexpr std::array kWeightFiles = {"*.safetensors",
+                                            "*.index.json",
+                                            "*.bin",
+                                            "*.pt",
+                                            "*.pth",
+                                            "*.ckpt",
+                                            "*.h5",
+                                            "*.msgpack",
+                                            "*.ot",
+                                            "*.gguf",
+                                            "*.onnx",
+                                            "*.onnx_data",
+                                            "*.tflite",
+                                            "*.nemo",
+                                            "*.npz",
+                                            "*.distcp",
+                                            "adapter_config.json"};
+// The files of the tokenizer and for generation, which an adapter takes over too.
 inline constexpr std::array kInheritedFiles = {
     "generation_config.json",  "tokenizer.json",    "tokenizer.model", "tokenizer_config.json",
     "special_tokens_map.json", "added_tokens.json", "vocab.json",      "merges.txt",

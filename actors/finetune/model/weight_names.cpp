@@ -32,9 +32,7 @@ std::string in_language_model(const std::string& name) {
   for (auto [prefix, replacement] :
        {std::pair<std::string, std::string>("language_model.", ""), {"model.language_model.", "model."}})
     if (name.starts_with(prefix)) return replacement + name.substr(prefix.size());
-  bool is_for_images = name.find("vision_tower.") != std::string::npos ||
-                       name.find("multi_modal_projector.") != std::string::npos;
-  return is_for_images || name.ends_with(".inv_freq") ? "" : name;
+  return is_for_images(name) || name.ends_with(".inv_freq") ? "" : name;
 }
 
 }  // namespace
@@ -43,6 +41,11 @@ std::string detail::stored_projection(const DecoderVariant& variant, const std::
   for (const FusedLayer& layer : fused_layers({}, variant))
     if (std::ranges::count(layer.parts, name) > 0) return layer.name;
   return name;
+}
+
+bool is_for_images(const std::string& name) {
+  return name.find("vision_tower.") != std::string::npos ||
+         name.find("multi_modal_projector.") != std::string::npos;
 }
 
 std::vector<std::string> token_layers(const DecoderConfig& config) {

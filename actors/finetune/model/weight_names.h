@@ -17,6 +17,8 @@ inline constexpr const char* kTrainedRows = ".trained_rows";
 // Returns the layers with a row for each token. The last one computes the logits.
 std::vector<std::string> token_layers(const DecoderConfig& config);
 
+bool is_for_images(const std::string& name);
+
 // Cuts fused layers and their adapters into their parts, and leaves out the layers for images.
 WeightMap to_decoder_names(const WeightMap& stored, const Architecture& architecture);
 // Joins those parts again.

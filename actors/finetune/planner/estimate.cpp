@@ -74,7 +74,7 @@ class RankModel {
         tensor_(layout_.tensor),
         context_(layout_.context_size(strategy.parallel.ranks)),
         micro_batches_(count_micro_batches(workload, strategy)),
-        width_(workload.precision == Precision::bf16 ? 2 : 4),
+        width_(workload.precision == Precision::f32 ? 4 : 2),
         gradient_width_(micro_batches_ > 1 ? 4 : width_),
         is_last_(rank + 1 == layout_.pipeline) {
     double replicas = layout_.data_size(strategy.parallel.ranks);
@@ -344,7 +344,7 @@ Estimate estimate(const Workload& workload, const Strategy& strategy, const Hard
 
 double model_state_bytes(double parameters, std::uint32_t ranks, std::uint32_t zero_stage,
                          Precision precision) {
-  double width = precision == Precision::bf16 ? 2 : 4;
+  double width = precision == Precision::f32 ? 4 : 2;
   double replicated = zero_stage == 0 ? 16 : width * (3 - zero_stage);
   return parameters * (replicated + (16 - replicated) / ranks);
 }
@@ -390,7 +390,7 @@ train::SequenceCostModel detail::estimate_sequence_costs(const ModelSpec& spec,
   // Reading the weights and accumulating their gradients take about as long as this many tokens.
   costs.constant_ms = (spec.uses_gpu ? 300 : 30) * costs.linear_ms;
   costs.tokens_per_rank = spec.tokens_per_rank;
-  double bytes = size.layers * share * (spec.precision == Precision::bf16 ? 2 : 4);
+  double bytes = size.layers * share * (spec.precision == Precision::f32 ? 4 : 2);
   for (auto [ranks, ms] : ms_per_byte) {
     double features = spec.plan.attention == ContextAttention::ring ? (passes + 1) * 2 * size.keys * ranks
                                                                     : passes * 2 * (size.queries + size.keys);

@@ -173,8 +173,11 @@ Datasets open_prepared(const std::string& name, const BaseModel& base, const Row
   return datasets;
 }
 
-data::TokenizeOptions tokenize_options(const DataConfig& config, const BaseModel& base) {
-  data::TokenizeOptions options{base.tokenizer, config.max_length, config.packing};
+data::TokenizeOptions tokenize_options(data::TokenizeOptions options, const DataConfig& config,
+                                       const BaseModel& base) {
+  options.tokenizer = base.tokenizer;
+  options.length = config.max_length;
+  options.packing = config.packing;
   if (config.format == DataFormat::chat) options.messages = config.field.empty() ? "messages" : config.field;
   if (config.format == DataFormat::text) options.text = config.field.empty() ? "text" : config.field;
   if (config.format == DataFormat::completion) {
@@ -186,8 +189,23 @@ data::TokenizeOptions tokenize_options(const DataConfig& config, const BaseModel
   return options;
 }
 
-data::ReadOptions read_options(const DataConfig& config) {
-  return data::ReadOptions().max_dropped_fraction(config.max_dropped_fraction);
+data::Records read_training_records(const DataConfig& config, const FurtherSettings& further,
+                                    data::ReadOptions options) {
+  return further.apply_steps(
+      data::read_records(config.files, options.config(further.dataset_config).split(further.split)));
+}
+
+// Setting the limit also tolerates the exceptions of functions, so its default is not set.
+data::ReadOptions read_options(const DataConfig& config, const FurtherSettings& further) {
+  data::ReadOptions options = further.read;
+  if (config.max_dropped_fraction != DataConfig().max_dropped_fraction)
+    options.max_dropped_fraction(config.max_dropped_fraction);
+  return options;
+}
+
+// For the passes besides the one that makes the training rows.
+data::ReadOptions tolerant_options(const FurtherSettings& further) {
+  return data::ReadOptions(further.read).bad_records_path("").max_dropped_fraction(1);
 }
 
 bool has_records(const data::Records& records, std::uint64_t min) {
@@ -197,9 +215,9 @@ bool has_records(const data::Records& records, std::uint64_t min) {
 }
 
 // The split goes by a hash of each record, so a smaller fraction is still a uniform sample.
-double default_fraction(const DataConfig& config) {
-  data::Records quiet = data::read_records(
-      config.files, data::ReadOptions().max_dropped_fraction(1).on_progress([](const data::Report&) {}));
+double default_fraction(const DataConfig& config, const FurtherSettings& further) {
+  data::Records quiet = read_training_records(
+      config, further, tolerant_options(further).on_progress([](const data::Report&) {}));
   double fraction = kDefaultValidationFraction;
   std::uint64_t count = 0;
   for (bool is_final = !has_records(quiet, kMinRecordsToHoldOut); !is_final;) {
@@ -222,25 +240,28 @@ double default_fraction(const DataConfig& config) {
   return 0;
 }
 
-HoldOut choose_hold_out(const DataConfig& config, const DataHistory& history) {
+HoldOut choose_hold_out(const DataConfig& config, const FurtherSettings& further,
+                        const DataHistory& history) {
   if (!config.validation_files.empty()) return {};
   if (config.validation_fraction) return {*config.validation_fraction};
-  return history.hold_out ? *history.hold_out : HoldOut{default_fraction(config)};
+  return history.hold_out ? *history.hold_out : HoldOut{default_fraction(config, further)};
 }
 
 }  // namespace
 
-Datasets prepare_datasets(const DataConfig& config, const BaseModel& base, const RunTokenizer& tokenizer,
-                          const DataHistory& history) {
+Datasets prepare_datasets(const DataConfig& config, const FurtherSettings& further, const BaseModel& base,
+                          const RunTokenizer& tokenizer, const DataHistory& history) {
   RowReader reader{base.decoder(), tokenizer};
   if (!config.prepared.empty()) return open_prepared(config.prepared, base, reader);
-  data::TokenizeOptions options = tokenize_options(config, base);
+  data::TokenizeSettings settings = further.tokenize;
+  data::TokenizeOptions& options = settings.options = tokenize_options(settings.options, config, base);
+  if (settings.date.empty()) settings.date = history.date;
   auto tokenize = [&](const data::Records& records, const Json& source) {
-    return describe_rows(records.tokenize(options).date(history.date).prepare(), source, reader);
+    return describe_rows(settings.apply(records).prepare(), source, reader);
   };
-  data::Records records = data::read_records(config.files, read_options(config));
+  data::Records records = read_training_records(config, further, read_options(config, further));
   Json source = describe_files(config.files);
-  HoldOut hold_out = choose_hold_out(config, history);
+  HoldOut hold_out = choose_hold_out(config, further, history);
   std::optional<data::RecordSplits> splits;
   if (hold_out.fraction > 0) {
     splits = records.split({hold_out.fraction});
@@ -253,16 +274,18 @@ Datasets prepare_datasets(const DataConfig& config, const BaseModel& base, const
     datasets.validation = tokenize(
         hold_out.is_truncated ? splits->validation.take(kMaxRecordsByDefault) : splits->validation, source);
   } else if (!config.validation_files.empty()) {
-    datasets.validation = tokenize(data::read_records(config.validation_files, read_options(config)),
-                                   describe_files(config.validation_files));
+    datasets.validation =
+        tokenize(further.apply_steps(data::read_records(config.validation_files,
+                                                        read_options(config, further).bad_records_path(""))),
+                 describe_files(config.validation_files));
   }
-  if (!config.loss_on_all_tokens || config.format == DataFormat::text) return datasets;
+  if (!config.loss_on_all_tokens || !options.text.empty()) return datasets;
   // Only the masks show where a turn ends.
   options.loss_on_all_tokens = false;
   options.packing = data::Packing::none;
   try {
-    data::Records first = data::read_records(config.files, data::ReadOptions().max_dropped_fraction(1))
-                              .take(kMaxRecordsByDefault);
+    data::Records first =
+        read_training_records(config, further, tolerant_options(further)).take(kMaxRecordsByDefault);
     datasets.train.stop_tokens = datasets.with_masks.emplace(tokenize(first, source)).stop_tokens;
   } catch (const InvalidArgument& error) {
     train::announce(fmt::format("warning: cannot find the token that ends a turn: {}", error.what()));

@@ -4,6 +4,7 @@
 
 #include "actors/finetune/model/adapter.h"
 #include "actors/finetune/model/families.h"
+#include "actors/finetune/run/inherited_files.h"
 #include "actors/finetune/run/row_matrix.h"
 #include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoint_reader.h"
@@ -55,27 +56,6 @@ class MergedWeights : public train::TensorSource {
 
 bool is_adapter_tensor(const std::string& name) {
   return name.ends_with(".lora_A") || name.ends_with(".lora_B") || name.ends_with(kTrainedRows);
-}
-
-void copy_tokenizer(const Config& config, const BaseModel& base, const fs::path& to) {
-  std::vector<fs::path> names(kInheritedFiles.begin(), kInheritedFiles.end());
-  if (fs::path more = "additional_chat_templates"; fs::is_directory(base.tokenizer / more)) {
-    fs::create_directory(to / more);
-    for (const auto& entry : fs::directory_iterator(base.tokenizer / more))
-      names.push_back(more / entry.path().filename());
-  }
-  for (const fs::path& name : names) {
-    if (!fs::exists(base.tokenizer / name)) continue;
-    fs::copy_file(base.tokenizer / name, to / name);
-    fs::permissions(to / name, fs::perms::owner_write, fs::perm_options::add);
-  }
-  if (config.data.chat_template.empty()) return;
-  write_text_file(to / "chat_template.jinja", config.data.chat_template);
-  fs::remove(to / "chat_template.json");
-  if (!fs::exists(to / "tokenizer_config.json")) return;
-  Json tokenizer = read_json_object(to / "tokenizer_config.json");
-  tokenizer["chat_template"] = config.data.chat_template;
-  write_json_file(to / "tokenizer_config.json", tokenizer);
 }
 
 // The stop tokens of the rows come first, because some programs read only one.
@@ -140,14 +120,16 @@ void write_whole_model(const ExportSource& source, const train::Manifest& manife
   train::MappedWeights parts(weights, &stored);
   MergedWeights merged(parts, lora ? lora->alpha_or_default() / static_cast<double>(lora->rank) : 0);
   train::MappedWeights whole(to_stored_names(train::map_all(merged, ""), source.architecture), &merged);
-  bool is_bf16 = source.config.precision == Precision::bf16;
+  constexpr std::array kTypes = {std::pair(DType::f32, "float32"), std::pair(DType::bf16, "bfloat16"),
+                                 std::pair(DType::f16, "float16")};
+  auto [type, type_name] = kTypes.at(static_cast<std::size_t>(source.config.precision));
   std::vector<train::ExportedTensor> tensors;
   for (const auto& [name, shape] : whole.shapes())
-    if (!is_adapter_tensor(name)) tensors.push_back({name, name, is_bf16 ? DType::bf16 : DType::f32});
+    if (!is_adapter_tensor(name)) tensors.push_back({name, name, type});
   train::write_safetensors(whole, tensors, manifest.step, to / "model.safetensors");
 
   Json settings = read_text_config(source.base.directory);
-  settings["dtype"] = is_bf16 ? "bfloat16" : "float32";
+  settings["dtype"] = type_name;
   settings["torch_dtype"] = settings["dtype"];  // transformers 4 reads this name.
   settings["vocab_size"] = source.architecture.config.vocab_size;
   if (settings["architectures"].is_null())
@@ -175,19 +157,25 @@ void write_adapter(const ExportSource& source, const train::Manifest& manifest, 
 
 }  // namespace
 
+std::string checkpoints_of(const fs::path& output) {
+  return read_json_object(output / "run.json").value("checkpoint_dir", (output / "checkpoints").string());
+}
+
 void export_checkpoint(const ExportSource& source, const train::Manifest& manifest, ExportKind kind,
                        const fs::path& directory, const Json& results) {
   if (kind == ExportKind::adapter && !source.config.lora)
     throw_invalid("the run in {} has no adapter, because it trains all weights; export it as a model",
                   source.config.output);
-  train::Checkpoints checkpoints(fs::path(source.config.output) / "checkpoints");
+  train::Checkpoints checkpoints(checkpoints_of(source.config.output));
   train::CheckpointReader stored(manifest, checkpoints.blobs(), false);
   fs::path partial = directory.parent_path() / ("." + directory.filename().string() + ".partial");
   fs::remove_all(partial);
   fs::path to = partial / "new";
   fs::create_directories(to);
   (kind == ExportKind::model ? write_whole_model : write_adapter)(source, manifest, stored, to);
-  copy_tokenizer(source.config, source.base, to);
+  if (kind == ExportKind::model && !source.config.starts_from_random_weights)
+    copy_unchanged_files(source, to);
+  copy_tokenizer(source, to);
   write_generation_config(source, to);
   Json lineage = source.lineage;
   lineage["results"] = results;

@@ -17,6 +17,9 @@ struct ExportSource {
   Json lineage;  // Without the results.
 };
 
+// Returns the directory or URL of the checkpoints of a run that has begun.
+std::string checkpoints_of(const std::filesystem::path& output);
+
 enum class ExportKind : std::uint8_t { model, adapter };
 
 // Writes or replaces a directory, which appears only when it is complete. A model has the adapters merged

@@ -11,7 +11,8 @@ struct NodeCapacity {
   double cpus = 0, free_cpus = 0, gpus = 0;
 };
 
-// Returns `wanted` with both `cpus` and `gpus` set.
-ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes);
+// Returns `wanted` with both `cpus` and `gpus` set. The ranks leave CPUs for up to `max_ranks` elastic ranks.
+ParallelConfig choose_rank_resources(ParallelConfig wanted, const std::vector<NodeCapacity>& nodes,
+                                     std::uint32_t max_ranks = 0);
 
 }  // namespace troupe::finetune

@@ -1,17 +1,21 @@
 #include "actors/finetune/run/reporter.h"
 
 #include <fmt/core.h>
+#include <unistd.h>
 
 #include <cmath>
 #include <cstdlib>
 #include <fstream>
 
 #include "actors/support/named_values.h"
+#include "actors/support/tensorboard/events.h"
+#include "core/base/clock.h"
 #include "troupe/errors.h"
 
 namespace troupe::finetune {
 namespace {
 
+constexpr const char* kEventsDirectory = "tensorboard";
 constexpr std::chrono::seconds kTimeBetweenLines{10};
 
 void report_to_sweep(const Json& values) {
@@ -34,13 +38,38 @@ Json describe_validation(std::optional<double> loss, std::optional<double> base_
   return values;
 }
 
-Reporter::Reporter(const Config& config, std::uint64_t steps)
+void remove_event_files(const std::filesystem::path& output) {
+  std::error_code missing;
+  for (const auto& entry : std::filesystem::directory_iterator(output / kEventsDirectory, missing))
+    if (entry.path().filename().string().find(".troupe.") != std::string::npos)
+      std::filesystem::remove(entry.path());
+}
+
+Reporter::Reporter(const Config& config, std::uint64_t steps, bool writes_tensorboard)
     : file_(config.output),
+      events_directory_(writes_tensorboard ? std::filesystem::path(config.output) / kEventsDirectory : ""),
       steps_(steps),
       ranks_(config.parallel.ranks),
       peak_flops_(config.peak_tflops * 1e12) {
   const char* metric = std::getenv("TROUPE_METRIC");
   reports_steps_to_sweep_ = metric != nullptr && !std::string_view(metric).starts_with("val_");
+}
+
+void Reporter::write_events(std::uint64_t step, const std::string& prefix, const Json& values) {
+  if (events_directory_.empty()) return;
+  if (!events_.is_open()) {
+    std::filesystem::create_directories(events_directory_);
+    events_.open(
+        events_directory_ / fmt::format("events.out.tfevents.{:.6f}.troupe.{}", unix_seconds(), ::getpid()),
+        std::ios::binary);
+    events_ << tensorboard::version_event();
+  }
+  for (const auto& [name, value] : values.items()) {
+    if (name != "step")
+      events_ << tensorboard::scalar_event(unix_seconds(), static_cast<std::int64_t>(step), prefix + name,
+                                           value.get<float>());
+  }
+  if (!events_.flush()) throw_failure(system_error(errno, "cannot write to " + events_directory_.string()));
 }
 
 void Reporter::add_step(const train::StepMetrics& step) {
@@ -63,6 +92,9 @@ void Reporter::add_step(const train::StepMetrics& step) {
   file_.truncate(step.step);
   file_.append(values);
   file_.flush();
+  if (auto loss = std::exchange(unwritten_base_loss_, std::nullopt))
+    write_events(0, "eval/", describe_validation(loss, std::nullopt));
+  write_events(step.step, "train/", values);
   if (reports_steps_to_sweep_) report_to_sweep(values);
 
   mean_seconds_ = mean_seconds_ == 0 ? step.seconds : 0.9 * mean_seconds_ + 0.1 * step.seconds;
@@ -78,7 +110,11 @@ void Reporter::add_step(const train::StepMetrics& step) {
 }
 
 void Reporter::add_evaluation(std::uint64_t step, double loss, std::optional<double> base_loss) {
-  if (step == 0) return status_.print("base model: " + describe_loss(loss));
+  if (step == 0) {
+    unwritten_base_loss_ = loss;
+    return status_.print("base model: " + describe_loss(loss));
+  }
+  write_events(step, "eval/", describe_validation(loss, std::nullopt));
   std::vector<Json> logged = file_.truncate(step);
   Json values = logged.empty() ? Json{{"step", step}} : logged.back();
   values.update(describe_validation(loss, base_loss));
@@ -102,9 +138,10 @@ void Reporter::repeat_evaluation(std::uint64_t step, double loss, std::optional<
   announce_evaluation(step, loss, base_loss, values);
 }
 
-void Reporter::add_straggler(const std::string& description) {
-  if (straggler_.empty() && !description.empty()) status_.print(description);
-  straggler_ = description;
+void Reporter::add_progress(const train::Progress& progress) {
+  if (!progress.ranks.empty()) ranks_ = static_cast<double>(progress.ranks.size());
+  if (straggler_.empty() && !progress.slow.empty()) status_.print(progress.slow);
+  straggler_ = progress.slow;
 }
 
 }  // namespace troupe::finetune

@@ -17,7 +17,7 @@ namespace fs = std::filesystem;
 
 train::Manifest choose_checkpoint(const fs::path& output, const RunOptions& options,
                                   std::uint64_t last_step) {
-  train::Checkpoints checkpoints(output / "checkpoints");
+  train::Checkpoints checkpoints(checkpoints_of(output));
   if (options.exports_best) {
     if (std::optional<train::Manifest> best = checkpoints.best()) return *best;
     throw_invalid("{} has no best checkpoint, because no validation loss was finite", output.string());

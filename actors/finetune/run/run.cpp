@@ -33,11 +33,12 @@ namespace fs = std::filesystem;
 
 using train::divide_up;
 
-ParallelConfig resources_on_cluster(const ParallelConfig& wanted, const detail::Backend& backend) {
+ParallelConfig resources_on_cluster(const ParallelConfig& wanted, std::uint32_t max_ranks,
+                                    const detail::Backend& backend) {
   std::vector<NodeCapacity> capacities;
   for (const NodeDescription& node : schedulable_nodes())
     capacities.push_back({node.total.amount("cpu"), node.free.amount("cpu"), node.total.amount("gpu")});
-  ParallelConfig chosen = choose_rank_resources(wanted, capacities);
+  ParallelConfig chosen = choose_rank_resources(wanted, capacities, max_ranks);
   if (chosen.gpus > 0 && !is_built_with_gpu_support())
     throw_invalid("the ranks would use GPUs, but {}, or set parallel.gpus to 0", why_no_device_driver());
   if (chosen.gpus > 0 && !backend.has_cuda)
@@ -55,13 +56,13 @@ std::optional<std::uint64_t> step_to_pause_at() {
   return step > 0 ? std::optional(step) : std::nullopt;
 }
 
-train::Trainer make_trainer(const ExportSource& source, const RunOptions& options, const WeightMap& weights,
-                            std::uint64_t steps) {
+train::Trainer make_trainer(const ExportSource& source, const RunOptions& options,
+                            const FurtherSettings& further, const WeightMap& weights, std::uint64_t steps) {
   const Config& config = source.config;
   const BaseModel& base = source.base;
   const OptimizerConfig& optimizer = config.optimizer;
-  train::Trainer trainer;
-  trainer.ranks(config.parallel.ranks)
+  train::Trainer trainer = further.trainer;
+  trainer.ranks(config.parallel.ranks, further.max_ranks)
       .cpus(config.parallel.cpus.value_or(1))
       .gpus(config.parallel.gpus.value_or(0));
   trainer.zero_stage(config.parallel.zero).activation_checkpointing(config.activation_checkpointing);
@@ -79,17 +80,20 @@ train::Trainer make_trainer(const ExportSource& source, const RunOptions& option
   trainer.batch_size(config.batch_size).gradient_accumulation(config.gradient_accumulation).seed(config.seed);
   trainer.adamw(peak_learning_rate(config), optimizer.weight_decay).betas(optimizer.beta1, optimizer.beta2);
   trainer.epsilon(optimizer.epsilon).clip_grad_norm(optimizer.max_grad_norm);
-  trainer.lr_schedule(
-      [config, steps](std::uint64_t step, std::uint64_t) { return learning_rate_at(config, step, steps); });
-  trainer.checkpoint_dir(fs::path(config.output) / "checkpoints").keep_checkpoints(config.keep_checkpoints);
-  trainer.return_parameters(false);
-  if (auto pause = step_to_pause_at()) {
-    trainer.steps(std::min(*pause, steps));
+  if (further.sgd_momentum)
+    trainer.sgd(peak_learning_rate(config), *further.sgd_momentum, optimizer.weight_decay);
+  trainer.lr_schedule([config, further, steps](std::uint64_t step, std::uint64_t) {
+    return learning_rate_at(config, further, step, steps);
+  });
+  trainer.keep_checkpoints(config.keep_checkpoints).return_parameters(false);
+  if (auto pause = step_to_pause_at(); pause || further.fractional_epochs > 0) {
+    trainer.steps(std::min(pause.value_or(steps), steps));
   } else {
-    trainer.steps(config.steps).epochs(config.epochs);
+    trainer.steps(config.steps).epochs(config.epochs).drop_last(further.drops_last);
   }
   if (config.checkpoint_every > 0) trainer.checkpoint_every(config.checkpoint_every);
   if (config.precision == Precision::bf16) trainer.mixed_precision(train::MixedPrecision::bf16);
+  if (config.precision == Precision::fp16) trainer.mixed_precision(train::MixedPrecision::fp16);
   if (!config.starts_from_random_weights) trainer.initial_weights(weights_path(base.directory));
   trainer.extensions() = {[weights](const std::string&) { return weights; },
                           "the weights do not match config.json",
@@ -104,11 +108,13 @@ train::Trainer make_trainer(const ExportSource& source, const RunOptions& option
 }
 
 // This is recorded before the training, during which the code may change.
-Json describe_stage(const Config& config, const RunOptions& options, const detail::Backend& backend) {
+Json describe_stage(const Config& config, const RunOptions& options, const FurtherSettings& further,
+                    const detail::Backend& backend) {
   Json request = {{"directory", fs::absolute(config.code_directory).string()}};
   Json environment = data::PythonWorker::shared().call("describe_environment", request).fields;
   Json stage = {{"settings", describe_config(config)}};
   stage["settings"].merge_patch(describe_options(options));
+  stage["settings"].merge_patch(further.written);
   stage["code"] = {{"program", own_executable()}, {"sha256", checked(hash_of_file("/proc/self/exe"))}};
   if (!environment["git"].is_null()) stage["code"]["git"] = environment["git"];
   stage["device"] = config.parallel.gpus > 0 ? "gpu" : "cpu";
@@ -165,7 +171,8 @@ detail::ModelSpec make_spec(const Config& config, const Architecture& architectu
           samples.plan()};
 }
 
-BaseModel open_base_model(Config config, const RunOptions& options, const RunDirectory& directory) {
+BaseModel open_base_model(Config config, const RunOptions& options, const std::string& eos,
+                          const RunDirectory& directory) {
   config.revision = directory.hub_revision(config);
   BaseModel base = locate_base_model(config);
   if (auto problem = find_layout_problem(base.decoder(), config.parallel.layout, decoder_plan_of(config));
@@ -181,7 +188,7 @@ BaseModel open_base_model(Config config, const RunOptions& options, const RunDir
     train::announce(
         "warning: the model's output_router_logits adds no load balancing loss here; set "
         "router_aux_loss_coef in the training file");
-  base.tokenizer = choose_tokenizer(config, options, base);
+  base.tokenizer = choose_tokenizer(config, options, base, eos);
   return base;
 }
 
@@ -212,42 +219,41 @@ void report_progress(train::Trainer& trainer, Reporter& reporter, RunDirectory& 
     directory.commit();
     reporter.add_step(step);
   });
-  trainer.on_progress([&](const train::Progress& progress) { reporter.add_straggler(progress.slow); });
+  trainer.on_progress([&](const train::Progress& progress) { reporter.add_progress(progress); });
   trainer.on_evaluation([&](std::uint64_t step, const train::Metrics& values) {
     if (step == 0) directory.set_base_val_loss(values.at(0).second);
     reporter.add_evaluation(step, values.at(0).second, directory.base_val_loss());
   });
 }
 
-}  // namespace
-
-Result detail::run(const Config& given, const Backend& backend, const RunOptions& options) {
-  Config config = given;
+Result run_stages(Config config, const RunOptions& options, const FurtherSettings& further,
+                  const detail::Backend& backend) {
   if (auto problem = find_problem(config, options)) throw_invalid(problem->message);
   config.output = fs::absolute(config.output).lexically_normal();
-  RunDirectory directory(config, options);
-  BaseModel base = open_base_model(config, options, directory);
+  RunDirectory directory(config, options, further.checkpoint_dir);
+  BaseModel base = open_base_model(config, options, further.tokenize.eos, directory);
   if (config.lora) resolve_targets(*config.lora, base.decoder());
-  if (!config.parallel.is_automatic) config.parallel = resources_on_cluster(config.parallel, backend);
+  if (!config.parallel.is_automatic)
+    config.parallel = resources_on_cluster(config.parallel, further.max_ranks, backend);
   RunTokenizer tokenizer(base.tokenizer);
-  Datasets datasets = prepare_datasets(config.data, base, tokenizer, directory.data_history());
+  Datasets datasets = prepare_datasets(config.data, further, base, tokenizer, directory.data_history());
   check_datasets(datasets, options);
   auto [architecture, weights] = choose_starting_point(config, options, base, tokenizer, datasets);
   config = plan_launch(config, architecture, datasets.train);
-  config.parallel = resources_on_cluster(config.parallel, backend);
+  config.parallel = resources_on_cluster(config.parallel, further.max_ranks, backend);
   std::uint64_t rows = datasets.train.rows.rows();
-  std::uint64_t steps = config.steps + config.epochs * divide_up(rows, config.batch_size);
+  std::uint64_t steps = count_steps(config, further, rows);
   std::uint64_t last_step = std::min(step_to_pause_at().value_or(steps), steps);
   Samples samples(datasets, architecture.config, last_step == steps ? options.samples : 0);
-  ModelSpec spec = make_spec(config, architecture, datasets, samples);
-  Json stage = describe_stage(config, options, backend);
+  detail::ModelSpec spec = make_spec(config, architecture, datasets, samples);
+  Json stage = describe_stage(config, options, further, backend);
   std::string first_row = describe_first_row(datasets.train, tokenizer);
   data::PythonWorker::shared().stop();
   ExportSource source{config, base, architecture, samples.plan().stop_tokens,
                       describe_origin(config, base, datasets)};
   directory.begin(source, options, datasets, stage, last_step);
 
-  Reporter reporter(config, steps);
+  Reporter reporter(config, steps, further.writes_tensorboard);
   if (std::optional<Json> earlier = directory.result_of_step(last_step, options)) {
     Result result = to_result(config, options, *earlier);
     warn_unless_export_stops(source);
@@ -260,7 +266,8 @@ Result detail::run(const Config& given, const Backend& backend, const RunOptions
   }
   reporter.print(first_row);
   announce_start(config, steps, rows, reporter);
-  train::Trainer trainer = make_trainer(source, options, weights, steps);
+  train::Trainer trainer = make_trainer(source, options, further, weights, steps);
+  trainer.checkpoint_dir(directory.checkpoints());
   report_progress(trainer, reporter, directory);
   if (datasets.validation)
     trainer.evaluate_every(config.evaluate_every > 0 ? config.evaluate_every : divide_up(steps, 4))
@@ -274,6 +281,21 @@ Result detail::run(const Config& given, const Backend& backend, const RunOptions
   Result result = to_result(config, options, results);
   reporter.print("finished: " + describe_results(result, results));
   return result;
+}
+
+}  // namespace
+
+Result detail::run(const Config& config, const Backend& backend, const RunOptions& options) {
+  return run_stages(config, options, {}, backend);
+}
+
+Result detail::run_file(const std::string& file, const std::vector<std::string>& overrides, bool overwrite,
+                        const Backend& backend) {
+  bool has_gpus = std::ranges::any_of(
+      schedulable_nodes(), [](const NodeDescription& node) { return node.total.amount("gpu") > 0; });
+  auto [config, options, further] = read_whole_file(file, overrides, has_gpus);
+  config.overwrite = overwrite;
+  return run_stages(config, options, further, backend);
 }
 
 }  // namespace troupe::finetune

@@ -8,10 +8,12 @@
 #include "actors/data/records/tokenize_setup.h"
 #include "actors/finetune/config.h"
 #include "actors/finetune/model/adapter.h"
+#include "actors/finetune/run/reporter.h"
 #include "actors/support/checked.h"
 #include "actors/train/checkpoint/checkpoints.h"
 #include "actors/train/report/announce.h"
 #include "core/blobs/hash.h"
+#include "troupe/text.h"
 
 namespace troupe::finetune {
 namespace {
@@ -21,6 +23,7 @@ namespace fs = std::filesystem;
 constexpr int kStateVersion = 1;
 constexpr std::array kProducts = {"result.json", "model", "adapter", "checkpoints", "metrics.jsonl"};
 constexpr const char* kNextState = "run.next.json";
+constexpr const char* kCopyOfState = "run/state";
 constexpr const char* kEarlierCheckpoints = "checkpoints.previous";
 constexpr const char* kHowToStartOver = "choose another output, or pass --overwrite to start over";
 constexpr const char* kRowsOfEarlierRelease =
@@ -72,8 +75,9 @@ void add_stages(const Json& history, Json& lineage) {
 
 }  // namespace
 
-RunDirectory::RunDirectory(const Config& config, const RunOptions& options)
+RunDirectory::RunDirectory(const Config& config, const RunOptions& options, std::string checkpoint_dir)
     : path_(config.output),
+      checkpoint_dir_(std::move(checkpoint_dir)),
       overwrites_(config.overwrite),
       data_history_{fmt::format("{:%Y-%m-%d}", fmt::localtime(std::time(nullptr)))} {
   for (const char* name : kProducts) {
@@ -93,14 +97,38 @@ RunDirectory::RunDirectory(const Config& config, const RunOptions& options)
     throw_failure(Error(ErrorKind::already_exists, "another program is training in " + path_.string()));
   }
   restore_earlier_run();
+  if (fs::weakly_canonical(checkpoint_dir_ + "/") == fs::weakly_canonical(path_ / "checkpoints/"))
+    checkpoint_dir_.clear();
+  if (!checkpoint_dir_.empty()) open_separate_checkpoints();
   if (overwrites_ || !fs::exists(path_ / "run.json")) return;
   state_ = read_state(path_);
-  if (fs::exists(path_ / "checkpoints")) {
-    train::Checkpoints checkpoints(path_ / "checkpoints");
-    for (const auto& entry : checkpoints.list()) first_step_ = entry.step;
+  if (state_.value("checkpoint_dir", "") != checkpoint_dir_)
+    throw_invalid("{} has a run whose checkpoint_dir differs: it was {}, and is now {}; {}", path_.string(),
+                  checkpoints_of(path_), checkpoints(), kHowToStartOver);
+  if (!checkpoint_dir_.empty() || fs::exists(checkpoints())) {
+    for (const auto& entry : train::Checkpoints(checkpoints()).list()) first_step_ = entry.step;
   }
   if (first_step_ > 0)
     data_history_ = {state_.value("start_date", data_history_.date), recorded_hold_out(state_)};
+}
+
+std::string RunDirectory::checkpoints() const {
+  return checkpoint_dir_.empty() ? (path_ / "checkpoints").string() : checkpoint_dir_;
+}
+
+void RunDirectory::open_separate_checkpoints() {
+  train::Checkpoints stored(checkpoint_dir_);
+  if (stored.list().empty()) return;
+  auto copies = stored.blobs().list("run");
+  if (overwrites_ || copies.empty())
+    throw_invalid(
+        "checkpoint_dir must be empty for a new run, but {} has checkpoints; remove them, or choose another "
+        "one",
+        checkpoint_dir_);
+  if (fs::exists(path_ / "run.json") && read_state(path_)["checkpoint_dir"] != checkpoint_dir_) return;
+  Json state = Json::parse(stored.blobs().read(copies.front().second));
+  state["checkpoint_dir"] = checkpoint_dir_;
+  write_json_file(path_ / "run.json", state);
 }
 
 RunDirectory::~RunDirectory() {
@@ -124,6 +152,7 @@ void RunDirectory::restore_earlier_run() const {
 void RunDirectory::commit() {
   if (is_committed_) return;
   for (const char* name : {"result.json", "model", "adapter"}) fs::remove_all(path_ / name);
+  remove_event_files(path_);
   fs::rename(path_ / kNextState, path_ / "run.json");
   is_committed_ = true;
   fs::remove_all(path_ / kEarlierCheckpoints);
@@ -131,6 +160,9 @@ void RunDirectory::commit() {
 
 void RunDirectory::save() const {
   write_json_file(path_ / (is_committed_ ? "run.json" : kNextState), state_);
+  if (checkpoint_dir_.empty()) return;
+  Blobs blobs(checkpoint_dir_);
+  blobs.bind(kCopyOfState, blobs.add(text::dump_json(state_)));
 }
 
 std::string RunDirectory::hub_revision(const Config& config) const {
@@ -173,7 +205,7 @@ void RunDirectory::adopt_corrected_rows(const Json& fixed, const Json& settings,
                                         before.at("validation data") == fixed.at("validation data")))
     return;
   bool has_same_size = false;
-  train::Checkpoints(path_ / "checkpoints").load_newest([&](const train::Manifest& newest) {
+  train::Checkpoints(checkpoints()).load_newest([&](const train::Manifest& newest) {
     has_same_size = std::ranges::count(newest.settings, std::pair<std::string, std::string>(
                                                             "dataset size", std::to_string(rows))) > 0;
   });
@@ -211,6 +243,7 @@ void RunDirectory::begin(ExportSource& source, const RunOptions& options, const 
     is_committed_ = !fs::exists(path_ / "run.json");
   }
   record_stage(stage, steps);
+  if (!checkpoint_dir_.empty()) state_["checkpoint_dir"] = checkpoint_dir_;
   state_["start_date"] = data_history_.date;
   state_["mask_version"] = data::kMaskVersion;
   state_["hold_out"] = {{"fraction", datasets.hold_out.fraction},

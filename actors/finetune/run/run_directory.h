@@ -4,6 +4,8 @@
 // checkpoints aside. After the first step, commit() removes the earlier run. Until then, the destructor or
 // the next run restores it.
 //
+// A separate checkpoint_dir has a copy of run.json, so that the run can resume without its output directory.
+//
 // Owner: the run, which holds a lock on the directory until the destructor. Thread: one at a time. Errors:
 // AlreadyExists if another run holds the lock, and InvalidArgument if the directory cannot be resumed.
 #pragma once
@@ -18,9 +20,10 @@ namespace troupe::finetune {
 
 class RunDirectory {
  public:
-  RunDirectory(const Config& config, const RunOptions& options);
+  RunDirectory(const Config& config, const RunOptions& options, std::string checkpoint_dir);
   ~RunDirectory();
 
+  std::string checkpoints() const;  // Their directory or URL.
   // These return what the run that is resumed has begun with.
   const DataHistory& data_history() const { return data_history_; }
   std::string hub_revision(const Config& config) const;  // Unless the settings name another one.
@@ -40,10 +43,12 @@ class RunDirectory {
   void check_resumable(const Json& fixed, const Json& settings, std::uint64_t steps) const;
   void adopt_corrected_rows(const Json& fixed, const Json& settings, std::uint64_t rows);
   void record_stage(const Json& stage, std::uint64_t steps);
+  void open_separate_checkpoints();
   void restore_earlier_run() const;
   void save() const;
 
   std::filesystem::path path_;
+  std::string checkpoint_dir_;  // It is empty if the checkpoints are in `path_`.
   bool overwrites_, is_committed_ = true;
   std::optional<RecordFile> lock_;
   Json state_ = Json::object();

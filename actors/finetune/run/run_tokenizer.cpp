@@ -32,7 +32,8 @@ std::vector<std::string> RunTokenizer::decode(const train::detail::TokenLists& l
   return call_python("decode_model", request_, {{"ids", lists}}).at("texts");
 }
 
-std::string choose_tokenizer(const Config& config, const RunOptions& options, const BaseModel& base) {
+std::string choose_tokenizer(const Config& config, const RunOptions& options, const BaseModel& base,
+                             const std::string& eos) {
   namespace fs = std::filesystem;
   bool is_from_adapter =
       !options.adapter.empty() && fs::exists(fs::path(options.adapter) / "tokenizer_config.json");
@@ -40,6 +41,8 @@ std::string choose_tokenizer(const Config& config, const RunOptions& options, co
   return call_python("save_tokenizer", {{"tokenizer", is_from_adapter ? fs::absolute(options.adapter).string()
                                                                       : base.directory},
                                         {"tokens", options.add_tokens},
+                                        {"chat_template", config.data.chat_template},
+                                        {"eos", eos},
                                         {"parent", (fs::path(config.output) / "base").string()}})
       .at("directory");
 }

@@ -75,6 +75,37 @@ void check_adapter(const LoraConfig& wanted, LoraConfig stored, const DecoderCon
                   describe(stored), describe(wanted));
 }
 
+// The lineages of Troupe's exports show a merge. Of other adapters, only the name of the base model is known.
+void check_adapter_origin(const std::string& directory, const Adapter& adapter, const BaseModel& base) {
+  namespace fs = std::filesystem;
+  fs::path file = fs::path(directory) / "lineage.json";
+  Json own = fs::exists(file) ? read_json_object(file) : Json::object();
+  auto weights_of = [](Json origin) {
+    return Json::array({origin["sha256"], origin["revision"], origin["id"]});
+  };
+  if (own["base_model"].is_object() && weights_of(own["base_model"]) == weights_of(base.lineage)) return;
+  const Json::json_pointer output("/run/output");
+  for (Json origin = base.lineage; origin.contains("lineage");
+       origin = Json(origin["lineage"]["base_model"])) {
+    Json& stage = origin["lineage"];
+    if (!stage.is_object()) break;
+    if (own.contains(output) && stage.contains(output) && stage[output] == own[output] &&
+        stage["base_model"] == own["base_model"])
+      throw_invalid(
+          "lora.adapter would be applied twice, because {} is already merged into {}; set model to {}, or "
+          "remove lora.adapter",
+          directory, base.name, adapter.base_model);
+  }
+  std::error_code missing;
+  if (adapter.base_model.empty() || adapter.base_model == base.name ||
+      fs::equivalent(adapter.base_model, base.directory, missing))
+    return;
+  train::announce(
+      fmt::format("warning: lora.adapter was trained for {}, but the model is {}; if it is merged into that "
+                  "model, it is applied twice",
+                  adapter.base_model, base.name));
+}
+
 void check_adapter_weights(const std::string& directory, const WeightMap& matrices, const LoraConfig& lora,
                            const StartingPoint& start) {
   for (const auto& [name, weight] : start.weights) {
@@ -144,6 +175,11 @@ StartingPoint choose_starting_point(const Config& config, const RunOptions& opti
   }
   if (options.adapter.empty()) return start;
   check_adapter(*config.lora, adapter.lora, decoder);
+  check_adapter_origin(options.adapter, adapter, base);
+  if (adapter.adapts_images)
+    train::announce(
+        "warning: lora.adapter also adapts the vision layers, but the new adapter has only the layers of the "
+        "language model");
   WeightMap matrices = to_decoder_names(adapter.weights, start.architecture);
   check_adapter_weights(options.adapter, matrices, *config.lora, start);
   weights.merge(matrices);

@@ -16,14 +16,26 @@
 #include "troupe/torch_decoder/language_model.h"
 
 namespace troupe::finetune {
+namespace detail {
+
+inline Backend linked_backend() {
+  auto train = [](const train::Trainer& trainer, const ModelSpec& spec) {
+    return trainer.run<LanguageModel>(spec);
+  };
+  return {TORCH_VERSION, at::Context::hasCUDART(), train};
+}
+
+}  // namespace detail
 
 // Resumes from the checkpoints in the output directory, and prints the progress on standard output.
 inline Result run(const Config& config, const RunOptions& options) {
-  auto train = [](const train::Trainer& trainer, const detail::ModelSpec& spec) {
-    return trainer.run<detail::LanguageModel>(spec);
-  };
-  return detail::run(config, {TORCH_VERSION, at::Context::hasCUDART(), train}, options);
+  return detail::run(config, detail::linked_backend(), options);
 }
 inline Result run(const Config& config) { return run(config, RunOptions()); }
+// The same for a training file with any of its keys. For the overrides, see read_config().
+inline Result run_file(const std::string& file, const std::vector<std::string>& overrides = {},
+                       bool overwrite = false) {
+  return detail::run_file(file, overrides, overwrite, detail::linked_backend());
+}
 
 }  // namespace troupe::finetune

@@ -181,7 +181,8 @@ class Checkpoints(FineTuningCase):
 
         self.train("--overwrite", "steps=3", "lora=")
         self.assertEqual((len(self.losses()), sorted(path.name for path in (self.work / "run").glob("[!.]*"))),
-                         (3, ["checkpoints", "metrics.jsonl", "model", "result.json", "run.json"]))
+                         (3, ["checkpoints", "metrics.jsonl", "model", "result.json", "run.json", "tensorboard"]))
+        self.assertEqual(len(list((self.work / "run/tensorboard").iterdir())), 1)
 
     def test_a_run_of_release_0_3_resumes(self):
         shutil.unpack_archive(TOP / "tests/compatibility/samples/0.3-lora.tar.gz", self.work)

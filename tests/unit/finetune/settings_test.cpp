@@ -130,6 +130,34 @@ TEST_F(FinetuneSettings, WhatAReleasedTypeCannotHoldIsRefused) {
             R"({"lora":{"train_tokens":["a","b"],"merge":false},"result":"best"})");
 }
 
+TEST_F(FinetuneSettings, FurtherKeysAreRecordedAndChecked) {
+  EXPECT_THAT(error_of([&] { read(kMinimal, {"data.loss=last_turn"}); }), HasSubstr("use run_file()"));
+  auto whole = [&](const std::vector<std::string>& overrides) {
+    return read_whole_file(directory + "/f.yaml", overrides);
+  };
+  WholeFile file = whole({"steps=", "epochs=1.5", "optimizer={lr: 1, warmup_ratio: 0.25, min_lr: 0.5}",
+                          "checkpoint_every=10m", "parallel.max_ranks=4", "data.overflow=drop"});
+  EXPECT_EQ(
+      file.further.written.dump(),
+      R"({"optimizer":{"warmup_ratio":0.25,"min_lr":0.5},"parallel":{"max_ranks":4},"data":{"overflow":"drop"},"epochs":1.5,"checkpoint_every":"10m"})");
+  EXPECT_EQ(count_steps(file.config, file.further, 33), 8U);
+  EXPECT_EQ(learning_rate_at(file.config, file.further, 1, 8), 0.5);
+  EXPECT_EQ(learning_rate_at(file.config, file.further, 5, 8), 0.75);
+  Json recorded = describe_config(file.config);
+  recorded.merge_patch(file.further.written);
+  EXPECT_EQ(read_recorded_settings(recorded, "run.json").epochs, 2U);
+  for (auto entry :
+       {std::pair("parallel.max_ranks=9", "at most batch_size / gradient_accumulation (8), got 9"),
+        {"parallel.hybrid_sharding=node", "requires zero"},
+        {"optimizer.momentum=0.5", "requires \"name: sgd\""},
+        {"optimizer.min_lr=1", "min_lr must be from 0 to 2e-05, got 1"},
+        {"optimizer={warmup_steps: 1, warmup_ratio: 0.1}", "cannot be combined with warmup_steps"},
+        {"drop_last=true", "requires epochs"},
+        {"checkpoint_dir=gs://a", "must be a path or s3://"}}) {
+    EXPECT_THAT(error_of([&] { whole({entry.first}); }), HasSubstr(entry.second));
+  }
+}
+
 TEST_F(FinetuneSettings, AnAbsentWindowIsNotANullWindow) {
   EXPECT_THAT(load({{"model_type", "mistral"}, {"num_key_value_heads", 1}}).windows, ElementsAre(4096, 4096));
   EXPECT_THAT(

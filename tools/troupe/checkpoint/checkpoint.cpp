@@ -36,14 +36,16 @@ std::string find_run(const std::string& directory) {
   std::filesystem::path path = std::filesystem::absolute(directory + "/").lexically_normal().parent_path();
   if (path.filename() == "checkpoints" && !std::filesystem::exists(path / "run.json"))
     path = path.parent_path();
-  return std::filesystem::exists(path / "run.json") && std::filesystem::exists(path / "checkpoints")
+  return std::filesystem::exists(path / "run.json") &&
+                 (std::filesystem::exists(path / "checkpoints") ||
+                  finetune::checkpoints_of(path) != path / "checkpoints")
              ? path.string()
              : "";
 }
 
 // Opening a blob store would create it.
 train::Checkpoints open_checkpoints(const std::string& given) {
-  std::string directory = find_run(given).empty() ? given : find_run(given) + "/checkpoints";
+  std::string directory = find_run(given).empty() ? given : finetune::checkpoints_of(find_run(given));
   if (!directory.starts_with("s3://") && !std::filesystem::exists(directory + "/format"))
     throw Failed(directory +
                  " is not a checkpoint directory; pass the path that was given to checkpoint_dir()");

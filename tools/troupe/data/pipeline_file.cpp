@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "actors/data/records/file_sections.h"
 #include "core/os/files.h"
 #include "troupe/text.h"
 
@@ -26,31 +27,18 @@ std::string chat_template_of(const Section& tokenize) {
   return text::to_utf8(*content);
 }
 
-data::TokenizeOptions tokenize_options_of(const Section& section) {
-  section.expect({"tokenizer", "length", "packing", "overflow", "text", "messages", "prompt", "completion",
-                  "chat_template", "template_arguments", "loss", "append_eos", "eos", "date", "keep"});
+data::TokenizeSettings read_tokenize(const Section& section) {
+  std::vector<const char*> keys = {"tokenizer", "length", "chat_template", "keep"};
+  keys.insert(keys.end(), data::kTokenizeKeys.begin(), data::kTokenizeKeys.end());
+  section.expect(keys);
   for (const char* key : {"tokenizer", "length"})
     if (!section.has(key)) section.fail(fmt::format("tokenize requires the key {}", key));
-  data::TokenizeOptions options{section.path("tokenizer"),
-                                static_cast<std::uint32_t>(section.integer("length", 0, 1, 1 << 24))};
-  options.packing = choice_of(section, "packing", {"none", "best_fit", "concatenate"},
-                              {data::Packing::none, data::Packing::best_fit, data::Packing::concatenate});
-  options.overflow =
-      choice_of(section, "overflow", {"truncate", "truncate_left", "drop"},
-                {data::Overflow::truncate, data::Overflow::truncate_left, data::Overflow::drop});
-  if (section.has("overflow") && options.packing == data::Packing::concatenate)
-    section.fail("overflow has no effect with the packing concatenate, which splits long records",
-                 section.node("overflow"));
-  options.text = section.text("text");
-  options.messages = section.text("messages");
-  options.prompt = section.text("prompt");
-  options.completion = section.text("completion");
-  options.chat_template = chat_template_of(section);
-  options.template_arguments = mapping_of(section, "template_arguments");
-  options.loss_on_all_tokens = section.choice("loss", {"assistant", "last_turn", "all"}) == "all";
-  if (section.has("append_eos")) options.append_eos = section.boolean("append_eos", false);
-  options.keep = section.texts("keep");
-  return options;
+  data::TokenizeSettings tokenize = data::read_tokenize_keys(section);
+  tokenize.options.tokenizer = section.path("tokenizer");
+  tokenize.options.length = static_cast<std::uint32_t>(section.integer("length", 0, 1, 1 << 24));
+  tokenize.options.chat_template = chat_template_of(section);
+  tokenize.options.keep = section.texts("keep");
+  return tokenize;
 }
 
 void read_output(const Section& section, PipelineFile& pipeline) {
@@ -82,14 +70,9 @@ PipelineFile parse_pipeline_file(const std::string& text, const std::string& fil
     top.fail("set either tokenize, for token rows, or output, for files of records");
   PipelineFile pipeline{top.text("name", fs::path(file).stem())};
   select_python(top.path("python"));
-  if (top.has("tokenize")) {
-    Section tokenize = top.section("tokenize", "tokenize");
+  if (top.has("tokenize"))
     pipeline.tokenize =
-        [options = tokenize_options_of(tokenize), eos = tokenize.text("eos"), date = tokenize.text("date"),
-         is_last_turn_only = tokenize.text("loss") == "last_turn"](const data::Records& records) {
-          return records.tokenize(options).eos(eos).date(date).last_turn_only(is_last_turn_only);
-        };
-  }
+        std::bind_front(&data::TokenizeSettings::apply, read_tokenize(top.section("tokenize", "tokenize")));
   if (top.has("output")) read_output(top.section("output", "output"), pipeline);
   pipeline.splits = read_splits(top);
   return pipeline;

@@ -1,7 +1,6 @@
 // Reads the YAML file of `troupe data prepare` (docs/reference/data-files.md). Thread: main.
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <optional>
 #include <string>
@@ -29,15 +28,5 @@ void select_python(const std::string& python);
 PipelineFile parse_pipeline_file(const std::string& text, const std::string& file);
 
 std::vector<data::NamedRecords> read_splits(const settings::Section& top);
-// Applies the list under the key `steps`. With `keeps_all`, it leaves out those that select or order records.
-data::Records apply_steps(data::Records records, const settings::Section& section, bool keeps_all = false);
-data::Record mapping_of(const settings::Section& section, const char* key);
-std::uint64_t seed_of(const settings::Section& section);
-
-template <class Value>
-Value choice_of(const settings::Section& section, const char* key, std::initializer_list<const char*> names,
-                std::initializer_list<Value> values) {
-  return values.begin()[std::ranges::find(names, section.choice(key, names)) - names.begin()];
-}
 
 }  // namespace troupe::tools

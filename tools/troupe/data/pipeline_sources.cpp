@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "actors/data/records/file_sections.h"
 #include "tools/troupe/data/pipeline_file.h"
 
 namespace troupe::tools {
@@ -27,7 +28,6 @@ struct Context {
 };
 
 data::ReadOptions read_options_of(const Section& source, const Context& context) {
-  using data::Format;
   const Target& target = context.target;
   data::ReadOptions options;
   options.split(target.input_split.empty() ? source.text("split") : target.input_split);
@@ -35,20 +35,7 @@ data::ReadOptions read_options_of(const Section& source, const Context& context)
   if (context.max_dropped_fraction) options.max_dropped_fraction(*context.max_dropped_fraction);
   if (!source.has("read")) return options;
   Section read = source.section("read", "read");
-  read.expect({"format", "unit", "field", "ignore", "encoding", "quoting", "column_names", "strict",
-               "skip_damaged_files", "bad_records_path"});
-  options.format(choice_of(read, "format",
-                           {"auto", "text", "jsonl", "csv", "parquet", "arrow", "webdataset", "wet", "media"},
-                           {Format::by_name, Format::text, Format::json_lines, Format::csv, Format::parquet,
-                            Format::arrow, Format::webdataset, Format::wet, Format::media}));
-  options.unit(choice_of(read, "unit", {"line", "paragraph", "document"},
-                         {data::Unit::line, data::Unit::paragraph, data::Unit::document}));
-  options.quoting(choice_of(read, "quoting", {"auto", "standard", "none"},
-                            {data::Quoting::automatic, data::Quoting::standard, data::Quoting::none}));
-  options.encoding(read.text("encoding")).column_names(read.texts("column_names"));
-  options.field(read.text("field")).ignore(read.texts("ignore"));
-  if (read.boolean("strict", false)) options.strict();
-  if (read.boolean("skip_damaged_files", false)) options.skip_damaged_files();
+  options = data::read_input_keys(read, options);
   fs::path bad_records = read.path("bad_records_path");
   if (!bad_records.empty() && target.is_one_of_several)
     bad_records.replace_extension(target.name + bad_records.extension().string());
@@ -59,8 +46,8 @@ data::ReadOptions read_options_of(const Section& source, const Context& context)
 data::Records records_of(const Section& source, const Context& context) {
   if (source.has("input") == source.has("mix")) source.fail("set either input or mix");
   if (source.has("input"))
-    return apply_steps(data::read_records(source.paths("input"), read_options_of(source, context)), source,
-                       context.target.is_reference);
+    return data::apply_steps(data::read_records(source.paths("input"), read_options_of(source, context)),
+                             source, context.target.is_reference);
   if (source.has("read") || source.has("split") || source.has("config"))
     source.fail("with mix, set read, config and split in each of its inputs");
   Section mix = source.section("mix", "mix");
@@ -74,7 +61,7 @@ data::Records records_of(const Section& source, const Context& context) {
     if (!(weight > 0)) input.fail(fmt::format("weight must be > 0, got {}", weight), input.node("weight"));
     inputs.push_back({records_of(input, context), weight});
   }
-  return apply_steps(data::Records::mix(inputs, mix.boolean("repeat", false)), source);
+  return data::apply_steps(data::Records::mix(inputs, mix.boolean("repeat", false)), source);
 }
 
 class SplitReader {
@@ -127,7 +114,7 @@ class SplitReader {
     Section validation = top_.section("validation", "validation");
     validation.expect({"fraction", "seed", "field"});
     data::RecordSplits sides = train->records.split(
-        {validation.number("fraction", 0.01), seed_of(validation), validation.text("field")});
+        {validation.number("fraction", 0.01), data::seed_of(validation), validation.text("field")});
     train->records = sides.train;
     splits.insert(train + 1, {"validation", sides.validation});
   }

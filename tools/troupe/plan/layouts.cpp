@@ -96,9 +96,8 @@ class LayoutReport {
     constexpr std::uint32_t kMaxGroupSize = 1024;
     fmt::print(
         "Estimates for {:.3g} B parameters in {}, {} rows of {} tokens per step, and {} x {:.3g} GB\n\n",
-        finetune::count_parameters(workload_.decoder) / 1e9,
-        config_.precision == finetune::Precision::bf16 ? "bf16" : "f32", workload_.batch_size,
-        workload_.row_tokens, ranks_, hardware_.gpu_memory / 1e9);
+        finetune::count_parameters(workload_.decoder) / 1e9, finetune::name_of(config_.precision),
+        workload_.batch_size, workload_.row_tokens, ranks_, hardware_.gpu_memory / 1e9);
     auto first_rejected =
         std::ranges::find_if(candidates_, [](const Candidate& one) { return !one.problem.empty(); });
     auto first_impossible =

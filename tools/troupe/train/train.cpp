@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <memory>
 
+#include "actors/finetune/config.h"
 #include "actors/finetune/run/rank_resources.h"
 #include "actors/jobs/queries.h"
 #include "core/os/process.h"
@@ -66,14 +67,19 @@ std::uint32_t ranks_per_reserved_node(const finetune::ParallelConfig& chosen,
   return static_cast<std::uint32_t>(std::min(ranks + 1e-6, 65536.0));
 }
 
-finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted,
+finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted, std::uint32_t max_ranks,
                                    const std::vector<finetune::NodeCapacity>& reserved) {
   double gpus = reserved.front().gpus * static_cast<double>(reserved.size());
   if (!wanted.gpus && gpus > 0 && gpus < 1 && wanted.ranks == 1) wanted.gpus = gpus;
-  finetune::ParallelConfig chosen = finetune::choose_rank_resources(wanted, reserved);
+  finetune::ParallelConfig chosen = finetune::choose_rank_resources(wanted, reserved, max_ranks);
   if (double needed = chosen.gpus.value_or(0) * chosen.ranks; needed > gpus)
     throw Failed(fmt::format("parallel needs {} GPUs for its {} ranks, but the job or trial has reserved {}",
                              needed, chosen.ranks, gpus));
+  if (double used = chosen.gpus.value_or(0) * std::max(chosen.ranks, max_ranks); used + 1 <= gpus)
+    fmt::print(stderr,
+               "warning: the ranks use {} of the {} reserved GPUs, and the others stay idle; check "
+               "parallel.ranks, parallel.gpus and batch_size\n",
+               used, gpus);
   if (!chosen.layout.divides_model()) return chosen;
   // Otherwise, the ranks would wait for other resources beside the reserved ones.
   std::size_t tensor = chosen.layout.tensor;
@@ -86,6 +92,16 @@ finetune::ParallelConfig fit_ranks(finetune::ParallelConfig wanted,
   return chosen;
 }
 
+// Returns one rank for each reserved GPU, as far as the batch has rows for them.
+std::uint32_t default_ranks(const finetune::Config& config,
+                            const std::vector<finetune::NodeCapacity>& reserved) {
+  auto devices = static_cast<std::uint32_t>(reserved.size()) *
+                 static_cast<std::uint32_t>(std::max(reserved[0].gpus, 1.0));
+  if (config.parallel.is_automatic) return devices;
+  if (reserved[0].gpus < 1 || config.parallel.gpus == 0) return 1;
+  return std::min(devices, config.batch_size / config.gradient_accumulation);
+}
+
 int start_training(const TrainOptions& options, std::vector<std::string> overrides) {
   for (const std::string& word : overrides) {
     if (word.find('=') != std::string::npos) continue;
@@ -93,17 +109,17 @@ int start_training(const TrainOptions& options, std::vector<std::string> overrid
                          ? "unknown option " + word
                          : fmt::format("KEY=VALUE: expected a setting such as steps=10, got \"{}\"", word));
   }
-  finetune::Config config = finetune::read_training_file(options.file, overrides).config;
+  finetune::WholeFile file = finetune::read_whole_file(options.file, overrides);
+  finetune::Config& config = file.config;
   std::string trainer = find_trainer();
   std::vector<std::string> arguments = {"run"};
   std::vector<finetune::NodeCapacity> reserved = reserved_capacity(options);
   if (!reserved.empty()) {
-    if (config.parallel.ranks == 0) {
-      config.parallel.ranks = static_cast<std::uint32_t>(
-          reserved.size() * static_cast<std::size_t>(std::max(reserved[0].gpus, 1.0)));
+    if (!file.further.sets_ranks) {
+      config.parallel.ranks = default_ranks(config, reserved);
       overrides.push_back(fmt::format("parallel.ranks={}", config.parallel.ranks));
     }
-    finetune::ParallelConfig chosen = fit_ranks(config.parallel, reserved);
+    finetune::ParallelConfig chosen = fit_ranks(config.parallel, file.further.max_ranks, reserved);
     if (chosen.is_automatic && chosen.ranks_per_node == 0)
       overrides.push_back(fmt::format("parallel.ranks_per_node={}",
                                       std::max(ranks_per_reserved_node(chosen, reserved.front()), 1U)));

@@ -149,10 +149,11 @@ class LanguageModel : public train::ParallelModel, public train::detail::Sampler
   static constexpr std::chrono::seconds kMaxSamplingTime{60};
 
   static at::ScalarType type_of(const ModelSpec& spec) {
+    if (spec.precision == Precision::fp16) return at::kHalf;
     return spec.precision == Precision::bf16 ? at::kBFloat16 : at::kFloat;
   }
 
-  // The trainer converts trainable weights to bf16 itself, and keeps their f32 values.
+  // The trainer converts trainable weights to 16 bits itself, and keeps their f32 values.
   static DecoderOptions options_of(const ModelSpec& spec) {
     return {spec.lora, spec.starts_from_random_weights, spec.lora ? type_of(spec) : at::kFloat,
             spec.uses_gpu ? at::Device(at::kCUDA, 0) : at::Device(at::kCPU)};

@@ -1,27 +1,27 @@
-// The steps of a pipeline file.
+// The steps of a pipeline file or a training file.
 #include <fmt/core.h>
 
 #include <functional>
 #include <limits>
 
 #include "actors/data/read/record_json.h"
+#include "actors/data/records/file_sections.h"
 #include "core/text/strings.h"
-#include "tools/troupe/data/pipeline_file.h"
 #include "troupe/errors.h"
 
-namespace troupe::tools {
+namespace troupe::data {
 namespace {
 
 using settings::Section;
 using NodeKind = settings::YamlNode::Kind;
 
 // Appends one step to a pipeline. Its errors, unlike those of a Section, do not name the file.
-using AddStep = std::function<data::Records(const data::Records&)>;
+using AddStep = std::function<Records(const Records&)>;
 
 constexpr std::int64_t kMaxCount = std::numeric_limits<std::int64_t>::max();
 
-data::Record json_of(const settings::YamlNode& node) {
-  return data::parse_json(settings::to_json(settings::to_value(node)));
+Record json_of(const settings::YamlNode& node) {
+  return parse_json(settings::to_json(settings::to_value(node)));
 }
 
 std::string required_text(const Section& section, const char* key) {
@@ -30,10 +30,10 @@ std::string required_text(const Section& section, const char* key) {
   return text;
 }
 
-std::vector<data::Record> values_of(const Section& section, const char* key) {
+std::vector<Record> values_of(const Section& section, const char* key) {
   if (section.all().find(key) == nullptr) return {};
   const settings::YamlNode& node = section.node(key);
-  std::vector<data::Record> values;
+  std::vector<Record> values;
   for (const settings::YamlNode& item : node.kind == NodeKind::list ? node.items : std::vector{node}) {
     values.push_back(json_of(item));
     // YAML reads the language code no as false.
@@ -43,7 +43,7 @@ std::vector<data::Record> values_of(const Section& section, const char* key) {
 }
 
 // A limit is a number, unless it starts like a date or a time.
-data::Record limit_of(const Section& filter, const char* key) {
+Record limit_of(const Section& filter, const char* key) {
   const settings::YamlNode& node = filter.node(key);
   const std::size_t digits = node.text.find_first_not_of("0123456789");
   if (digits != std::string::npos && (digits == 4 || digits == 2) &&
@@ -56,7 +56,7 @@ data::Record limit_of(const Section& filter, const char* key) {
 AddStep read_condition(const Section& filter) {
   filter.expect(
       {"field", "min", "max", "min_length", "max_length", "one_of", "none_of", "python", "arguments"});
-  data::FieldCondition condition{required_text(filter, "field")};
+  FieldCondition condition{required_text(filter, "field")};
   if (filter.has("min_length")) condition.min_length = filter.integer("min_length", 0, 0, kMaxCount);
   if (filter.has("max_length")) condition.max_length = filter.integer("max_length", 0, 0, kMaxCount);
   condition.one_of = values_of(filter, "one_of");
@@ -93,7 +93,7 @@ AddStep read_shuffle(const Section& step) {
 
 AddStep read_sort(const Section& step) {
   const settings::YamlNode& list = step.node("sort");
-  std::vector<data::SortKey> keys;
+  std::vector<SortKey> keys;
   for (const settings::YamlNode& node : list.kind == NodeKind::list ? list.items : std::vector{list}) {
     if (node.kind == NodeKind::scalar) {
       keys.push_back({node.text});
@@ -107,7 +107,7 @@ AddStep read_sort(const Section& step) {
 }
 
 // Accepts "FILE.py:NAME" or a mapping with the key python.
-data::PythonFunction function_of(const Section& step, const std::string& verb) {
+PythonFunction function_of(const Section& step, const std::string& verb) {
   if (step.node(verb).kind == NodeKind::scalar) return {settings::expand_home(step.node(verb).text)};
   Section function = step.section(verb, verb);
   if (verb == "map_batches")
@@ -117,8 +117,8 @@ data::PythonFunction function_of(const Section& step, const std::string& verb) {
   return {settings::expand_home(required_text(function, "python")), mapping_of(function, "arguments")};
 }
 
-data::BatchOptions batch_options_of(const Section& step) {
-  data::BatchOptions options;
+BatchOptions batch_options_of(const Section& step) {
+  BatchOptions options;
   if (step.node("map_batches").kind != NodeKind::map) return options;
   Section pool = step.section("map_batches", "map_batches");
   options.batch_size = pool.integer("batch_size", static_cast<std::int64_t>(options.batch_size), 1, 1 << 24);
@@ -147,12 +147,10 @@ AddStep read_pairs(const Section& section, bool is_cast) {
     pairs.emplace_back(field, is_cast ? section.choice(field, {"int", "float", "bool", "string"})
                                       : required_text(section, field));
   }
-  return [=](data::Records records) {
+  return [=](Records records) {
     for (const auto& [field, value] : pairs) {
-      auto numeric = value == "int" ? data::FieldType::integer : data::FieldType::number;
-      auto type = value == "bool"     ? data::FieldType::boolean
-                  : value == "string" ? data::FieldType::string
-                                      : numeric;
+      auto numeric = value == "int" ? FieldType::integer : FieldType::number;
+      auto type = value == "bool" ? FieldType::boolean : value == "string" ? FieldType::string : numeric;
       records = is_cast ? records.cast(field, type) : records.rename(field, value);
     }
     return records;
@@ -181,11 +179,11 @@ AddStep read_step(const Section& step) {
   if (verb == "filter" && step.node(verb).kind != NodeKind::scalar &&
       step.node(verb).find("python") == nullptr)
     return read_condition(step.section(verb, verb));
-  data::PythonFunction function = function_of(step, verb);
+  PythonFunction function = function_of(step, verb);
   if (verb == "map") return [=](auto& in) { return in.python_map(function); };
   if (verb == "flat_map") return [=](auto& in) { return in.python_flat_map(function); };
   if (verb == "filter") return [=](auto& in) { return in.python_filter(function); };
-  using enum data::BatchFormat;
+  using enum BatchFormat;
   const auto format =
       step.node(verb).kind != NodeKind::map
           ? lists
@@ -198,15 +196,15 @@ AddStep read_step(const Section& step) {
 
 }  // namespace
 
-data::Record mapping_of(const Section& section, const char* key) {
-  return section.has(key) ? json_of(section.section(key, key).all()) : data::Record::object();
+Record mapping_of(const Section& section, const char* key) {
+  return section.has(key) ? json_of(section.section(key, key).all()) : Record::object();
 }
 
 std::uint64_t seed_of(const Section& section) {
   return static_cast<std::uint64_t>(section.integer("seed", 0, 0, kMaxCount));
 }
 
-data::Records apply_steps(data::Records records, const Section& section, bool keeps_all) {
+Records apply_steps(Records records, const Section& section, bool keeps_all) {
   const settings::YamlNode& steps = section.node("steps");
   if (steps.kind != NodeKind::list && steps.kind != NodeKind::null)
     section.fail("steps must be a list; start each step with a hyphen", steps);
@@ -228,4 +226,4 @@ data::Records apply_steps(data::Records records, const Section& section, bool ke
   return records;
 }
 
-}  // namespace troupe::tools
+}  // namespace troupe::data

@@ -1,0 +1,42 @@
+// The settings of a training file for which the released structs have no member.
+//
+// Any thread. Errors: InvalidArgument, which names the line.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "actors/data/records/file_sections.h"
+#include "actors/finetune/io/files.h"
+#include "troupe/finetune.h"
+
+namespace troupe::finetune {
+
+struct FurtherSettings {
+  Json written = Json::object();  // Their keys and values, as in the file.
+  train::Trainer trainer = {};    // It has the options that the run only passes on.
+  data::TokenizeSettings tokenize = {};
+  data::ReadOptions read = {};
+  std::string dataset_config = {}, split = {};  // They select a part of data.files.
+  std::function<data::Records(data::Records)> apply_steps = std::identity();
+  std::string checkpoint_dir = {};
+  std::uint32_t max_ranks = 0;
+  double fractional_epochs = 0;  // Config::epochs is this number, rounded up.
+  double warmup_ratio = 0, min_lr = 0;
+  std::optional<double> sgd_momentum = {};  // Without it, the optimizer is AdamW.
+  bool drops_last = false, writes_tensorboard = true;
+  bool sets_ranks = false;  // Whether the file has parallel.ranks or parallel.max_ranks.
+};
+
+// Returns `keys` and the further keys of a section, such as "optimizer". The top level has the name "".
+std::vector<const char*> with_further_keys(std::string_view section, std::vector<const char*> keys);
+// `config` has the other settings of the file. The paths in `top` must be resolved.
+FurtherSettings read_further_settings(const settings::Section& top, const Config& config);
+// These say whether a key has a value that Config cannot hold.
+bool has_fractional_epochs(const settings::Section& top);
+bool has_checkpoint_duration(const settings::Section& top);
+
+}  // namespace troupe::finetune
