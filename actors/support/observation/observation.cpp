@@ -172,6 +172,8 @@ Scope::Scope(std::string project) : project_(std::move(project)), troupe_program
   std::error_code ignored;
   if (std::string home = environment_value("TROUPE_HOME"); !home.empty())
     troupe_home_ = fs::weakly_canonical(home, ignored);
+  if (std::string blobs = environment_value("TROUPE_BLOBS"); !blobs.empty())
+    troupe_blobs_ = fs::weakly_canonical(blobs, ignored);
 }
 
 bool Scope::contains(const std::string& path) {
@@ -186,10 +188,10 @@ bool Scope::contains_directory(const std::string& path) {
   std::string parent = path.substr(0, path.rfind('/'));
   std::string name = path.substr(parent.size() + 1);
   bool is_outside = !is_below(path, project_);
-  bool is_of_tool = path == troupe_home_ || (is_outside && path == troupe_programs_) ||
-                    text::is_one_of(name, {".git", ".cache", "node_modules"}) ||
-                    name.starts_with(".troupe") ||
-                    (name.starts_with('.') && (is_outside || parent == environment_value("HOME")));
+  bool is_of_tool =
+      path == troupe_home_ || path == troupe_blobs_ || (is_outside && path == troupe_programs_) ||
+      text::is_one_of(name, {".git", ".cache", "node_modules"}) || name.starts_with(".troupe") ||
+      (name.starts_with('.') && (is_outside || parent == environment_value("HOME")));
   auto has_entry = [&](const char* entry) { return ::access((path + entry).c_str(), F_OK) == 0; };
   return directories_[path] = !is_of_tool && contains_directory(parent) && !has_entry("/pyvenv.cfg") &&
                               !has_entry("/conda-meta");

@@ -67,7 +67,7 @@ class Scope {
  private:
   bool contains_directory(const std::string& path);
 
-  std::string project_, troupe_home_, troupe_programs_;
+  std::string project_, troupe_home_, troupe_blobs_, troupe_programs_;
   std::unordered_map<std::string, bool> directories_;
 };
 
