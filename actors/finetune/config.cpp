@@ -94,7 +94,7 @@ std::optional<ConfigProblem> find_problem(const Config& config, const RunOptions
   check_data(config.data, finder);
   finder.check(!config.output.empty(), "output", "is required, as in \"output: runs/assistant\"");
   finder.check(config.output.find("://") == std::string::npos, "output",
-               fmt::format("must be a directory, got \"{}\"; checkpoint_dir keeps the checkpoints in S3",
+               fmt::format("must be a directory or, in a training file, s3://BUCKET/PREFIX, got \"{}\"",
                            config.output));
   finder.check(config.steps > 0 || config.epochs > 0, "steps", "or epochs is required");
   finder.check(config.steps == 0 || config.epochs == 0, "epochs", "cannot be combined with steps");

@@ -11,6 +11,8 @@
 #include "actors/finetune/model/adapter.h"
 #include "actors/support/checked.h"
 #include "actors/support/settings/section.h"
+#include "core/blobs/hash.h"
+#include "core/config/home.h"
 
 namespace troupe::finetune {
 namespace {
@@ -393,6 +395,16 @@ void resolve_further_paths(YamlNode& tree, const std::string& file) {
   }
 }
 
+void move_output_to_bucket(const Section& top, Config& config, FurtherSettings& further) {
+  if (top.has("checkpoint_dir"))
+    top.fail("checkpoint_dir cannot be combined with an output in S3, which has the checkpoints",
+             top.node("checkpoint_dir"));
+  further.output_url = config.output.substr(0, config.output.find_last_not_of('/') + 1);
+  further.written["output"] = further.output_url;
+  further.checkpoint_dir = further.output_url + "/checkpoints";
+  config.output = fs::path(checked(home())) / "runs" / hash_of(further.output_url).substr(0, 16);
+}
+
 Config read_without_inputs(YamlNode tree, const std::string& file, bool has_gpus = false) {
   for (const char* key : {"files", "validation_files", "chat_template", "prepared"}) {
     if (tree.at("data").find(key) != nullptr) tree.at("data").at(key) = {};
@@ -437,8 +449,11 @@ WholeFile read_whole_file(const std::string& file, const std::vector<std::string
   resolve_further_paths(tree, file);
   Section top(tree, file, "the training file");
   Config config = read_settings(top, has_gpus);
-  if (auto problem = find_problem(config)) top.fail(problem->message, node_of_key(tree, problem->key));
+  Config local = config;
+  if (config.output.starts_with("s3://")) local.output = file;
+  if (auto problem = find_problem(local)) top.fail(problem->message, node_of_key(tree, problem->key));
   FurtherSettings further = read_further_settings(top, config);
+  if (config.output.starts_with("s3://")) move_output_to_bucket(top, config, further);
   // A sweep would read the event file in addition to the reports, and it writes event files of its own.
   if (std::getenv("TROUPE_TRIAL_DIR") != nullptr && !top.has("tensorboard"))
     further.writes_tensorboard = false;

@@ -23,6 +23,7 @@ struct FurtherSettings {
   std::string dataset_config = {}, split = {};  // They select a part of data.files.
   std::function<data::Records(data::Records)> apply_steps = std::identity();
   std::string checkpoint_dir = {};
+  std::string output_url = {};  // If the output is in S3, Config::output is a local working directory.
   std::uint32_t max_ranks = 0;
   double fractional_epochs = 0;  // Config::epochs is this number, rounded up.
   double warmup_ratio = 0, min_lr = 0;

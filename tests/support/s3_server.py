@@ -127,7 +127,7 @@ class Store:
                 if self.command != "HEAD":
                     self.wfile.write(body)
 
-            do_GET = do_PUT = do_DELETE = do_HEAD = handle_request
+            do_GET = do_PUT = do_POST = do_DELETE = do_HEAD = handle_request
 
         self.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
         threading.Thread(target=self.proxy.serve_forever, args=(0.02,), daemon=True).start()

@@ -139,7 +139,9 @@ void Reporter::repeat_evaluation(std::uint64_t step, double loss, std::optional<
 }
 
 void Reporter::add_progress(const train::Progress& progress) {
-  if (!progress.ranks.empty()) ranks_ = static_cast<double>(progress.ranks.size());
+  if (auto ranks = static_cast<double>(progress.ranks.size());
+      ranks > 0 && ranks != std::exchange(ranks_, ranks))
+    status_.print(fmt::format("the number of ranks is now {}", ranks));
   if (straggler_.empty() && !progress.slow.empty()) status_.print(progress.slow);
   straggler_ = progress.slow;
 }

@@ -11,6 +11,7 @@
 #include "actors/finetune/model/families.h"
 #include "actors/finetune/run/launch_plan.h"
 #include "actors/finetune/run/rank_resources.h"
+#include "actors/finetune/run/remote_output.h"
 #include "actors/finetune/run/reporter.h"
 #include "actors/finetune/run/results.h"
 #include "actors/finetune/run/run_directory.h"
@@ -226,11 +227,24 @@ void report_progress(train::Trainer& trainer, Reporter& reporter, RunDirectory& 
   });
 }
 
+std::optional<RemoteOutput> open_remote_output(const Config& config, const std::string& url, bool resumes) {
+  if (url.empty()) return std::nullopt;
+  RemoteOutput remote(url, config.output);
+  if (resumes) remote.restore_metrics();
+  if (!resumes && remote.has_model())
+    throw_invalid(
+        "{} has a trained model, but no checkpoint to resume from; remove the model, or choose another "
+        "output",
+        url);
+  return remote;
+}
+
 Result run_stages(Config config, const RunOptions& options, const FurtherSettings& further,
                   const detail::Backend& backend) {
   if (auto problem = find_problem(config, options)) throw_invalid(problem->message);
   config.output = fs::absolute(config.output).lexically_normal();
   RunDirectory directory(config, options, further.checkpoint_dir);
+  std::optional<RemoteOutput> remote = open_remote_output(config, further.output_url, directory.resumes());
   BaseModel base = open_base_model(config, options, further.tokenize.eos, directory);
   if (config.lora) resolve_targets(*config.lora, base.decoder());
   if (!config.parallel.is_automatic)
@@ -254,12 +268,18 @@ Result run_stages(Config config, const RunOptions& options, const FurtherSetting
   directory.begin(source, options, datasets, stage, last_step);
 
   Reporter reporter(config, steps, further.writes_tensorboard);
+  auto upload = [&] {
+    if (!remote) return;
+    reporter.print("uploading the results to " + further.output_url);
+    remote->upload();
+  };
   if (std::optional<Json> earlier = directory.result_of_step(last_step, options)) {
     Result result = to_result(config, options, *earlier);
     warn_unless_export_stops(source);
     if (result.val_loss)
       reporter.repeat_evaluation(earlier->value("best_step", result.step), *result.val_loss,
                                  result.base_val_loss);
+    upload();
     reporter.print(fmt::format("the run has already finished its {} steps; {}", result.step,
                                describe_results(result, *earlier)));
     return result;
@@ -279,6 +299,7 @@ Result run_stages(Config config, const RunOptions& options, const FurtherSetting
   Json results = write_results(source, options, trained, directory.base_val_loss());
   if (!generated.empty()) reporter.print(samples.describe(generated, tokenizer));
   Result result = to_result(config, options, results);
+  upload();
   reporter.print("finished: " + describe_results(result, results));
   return result;
 }

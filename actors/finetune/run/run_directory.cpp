@@ -121,10 +121,8 @@ void RunDirectory::open_separate_checkpoints() {
   if (stored.list().empty()) return;
   auto copies = stored.blobs().list("run");
   if (overwrites_ || copies.empty())
-    throw_invalid(
-        "checkpoint_dir must be empty for a new run, but {} has checkpoints; remove them, or choose another "
-        "one",
-        checkpoint_dir_);
+    throw_invalid("{} must be empty for a new run, but has checkpoints; remove them, or choose another place",
+                  checkpoint_dir_);
   if (fs::exists(path_ / "run.json") && read_state(path_)["checkpoint_dir"] != checkpoint_dir_) return;
   Json state = Json::parse(stored.blobs().read(copies.front().second));
   state["checkpoint_dir"] = checkpoint_dir_;

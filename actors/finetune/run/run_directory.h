@@ -24,6 +24,7 @@ class RunDirectory {
   ~RunDirectory();
 
   std::string checkpoints() const;  // Their directory or URL.
+  bool resumes() const { return first_step_ > 0; }
   // These return what the run that is resumed has begun with.
   const DataHistory& data_history() const { return data_history_; }
   std::string hub_revision(const Config& config) const;  // Unless the settings name another one.

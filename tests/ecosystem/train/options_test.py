@@ -1,19 +1,37 @@
 """The options of the trainer and of the data pipeline in a training file, and what an export takes over from its base model."""
 
 import json
+import random
 import shutil
+import subprocess
+import sys
+import urllib.request
 
 import peft
 import torch
 import transformers
+from safetensors.torch import load as load_tensors
 from safetensors.torch import load_file, save_model
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
+from support import TOP
 from support.ecosystem import read_lines, slow
+from support.waiting import wait_until
 
 from .finetune_case import SETTINGS, FineTuningCase, encode
 from .language_models import ARCHITECTURES, SIZES, load, make_tokenizer
 from .results_test import CHATML, chat
+
+# The packages of the server must not replace those of this process.
+S3_SERVER = """
+import json, sys
+from support.packages import require_packages
+require_packages("moto[s3]", "flask", "flask-cors")
+from support.s3_server import Store
+store = Store()
+print(json.dumps([store.variables(), store.port]), flush=True)
+sys.stdin.read()
+"""
 
 
 class OptionsCase(FineTuningCase):
@@ -54,12 +72,10 @@ class TrainerOptions(OptionsCase):
         self.assertFalse((self.work / "run/tensorboard").exists())
 
     @slow
-    def test_hybrid_sharding_elastic_ranks_and_fp16_follow_the_plain_run(self):
+    def test_hybrid_sharding_and_fp16_follow_the_plain_run(self):
         self.train("output=plain")
         self.train("output=hybrid", "parallel={ranks: 4, zero: 3, hybrid_sharding: 2, bucket_size: 1KiB}", "checkpoint_every=1s", "step_timeout=5m")
-        self.call("troupe", "run", "--local", "--cpus", "3", "troupe", "train", "finetune.yaml", "output=elastic", "parallel.max_ranks=3")
-        for output in ("hybrid", "elastic"):
-            torch.testing.assert_close(self.losses(output), self.losses("plain"), rtol=0, atol=1e-4)
+        torch.testing.assert_close(self.losses("hybrid"), self.losses("plain"), rtol=0, atol=1e-4)
         self.train("precision=fp16")
         torch.testing.assert_close(self.losses(), self.losses("plain"), rtol=0, atol=0.02)
         self.assertEqual(load(self.work / "run/model", "auto").dtype, torch.float16)
@@ -76,6 +92,56 @@ class TrainerOptions(OptionsCase):
         for output in ("run/model", "again"):
             torch.testing.assert_close(load_file(self.work / output / "model.safetensors"), load_file(self.work / "whole/model/model.safetensors"))
         self.assertIn("whose seed differs", self.train("checkpoint_dir=store", "output=other", "seed=2", status=1))
+
+    @slow
+    def test_a_run_in_s3_resumes_on_another_machine(self):
+        server = self.enterContext(subprocess.Popen([sys.executable, "-B", "-c", S3_SERVER], cwd=TOP / "tests", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+        variables, port = json.loads(server.stdout.readline())
+        self.env = {name: value for name, value in self.env.items() if not name.startswith(("AWS_", "TROUPE_S3_")) and not name.lower().endswith("_proxy")} | variables
+
+        def request(name):
+            headers = {"Authorization": "AWS4-HMAC-SHA256 Credential=test/20260101/us-east-1/s3/aws4_request, SignedHeaders=host, Signature=0"}
+            opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            with opener.open(urllib.request.Request(f"http://127.0.0.1:{port}/runs/a/{name}", headers=headers), timeout=self.timeout) as response:
+                return response.read()
+
+        large = random.Random(0).randbytes(17 << 20)  # It needs a multipart upload.
+        (self.base / "large.dat").write_bytes(large)
+        self.train("output=whole")
+        self.call("troupe", "train", "finetune.yaml", "output=s3://runs/a/", TROUPE_UNTIL="10")
+        self.assertIn("resumes from step 10", self.call("troupe", "train", "finetune.yaml", "output=s3://runs/a", TROUPE_HOME=str(self.directory / "second")))
+        torch.testing.assert_close(load_tensors(request("model/model.safetensors")), load_file(self.work / "whole/model/model.safetensors"))
+        self.assertTrue(request("model/large.dat") == large)
+        self.assertEqual(json.loads(request("result.json"))["step"], 20)
+        torch.testing.assert_close([json.loads(line)["loss"] for line in request("metrics.jsonl").splitlines()], self.losses("whole"))
+        self.assertIn("already finished", self.call("troupe", "train", "finetune.yaml", "output=s3://runs/a", TROUPE_HOME=str(self.directory / "second")))
+        self.assertIn("uploading the results", self.train("output=s3://runs/a"))  # Its working directory is at step 10.
+        self.assertEqual(len(request("metrics.jsonl").splitlines()), 20)
+        self.assertIn("must be empty for a new run", self.train("output=s3://runs/a", "--overwrite", status=1))
+
+    @slow
+    def test_a_job_starts_one_rank_for_each_gpu(self):
+        # The GPUs do not exist, so only the start of the training is judged.
+        def start(*overrides):
+            command = ["troupe", "run", "--local", "--cpus", "4", "--gpus", "4", "troupe", "job", "submit", "--wait", "--cpus", "4", "--gpus", "4", "--", "troupe", "train", "finetune.yaml"]
+            process = self.start(*command, *overrides)
+            wait_until(lambda: "ranks: " in process.output() or process.poll() is not None, "the start of the training", self.timeout)
+            self.stop_process(process)
+            return process.output()
+
+        self.assertIn("ranks: 4,", start())
+        self.assertIn("the ranks use 2 of the 4 reserved GPUs", start("batch_size=2", "output=small"))
+
+    @slow
+    def test_elastic_ranks_join(self):
+        settings = ("optimizer={lr: 1.0e-5, schedule: constant}", "evaluate_every=50")
+        process = self.start("troupe", "run", "--local", "--cpus", "3", "troupe", "train", "finetune.yaml", *settings, "steps=100000", "parallel.max_ranks=3")
+        wait_until(lambda: "ranks is now 3" in process.output() or process.poll() is not None, "three ranks", self.timeout)
+        steps = len(read_lines(self.work / "run/metrics.jsonl")) + 60
+        wait_until(lambda: len(read_lines(self.work / "run/metrics.jsonl")) > steps or process.poll() is not None, "further steps", self.timeout)
+        self.stop_process(process)
+        self.train(*settings, f"steps={steps}", "output=plain")
+        torch.testing.assert_close(self.losses()[:steps], self.losses("plain"), rtol=0, atol=1e-3)
 
     def test_the_loss_covers_the_last_turn_of_other_fields(self):
         turns = chat("Hi", "A long first answer.") + chat("Bye", "No.")
