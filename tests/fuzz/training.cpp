@@ -10,6 +10,7 @@
 #include "actors/finetune/model/adapter.h"
 #include "actors/finetune/planner/hardware.h"
 #include "actors/sweep/config/config.h"
+#include "actors/train/loops/checkpoint_index.h"
 #include "tests/fuzz/file_readers.h"
 #include "tools/troupe/data/pipeline_file.h"
 #include "tools/troupe/plan/sequence_files.h"
@@ -71,7 +72,14 @@ void read_costs(const std::string& file, const std::string&) {
   require(tools::read_sequence_costs(file, 64).tokens_per_rank > 0, "a rank has room for tokens");
 }
 
-constexpr std::array<FileReader, 8> kTrainingReaders = {{{'s', read_sweep},
+void read_checkpoints(const std::string& file, const std::string& content) {
+  const std::string text = train::CheckpointIndex::parse(content, file).to_text();
+  require(train::CheckpointIndex::parse(text, file).to_text() == text,
+          "a list of checkpoints can be written again");
+}
+
+constexpr std::array<FileReader, 9> kTrainingReaders = {{{'k', read_checkpoints},
+                                                         {'s', read_sweep},
                                                          {'t', read_training, true},
                                                          {'m', read_model},
                                                          {'a', read_adapter},
@@ -93,6 +101,8 @@ std::vector<Input> seeds() {
                           keys + "}");
   };
   return {
+      file_input(
+          'k', R"({"version": 1, "checkpoints": [{"report": 3, "name": "a", "metrics": "{}", "score": 1}]})"),
       model(R"("model_type": "phi3", "partial_rotary_factor": 0.5, "sliding_window": 3,
                "rope_scaling": {"type": "longrope", "short_factor": [1], "long_factor": [2]})"),
       model(R"("model_type": "gemma3_text", "layer_types": ["sliding_attention", "full_attention"],

@@ -5,12 +5,24 @@ import json
 import os
 import signal
 import subprocess
+import sys
 import unittest
 import urllib.request
 
+from support import TOP
 from support.cluster import ClusterCase
 
 TIMEOUT_SECONDS = 600
+
+S3_SERVER = """
+import json, sys
+from support.packages import require_packages
+require_packages("moto[s3]", "flask", "flask-cors")
+from support.s3_server import Store
+store = Store()
+print(json.dumps([store.variables(), store.port]), flush=True)
+sys.stdin.read()
+"""
 
 slow = unittest.skipIf(os.environ.get("TROUPE_ECOSYSTEM_QUICK"), "not in the quick part")
 
@@ -34,6 +46,12 @@ def needs_model(name):
         return slow(checked)
 
     return decorate
+
+
+def start_s3_server(case):
+    """Returns the variables that reach it, and the port behind its proxy. Its packages stay out of this process."""
+    server = case.enterContext(subprocess.Popen([sys.executable, "-B", "-c", S3_SERVER], cwd=TOP / "tests", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+    return json.loads(server.stdout.readline())
 
 
 def read_lines(path):

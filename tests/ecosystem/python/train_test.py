@@ -17,7 +17,7 @@ import unittest.mock
 from pathlib import Path
 
 import torch
-from support.ecosystem import slow
+from support.ecosystem import slow, start_s3_server
 from support.waiting import wait_until
 
 from .cases import ComparisonCase, TwoHostsCase
@@ -76,10 +76,7 @@ class OneMachine(unittest.TestCase):
         self.assertEqual(self.fit(lambda: train.get_checkpoint().path).return_value, result.checkpoint.path)
 
     def test_checkpoints_in_s3(self):
-        train, s3_server = self.train, importlib.import_module("support.s3_server")
-        store = s3_server.Store()
-        self.addCleanup(store.close)
-        variables = {name: value for name, value in s3_server.isolated_environment(self.directory).items() if name.startswith("AWS_")} | store.variables()
+        train, (variables, _) = self.train, start_s3_server(self)
         self.enterContext(unittest.mock.patch.dict(os.environ, variables))
 
         def loop():

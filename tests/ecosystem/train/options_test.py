@@ -3,8 +3,6 @@
 import json
 import random
 import shutil
-import subprocess
-import sys
 import urllib.request
 
 import peft
@@ -14,8 +12,7 @@ from safetensors.torch import load as load_tensors
 from safetensors.torch import load_file, save_model
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-from support import TOP
-from support.ecosystem import read_lines, slow
+from support.ecosystem import read_lines, slow, start_s3_server
 from support.waiting import wait_until
 
 from .finetune_case import SETTINGS, FineTuningCase, encode
@@ -23,15 +20,6 @@ from .language_models import ARCHITECTURES, SIZES, load, make_tokenizer
 from .results_test import CHATML, chat
 
 # The packages of the server must not replace those of this process.
-S3_SERVER = """
-import json, sys
-from support.packages import require_packages
-require_packages("moto[s3]", "flask", "flask-cors")
-from support.s3_server import Store
-store = Store()
-print(json.dumps([store.variables(), store.port]), flush=True)
-sys.stdin.read()
-"""
 
 
 class OptionsCase(FineTuningCase):
@@ -95,8 +83,7 @@ class TrainerOptions(OptionsCase):
 
     @slow
     def test_a_run_in_s3_resumes_on_another_machine(self):
-        server = self.enterContext(subprocess.Popen([sys.executable, "-B", "-c", S3_SERVER], cwd=TOP / "tests", stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
-        variables, port = json.loads(server.stdout.readline())
+        variables, port = start_s3_server(self)
         self.env = {name: value for name, value in self.env.items() if not name.startswith(("AWS_", "TROUPE_S3_")) and not name.lower().endswith("_proxy")} | variables
 
         def request(name):

@@ -34,7 +34,8 @@ TEST(TrainingLoops, AReportIsCompleteOnlyWithAllRanksInAnyOrderOfArrival) {
     std::vector<RankUpdate> updates;
     for (std::uint32_t rank = 0; rank < 3; ++rank)
       for (std::uint64_t number = 7; number < 11; ++number)
-        updates.push_back({.rank = rank, .next_report = number + 1, .report = RankReport{number, std::to_string(rank)}});
+        updates.push_back(
+            {.rank = rank, .next_report = number + 1, .report = RankReport{number, std::to_string(rank)}});
     std::ranges::shuffle(updates, std::mt19937(seed));
     AttemptState state(3, 7, 0);
     std::map<std::uint64_t, int> arrived;
@@ -42,7 +43,8 @@ TEST(TrainingLoops, AReportIsCompleteOnlyWithAllRanksInAnyOrderOfArrival) {
     for (const RankUpdate& update : updates) {
       state.add(update, 0);
       ++arrived[update.next_report - 1];
-      for (; arrived[expected] == 3; ++expected) EXPECT_EQ(state.take_report().value_or(std::vector<RankReport>(3)).at(2).number, expected);
+      for (; arrived[expected] == 3; ++expected)
+        EXPECT_EQ(state.take_report().value_or(std::vector<RankReport>(3)).at(2).number, expected);
       EXPECT_FALSE(state.take_report());
     }
     EXPECT_EQ(expected, 11U);
@@ -80,7 +82,8 @@ TEST(TrainingLoops, ARankIsHungOnlyWhileAnotherWaitsForIt) {
 }
 
 TEST(TrainingLoops, TheIndexKeepsTheBestCheckpointsAndTheLatest) {
-  CheckpointIndex index{{{0, "a", "{}", 9}, {1, "b", "{}", std::nullopt}, {2, "c", "{}", 3}, {3, "d", "{}", 1}}};
+  CheckpointIndex index{
+      {{0, "a", "{}", 9}, {1, "b", "{}", std::nullopt}, {2, "c", "{}", 3}, {3, "d", "{}", 1}}};
   EXPECT_EQ(index.keep(1), (std::vector<std::string>{"b", "c"}));
   EXPECT_EQ(CheckpointIndex::parse(index.to_text(), "").to_text(), index.to_text());
   for (const char* text : {"", R"({"version": 2})", R"({"version": 1, "checkpoints": [{"name": "../a"}]})"})

@@ -24,7 +24,8 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("finetune_")) return "finetune";
   if (name.starts_with("parallel_")) return "parallel";
   if (name.starts_with("cluster_")) return "cluster";
-  if (name.starts_with("python_") || name == "sweep_python" || name.starts_with("train_python")) return "python_calls";
+  if (name.starts_with("python_") || name == "sweep_python" || name.starts_with("train_python"))
+    return "python_calls";
   if (name.starts_with("shuffle_")) return "shuffle";
   if (name == "sweep_quality" || name == "serve_embeddings") return name;
   for (const char* prefix :
