@@ -20,18 +20,13 @@
 namespace troupe::python {
 
 using RankMailboxHandle = Handle<train::RankMailbox>;
+using SharedFlag = std::shared_ptr<std::atomic<bool>>;
 
 // A rank's connection to its driver. Any of its threads may use it.
 class RankLink {
  public:
-  RankLink(RankMailboxHandle mailbox, train::RankAssignment assignment)
-      : mailbox_(std::move(mailbox)), own_(std::move(assignment)) {
-    // The process stays for the whole grace period, unless the driver ends it after a checkpoint.
-    on_preempt([is_preempted = is_preempted_](std::chrono::milliseconds left) {
-      *is_preempted = true;
-      std::this_thread::sleep_for(left);
-    });
-  }
+  RankLink(RankMailboxHandle mailbox, train::RankAssignment assignment, SharedFlag is_preempted)
+      : mailbox_(std::move(mailbox)), own_(std::move(assignment)), is_preempted_(std::move(is_preempted)) {}
 
   const train::RankAssignment& assignment() const { return own_; }
 
@@ -67,12 +62,20 @@ class RankLink {
  private:
   RankMailboxHandle mailbox_;
   train::RankAssignment own_;
-  std::shared_ptr<std::atomic<bool>> is_preempted_ = std::make_shared<std::atomic<bool>>();
+  SharedFlag is_preempted_;
 };
 
 // Calls troupe.train._rank on the main thread of its process.
 class PythonRank {
  public:
+  // The process stays for the whole grace period, unless the driver ends it after a checkpoint.
+  PythonRank() {
+    on_preempt([is_preempted = is_preempted_](std::chrono::milliseconds left) {
+      *is_preempted = true;
+      std::this_thread::sleep_for(left);
+    });
+  }
+
   train::RankPlace place() const {
     const char* gpus = std::getenv(kDevicesVariable);
     train::RankPlace own{
@@ -84,7 +87,7 @@ class PythonRank {
 
   void run(const RankMailboxHandle& mailbox, const train::RankAssignment& assignment,
            const Value& work) const {
-    RankLink link(mailbox, assignment);
+    RankLink link(mailbox, assignment, is_preempted_);
     call_python<bool>("run", std::move(link), [&] { return to_python(work); });
   }
 
@@ -105,6 +108,8 @@ class PythonRank {
       throw_failure(Error(ErrorKind::invalid_argument, error.what()));
     }
   }
+
+  SharedFlag is_preempted_ = std::make_shared<std::atomic<bool>>();
 };
 
 }  // namespace troupe::python

@@ -35,6 +35,9 @@ void AttemptState::add(RankUpdate update, std::int64_t now) {
     rank.reports.insert(
         std::ranges::upper_bound(rank.reports, update.report->number, {}, &RankReport::number),
         *update.report);
+  if (update.report && update.report->has_files) rank.uploading_since.reset();
+  const bool is_uploading = rank.next_report > next_report_ + rank.reports.size();
+  rank.uploading_since = is_uploading ? std::optional(rank.uploading_since.value_or(now)) : std::nullopt;
   if (!update.end) return;
   rank.end = std::move(update.end);
   if (rank.end->traceback.empty()) return;
@@ -83,6 +86,8 @@ std::vector<RankFailure> AttemptState::awaited_ranks(std::int64_t now, std::int6
     const bool is_running = !rank.end, has_returned = rank.end && rank.end->traceback.empty();
     if (is_running && now - rank.heard_at >= patience)
       awaited.push_back({i, Cause::silent, ""});
+    else if (now - rank.uploading_since.value_or(now) >= patience)
+      awaited.push_back({i, Cause::uploading, ""});
     else if (rank.next_report < most_reported.next_report &&
              (has_returned || (is_running && delays(most_reported))))
       awaited.push_back({i, Cause::missing_report, is_running ? rank.stack : ""});

@@ -13,7 +13,15 @@
 namespace troupe::train {
 
 struct RankFailure {
-  enum class Cause : std::uint8_t { died, silent, hung, returned_early, missing_report, exception };
+  enum class Cause : std::uint8_t {
+    died,
+    silent,
+    hung,
+    returned_early,
+    missing_report,
+    uploading,
+    exception
+  };
 
   std::uint32_t rank = 0;
   Cause cause = Cause::exception;
@@ -53,6 +61,7 @@ class AttemptState {
     std::deque<RankReport> reports = {};
     std::optional<RankEnd> end = {};
     bool is_preempted = false;
+    std::optional<std::int64_t> uploading_since = {};  // While a report that it has begun has not arrived.
   };
 
   std::vector<Rank> ranks_;

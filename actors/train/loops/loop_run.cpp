@@ -41,6 +41,8 @@ const char* phrase_of(RankFailure::Cause cause) {
     case returned_early:
       return "has returned while other ranks wait in a collective operation; all ranks must run equally many "
              "steps";
+    case uploading:
+      return "has not finished the upload of its checkpoint";
     case missing_report:
       return "has not made a report that other ranks have made; all ranks must call report() equally often";
     default:
@@ -116,7 +118,13 @@ void LoopRun::start_ranks() {
   std::ranges::stable_sort(members_, {}, [&](const Member& member) { return node_order[member.place.node]; });
 }
 
+void LoopRun::check_is_only_driver() const {
+  if (storage_->read_index() != index_text_)
+    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + options_.storage));
+}
+
 void LoopRun::start() {
+  check_is_only_driver();
   const std::int64_t began = steady_ms();
   const bool is_first = attempt_.empty();
   std::random_device random;
@@ -216,8 +224,7 @@ void LoopRun::watch() {
 }
 
 std::string LoopRun::commit(const std::vector<RankReport>& parts) {
-  if (storage_->read_index() != index_text_)
-    throw_failure(Error(ErrorKind::already_exists, "another program is training in " + options_.storage));
+  check_is_only_driver();
   const std::string wanted =
       std::ranges::max_element(parts, {}, &RankReport::checkpoint_name)->checkpoint_name;
   std::string name = storage_->seal(attempt_, parts[0].number, wanted);

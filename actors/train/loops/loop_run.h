@@ -71,6 +71,7 @@ class LoopRun {
     Future<void> running = {};
   };
 
+  void check_is_only_driver() const;
   void start();
   void start_ranks();
   void stop();

@@ -6,7 +6,9 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <ctime>
 #include <random>
+#include <utility>
 
 #include "actors/support/checked.h"
 #include "core/os/files.h"
@@ -21,6 +23,10 @@ constexpr const char* kIndexFile = "checkpoints.json";
 constexpr std::string_view kCheckpointPrefix = "checkpoint_", kS3Scheme = "s3://";
 
 std::string default_name(std::uint64_t report) { return fmt::format("{}{:06}", kCheckpointPrefix, report); }
+
+[[noreturn]] void reject_empty() {
+  throw_invalid("a checkpoint must have a file, but the directories of all ranks were empty");
+}
 
 class DirectoryStorage final : public RunStorage {
  public:
@@ -54,9 +60,9 @@ class DirectoryStorage final : public RunStorage {
   std::string seal(const std::string& attempt, std::uint64_t report, const std::string& wanted) override {
     std::string name = wanted.empty() ? default_name(report) : wanted;
     if (!wanted.empty() && fs::exists(path_ / name)) name += fmt::format("-{:06}", report);
-    remove(name);  // A driver may have been killed before it had written the index.
     const fs::path staged = staging_ / attempt / default_name(report);
-    fs::create_directories(staged);
+    if (!fs::exists(staged)) reject_empty();
+    remove(name);  // A driver may have been killed before it had written the index.
     fs::rename(staged, path_ / name);
     return name;
   }
@@ -117,15 +123,20 @@ class BucketStorage final : public RunStorage {
     }
   }
 
-  void begin_attempt(const std::string& /*attempt*/, const std::vector<std::string>& checkpoints) override {
+  // A bucket has no lock, so the recent objects of unknown attempts may be those of another driver.
+  void begin_attempt(const std::string& attempt, const std::vector<std::string>& checkpoints) override {
+    const std::string earlier = kAttemptMark + std::exchange(attempt_, attempt);
     for (const auto& object : objects_.list(prefix_ + std::string(kCheckpointPrefix))) {
       const std::string name =
           object.key.substr(prefix_.size(), object.key.find('/', prefix_.size()) - prefix_.size());
-      if (name.find(kAttemptMark) != name.npos && std::ranges::count(checkpoints, name) == 0)
-        objects_.remove(object.key);
+      const bool is_abandoned =
+          name.ends_with(earlier) ||
+          (name.find(kAttemptMark) != name.npos && std::time(nullptr) - object.modified > kAbandonedSeconds);
+      if (is_abandoned && std::ranges::count(checkpoints, name) == 0) objects_.remove(object.key);
     }
   }
   std::string seal(const std::string& attempt, std::uint64_t report, const std::string& /*wanted*/) override {
+    if (objects_.list(prefix_ + staged_name(attempt, report) + "/").empty()) reject_empty();
     return staged_name(attempt, report);
   }
   void write_index(const std::string& text) override { objects_.write(prefix_ + kIndexFile, text); }
@@ -135,6 +146,7 @@ class BucketStorage final : public RunStorage {
 
  private:
   static constexpr std::uint64_t kRangeBytes = 64 << 20, kMaxObjectBytes = 5'000'000'000;
+  static constexpr std::int64_t kAbandonedSeconds = std::int64_t{24} * 3600;
   static constexpr const char* kAttemptMark = "-attempt-";
 
   static std::string staged_name(const std::string& attempt, std::uint64_t report) {
@@ -152,7 +164,7 @@ class BucketStorage final : public RunStorage {
   }
 
   troupe::detail::S3Objects objects_;
-  std::string prefix_;
+  std::string prefix_, attempt_;
 };
 
 }  // namespace

@@ -81,6 +81,13 @@ TEST(TrainingLoops, ARankIsHungOnlyWhileAnotherWaitsForIt) {
   EXPECT_EQ(beat(4, 3, 7 * kHangTimeout), (Causes{{1, Cause::hung}}));
 }
 
+TEST(TrainingLoops, AnUploadHasALimit) {
+  AttemptState state(1, 0, 0);
+  state.add({0, 1}, 0);
+  state.add({0, 1}, kHangTimeout);
+  EXPECT_EQ(causes_at(state, kHangTimeout), (Causes{{0, Cause::uploading}}));
+}
+
 TEST(TrainingLoops, TheIndexKeepsTheBestCheckpointsAndTheLatest) {
   CheckpointIndex index{
       {{0, "a", "{}", 9}, {1, "b", "{}", std::nullopt}, {2, "c", "{}", 3}, {3, "d", "{}", 1}}};

@@ -81,7 +81,7 @@ class DataConfig:
 
 
 class CheckpointUploadMode(enum.Enum):
-    """With ASYNC, report() returns at once, and the checkpoint's directory is deleted after its upload."""
+    """With ASYNC, report() returns at once, and moves the files out of the checkpoint's directory."""
 
     SYNC = "SYNC"
     ASYNC = "ASYNC"

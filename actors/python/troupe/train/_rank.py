@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import datetime
 import os
 import pickle
 import socket
@@ -21,7 +20,6 @@ from ._session import TrainContext, Work, running
 from .torch import get_device
 
 _TICKS_PER_BEAT = 8
-_TIMEOUT_MARGIN_SECONDS = 30  # The driver must notice a hung rank before PyTorch fails its peers.
 
 _listeners: list[socket.socket] = []
 
@@ -79,25 +77,31 @@ def _own_frames(frames: traceback.StackSummary) -> str:
     return _printable("".join(traceback.format_list([frame for frame in frames if os.path.isfile(frame.filename) and frame.filename not in (__file__, _worker.__file__)])))
 
 
-def _join_group(context: TrainContext) -> None:
-    own, config = context.assignment, context.work.torch_config
+def _set_variables(own: _native.RankAssignment) -> list[int]:
+    """Returns the indices of this rank's GPUs. It precedes the user's imports, which may initialize CUDA."""
     numbers = {"RANK": own.rank, "WORLD_SIZE": own.ranks, "LOCAL_RANK": own.local_rank, "LOCAL_WORLD_SIZE": own.local_ranks, "NODE_RANK": own.node_rank}
     os.environ.update({name: str(number) for name, number in numbers.items()}, MASTER_ADDR=own.first_address, MASTER_PORT=str(own.first_port))
-    if own_gpus := [gpu for gpu in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if gpu]:
-        visible = list(dict.fromkeys(filter(None, own.gpus_of_node.split(","))))
+    visible = list(dict.fromkeys(filter(None, own.gpus_of_node.split(","))))
+    gpus = [visible.index(gpu) for gpu in os.environ.get("CUDA_VISIBLE_DEVICES", "").split(",") if gpu]
+    if gpus:
         os.environ["CUDA_VISIBLE_DEVICES"] = ",".join(visible)
-        context.gpus = [visible.index(gpu) for gpu in own_gpus]
-        torch.cuda.set_device(get_device())
+        torch.cuda.set_device(gpus[0])
+    return gpus
+
+
+def _join_group(context: TrainContext) -> None:
+    own, config, timeout = context.assignment, context.work.torch_config, context.collective_timeout
     os.environ["ACCELERATE_TORCH_DEVICE"] = str(get_device())
-    timeout = datetime.timedelta(seconds=config.timeout_s + _TIMEOUT_MARGIN_SECONDS)
     with _listeners.pop() as listener:
         descriptor = listener.detach() if own.rank == 0 else None
     store = torch.distributed.TCPStore(own.first_address, own.first_port, own.ranks, own.rank == 0, timeout, wait_for_workers=False, master_listen_fd=descriptor)
-    torch.distributed.init_process_group(config.backend or ("nccl" if own_gpus else "gloo"), store=store, rank=own.rank, world_size=own.ranks, timeout=timeout)
+    torch.distributed.init_process_group(config.backend or ("nccl" if context.gpus else "gloo"), store=store, rank=own.rank, world_size=own.ranks, timeout=timeout)
 
 
 def _call(link: _native.RankLink, load: Callable[[], Work]) -> bytes:
+    gpus = _set_variables(link.assignment)
     context = TrainContext(link, load())
+    context.gpus = gpus
     running.append(context)
     _join_group(context)
     try:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import dataclasses
+import datetime
 import json
 import math
 import numbers
+import os
 import shutil
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Callable, Mapping
@@ -48,6 +52,15 @@ def _finite(value: Any) -> float | None:
     return float(value) if isinstance(value, numbers.Real) and math.isfinite(value) else None
 
 
+def _taken(directory: str) -> str:
+    """Moves the files to a private directory, so that the loop or another rank may use or delete the original at once."""
+    private = tempfile.mkdtemp(prefix=".checkpoint-", dir=os.path.dirname(directory))
+    for name in os.listdir(directory):
+        with contextlib.suppress(FileNotFoundError):  # Another rank has taken it.
+            os.rename(os.path.join(directory, name), os.path.join(private, name))
+    return private
+
+
 class TrainContext:
     """One rank of a training. Any of its threads may use it."""
 
@@ -62,6 +75,11 @@ class TrainContext:
         self._uploader = concurrent.futures.ThreadPoolExecutor(1, "checkpoint upload")
         self._upload: concurrent.futures.Future[None] | None = None
         self._control_group: Any = None
+
+    @property
+    def collective_timeout(self) -> datetime.timedelta:
+        """The driver must notice a hung rank before PyTorch fails its peers."""
+        return datetime.timedelta(seconds=self.work.torch_config.timeout_s + 30)
 
     def get_experiment_name(self) -> str:
         return self.work.name
@@ -97,13 +115,16 @@ class TrainContext:
         score = -score if score is not None and config.checkpoint_score_order == "min" else score
 
         def send() -> None:
-            self._link.report(number, text, loss, score, checkpoint.path if checkpoint else "", name)
-            if checkpoint and deletes:
-                shutil.rmtree(checkpoint.path, ignore_errors=True)  # Another rank may have reported the same directory.
+            self._link.report(number, text, loss, score, directory, name)
+            if directory and deletes:
+                shutil.rmtree(directory)
+
+        directory = checkpoint.path if checkpoint else ""
 
         with self._lock:
             if checkpoint or (self._upload and self._upload.done()):  # Uploads must not pile up.
                 self.finish_upload()
+            directory = _taken(directory) if directory and deletes else directory
             number, self.next_report = self.next_report, self.next_report + 1
             if checkpoint and is_async:
                 self._upload = self._uploader.submit(send)
@@ -118,7 +139,7 @@ class TrainContext:
         import torch.distributed
 
         if self._control_group is None and torch.distributed.get_backend() != "gloo":
-            self._control_group = torch.distributed.new_group(backend="gloo")
+            self._control_group = torch.distributed.new_group(backend="gloo", timeout=self.collective_timeout)
         count = torch.tensor([int(condition)], device="cpu")
         torch.distributed.all_reduce(count, group=self._control_group)
         return bool(count.item())

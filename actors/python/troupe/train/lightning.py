@@ -5,7 +5,6 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import os
-import shutil
 import tempfile
 from typing import Any
 
@@ -15,6 +14,7 @@ from ._session import get_checkpoint, get_context, report
 from .torch import get_device
 
 _lightning: Any = importlib.import_module("lightning.pytorch" if importlib.util.find_spec("lightning") else "pytorch_lightning")
+_environments: Any = importlib.import_module(f"{_lightning.__name__}.plugins.environments")
 
 
 class _OnOwnDevice:
@@ -39,7 +39,7 @@ class DeepSpeedStrategy(_OnOwnDevice, _lightning.strategies.DeepSpeedStrategy): 
     pass
 
 
-class Environment(_lightning.plugins.environments.LightningEnvironment):  # type: ignore[misc]
+class Environment(_environments.LightningEnvironment):  # type: ignore[misc]
     """Tells Lightning that the ranks exist already."""
 
     def world_size(self) -> int:
@@ -71,13 +71,9 @@ class ReportCallback(_lightning.callbacks.Callback):  # type: ignore[misc]
         if (trainer.current_epoch + 1) % self._frequency:
             return
         metrics = {**trainer.callback_metrics, "epoch": trainer.current_epoch, "step": trainer.global_step}
-        directory = tempfile.mkdtemp(prefix="checkpoint-")
-        try:
+        with tempfile.TemporaryDirectory(prefix="checkpoint-") as directory:
             trainer.save_checkpoint(os.path.join(directory, self.CHECKPOINT_NAME), weights_only=False)
-        except BaseException:
-            shutil.rmtree(directory)
-            raise
-        report(metrics, Checkpoint(directory), checkpoint_upload_mode=self._mode, delete_local_checkpoint_after_upload=True)
+            report(metrics, Checkpoint(directory), checkpoint_upload_mode=self._mode)
 
 
 RayDDPStrategy, RayFSDPStrategy, RayDeepSpeedStrategy = DDPStrategy, FSDPStrategy, DeepSpeedStrategy

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 import sys
 import tempfile
 from collections.abc import Iterable, Iterator
@@ -15,21 +16,46 @@ from transformers import TrainerCallback
 from ..._runs import Checkpoint
 from .._session import get_checkpoint, get_context, get_preemption_info, report
 
+_RANKS_KEY = "ranks"
+
+
+def _directory_of(args: Any, state: Any) -> str:
+    return os.path.abspath(os.path.join(args.output_dir, f"checkpoint-{state.global_step}"))
+
+
+def _require_steps(args: Any) -> None:
+    """The Trainer derives its epoch from its step and the current number of ranks, so it would skip or repeat data."""
+    if args.max_steps <= 0:
+        raise ValueError(f"max_steps must be > 0 if the number of ranks changes, got {args.max_steps}; a number of epochs would be miscounted")
+
 
 class ReportCallback(TrainerCallback):  # type: ignore[misc]
     """Reports each checkpoint that the Trainer saves, with the latest metrics, and makes it save one before a preemption."""
 
     CHECKPOINT_NAME = "checkpoint"
 
+    def on_train_begin(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        if get_context().work.is_elastic:
+            _require_steps(args)
+
     def on_step_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         control.should_save |= get_preemption_info() is not None
+        self.on_epoch_end(args, state, control)
+
+    def on_epoch_end(self, args: Any, state: Any, control: Any, **_: Any) -> None:
+        """An earlier attempt may have left files of other ranks in the directory of the coming checkpoint."""
+        if control.should_save:
+            if get_context().get_local_rank() == 0:
+                shutil.rmtree(_directory_of(args, state), ignore_errors=True)
+            torch.distributed.barrier()
 
     def on_save(self, args: Any, state: Any, control: Any, **_: Any) -> None:
         metrics = {key: value for log in state.log_history for key, value in log.items()}
-        saved = os.path.abspath(os.path.join(args.output_dir, f"checkpoint-{state.global_step}"))
+        saved = _directory_of(args, state)
         torch.distributed.barrier()  # The ranks of a node write to the same directory.
         with tempfile.TemporaryDirectory() as directory:
             os.symlink(saved, os.path.join(directory, self.CHECKPOINT_NAME))
+            Checkpoint(directory).set_metadata({_RANKS_KEY: get_context().get_world_size()})
             report(metrics, Checkpoint(directory) if get_context().get_local_rank() == 0 and os.path.isdir(saved) else None)
         torch.distributed.barrier()  # The next save may remove it.
 
@@ -67,6 +93,8 @@ def prepare_trainer(trainer: Any) -> Any:
         if checkpoint is None:
             return base.train(self, resume_from_checkpoint, *args, **kwargs)
         with checkpoint.as_directory() as directory:
+            if Checkpoint(directory).get_metadata().get(_RANKS_KEY, ranks := get_context().get_world_size()) != ranks:
+                _require_steps(self.args)
             saved = os.path.join(directory, ReportCallback.CHECKPOINT_NAME)
             return base.train(self, saved if os.path.isdir(saved) else None, *args, **kwargs)  # The loop restores its own formats.
 
