@@ -12,6 +12,9 @@
 
 After a failure, all ranks start again from the latest checkpoint. See docs/guides/python-training.md."""
 
+import importlib as _importlib
+from types import ModuleType as _ModuleType
+
 from .._runs import Checkpoint, CheckpointConfig, FailureConfig
 from ._config import CheckpointUploadMode, DataConfig, RunConfig, ScalingConfig, TorchConfig, UserCallback
 from ._results import Result, TrainingFailedError, WorkerGroupError
@@ -23,3 +26,10 @@ __all__ = [
     "TorchConfig", "TorchTrainer", "TrainContext", "TrainingFailedError", "UserCallback", "WorkerGroupError", "get_checkpoint", "get_context",
     "get_dataset_shard", "get_preemption_info", "report",
 ]
+
+
+def __getattr__(name: str) -> _ModuleType:
+    """A rank gets the loop without the imports of its script."""
+    if name not in ("huggingface", "lightning", "torch"):
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return _importlib.import_module(f".{name}", __name__)
