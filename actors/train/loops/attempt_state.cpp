@@ -14,13 +14,13 @@ constexpr std::size_t kWindowTicks = 1000 / kTickMs;
 }  // namespace
 
 AttemptState::AttemptState(std::size_t ranks, std::uint64_t first_report, std::int64_t now)
-    : ranks_(ranks, {.heard_at = now, .next_report = first_report, .progressed_at = now}),
+    : ranks_(ranks, {.received_at = now, .next_report = first_report, .progressed_at = now}),
       next_report_(first_report) {}
 
 void AttemptState::add(RankUpdate update, std::int64_t now) {
   Rank& rank = ranks_.at(update.rank);
   const auto before = std::pair(rank.collectives, rank.next_report);
-  rank.heard_at = now;
+  rank.received_at = now;
   rank.is_preempted |= update.is_preempted;
   rank.next_report = std::max(rank.next_report, update.next_report);
   for (const auto& [tick, count] : update.collectives) {
@@ -51,7 +51,7 @@ void AttemptState::note_death(std::uint32_t rank, const std::string& error, std:
 }
 
 void AttemptState::forgive_silence(std::int64_t now) {
-  for (Rank& rank : ranks_) rank.heard_at = rank.progressed_at = now;
+  for (Rank& rank : ranks_) rank.received_at = rank.progressed_at = now;
 }
 
 std::optional<std::vector<RankReport>> AttemptState::take_report() {
@@ -74,28 +74,29 @@ bool AttemptState::has_succeeded() const {
   });
 }
 
-std::vector<RankFailure> AttemptState::awaited_ranks(std::int64_t now, std::int64_t patience) const {
+std::vector<RankFailure> AttemptState::awaited_ranks(std::int64_t now, std::int64_t timeout) const {
   const Rank& furthest = *std::ranges::max_element(ranks_, {}, &Rank::collectives);
-  const Rank& most_reported = *std::ranges::max_element(ranks_, {}, &Rank::next_report);
+  const Rank& first_to_report = *std::ranges::max_element(ranks_, {}, &Rank::next_report);
   std::vector<RankFailure> awaited;
   for (std::uint32_t i = 0; i < ranks_.size(); ++i) {
     const Rank& rank = ranks_[i];
     auto delays = [&](const Rank& other) {
-      return now - std::max(rank.progressed_at, other.progressed_at) >= patience;
+      return now - std::max(rank.progressed_at, other.progressed_at) >= timeout;
     };
     const bool is_running = !rank.end, has_returned = rank.end && rank.end->traceback.empty();
-    if (is_running && now - rank.heard_at >= patience)
+    if (is_running && now - rank.received_at >= timeout)
       awaited.push_back({i, Cause::silent, ""});
-    else if (now - rank.uploading_since.value_or(now) >= patience)
+    else if (now - rank.uploading_since.value_or(now) >= timeout)
       awaited.push_back({i, Cause::uploading, ""});
-    else if (rank.next_report < most_reported.next_report &&
-             (has_returned || (is_running && delays(most_reported))))
+    else if (rank.next_report < first_to_report.next_report &&
+             (has_returned || (is_running && delays(first_to_report))))
       awaited.push_back({i, Cause::missing_report, is_running ? rank.stack : ""});
     else if (rank.collectives < furthest.collectives && delays(furthest) && (is_running || has_returned))
       awaited.push_back({i, is_running ? Cause::hung : Cause::returned_early, is_running ? rank.stack : ""});
   }
   // A rank that waits in a report is behind in collectives only because the others have skipped that report.
-  std::ranges::stable_partition(awaited, [](const RankFailure& one) { return one.cause != Cause::hung; });
+  std::stable_partition(awaited.begin(), awaited.end(),
+                        [](const RankFailure& one) { return one.cause != Cause::hung; });
   return awaited;
 }
 
@@ -107,13 +108,13 @@ std::vector<RankFailure> AttemptState::failures(std::int64_t now, std::int64_t t
   auto is_own_fault = [&](const RankFailure& one) {
     return one.cause == Cause::died || !ranks_[one.rank].end->may_follow_a_peer;
   };
-  std::ranges::stable_partition(ordered, is_own_fault);
+  std::stable_partition(ordered.begin(), ordered.end(), is_own_fault);
   if (is_own_fault(ordered.front())) return ordered;
   std::vector<RankFailure> suspects;
   for (std::uint32_t i = 0; i < ranks_.size(); ++i) {
     const Rank& rank = ranks_[i];
     const bool is_behind = rank.collectives < ranks_[ordered.front().rank].collectives;
-    if (!rank.end && rank.heard_at <= first_failure_at_)
+    if (!rank.end && rank.received_at <= first_failure_at_)
       suspects.push_back({i, Cause::silent, ""});
     else if (is_behind && (!rank.end || rank.end->traceback.empty()))
       suspects.push_back({i, rank.end ? Cause::returned_early : Cause::hung, rank.end ? "" : rank.stack});

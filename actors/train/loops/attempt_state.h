@@ -45,7 +45,7 @@ class AttemptState {
   bool is_preempted(std::size_t rank) const { return ranks_[rank].is_preempted; }
 
   // Returns the ranks for which others have waited this long.
-  std::vector<RankFailure> awaited_ranks(std::int64_t now, std::int64_t patience) const;
+  std::vector<RankFailure> awaited_ranks(std::int64_t now, std::int64_t timeout) const;
   // Returns nothing while the attempt runs or its first cause is still open. That cause comes first.
   std::vector<RankFailure> failures(std::int64_t now, std::int64_t timeout) const;
   // Returns the seconds that each rank has not spent waiting for others in the last second, once for each.
@@ -53,7 +53,7 @@ class AttemptState {
 
  private:
   struct Rank {
-    std::int64_t heard_at = 0;
+    std::int64_t received_at = 0;
     std::uint64_t collectives = 0, next_report = 0;
     std::int64_t progressed_at = 0;  // When either number last changed.
     std::map<std::int64_t, std::uint64_t> collectives_by_tick = {};

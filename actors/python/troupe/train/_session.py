@@ -178,7 +178,7 @@ def report(metrics: Mapping[str, Any], checkpoint: Checkpoint | None = None, che
 
 def get_checkpoint() -> Checkpoint | None:
     """Returns the checkpoint from which this start of the loop must continue."""
-    return _trial().get_checkpoint() if _trial() else get_context().checkpoint  # type: ignore[no-any-return]
+    return _trial().get_checkpoint() if _trial() else get_context().checkpoint
 
 
 def get_dataset_shard(dataset_name: str) -> Any:

@@ -82,9 +82,10 @@ RayLightningEnvironment, RayTrainReportCallback = Environment, ReportCallback
 
 def prepare_trainer(trainer: Any) -> Any:
     """Checks the strategy and the environment. The Trainer's fit() continues from ReportCallback's checkpoint, unless it is given another."""
-    if not isinstance(trainer.strategy, _OnOwnDevice) or not isinstance(trainer.strategy.cluster_environment, Environment):
+    environment = getattr(trainer.strategy, "cluster_environment", None)
+    if not isinstance(trainer.strategy, _OnOwnDevice) or not isinstance(environment, Environment):
         raise RuntimeError("the Trainer needs a strategy and the plugin Environment of troupe.train.lightning, "
-                           f"got {type(trainer.strategy).__name__} and {type(getattr(trainer.strategy, 'cluster_environment', None)).__name__}")
+                           f"got {type(trainer.strategy).__name__} and {type(environment).__name__}")
     plain_fit = trainer.fit
 
     def fit(*args: Any, **kwargs: Any) -> Any:
