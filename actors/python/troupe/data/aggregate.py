@@ -16,7 +16,7 @@ from _troupe_data.table_steps import sortable
 
 from ._tables import group_starts, require_columns
 
-_WIDE_INTEGER = pa.decimal128(38, 0)
+_SUM_DIGITS = 38
 
 
 def _as_key(column: Any) -> Any:
@@ -113,12 +113,12 @@ class Sum(_BuiltIn):
 
     def _values(self, groups: _Groups, column: Any) -> list[Any]:
         """A sum of 64 bits could wrap around."""
-        return super()._values(groups, column.cast(_WIDE_INTEGER) if pa.types.is_integer(column.type) and column.type.bit_width == 64 else column)
+        return super()._values(groups, column.cast(pa.decimal128(_SUM_DIGITS)) if pa.types.is_integer(column.type) and column.type.bit_width == 64 else column)
 
     def _result(self, groups: _Groups, partials: list[Any]) -> Any:
         total = super()._result(groups, partials)
         with contextlib.suppress(pa.ArrowInvalid):
-            return total.cast(pa.int64()) if total.type == _WIDE_INTEGER else total
+            return total.cast(pa.int64()) if total.type == pa.decimal128(_SUM_DIGITS) else total
         return total
 
 
