@@ -65,6 +65,7 @@ std::vector<ActorOptions> RankGangs::await_bundles() {
   }
   has_started_ = true;
   std::vector<ActorOptions> bundles;
+  bundles.reserve(min_ranks_ + extras_.size());
   for (int i = 0; i < required_.size(); ++i) bundles.push_back(with_resources(required_.bundle(i)));
   for (Extra& extra : extras_) {
     extra = {extra.gang};  // It may have lost its node since the last answer.

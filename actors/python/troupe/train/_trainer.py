@@ -33,7 +33,7 @@ class TorchTrainer:
         takes_config = bool(inspect.signature(train_loop_per_worker).parameters)
         if train_loop_config is not None and not takes_config:
             raise ValueError("train_loop_per_worker must take an argument, because there is a train_loop_config")
-        self._loop: Callable[[], Any] = functools.partial(train_loop_per_worker, train_loop_config or {}) if takes_config else train_loop_per_worker
+        self._loop = functools.partial(train_loop_per_worker, *[train_loop_config or {}] if takes_config else [])
         self.torch_config, self.scaling_config, self.run_config = torch_config or TorchConfig(), scaling_config or ScalingConfig(), run_config or RunConfig()
         self.datasets, self.dataset_config = dict(datasets or {}), dataset_config or DataConfig()
         self._checkpoints = self.run_config.checkpoint_config or CheckpointConfig()
