@@ -63,6 +63,7 @@ foreach(script ${scripts})
   file(CREATE_LINK ${CMAKE_CURRENT_SOURCE_DIR}/troupe/${script} ${package}/${script} SYMBOLIC)
 endforeach()
 file(CREATE_LINK ${troupe_SOURCE_DIR}/actors/data/python/_troupe_data ${package}/../_troupe_data SYMBOLIC)
+file(CREATE_LINK ${troupe_SOURCE_DIR}/actors/serve/python/_troupe_serve ${package}/../_troupe_serve SYMBOLIC)
 file(CREATE_LINK ${CMAKE_RUNTIME_OUTPUT_DIRECTORY} ${package}/bin SYMBOLIC)
 
 install(TARGETS troupe_python LIBRARY DESTINATION troupe COMPONENT wheel EXCLUDE_FROM_ALL)

@@ -63,7 +63,9 @@ void HttpConnection::start() {
   socket_.set_option(asio::ip::tcp::no_delay(true), none);
   socket_.non_blocking(true, none);
   limit_ = loop_.now + options_.idle;
-  if (loop_.shared->log) client_ = socket_.remote_endpoint(none).address().to_string();
+  asio::ip::tcp::endpoint remote = socket_.remote_endpoint(none);
+  client_ = remote.address().to_string();
+  peer_ = client_ + " " + std::to_string(remote.port()) + (tls_ ? " tls" : "");
   read();
 }
 
@@ -244,18 +246,25 @@ void HttpConnection::answer(int status, std::string_view body, std::string_view 
     send(std::move(bytes), true);
 }
 
-void HttpConnection::begin_stream(std::string_view type, HttpFields fields) {
-  is_chunked_ = !parser_.is_old();
-  if (!is_chunked_) after_ = HttpEnd::closes;
+void HttpConnection::begin_stream(int status, std::string_view type, HttpFields fields,
+                                  std::optional<std::uint64_t> length) {
+  if (status == 204 || status == 304) is_head_ = true;  // These have no body either.
+  if (is_head_ && status != 200 && !length) length = 0;
+  is_chunked_ = !length && !parser_.is_old();
+  if (!length && !is_chunked_) after_ = HttpEnd::closes;
+  stream_status_ = status;
+  stream_length_ = length;
   std::string bytes;
-  append_http_head(bytes, 200, type, is_chunked_ ? kInChunks : kUntilTheEnd, after_, fields, request_.id());
+  std::int64_t size = length ? static_cast<std::int64_t>(*length) : is_chunked_ ? kInChunks : kUntilTheEnd;
+  append_http_head(bytes, status, type, size, after_, fields, request_.id());
   insert_added_headers(bytes);
   streamed_ = 0;
   send(std::move(bytes), false);
 }
 
 void HttpConnection::append_stream(std::string_view part) {
-  if (part.empty() || is_gone()) return;
+  if (stream_length_ && streamed_ + part.size() > *stream_length_) is_aborted_ = true;
+  if (part.empty() || is_head_ || is_aborted_ || is_gone()) return;
   std::string bytes;
   if (is_chunked_) {
     char size[24];
@@ -280,8 +289,10 @@ bool HttpConnection::write_stream(std::string_view part) {
 }
 
 void HttpConnection::end_stream() {
-  note(200, streamed_);
-  send(is_chunked_ ? "0\r\n\r\n" : "", true);
+  note(stream_status_, streamed_);
+  if (!is_head_ && stream_length_.value_or(streamed_) != streamed_) is_aborted_ = true;
+  if (is_aborted_) after_ = HttpEnd::closes;
+  send(is_chunked_ && !is_head_ && !is_aborted_ ? "0\r\n\r\n" : "", true);
 }
 
 void HttpConnection::take(std::string_view bytes, bool is_last) {
@@ -389,6 +400,8 @@ std::size_t HttpStream::unsent() const { return connection_->unsent(); }
 
 bool HttpStream::is_unwanted() const { return connection_->is_unwanted(); }
 
+void HttpStream::abort() { connection_->abort_stream(); }
+
 HttpReply::~HttpReply() {
   if (connection_)
     connection_->answer(500, error_body("the handler did not send a response"), "application/json", {});
@@ -404,9 +417,17 @@ void HttpReply::send(int status, std::string_view body, std::string_view type, H
 
 HttpStream HttpReply::stream(std::string_view type, HttpFields fields) {
   auto connection = std::exchange(connection_, nullptr);
-  connection->begin_stream(type, fields);
+  connection->begin_stream(200, type, fields, std::nullopt);
   return HttpStream(std::move(connection));
 }
+
+HttpStream HttpReply::stream_with(int status, std::string_view type, std::optional<std::uint64_t> length) {
+  auto connection = std::exchange(connection_, nullptr);
+  connection->begin_stream(status, type, {}, length);
+  return HttpStream(std::move(connection));
+}
+
+const std::string& HttpReply::client() const { return connection_->peer(); }
 
 bool HttpReply::is_unwanted() const { return connection_->is_unwanted(); }
 

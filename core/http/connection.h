@@ -68,7 +68,9 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   // Any thread may call these between a request and the end of its response.
   void add_header(const HttpField& field);
   void answer(int status, std::string_view body, std::string_view type, HttpFields fields);
-  void begin_stream(std::string_view type, HttpFields fields);
+  void begin_stream(int status, std::string_view type, HttpFields fields, std::optional<std::uint64_t> length);
+  void abort_stream() { is_aborted_ = true; }
+  const std::string& peer() const { return peer_; }
   void append_stream(std::string_view part);
   bool write_stream(std::string_view part);
   std::size_t unsent() const { return unsent_; }
@@ -109,6 +111,7 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   std::unique_ptr<Tls> tls_;
   std::vector<char> sealed_;   // The received ciphertext.
   std::string client_;         // The client's address, for the log.
+  std::string peer_;           // Its address and its port.
   std::string added_headers_;  // Fields for the current response, each after a line break.
   bool is_encoded_ = false;    // They include Content-Encoding.
   std::size_t streamed_ = 0;   // The bytes of the current response so far.
@@ -116,6 +119,9 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   HttpEnd after_ = HttpEnd::stays;  // What follows the current response.
   bool is_head_ = false;            // The current request is HEAD.
   bool is_chunked_ = false;
+  bool is_aborted_ = false;
+  int stream_status_ = 200;
+  std::optional<std::uint64_t> stream_length_;
   bool is_reading_ = false, is_writing_ = false, is_in_turn_ = false;
   bool is_busy_ = false;       // A request is in progress.
   bool has_ended_ = false;     // The client sends no more data.

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include <optional>
 
 #include "core/base/error.h"
 #include "core/http/message.h"
@@ -37,6 +38,8 @@ class HttpStream {
   void append(std::string_view part);
   std::size_t unsent() const;  // The bytes that the operating system has not taken yet.
   bool is_unwanted() const;    // As in HttpReply.
+  // Makes the response end by closing the connection, so that the client knows that it is incomplete.
+  void abort();
 
  private:
   std::shared_ptr<HttpConnection> connection_;
@@ -56,6 +59,10 @@ class HttpReply {
   void send(int status, std::string_view body, std::string_view type = "application/json",
             HttpFields fields = {});
   HttpStream stream(std::string_view type = "text/event-stream", HttpFields fields = {});
+  // With a length, the response has that Content-Length, and is aborted if the parts have another total.
+  HttpStream stream_with(int status, std::string_view type, std::optional<std::uint64_t> length);
+  // Returns the client's IP address and port, and the word "tls" for HTTPS, separated by spaces.
+  const std::string& client() const;
   // Returns whether the client has disconnected, so that it will not read the response.
   bool is_unwanted() const;
 

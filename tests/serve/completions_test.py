@@ -141,7 +141,7 @@ class PythonModels(ApiCase):
             self.assertNotIn(pid, self.chat(release=True)["choices"][0]["message"]["content"].split())
 
     def test_async_retries_and_timeouts(self):
-        self.deploy_code(EVENTFUL, "replicas: 2", "timeout: 5s", "hang_timeout: 10m")
+        self.deploy_code(EVENTFUL, "replicas: 2", "retries: 1", "timeout: 5s", "hang_timeout: 10m")
         self.assertTrue(process_exists(self.chat(log=str(self.log), crash=True)["choices"][0]["message"]["content"]))
         self.assert_error(self.post(self.body(log=str(self.log), fail=True)), 500, "KeyError")
         self.assertEqual(self.log.read_text().split(), ["call"] * 3)

@@ -116,11 +116,11 @@ class PythonModels(unittest.TestCase):
         self.assertEqual(json.loads(response)["outputs"][0]["data"], ["no", "yes"])
 
     def test_a_replica_has_no_socket_but_its_own(self) -> None:
-        serving.push("pid", {"model.py": "import os\ndef handle(model, request): return str(os.getpid())"})
+        serving.push("pid", {"model.py": "import os\ndef generate(model, request): return str(os.getpid())"})
         url = urlsplit(self.address)
         with socket.create_connection((url.hostname, url.port)):
             serving.deploy(serving.python_config("pid"))
-        pid = serving.fetch(f"http://{url.netloc}/pid")[1]
+        pid = json.loads(serving.fetch(f"http://{url.netloc}/v2/models/pid/generate", {"text_input": ""})[1])["text_output"]
         self.assertEqual(sum(one.is_socket() for one in Path("/proc", pid, "fd").iterdir()), 1)
 
 

@@ -25,7 +25,7 @@ add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E co
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script tune_peer.py train_peer.py jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_pipelines
                finetune finetune_peer.py train_peer.py parallel shuffle cluster local_cluster.py serve_embeddings shuffle_peer.py workflows
-               data_pipeline_peers.py python_calls python_peer.py)
+               data_pipeline_peers.py python_calls python_peer.py serve_python python_service.py)
   configure_file(${script} ${troupe_BINARY_DIR}/bin/${script} COPYONLY)
 endforeach()
 add_subdirectory(sweeps)

@@ -238,7 +238,7 @@ namespace {
 
 void add(std::vector<VersionCounts>& to, const VersionCounts& one) {
   auto same = std::find_if(to.begin(), to.end(), [&](const VersionCounts& known) {
-    return known.number == one.number && known.is_shadow == one.is_shadow;
+    return known.number == one.number && known.is_shadow == one.is_shadow && known.member == one.member;
   });
   if (same == to.end()) {
     to.push_back(one);

@@ -18,6 +18,7 @@
 #include "actors/support/settings/section.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
+#include "actors/serve/deployment/members.h"
 
 namespace troupe::serve {
 namespace {
@@ -179,27 +180,105 @@ std::string read_text_options(const Section& all) {
   return out.empty() ? "" : text::dump_json(out);
 }
 
-// The settings of a Triton repository follow from its config.pbtxt files.
-void apply_triton_configs(const DeploymentConfig& plan, Deployment& to, Blobs& blobs) {
+void read_resources(const Section& from, Deployment& to) {
+  to.cpus = from.number("cpus", 0);
+  to.gpus = from.number("gpus", 0);
+  if (to.cpus < 0) from.fail(fmt::format("cpus must be >= 0, got {}", to.cpus));
+  if (to.gpus < 0) from.fail(fmt::format("gpus must be >= 0, got {}", to.gpus));
+  to.memory = from.bytes("memory");
+  if (constexpr double kMinMemory = 1 << 20; to.memory > 0 && to.memory < kMinMemory) {
+    from.fail(fmt::format("memory must be 0 or at least 1MiB, got {0:.0f} bytes; add a unit, as in {0:.0f}MiB",
+                          to.memory),
+              from.node("memory"));
+  }
+}
+
+nlohmann::json read_member(const Section& from) {
+  from.expect({"replicas", "autoscaling", "cpus", "gpus", "memory", "max_concurrency", "queue", "env", "user_config"});
+  Deployment resources;
+  read_resources(from, resources);
+  nlohmann::json out = nlohmann::json::object();
+  for (const auto& [key, amount] : {std::pair{"cpus", resources.cpus}, {"gpus", resources.gpus}, {"memory", resources.memory}})
+    if (from.has(key)) out[key] = amount;
+  for (const auto& [key, max] : {std::pair{"replicas", 1000}, {"max_concurrency", 10'000}, {"queue", 1'000'000}})
+    if (from.has(key)) out[key] = from.integer(key, 1, 1, max);
+  if (from.has("env")) out["env"] = read_env(from.section("env", "env"));
+  if (from.has("user_config")) {
+    out["user_config"] = nlohmann::json::parse(settings::to_json(settings::to_value(from.node("user_config"))), nullptr, false);
+    if (out["user_config"].is_discarded()) from.fail("user_config must have only values that JSON allows");
+  }
+  if (from.has("autoscaling")) {
+    Scaling rules = read_scaling(from.section("autoscaling", "autoscaling"));
+    out["autoscaling"] = {{"min", rules.min}, {"max", rules.max}, {"target", rules.target},
+                          {"window", rules.window}, {"up", rules.up}, {"down", rules.down}};
+  }
+  return out;
+}
+
+void read_group(const Section& all, DeploymentConfig& out) {
+  Deployment& to = out.deployment;
+  if (all.has("members")) {
+    Section members = all.section("members", "members");
+    nlohmann::json options = nlohmann::json::object();
+    for (const auto& [name, value] : members.all().pairs)
+      options[name.text] = read_member(members.section(name.text, "the member " + name.text));
+    to.members = text::dump_json(options);
+  }
+  if (all.has("retries")) to.retries = static_cast<std::uint32_t>(all.integer("retries", 0, 0, 100));
+  out.has_route_prefix = all.has("route_prefix");
+  try {
+    if (out.has_route_prefix) to.route_prefix = checked_route_prefix(all.text("route_prefix"), "route_prefix");
+  } catch (const InvalidArgument& invalid) {
+    all.fail(invalid.error().message, all.node("route_prefix"));
+  }
+}
+
+// An application is the directory of its deployment file, unless the file names a model of the registry.
+void read_model(const Section& all, DeploymentConfig& out) {
+  out.model = all.text("model");
+  out.deployment.file = all.text(all.key("file", "application"));
+  if (all.has("application") && application_modules(out.deployment.file).empty())
+    all.fail(fmt::format("application must have the form module:attribute, got \"{}\"", out.deployment.file), all.node("application"));
+  if (out.model.empty() && all.has("application")) {
+    std::filesystem::path directory = std::filesystem::absolute(all.file()).lexically_normal().parent_path();
+    out.directory = directory;
+    out.model = all.text("name", directory.filename());
+  }
+  if (out.model.empty()) all.fail("model is missing; set the name of the model to serve, or set application");
+}
+
+void resolve_triton(Deployment& to, Blobs& blobs) {
   std::set<std::string> names;
-  std::optional<std::pair<std::int64_t, std::int64_t>> batching;
   for (const VersionShare& share : to.versions) {
     if (share.format != kTritonFormat) continue;
     ModelVersion version = Registry(blobs).read(share.record);
     auto repository = TritonRepository::read(version.files, version.model, blobs);
+    (void)plan_triton_members(to, repository, repository.main_model(to.name, share.file));  // It checks the settings.
     for (const TritonModel& model : repository.models) names.insert(model.name);
-    if (!plan.has_replicas) to.derived_replicas = to.replicas = std::max(to.replicas, repository.instances);
-    batching = std::max(batching.value_or(std::pair<std::int64_t, std::int64_t>()),
-                        std::pair(repository.batch_rows, repository.batch_delay_us));
+    for (const auto& [name, why] : repository.unsupported) names.insert(name);
+    if (to.batch_rows > 0 && std::ranges::count(repository.models, 0, &TritonModel::batch_rows) == std::ssize(repository.models))
+      throw_invalid("`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
   }
   names.erase(to.name);
   to.models.assign(names.begin(), names.end());
-  if (!batching) return;
-  if (to.batch_rows > 0 && batching->first == 0)
-    throw_invalid(
-        "`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
-  to.has_derived_batching = to.batch_rows == 0;
-  if (to.has_derived_batching) std::tie(to.batch_rows, to.batch_delay_us) = *batching;
+}
+
+// An application may wait as long as an engine. Any of its requests may have side effects, so none is replayed.
+void resolve_application(const DeploymentConfig& plan, Deployment& to) {
+  const std::string& format = to.versions.front().format;
+  if (!to.members.empty() && format != kApplicationFormat && format != kTritonFormat)
+    throw_invalid("`members` needs an application or a Triton repository, but {} has the format {}", to.name, format);
+  if (format != kApplicationFormat) {
+    if (!to.route_prefix.empty())
+      throw_invalid("`route_prefix` needs an application, but {} has the format {}", to.name, format);
+    return;
+  }
+  if (to.batch_rows > 0) throw_invalid("an application takes no `batching`; use @serve.batch in its code");
+  if (!to.shadows.empty())
+    throw_invalid("requests to an application are not mirrored; use `traffic` instead of `shadow` to try a version");
+  if (!plan.has_route_prefix) to.route_prefix = "/";
+  if (!plan.has_replay) to.replay = "none";
+  if (!plan.has_timeout) to.timeout_ms = to.hang_timeout_ms > 0 ? std::min(to.hang_timeout_ms, kEngineTimeoutMs) : kEngineTimeoutMs;
 }
 
 void check_backend(const DeploymentConfig& plan, const ModelVersion& version, const ModelChoice& choice) {
@@ -218,6 +297,17 @@ std::string program_path(const std::string& name, const std::string& file) {
   return (std::filesystem::absolute(file).parent_path() / settings::expand_home(name))
       .lexically_normal()
       .string();
+}
+
+std::string checked_route_prefix(std::string prefix, const char* field) {
+  if (prefix == "none") return "";
+  if (prefix.size() > 1 && prefix.ends_with('/')) prefix.pop_back();
+  auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || std::string_view("/-._~").find(static_cast<char>(c)) != std::string_view::npos; };
+  if (!prefix.starts_with('/') || !std::ranges::all_of(prefix, is_plain) || prefix.find("//") != prefix.npos)
+    throw_invalid("{} must be none, or a path of letters, digits and \"-._~\" such as /api, got \"{}\"", field, prefix);
+  if (prefix == "/metrics" || (prefix + "/").starts_with("/v2/health/"))
+    throw_invalid("{} must not be a path of the gateway itself, got \"{}\"", field, prefix);
+  return prefix;
 }
 
 DeploymentConfig read_config(const std::string& text, const std::string& file) {
@@ -258,10 +348,9 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
               "prompt",
               "prompt_name",
               "dimensions",
-              "pooling"});
+              "pooling", "application", "route_prefix", "members", "retries"});
   DeploymentConfig out;
-  out.model = all.text("model");
-  if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
+  read_model(all, out);
   if (all.has("traffic") && out.model.find('@') != out.model.npos)
     all.fail(fmt::format("model must not include a version when traffic is set, got \"{}\"", out.model),
              all.node("model"));
@@ -281,7 +370,6 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (all.has("backend"))
     out.backend = all.choice("backend", {"dense", "program", "python", "torchscript", "onnx", "pt2",
                                          "huggingface", "xgboost", "triton"});
-  to.file = all.text("file");
   to.ignore = all.texts("ignore");
   to.text_options = read_text_options(all);
   read_environment(all, out);
@@ -291,21 +379,13 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
     out.warmup_requests = read_warmup(all);
   to.replay = all.choice("replay", {"safe", "all", "none"});
   if (all.has("rollback")) to.rollback = read_rollback(all);
-  to.cpus = all.number("cpus", 0);
-  to.gpus = all.number("gpus", 0);
-  if (to.cpus < 0) all.fail(fmt::format("cpus must be >= 0, got {}", to.cpus));
-  if (to.gpus < 0) all.fail(fmt::format("gpus must be >= 0, got {}", to.gpus));
-  to.memory = all.bytes("memory");
-  if (constexpr double kMinMemory = 1 << 20; to.memory > 0 && to.memory < kMinMemory) {
-    all.fail(fmt::format("memory must be 0 or at least 1MiB, got {0:.0f} bytes; add a unit, as in {0:.0f}MiB",
-                         to.memory),
-             all.node("memory"));
-  }
+  read_resources(all, to);
   to.node = all.text("node");
   to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
   read_timeouts(all, to);
   out.has_timeout = all.has("timeout");
-  out.has_replicas = all.has("replicas");
+  out.has_replay = all.has("replay");
+  read_group(all, out);
   to.has_chosen_gpus = all.has("gpus");
   read_engine_config(all, out);
   if (all.has("batching")) {
@@ -357,7 +437,8 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
   add(plan.traffic, out.versions);
   add(plan.shadow, out.shadows);
   resolve_engine(plan, out, blobs);
-  apply_triton_configs(plan, out, blobs);
+  resolve_triton(out, blobs);
+  resolve_application(plan, out);
   return out;
 }
 

@@ -169,6 +169,7 @@ ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& 
   const std::string engine(kEngineFormat);
   if (!plan.deployment.engine.command.empty()) return {engine, file_for_command(plan, version, blobs)};
   ModelChoice choice = choose_model(version, plan.deployment.file, blobs);
+  if (choice.format == kApplicationFormat && !plan.names_engine && plan.adapters.empty()) return choice;
   std::vector<std::string> ignored = plan.deployment.ignore;
   if (std::ranges::count(plan.deployment.engine.args, "--trust-remote-code") > 0)
     ignored.emplace_back("*.py");

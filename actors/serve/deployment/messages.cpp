@@ -79,6 +79,9 @@ void visit_fields(Deployment& self, const auto& visit) {
   visit("ignore", self.ignore);
   visit("text_options", self.text_options);
   visit("models", self.models);
+  visit("route_prefix", self.route_prefix);
+  visit("members", self.members);
+  visit("retries", self.retries);
   visit("derived_replicas", self.derived_replicas);
   visit("has_derived_batching", self.has_derived_batching);
   visit("has_chosen_gpus", self.has_chosen_gpus);
@@ -111,6 +114,8 @@ json write_field(T& value) {
   } else if constexpr (requires { requires HasFields<typename T::value_type>; }) {
     out = json::array();
     for (auto& item : value) out.push_back(write_field(item));
+  } else if constexpr (requires { value.has_value(); }) {
+    if (value) out = *value;
   } else {
     out = value;
   }
@@ -127,6 +132,8 @@ void read_field(const json& from, T& value) {
   } else if constexpr (requires { requires HasFields<typename T::value_type>; }) {
     value.clear();
     for (const json& item : from) read_field(item, value.emplace_back());
+  } else if constexpr (requires { value.has_value(); }) {
+    if (!from.is_null()) from.get_to(value.emplace());
   } else {
     from.get_to(value);
   }

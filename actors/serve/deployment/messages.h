@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 #include <vector>
+#include <optional>
 
 #include "actors/serve/engine/engine_options.h"
 
@@ -72,10 +73,13 @@ struct Deployment {
   std::vector<std::string> ignore;  // Shell patterns of the files and weights that may stay unused.
   std::string text_options;         // The defaults of a Hugging Face model's parameters as JSON, or empty.
   std::vector<std::string> models;  // The other names under which the models of a Triton repository answer.
-  // An update that keeps the settings derives these values again.
-  std::uint32_t derived_replicas = 0;  // From a Triton repository, or 0.
+  std::string route_prefix;  // The paths of an application start with it. If it is empty, only handles reach it.
+  std::string members;       // The options of single members as JSON (members.h), or empty.
+  std::optional<std::uint32_t> retries;  // For a request whose replica exits. The default depends on the format.
+  // Release 0.4 derived these two from a Triton repository, and stored them with the settings.
+  std::uint32_t derived_replicas = 0;
   bool has_derived_batching = false;
-  bool has_chosen_gpus = false;
+  bool has_chosen_gpus = false;  // Otherwise, an update that keeps the settings decides again.
 
   std::vector<std::string> aliases() const;  // Its adapters and its models.
   bool is_placed() const { return cpus > 0 || gpus > 0 || memory > 0 || !node.empty(); }
@@ -130,6 +134,7 @@ struct VersionCounts {
   bool is_shadow = false;
   std::uint32_t replicas = 0;  // The number that are ready.
   std::uint64_t answered = 0, failed = 0;
+  std::string member{};  // If it is not empty, these are the counts of one member of the version.
 };
 
 struct DeploymentState {

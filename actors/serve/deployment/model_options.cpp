@@ -20,6 +20,7 @@ std::vector<std::string> environment_of(const Deployment& deployment) {
   if (!deployment.ignore.empty())
     variables["TROUPE_MODEL_IGNORE"] = fmt::format("{}", fmt::join(deployment.ignore, "\n"));
   if (!deployment.text_options.empty()) variables["TROUPE_MODEL_TEXT"] = deployment.text_options;
+  if (!deployment.route_prefix.empty()) variables["TROUPE_MODEL_ROUTE_PREFIX"] = deployment.route_prefix;
   std::vector<std::string> out;
   out.reserve(variables.size());
   for (const auto& [name, value] : variables) out.push_back(std::string(name).append("=").append(value));

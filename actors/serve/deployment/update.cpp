@@ -21,19 +21,24 @@ std::vector<std::string> settings_of(const Deployment& of) {
   };
   add("traffic", of.versions.size() > 1);
   add("shadow", !of.shadows.empty());
-  add("replicas", of.replicas != usual.replicas);
+  add("replicas", of.replicas != usual.replicas && of.replicas != of.derived_replicas);
   add("autoscaling", of.scaling != usual.scaling);
   add("autoscaling.min", of.scaling.min != usual.scaling.min);
   add("autoscaling.target", of.scaling.target != usual.scaling.target);
   add("autoscaling.window", of.scaling.window != usual.scaling.window);
   add("autoscaling.up", of.scaling.up != usual.scaling.up);
   add("autoscaling.down", of.scaling.down != usual.scaling.down);
-  add("batching", of.batch_rows > 0);
-  add("batching.size", of.batch_rows > 0 && of.batch_rows != kDefaultBatchRows);
-  add("batching.delay", of.batch_delay_us > 0);
+  const bool has_batching = of.batch_rows > 0 && !of.has_derived_batching;
+  add("batching", has_batching);
+  add("batching.size", has_batching && of.batch_rows != kDefaultBatchRows);
+  add("batching.delay", has_batching && of.batch_delay_us > 0);
   add("batching.verify", !of.verifies_batches);
   add("queue", of.queue != usual.queue);
-  add("timeout", of.timeout_ms != (is_engine ? kEngineTimeoutMs : usual.timeout_ms));
+  const bool is_application = of.versions.front().format == kApplicationFormat;
+  add("route_prefix", is_application && of.route_prefix != "/");
+  add("members", !of.members.empty());
+  add("retries", of.retries.has_value());
+  add("timeout", of.timeout_ms != (is_engine || is_application ? kEngineTimeoutMs : usual.timeout_ms));
   add("python", !of.python.empty());
   add("cpus", of.cpus > 0);
   add("gpus", of.gpus > 0);
@@ -47,7 +52,7 @@ std::vector<std::string> settings_of(const Deployment& of) {
   add("stream_timeout", of.stream_timeout_ms != std::max(usual.stream_timeout_ms, of.timeout_ms));
   add("hang_timeout", of.hang_timeout_ms > 0);
   add("warmup", !of.warms_up || !of.warmup_blobs.empty());
-  add("replay", of.replay != usual.replay);
+  add("replay", of.replay != (is_application ? "none" : usual.replay));
   add("rollback", of.rollback != usual.rollback);
   add("rollback.error_rate_increase", of.rollback.increase != usual.rollback.increase);
   add("rollback.min_errors", of.rollback.min_errors != usual.rollback.min_errors);
@@ -90,8 +95,7 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
   if (previous.revision < given.revision) to.requirements = given.requirements;
   to.revision = given.revision;
   to.file = !given.file.empty() ? given.file : named_file(previous, blobs);
-  plan.has_replicas = to.replicas != std::exchange(to.derived_replicas, 0) && to.replicas != given.replicas;
-  if (!plan.has_replicas) to.replicas = given.replicas;
+  if (to.replicas == std::exchange(to.derived_replicas, 0)) to.replicas = given.replicas;
   for (const std::string& pattern : given.ignore)
     if (std::ranges::count(to.ignore, pattern) == 0) to.ignore.push_back(pattern);
 
@@ -112,6 +116,10 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
   if (was_engine && !is_engine) to.timeout_ms = given.timeout_ms;
   plan.names_engine = !to.engine.name.empty() || !to.engine.command.empty();
   plan.has_timeout = was_engine == is_engine || to.timeout_ms != given.timeout_ms;
+  const bool was_application = old_format == kApplicationFormat;
+  if (plan.has_route_prefix) to.route_prefix = given.route_prefix;
+  plan.has_route_prefix |= was_application;
+  plan.has_replay = was_application;
   return plan;
 }
 
@@ -126,6 +134,10 @@ std::vector<std::string> dropped_settings(const Deployment& previous, const Depl
 
 std::vector<std::string> settle_names(Deployment& deployment, const Deployment& other) {
   if (deployment.name == other.name) return {};
+  if (!deployment.route_prefix.empty() && deployment.route_prefix == other.route_prefix) {
+    throw_invalid("the route prefix {} is used by the deployment {}; choose another one, or update that deployment by its name",
+                  other.route_prefix, other.name);
+  }
   std::vector<std::string> taken = other.aliases();
   if (std::ranges::count(taken, deployment.name) > 0) {
     throw_invalid("the name {} is used by {} of the deployment {}", deployment.name,

@@ -1,5 +1,5 @@
-// The side of a replica that takes many requests at once: an inference server such as vLLM, or a Python model
-// with an async generate().
+// The side of a replica that takes many requests at once: an inference server such as vLLM, or Python code
+// (link.h).
 //
 // Owner: its worker and the gateway's dispatcher. Thread: any. Errors are reported in EnginePart.
 #pragma once
@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 namespace troupe::serve {
@@ -20,6 +21,9 @@ struct EngineRequest {
   std::string id{};       // For the header X-Request-Id.
   bool is_stream = false;
   std::string type{};  // The content type of a body that is not JSON.
+  std::string head{};  // For a link, instead of the other descriptions.
+  std::uint64_t priority = 0;             // As in InferRequest.
+  std::chrono::microseconds timeout{0};  // If it is not 0, it can shorten that of the deployment.
 };
 
 // The next bytes of a response.
@@ -35,6 +39,7 @@ struct EnginePart {
   std::string type{};  // The content type.
   std::string data{};
   bool is_replica_lost = false;  // The replica's actor was lost, and not only its engine.
+  std::string head{};            // Of a link's frame.
 };
 
 // One request in progress. The destructor cancels it. One thread at a time may use it.
@@ -66,19 +71,32 @@ class Engine {
 
   std::unique_ptr<EngineCall> start(const EngineRequest& request);
   std::uint32_t max_concurrency() const { return max_concurrency_; }
+  void set_max_concurrency(std::uint32_t calls) { max_concurrency_ = calls; }
+  // The number of calls that have ended for the gateway, but whose code is still running.
+  std::uint32_t lingering() const { return lingering_; }
   bool is_ready() const { return is_ready_; }  // New requests should go elsewhere while this is false.
   void set_ready(bool is_ready) { is_ready_ = is_ready; }
   // Stops being ready, and waits until no call is left, the limit has passed, or `has_ended` returns true.
   void drain(std::chrono::milliseconds limit, const std::function<bool()>& has_ended);
 
+  // It runs when a lingering call ends. Only the engine loop may use it.
+  std::function<void()> on_capacity;
+
+ protected:
+  std::atomic<std::uint32_t> lingering_{0};
+
  private:
   virtual std::unique_ptr<EngineCall> open(const EngineRequest& request) = 0;
 
-  const std::uint32_t max_concurrency_;
+  std::atomic<std::uint32_t> max_concurrency_;
   std::atomic<bool> is_ready_{true};
   const std::shared_ptr<void> calls_ = std::make_shared<char>();  // Each call has a copy.
 };
 
+// Returns nothing if the time has come or `gives_up`, which is polled, has returned true. It must not be called
+// on the engine loop.
+std::optional<EnginePart> read_part(EngineCall& call, std::chrono::steady_clock::time_point end,
+                                    const std::function<bool()>& gives_up);
 // Returns the whole response as one part. Its state is `more` if the limit has passed or `gives_up`, which is
 // polled, has returned true. It must not be called on the engine loop.
 EnginePart read_complete_response(EngineCall& call, std::chrono::milliseconds limit,

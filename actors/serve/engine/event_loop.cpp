@@ -37,6 +37,11 @@ asio::io_context& engine_loop() {
   return *loop;
 }
 
+void run_on_engine_loop(std::function<void()> function) {
+  if (engine_loop().get_executor().running_in_this_thread()) return function();
+  post_to_engine_loop(std::move(function));
+}
+
 void post_to_engine_loop(std::function<void()> function) { asio::post(engine_loop(), std::move(function)); }
 
 void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function) {

@@ -14,6 +14,8 @@ class io_context;
 namespace troupe::serve {
 
 asio::io_context& engine_loop();
+// Runs the function at once if this is the loop's thread, and posts it otherwise.
+void run_on_engine_loop(std::function<void()> function);
 // Runs the function after the work that is already pending.
 void post_to_engine_loop(std::function<void()> function);
 void post_to_engine_loop(std::chrono::milliseconds delay, std::function<void()> function);

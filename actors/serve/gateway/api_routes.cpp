@@ -14,7 +14,7 @@ namespace {
 
 constexpr std::string_view kModelList = "/v1/models";
 
-bool generates_completions(const Host& host) { return host.generates() && host.description().models.empty(); }
+bool generates_completions(const Host& host) { return host.generates() && !host.description().model; }
 
 bool supports(const Host& host, ApiRoute route) {
   if (is_embedding(route)) return computes_embeddings(host.signature());
@@ -184,11 +184,21 @@ void answer_or_refuse(Exchange& exchange, const std::function<void()>& answer) {
 
 }  // namespace
 
+bool names_api_model(const Exchange& exchange, const Table& table) try {
+  if (exchange.path().starts_with(kModelList)) return !describe_api_models(table).empty();
+  std::optional<ApiRoute> route = find_route(table, exchange.path());
+  if (!route || exchange.method() != "POST") return false;
+  const Served::Version* version = find_api_model(table, read_request(exchange, *route, "").model);
+  return version != nullptr && !version->host->is_application();
+} catch (const ApiError&) {
+  return false;
+}
+
 bool has_handler(const Table& table, const std::string& name) {
   const Served* served = table.find(name);
   if (served == nullptr) return table.pending.contains(name);
   return std::ranges::any_of(served->versions, [](const Served::Version& version) {
-    return version.host->options().choice.format == "program" || version.host->description().has_handler;
+    return version.host->options().choice.format == "program" || version.host->description().links("http");
   });
 }
 

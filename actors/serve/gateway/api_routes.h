@@ -16,6 +16,8 @@ bool answer_api(const Router& router, const std::shared_ptr<Exchange>& exchange,
 bool answer_api_of(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table,
                    const std::string& deployment, std::string_view path);
 
+// Returns whether the request lists the models of these routes, or names one of them.
+bool names_api_model(const Exchange& exchange, const Table& table);
 // Returns whether the deployment with this name takes plain HTTP requests, or may do so.
 bool has_handler(const Table& table, const std::string& name);
 

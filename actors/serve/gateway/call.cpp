@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "actors/serve/protocol/infer.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -62,6 +63,22 @@ bool StreamingCall::is_congested() const {
   // A replica that takes one request at a time should not wait for a client that is merely behind.
   std::size_t max_unsent_bytes = std::size_t{1} << (host->dispatcher() != nullptr ? 14 : 20);
   return stream_ && stream_->unsent() > max_unsent_bytes;
+}
+
+std::shared_ptr<Host> enter_or_wait(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host) {
+  if (std::shared_ptr<Host> entered = host.group().enter(host)) return entered;
+  host.group().wait_while_paused([&router, exchange](const Outcome& outcome) {
+    if (outcome.status != 200) return send_refusal(*exchange, outcome);
+    if (!exchange->is_unwanted()) router.answer(exchange);
+  });
+  return nullptr;
+}
+
+Request plain_request(const Exchange& exchange, std::string_view path) {
+  Request out{std::string(exchange.method()), path.empty() ? "/" : decode_url(path),
+              std::string(exchange.query()), std::string(exchange.header("content-type")), exchange.body()};
+  for (const auto& [name, value] : exchange.headers()) out.headers.emplace_back(text::lowercase(name), value);
+  return out;
 }
 
 const Served* find_served(const Table& table, const std::string& name) {

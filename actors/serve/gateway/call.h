@@ -44,6 +44,11 @@ class StreamingCall : public Call {
   std::optional<HttpStream> stream_;
 };
 
+// Returns the pointer that a call to this host needs. If it is null, the request waits for an update, and is
+// then routed again.
+std::shared_ptr<Host> enter_or_wait(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host);
+// `path` is the rest of the request's path, after the name of the deployment.
+Request plain_request(const Exchange& exchange, std::string_view path);
 // Throws with status 503 while the deployment loads, and returns null if there is none.
 const Served* find_served(const Table& table, const std::string& name);
 void expect_method(const Exchange& request, std::string_view method);

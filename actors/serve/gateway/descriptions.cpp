@@ -41,6 +41,24 @@ ordered_json batch_statistics(const Host::Counts& counts) {
   return out;
 }
 
+ordered_json statistics_of(const Host& host, const std::string& model, std::uint32_t version) {
+      const Host::Counts& counts = host.counts();
+      std::uint64_t answered = counts.answered, computed = counts.computed_ns, waited = counts.waited_ns;
+      return {{"name", model},
+                     {"version", std::to_string(version)},
+                     {"last_inference", counts.last_unix_ms.load()},
+                     {"inference_count", counts.rows.load()},
+                     {"execution_count", counts.batches.load()},
+                     {"inference_stats",
+                      {{"success", duration(answered, computed + waited)},
+                       {"fail", duration(counts.failed, 0)},
+                       {"queue", duration(answered, waited)},
+                       {"compute_input", duration(answered, 0)},
+                       {"compute_infer", duration(answered, computed)},
+                       {"compute_output", duration(answered, 0)}}},
+                     {"batch_stats", batch_statistics(counts)}};
+}
+
 }  // namespace
 
 std::string server_json() {
@@ -55,7 +73,7 @@ std::string server_json() {
 std::string model_json(const Target& target) {
   ordered_json versions = ordered_json::array();
   if (target.triton != nullptr)
-    for (std::uint32_t number : target.triton->versions) versions.push_back(std::to_string(number));
+    for (std::uint32_t number : target.host->group().find_model(target.triton->name)->versions) versions.push_back(std::to_string(number));
   else
     for (const auto& version : target.served->versions) versions.push_back(std::to_string(version.number));
   return text::dump_json<ordered_json>(
@@ -84,27 +102,19 @@ std::string config_json(const Target& target) {
                                         {"output", config_ports(host.signature().outputs, takes_rows)}});
 }
 
-std::string statistics_json(const Table& table, std::string_view name, std::string_view version) {
+std::string statistics_json(const Table& table, const Target* target) {
   ordered_json all = ordered_json::array();
-  for (const auto& [model, served] : table.served) {
-    if (!name.empty() && model != name) continue;
+  for (const auto& [name, served] : table.served) {
+    if (target != nullptr && name != target->deployment) continue;
     for (const auto& one : served.versions) {
-      if (!version.empty() && std::to_string(one.number) != version) continue;
-      const Host::Counts& counts = one.host->counts();
-      std::uint64_t answered = counts.answered, computed = counts.computed_ns, waited = counts.waited_ns;
-      all.push_back({{"name", model},
-                     {"version", std::to_string(one.number)},
-                     {"last_inference", counts.last_unix_ms.load()},
-                     {"inference_count", counts.rows.load()},
-                     {"execution_count", counts.batches.load()},
-                     {"inference_stats",
-                      {{"success", duration(answered, computed + waited)},
-                       {"fail", duration(counts.failed, 0)},
-                       {"queue", duration(answered, waited)},
-                       {"compute_input", duration(answered, 0)},
-                       {"compute_infer", duration(answered, computed)},
-                       {"compute_output", duration(answered, 0)}}},
-                     {"batch_stats", batch_statistics(counts)}});
+      for (const auto& [plan, host] : one.host->group().members()) {
+        const bool is_triton = plan.version > 0;
+        const std::uint32_t version = is_triton ? plan.version : one.number;
+        if (!plan.takes_clients) continue;
+        if (target != nullptr && !target->version.empty() && std::to_string(version) != target->version) continue;
+        if (target != nullptr && target->triton != nullptr && target->triton->name != plan.name) continue;
+        all.push_back(statistics_of(*host, is_triton ? plan.name : name, version));
+      }
     }
   }
   return text::dump_json<ordered_json>({{"model_stats", all}});
@@ -120,12 +130,14 @@ std::string index_json(const Table& table, bool only_ready) {
   };
   for (const auto& [name, served] : table.served) {
     const Host& first = *served.versions.front().host;
-    for (const RepositoryModel& model : first.description().models) {
+    for (const RepositoryModel& model : first.group().models()) {
       bool has_own_name = model.name == name || std::ranges::count(first.deployment().models, model.name) > 0;
       for (std::uint32_t number : model.versions)
         add(has_own_name ? model.name : name + "/" + model.name, std::to_string(number), first.is_ready());
     }
-    if (!first.description().models.empty()) continue;
+    for (const auto& [model, why] : first.group().unsupported())
+      if (!only_ready) all.push_back({{"name", model}, {"version", ""}, {"state", "UNAVAILABLE"}, {"reason", why}});
+    if (!first.group().models().empty()) continue;
     for (const auto& one : served.versions) add(name, std::to_string(one.number), one.host->is_ready());
   }
   for (const std::string& model : table.pending) add(model, "", false);

@@ -32,12 +32,18 @@ class Exchange {
   // Its capacity exceeds its size by at least kHttpPadding.
   virtual const std::string& body() const = 0;
   virtual std::string_view id() const { return {}; }
+  virtual std::string_view client() const { return {}; }  // As in HttpReply.
   virtual std::string_view api_key() const { return {}; }  // It is empty unless the gateway has checked it.
   virtual bool is_unwanted() const = 0;
 
   virtual void add_header(std::string_view name, std::string_view value) = 0;
   virtual void send(int status, std::string_view body, std::string_view type) = 0;
   void send_json(int status, std::string_view body) { send(status, body, "application/json"); }
+  // Returns whether the client takes any number of inference responses. If so, send_part() passes each of them
+  // without waiting, and send() reports only the status. `json_size` is that of InferAnswer::header.
+  virtual bool begin_parts() { return false; }
+  virtual void send_part(std::string_view /*body*/, std::size_t /*json_size*/) {}
+  virtual bool is_congested() const { return false; }
   // Returns the reply for a streamed response, or null if the request did not come over HTTP.
   virtual HttpReply* http_reply() { return nullptr; }
 };

@@ -25,28 +25,49 @@ constexpr auto kFinalDrainTimeout = std::chrono::seconds(5);
 // How long a gateway on a drained node keeps serving while its readiness check fails.
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
 
+void add_note(DeploymentState& state, const std::string& note) {
+  if (!note.empty() && state.note.find(note) == std::string::npos) state.note += (state.note.empty() ? "" : "; ") + note;
+}
+
 // Adds the health of the replicas to the state of a live deployment.
 void describe_replicas(const Served& served, DeploymentState& state) {
   for (const Served::Version& version : served.versions) {
-    const Host& host = *version.host;
-    if (host.pool() == nullptr) continue;
-    std::uint32_t wanted = host.wanted_replicas();
-    std::string failure = host.pool()->failure();
-    state.is_unavailable |= host.is_unavailable();
-    if (!failure.empty()) {
-      state.note =
-          fmt::format("a replica of version {} failed to load and is retried: {}", version.number, failure);
-    } else if (host.ready_replicas() < wanted && state.note.empty()) {
-      std::string needs = ReplicaNeeds::of(host.deployment()).describe();
-      state.note = fmt::format("{} of {} replicas of version {} are ready; the others are loading{}",
-                               host.ready_replicas(), wanted, version.number,
-                               needs.empty() ? "" : " or waiting for resources (" + needs + ")");
+    for (const auto& [plan, host] : version.host->group().members()) {
+      if (host->pool() == nullptr) continue;
+      std::string title = plan.title(version.number);
+      std::uint32_t wanted = host->wanted_replicas();
+      state.is_unavailable |= host->is_unavailable();
+      if (std::string failure = host->pool()->failure(); !failure.empty()) {
+        state.note = fmt::format("a replica of {} failed to load and is retried: {}", title, failure);
+      } else if (host->ready_replicas() < wanted && state.note.empty()) {
+        std::string needs = ReplicaNeeds::of(host->deployment()).describe();
+        state.note = fmt::format("{} of {} replicas of {} are ready; the others are loading{}", host->ready_replicas(),
+                                 wanted, title, needs.empty() ? "" : " or waiting for resources (" + needs + ")");
+      }
     }
   }
   for (const Served::Version& version : served.versions) {
-    for (const std::string& warning : {version.host->description().warning, version.host->batching_refusal()})
-      if (!warning.empty()) state.note += (state.note.empty() ? "" : "; ") + warning;
+    for (const auto& [name, why] : version.host->group().unsupported()) add_note(state, why);
+    for (const auto& [plan, host] : version.host->group().members()) {
+      add_note(state, host->description().warning);
+      if (std::string refusal = host->batching_refusal(); !refusal.empty())
+        add_note(state, plan.name.empty() ? refusal : plan.name + ": " + refusal);
+    }
   }
+}
+
+// The version has as many replicas as it has complete sets of members.
+void count_members(const Group& group, VersionCounts all, std::vector<VersionCounts>& to) {
+  all.replicas = UINT32_MAX;
+  for (const auto& [plan, host] : group.members()) {
+    const Host::Counts& counts = host->counts();
+    all.replicas = std::min(all.replicas, plan.scaling ? group.deployment().replicas : host->ready_replicas() / plan.instances);
+    all.answered += plan.takes_clients ? counts.answered.load() : 0;
+    all.failed += plan.takes_clients ? counts.failed.load() : 0;
+    if (!plan.name.empty())
+      to.push_back({all.deployment, all.number, all.is_shadow, host->ready_replicas(), counts.answered, counts.failed, plan.name});
+  }
+  to.push_back(std::move(all));
 }
 
 }  // namespace
@@ -80,6 +101,7 @@ Gateway::~Gateway() {
   }
   has_update_.notify_all();
   for (std::thread& loader : loaders_) loader.join();
+  current_table_->set(nullptr);
   // Streams that do not finish in time end with an error event, which must still be sent.
   std::future<void> drained =
       std::async(std::launch::async, [this] { listeners_.drain(kFinalDrainTimeout); });
@@ -100,8 +122,7 @@ void Gateway::abort_dispatched() {
     for (const auto& table : old_) hosts.merge(table->hosts());
     hosts.merge(table_->hosts());
   }
-  for (const auto& host : hosts)
-    if (host->dispatcher() != nullptr) host->dispatcher()->abort_all();
+  for (const auto& host : hosts) host->group().abort_requests();
 }
 
 // Load balancers get time to notice the failing readiness check before the port closes.
@@ -121,6 +142,7 @@ void Gateway::leave_node(std::chrono::milliseconds left) {
 void Gateway::publish(std::shared_ptr<Table> table) {
   table->has_started = !table->served.empty() && (table->has_started || !table->is_loading());
   old_.push_back(std::exchange(table_, std::move(table)));
+  if (!ends_) current_table_->set(table_);
 }
 
 std::shared_ptr<const Table> Gateway::table() const {
@@ -272,7 +294,7 @@ std::string Gateway::roll_out(const Loading& next) try {
     std::lock_guard lock(mutex_);
     if (is_latest(next)) states_[name].note = progress;
   };
-  Rollout rollout(next.deployment, previous, spare, next.unwanted.get_token(), {route, report});
+  Rollout rollout(next.deployment, previous, spare, current_table_, next.unwanted.get_token(), {route, report});
   const Served& served = rollout.run();
   keep_files(next, &served);
   {
@@ -300,12 +322,12 @@ void Gateway::watch_errors(const Deployment& deployment, const Served& previous,
   if (previous.versions.empty()) return;
   ErrorCounts baseline;
   for (const Served::Version& version : previous.versions) {
-    baseline.successes += version.host->error_counts().successes;
-    baseline.errors += version.host->error_counts().errors;
+    baseline.successes += version.host->group().error_counts().successes;
+    baseline.errors += version.host->group().error_counts().errors;
   }
   for (const Served::Version& version : next.versions) {
     if (previous.answers_with(*version.host)) continue;
-    ErrorWatch errors(deployment.rollback, baseline, version.host->error_counts(), Host::Clock::now());
+    ErrorWatch errors(deployment.rollback, baseline, version.host->group().error_counts(), Host::Clock::now());
     watches_.emplace(deployment.name, Watch{version.host, errors});
   }
 }
@@ -314,7 +336,7 @@ void Gateway::watch_errors(const Deployment& deployment, const Served& previous,
 std::string Gateway::find_regression(const std::string& name) const {
   for (auto [watch, end] = watches_.equal_range(name); watch != end; ++watch) {
     const Host& host = *watch->second.host;
-    if (std::string why = watch->second.errors.update(host.error_counts(), Host::Clock::now()); !why.empty())
+    if (std::string why = watch->second.errors.update(host.group().error_counts(), Host::Clock::now()); !why.empty())
       return host.version().name() + " " + why;
   }
   return "";
@@ -393,11 +415,8 @@ GatewayView Gateway::view() const {
   }
   for (const auto& [name, served] : table_->served) {
     for (const auto* all : {&served.versions, &served.shadows, &served.leaving}) {
-      for (const auto& version : *all) {
-        const Host::Counts& counts = version.host->counts();
-        out.counts.push_back({name, version.number, all == &served.shadows, version.host->ready_replicas(),
-                              counts.answered, counts.failed});
-      }
+      for (const auto& version : *all)
+        count_members(version.host->group(), {name, version.number, all == &served.shadows}, out.counts);
     }
   }
   return out;

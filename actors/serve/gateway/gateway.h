@@ -25,8 +25,16 @@
 #include "actors/serve/scheduler/table.h"
 #include "core/base/backoff.h"
 #include "troupe/actor.h"
+#include "troupe/stream.h"
 
 namespace troupe::serve {
+
+// One frame of the response to a handle (engine/frame.h).
+struct HandleReply {
+  FrameKind kind = FrameKind::end;
+  std::string head;
+  std::vector<std::byte> body;
+};
 
 class Gateway {
  public:
@@ -39,6 +47,8 @@ class Gateway {
   // Starts switching to these deployments, and returns the progress.
   GatewayView apply(const Wanted& wanted);
   GatewayView view() const;
+  // Serves a handle of a Python program (scheduler/peers.h). Dropping the stream cancels the call.
+  Generator<HandleReply> call(std::string head, std::vector<std::byte> body);
 
  private:
   struct Loading {
@@ -72,6 +82,7 @@ class Gateway {
   std::shared_ptr<const Table> table() const;
   std::vector<std::shared_ptr<Host>> take_unused_hosts();  // Destroying a model can take a while.
 
+  const std::shared_ptr<CurrentTable> current_table_ = std::make_shared<CurrentTable>();
   const Router router_{[this] { return table(); }};
   std::optional<StatusPublisher> status_publisher_;
   std::set<std::shared_ptr<Host>> retired_;  // Guarded by the lock.
@@ -104,4 +115,5 @@ template <>
 inline constexpr auto troupe::actor<troupe::serve::Gateway> =
     troupe::describe<troupe::serve::Gateway>("troupe::serve::Gateway")
         .constructor<troupe::serve::GatewayOptions>()
-        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view>();
+        .concurrent(1 << 20)  // The queues of the deployments limit the calls of handles.
+        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view, &troupe::serve::Gateway::call>();

@@ -33,7 +33,7 @@ class GrpcServer {
 
 // The module exports this function. Its name changes with this interface and with Exchange. It returns null
 // if it cannot listen.
-inline constexpr const char* kStartGrpcName = "troupe_start_grpc_1";
+inline constexpr const char* kStartGrpcName = "troupe_start_grpc_2";
 using StartGrpc = GrpcServer*(const GrpcOptions& options, const OnExchange& on_exchange);
 
 // Loads the module. Returns null and sets `failure` if it is missing or cannot listen.

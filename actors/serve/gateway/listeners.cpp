@@ -31,6 +31,7 @@ class HttpExchange final : public Exchange {
   std::string_view header(std::string_view name) const override { return request_.header(name); }
   const std::string& body() const override { return request_.body(); }
   std::string_view id() const override { return request_.id(); }
+  std::string_view client() const override { return reply_.client(); }
   bool is_unwanted() const override { return reply_.is_unwanted(); }
   HttpReply* http_reply() override { return &reply_; }
 

@@ -16,6 +16,7 @@
 #include "actors/serve/registry/registry.h"
 #include "core/text/strings.h"
 #include "troupe/http.h"
+#include "actors/serve/gateway/linked_http.h"
 
 namespace troupe::serve {
 namespace {
@@ -38,39 +39,56 @@ void send_answer(Exchange& exchange, const InferRequest& request, const Outcome&
 }
 
 // Sends copies of the request to the shadow versions. The results appear only in their statistics.
-void send_to_shadows(const Served& served, const InferRequest& asked, const std::string& model,
-                     std::size_t bytes) {
+void send_to_shadows(const Target& target, const InferRequest& asked, std::size_t bytes) {
   thread_local std::minstd_rand random{std::random_device()()};
-  for (const auto& shadow : served.shadows) {
-    if (random() % 100 >= shadow.percent || shadow.host->is_full()) continue;
+  for (const auto& shadow : target.served->shadows) {
+    Group& group = shadow.host->group();
+    const Group::Member* member = target.triton != nullptr && !group.models().empty() ? group.find(target.triton->name) : &group.members().front();
+    std::shared_ptr<Host> host = member != nullptr && random() % 100 < shadow.percent ? group.enter(*member->host) : nullptr;
+    if (!host || host->is_full()) continue;
     InferRequest copy = asked;
     try {
-      match(copy, shadow.host->signature(), model);
+      match(copy, host->signature(), target.model);
       auto budget_share = std::make_shared<ByteBudget::Share>(shadow_budget.take(bytes));
-      shadow.host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [budget_share](const Outcome&) {});
+      host->predict(std::move(copy.inputs), UINT64_MAX, {}, {}, [budget_share, host](const Outcome&) {});
     } catch (const BadRequest&) {
-      shadow.host->count_failure();
+      host->count_failure();
     }
   }
 }
 
+struct Inference : Call {
+  using Call::Call;
+  InferRequest request;
+};
+
+// A response of a decoupled model may have only some of the outputs.
+TensorStream stream_of(const std::shared_ptr<Inference>& call, std::uint32_t version) {
+  if (!call->exchange->begin_parts()) throw BadRequest(kDecoupledMessage);
+  auto send = [call, version](const Values& outputs) {
+    InferRequest request = call->request;
+    std::erase_if(request.outputs, [&](const WantedOutput& wanted) { return std::ranges::count(outputs, wanted.name, &Value::name) == 0; });
+    InferAnswer answer = write_answer(request, outputs, call->model, version);
+    call->exchange->send_part(answer.body, answer.header.value_or(answer.body.size()));
+  };
+  return {send, [call] { return call->exchange->is_congested(); }};
+}
+
 void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
-  Host& host = *target.chosen->host;
+  Host& host = *target.host;
   if (host.is_full()) {
     host.count_failure();
     return send_refusal(*exchange, {{}, 429, fmt::format("the request queue of {} is full", target.model)});
   }
-  struct Inference : Call {
-    using Call::Call;
-    InferRequest request;
-  };
+  std::shared_ptr<Host> entered = enter_or_wait(router, exchange, host);
+  if (!entered) return;
   std::shared_ptr<Inference> call;
   try {
-    call = std::make_shared<Inference>(router, exchange, target.chosen->host, target.model);
+    call = std::make_shared<Inference>(router, exchange, std::move(entered), target.model);
     call->request =
         read_infer(exchange->body(), exchange->header("inference-header-content-length"), target.signature());
-    if (target.triton != nullptr) target.triton->address(call->request, target.number);
+    if (target.triton != nullptr) target.triton->address(call->request);
     match(call->request, host.signature(), target.model);
   } catch (const BadRequest& wrong) {
     host.traffic().count(wrong.status);
@@ -80,21 +98,25 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
   std::optional<InferRequest> copy;
   if (!target.served->shadows.empty()) copy = call->request;
   std::chrono::microseconds timeout(std::min<std::uint64_t>(call->request.timeout, INT32_MAX));
+  const bool is_decoupled = target.triton != nullptr && target.triton->is_decoupled;
+  TensorStream stream = is_decoupled ? stream_of(call, target.number) : TensorStream();
   // The second function keeps the exchange alive for the first.
   host.predict(
-      std::move(call->request.inputs), call->request.priority, timeout,
+      std::exchange(call->request.inputs, {}), call->request.priority, timeout,
       [&client = *exchange] { return client.is_unwanted(); },
-      [call, number = target.number](const Outcome& outcome) {
-        if (!call->handle_failure(outcome))
-          send_answer(*call->exchange, call->request, outcome, call->model, number);
-      });
-  if (copy) send_to_shadows(*target.served, *copy, target.model, bytes);
+      [call, is_decoupled, number = target.number](const Outcome& outcome) {
+        if (call->handle_failure(outcome)) return;
+        if (is_decoupled) return call->exchange->send_json(200, "");
+        send_answer(*call->exchange, call->request, outcome, call->model, number);
+      },
+      std::move(stream));
+  if (copy) send_to_shadows(target, *copy, bytes);
 }
 
 class Generation final : public GenerationClient {
  public:
-  Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target)
-      : call_(router, exchange, target.chosen->host, target.model),
+  Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target, std::shared_ptr<Host> host)
+      : call_(router, exchange, std::move(host), target.model),
         version_(std::to_string(target.number)),
         is_stream_(target.action == "generate_stream") {}
 
@@ -137,17 +159,11 @@ void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, c
   if (target.triton != nullptr) {
     InferRequest addressed;
     addressed.parameters = std::move(request);
-    target.triton->address(addressed, target.number);
+    target.triton->address(addressed);
     request = std::move(addressed.parameters);
   }
-  target.chosen->host->generate(std::move(request), std::make_shared<Generation>(router, exchange, target));
-}
-
-Request plain_request(const Exchange& exchange, std::string_view path) {
-  Request out{std::string(exchange.method()), path.empty() ? "/" : decode_url(path),
-              std::string(exchange.query()), std::string(exchange.header("content-type")), exchange.body()};
-  for (const auto& [name, value] : exchange.headers()) out.headers.emplace_back(text::lowercase(name), value);
-  return out;
+  if (std::shared_ptr<Host> host = enter_or_wait(router, exchange, *target.host))
+    host->generate(std::move(request), std::make_shared<Generation>(router, exchange, target, host));
 }
 
 // "/M[/…]"
@@ -169,6 +185,12 @@ void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& excha
   };
   const Served::Version& version = find_served(table, name)->any();
   if (version.host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes), 404);
+  if (version.host->is_application()) {
+    const std::string& prefix = version.host->deployment().route_prefix;
+    throw BadRequest(fmt::format("the application {} answers {}", name, prefix.empty() ? "only handles" : "under " + prefix), 404);
+  }
+  if (version.host->description().links("http")) return relay_over_link(router, exchange, *version.host, rest);
+  if (version.host->description().model) throw BadRequest("this model has no plain HTTP handler; use the routes under /v2/models", 404);
   auto call = std::make_shared<Plain>(router, exchange, version.host, name);
   call->host->handle(
       plain_request(*exchange, rest), call->response, [call] { return call->exchange->is_unwanted(); },
@@ -183,21 +205,21 @@ void send_readiness(Exchange& exchange, const Target& target) {
   auto is_ready = [](const Served::Version& version) {
     return version.percent == 0 || version.host->is_ready();
   };
-  bool ready = target.version.empty() ? std::ranges::all_of(target.served->versions, is_ready)
-                                      : target.chosen->host->is_ready();
+  bool ready = target.version.empty() && target.triton == nullptr ? std::ranges::all_of(target.served->versions, is_ready) : target.host->is_ready();
   exchange.send_json(ready ? 200 : 400, model_ready_json(target.model, ready));
 }
 
 void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exchange, const Table& table,
                       std::string_view path) {
   if (path == "/stats" && table.find("stats") == nullptr)
-    return exchange->send_json(200, statistics_json(table, "", ""));
+    return exchange->send_json(200, statistics_json(table, nullptr));
   ModelPath parts = ModelPath::parse(path);
   if (parts.action == "ready" && (!table.is_configured || table.pending.contains(parts.model)))
     return exchange->send_json(503, model_ready_json(parts.model, false));
   Target target = find_target(table, parts);
   bool runs_model = target.action == "infer" || target.action.starts_with("generate");
   if (runs_model && target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes));
+  if (runs_model && target.host->is_application()) throw BadRequest("an application answers only under its route prefix", 404);
   if (target.action == "infer") return infer(router, exchange, target);
   if (target.action == "generate" || target.action == "generate_stream")
     return generate(router, exchange, target);
@@ -210,7 +232,7 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
     exchange->send_json(200, config_json(target));
   else if (target.action == "stats")
     exchange->send_json(
-        200, statistics_json(table, target.deployment, target.triton != nullptr ? "" : target.version));
+        200, statistics_json(table, &target));
   else
     throw BadRequest(fmt::format("unknown model endpoint '{}'", target.action), 404);
 }
@@ -231,12 +253,31 @@ void answer_for_repository(Exchange& exchange, const Table& table, std::string_v
       fmt::format("failed to {} '{}': use `troupe serve` to deploy and remove models", action, model));
 }
 
+// Returns whether a model, and no application, has this name or a name that starts with it and a slash.
+bool starts_model_name(const Table& table, const std::string& word) {
+  return std::ranges::any_of(table.served, [&](const auto& entry) {
+    return (entry.first == word || entry.first.starts_with(word + "/")) && !entry.second.versions.front().host->is_application();
+  });
+}
+
+// An application at "/" gets every request that is not meant for a model.
+const Served* application_for(const Exchange& exchange, const Table& table) {
+  std::string_view path = exchange.path();
+  const Served* served = exchange.client().empty() || path.starts_with("/v2/health/") ? nullptr : find_application(table, path);
+  if (served == nullptr || served->versions.front().host->deployment().route_prefix != "/") return served;
+  auto is_application = [](const auto& entry) { return entry.second.versions.front().host->is_application(); };
+  if (std::ranges::all_of(table.served, is_application)) return served;
+  const bool is_protocol = path == "/v2" || path.starts_with("/v2/models/") || path.starts_with("/v2/repository/");
+  return is_protocol || starts_model_name(table, next_part(path)) || names_api_model(exchange, table) ? nullptr : served;
+}
+
 }  // namespace
 
 bool Router::is_health_check(const Exchange& exchange) const {
   if (exchange.method() != "GET" && exchange.method() != "HEAD") return false;
   std::string_view path = exchange.path();
   if (path == "/v2/health/live" || path == "/v2/health/ready") return true;
+  if (application_for(exchange, *table_()) != nullptr) return false;
   if (path == "/health") return !has_handler(*table_(), "health");
   if (!path.starts_with("/v2/models/") || !path.ends_with("/ready")) return false;
   ModelPath parts = ModelPath::parse(path.substr(kModels.size()));
@@ -247,7 +288,10 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
   std::shared_ptr<const Table> table = table_();
   std::string_view path = exchange->path();
   try {
-    if (path.starts_with("/v2/models/")) {
+    if (const Served* application = application_for(*exchange, *table)) {
+      const std::string& prefix = application->versions.front().host->deployment().route_prefix;
+      relay_over_link(*this, exchange, *application->any().host, path.substr(prefix == "/" ? 0 : prefix.size()));
+    } else if (path.starts_with("/v2/models/")) {
       answer_for_model(*this, exchange, *table, path.substr(kModels.size()));
     } else if (path.starts_with("/v2/repository/")) {
       answer_for_repository(*exchange, *table, path.substr(kRepository.size()));

@@ -20,20 +20,23 @@ void StatusPublisher::show(const Table& table, const std::string& address) {
   for (const auto& [name, served] : table.served) {
     std::set<std::uint32_t> numbers;  // A version may be its own shadow.
     for (const auto* all : {&served.versions, &served.shadows}) {
-      for (const auto& [host, number, percent] : *all) {
+      for (const auto& [first, number, percent] : *all) {
         if (!numbers.insert(number).second) continue;
-        std::string id = name + " " + std::to_string(number);
-        std::string version = fmt::format(R"("name":{},"version":{},"replicas":{})", telemetry::quote(name),
-                                          number, host->replicas());
-        add("deployments", id,
-            fmt::format(R"({},"percent":{},"shadow":{},"answered":{},"failed":{},"history":{})", version,
-                        percent, all == &served.shadows, host->counts().answered.load(),
-                        host->counts().failed.load(), host->traffic().take_sample()));
-        if (!host->has_tokens()) continue;
-        Host::Load load = host->load();
-        add("language_models", id,
-            fmt::format(R"({},"running":{},"waiting":{},{})", version, load.running, load.waiting,
-                        host->tokens().describe()));
+        for (const auto& [plan, host] : first->group().members()) {
+          const std::string& title = plan.deployment.name;
+          std::string id = fmt::format("{} {}{}", title, number, plan.version > 0 ? fmt::format(" {}", plan.version) : "");
+          std::string version = fmt::format(R"("name":{},"version":{},"replicas":{})", telemetry::quote(title),
+                                            number, host->replicas());
+          add("deployments", id,
+              fmt::format(R"({},"percent":{},"shadow":{},"answered":{},"failed":{},"history":{})", version,
+                          percent, all == &served.shadows, host->counts().answered.load(),
+                          host->counts().failed.load(), host->traffic().take_sample()));
+          if (!host->has_tokens()) continue;
+          Host::Load load = host->load();
+          add("language_models", id,
+              fmt::format(R"({},"running":{},"waiting":{},{})", version, load.running, load.waiting,
+                          host->tokens().describe()));
+        }
       }
     }
   }

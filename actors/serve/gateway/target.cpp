@@ -67,17 +67,19 @@ Target find_target(const Table& table, const ModelPath& path) {
   static_cast<ModelPath&>(out) = path;
   std::string name = find_deployment(table, out);
   out.chosen = &out.served->any();
-  auto find_model = [&] {
-    const ModelDescription& description = out.chosen->host->description();
-    return description.find(name.empty() ? description.main : name);
-  };
   // During an update, only some of the versions may have the model.
-  if (!name.empty() && find_model() == nullptr) out.chosen = &out.served->versions.front();
-  if (const auto& models = out.chosen->host->description().models; !models.empty()) {
-    out.triton = find_model();
-    out.number = out.triton != nullptr ? out.triton->find_version(path.version) : 0;
-    if (out.number != 0) return out;
+  if (!name.empty() && out.chosen->host->group().find_model(name) == nullptr) out.chosen = &out.served->versions.front();
+  if (const Group& group = out.chosen->host->group(); !group.models().empty()) {
+    const std::vector<RepositoryModel>& models = group.models();
+    const RepositoryModel* model = group.find_model(name);
+    out.number = model != nullptr ? model->find_version(path.version) : 0;
+    if (out.number != 0) {
+      out.host = group.find(model->name, out.number)->host.get();
+      out.triton = &out.host->description().model.value();
+      return out;
+    }
     if (path.action == "ready") refuse_unknown(path);  // That route needs no API key.
+    if (auto reason = group.unsupported().find(name); reason != group.unsupported().end()) throw BadRequest(reason->second, 404);
     std::vector<std::string> names;
     names.reserve(models.size());
     for (const RepositoryModel& model : models)
@@ -88,6 +90,7 @@ Target find_target(const Table& table, const ModelPath& path) {
   if (!name.empty()) throw BadRequest(fmt::format("unknown model endpoint '{}'", name), 404);
   if (!path.version.empty()) out.chosen = out.served->numbered(path.version);
   if (out.chosen == nullptr) refuse_unknown(path);
+  out.host = out.chosen->host.get();
   out.number = out.chosen->number;
   return out;
 }

@@ -26,11 +26,12 @@ struct Target : ModelPath {
   std::string deployment;
   const Served* served = nullptr;
   const Served::Version* chosen = nullptr;
+  Host* host = nullptr;  // The member of the chosen version.
   const RepositoryModel* triton = nullptr;  // It is null for the other formats.
   std::uint32_t number = 0;                 // The version that the client is told.
 
   const Signature& signature() const {
-    return triton != nullptr ? triton->signature : chosen->host->signature();
+    return triton != nullptr ? triton->signature : host->signature();
   }
 };
 

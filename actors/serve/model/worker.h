@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "actors/serve/engine/engine.h"
+#include "actors/serve/engine/pipe.h"
 #include "troupe/errors.h"
 #include "troupe/serve.h"
 
@@ -46,6 +47,10 @@ class Worker {
   virtual bool generates() const { return false; }  // Whether it has declared a generate() function.
   // Returns its side for concurrent requests, or null. Those requests do not need the worker itself.
   virtual std::shared_ptr<Engine> engine() const { return nullptr; }
+  // Returns how to reach a process that takes requests over a link (linked_worker.h), or an empty function.
+  virtual OpenPipe pipe() const { return {}; }
+  // Tells the worker that its process has ended, and that another one replaces it.
+  virtual void expect_successor() {}
 };
 
 }  // namespace troupe::serve

@@ -22,6 +22,7 @@ WorkerPool::WorkerPool(Make make, const std::stop_token& unwanted, const ModelOp
   signature_ = free_.back()->signature();
   generates_ = free_.back()->generates();
   has_engines_ = free_.back()->engine() != nullptr;
+  pipe_ = free_.back()->pipe();
 }
 
 WorkerPool::~WorkerPool() {

@@ -41,9 +41,10 @@ class WorkerPool final : public Model {
   std::string failure() const;             // Why the last attempt to make a worker failed, or empty.
   bool has_cluster_fault() const;          // That attempt has failed for a reason other than the model.
   std::vector<std::string> nodes() const;  // The node of each loaded worker.
-  // These two are those of the first worker.
+  // These three are those of the first worker.
   bool generates() const { return generates_; }
   bool has_engines() const { return has_engines_; }
+  const OpenPipe& pipe() const { return pipe_; }
   std::vector<std::shared_ptr<Engine>> engines() const;
 
  private:
@@ -64,6 +65,7 @@ class WorkerPool final : public Model {
   Signature signature_;
   bool generates_ = false;
   bool has_engines_ = false;
+  OpenPipe pipe_;
   mutable std::mutex mutex_;
   std::stop_source unwanted_;  // Cancels the workers that are being made.
   std::condition_variable changed_;

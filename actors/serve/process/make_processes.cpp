@@ -78,8 +78,7 @@ ProcessOptions process_options(const std::vector<std::string>& command, const Mo
                      directory,
                      version.model,
                      options.limits,
-                     options.warmup.requests.size(),
-                     options.max_concurrency};
+                     options.warmup.requests.size()};
   if (std::string supervisor = sibling_program("troupe"); !supervisor.empty())
     out.command = {supervisor, std::string(kReplicaSupervisorArgument), std::to_string(::getpid())};
   // The variables of the dynamic loader must not apply to the supervisor.
@@ -102,7 +101,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
   if (options.choice.format == kTritonFormat) {
     auto repository = TritonRepository::read(version.files, version.model, blobs);
     directory->add_file(ModelDirectory::kTritonModels,
-                        repository.to_json(repository.main_model(options.deployment, options.choice.file)));
+                        repository.to_json());
   }
   std::vector<ProcessOptions> attempts;
   for (const auto& command : commands_for(options, directory->path()))

@@ -4,9 +4,11 @@
 
 #include <algorithm>
 #include <array>
+#include <condition_variable>
+#include <mutex>
 #include <nlohmann/json.hpp>
+#include <thread>
 
-#include "actors/serve/engine/local_engine.h"
 #include "actors/serve/model/probe.h"
 #include "actors/serve/process/shared_memory.h"
 #include "actors/serve/protocol/bad_request.h"
@@ -26,7 +28,8 @@ using Clock = std::chrono::steady_clock;
 constexpr auto kExiting = 3s;  // For its atexit handlers and destructors.
 // The process's output is read at this interval, so that it does not block on a full pipe.
 constexpr auto kOutputPollInterval = bridge::Channel::kIdleInterval;
-constexpr std::uint32_t kDefaultConcurrency = 1024;
+constexpr auto kBusyOutputInterval = 2ms;
+constexpr auto kIdleOutputInterval = 100ms;
 
 [[noreturn]] void fail(const std::string& why) { throw_failure(Error(ErrorKind::actor_error, why)); }
 
@@ -45,8 +48,10 @@ struct ModelProcess::State {
   std::unique_ptr<SharedMemory> memory;
   std::unique_ptr<ReplicaProgram> program;
   bool generates = false;
-  std::shared_ptr<LocalEngine> engine;
-  std::optional<HangWatch> engine_hangs;
+  bool is_linked = false;
+  std::chrono::milliseconds exiting = kExiting;
+  std::mutex program_mutex;
+  std::jthread output_reader;  // Only a linked process prints while no call waits for it.
   Signature signature;
   ProcessLimits limits;
   // For each route, the number of successful calls that remain until the process counts as warm.
@@ -56,12 +61,28 @@ struct ModelProcess::State {
   std::stop_token unwanted;  // It applies while the model loads.
   bool has_ended = false;
 
-  ~State() { program.reset(); }
+  ~State() {
+    output_reader = {};
+    program.reset();
+  }
 
-  bool runs(std::chrono::milliseconds limit = 0ms) { return program->runs(limit); }
+  bool runs(std::chrono::milliseconds limit = 0ms) {
+    std::lock_guard lock(program_mutex);
+    return program->runs(limit);
+  }
+
+  void read_output(const std::stop_token& stop) {
+    std::condition_variable_any pause;
+    std::unique_lock lock(program_mutex);
+    while (!stop.stop_requested() && program->runs()) {
+      bool is_busy = Clock::now() - program->last_output_time() < kIdleOutputInterval;
+      pause.wait_for(lock, stop, is_busy ? kBusyOutputInterval : kIdleOutputInterval, [] { return false; });
+    }
+  }
   // The process's output may contain other clients' requests, so only a failed load includes it.
   [[noreturn]] void ended(const std::string& what) {
     has_ended = true;
+    output_reader = {};
     if (has_begun) telemetry::tell_end("a replica of " + title, what, true);
     const std::string& output = program->last_output();
     bool shows_output = !has_begun && !output.empty();
@@ -73,6 +94,7 @@ struct ModelProcess::State {
       if (!runs()) ended("the model's process " + program->ending());
       if (unwanted.stop_requested()) fail("the replica is no longer needed");
       if (Clock::now() > limit) {
+        output_reader = {};
         program->terminate();
         ended(fmt::format("the model's process timed out after {} ({})", text::format_limit(timeout),
                           timeout_key));
@@ -149,12 +171,10 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
     now.signature = {read_ports(begun.at("inputs")), read_ports(begun.at("outputs")),
                      begun.value("parameters", false), begun.value("informational", false)};
     now.generates = begun.value("generates", false);
-    if (begun.value("concurrent", false)) {
-      now.engine = std::make_shared<LocalEngine>(
-          EngineAddress{0, now.channel.directory() + "/stream"}, EngineDialect(),
-          options.max_concurrency > 0 ? options.max_concurrency : kDefaultConcurrency);
-      now.engine_hangs.emplace(HangLimits{options.limits.hang, options.limits.hang, options.limits.hang});
-    }
+    now.is_linked = begun.value("linked", false);
+    now.exiting = std::chrono::milliseconds(begun.value("exit_ms", now.exiting.count()));
+    if (now.is_linked)
+      now.output_reader = std::jthread([&now](const std::stop_token& stop) { now.read_output(stop); });
   } catch (const nlohmann::json::exception& error) {
     fail(fmt::format(
         "the model's INPUTS and OUTPUTS must have the form {{\"name\": (\"FP32\", [-1, 64])}}: {}",
@@ -163,25 +183,26 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 }
 
 ModelProcess::~ModelProcess() {
-  if (state_->engine) state_->engine->drain(state_->limits.drain, [this] { return has_ended(); });
   if (state_->has_ended) return;
   state_->channel.shut_down();
-  for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
+  for (auto end = Clock::now() + state_->exiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
   }
 }
 
 const Signature& ModelProcess::signature() const { return state_->signature; }
 bool ModelProcess::generates() const { return state_->generates; }
-std::shared_ptr<Engine> ModelProcess::engine() const { return state_->engine; }
+
+OpenPipe ModelProcess::pipe() const {
+  if (!state_->is_linked) return {};
+  return std::bind_front(open_local_pipe, state_->channel.directory() + "/link");
+}
 
 bool ModelProcess::has_ended() {
   State& now = *state_;
   if (now.has_ended) return true;
-  std::string why = now.runs() ? "" : now.program->ending();
-  if (why.empty() && now.engine_hangs)
-    why = now.engine_hangs->update(Clock::now(), now.engine->activity(), true);
-  now.has_ended = !why.empty();
-  if (now.has_ended) telemetry::tell_end("a replica of " + now.title, "its process " + why, true);
+  now.has_ended = !now.runs();
+  if (now.has_ended)
+    telemetry::tell_end("a replica of " + now.title, "its process " + now.program->ending(), true);
   return now.has_ended;
 }
 

@@ -1,8 +1,9 @@
 // A process that runs one model. Tensors pass through shared memory, and messages through a socket. The
 // process is the Python runner, or a program that calls troupe::serve::run_model().
 //
-//   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"concurrent":bool}
-//     when the model is loaded. A concurrent model also takes generations on a second socket (chunk_reader.h).
+//   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"linked":bool}
+//     when the model is loaded. A linked process also listens on a second socket (engine/link.h), and may load
+//     its model only after that is connected. "exit_ms" extends the time that it gets to exit.
 //   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: a memory offset; N: where outputs may begin
 //   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input","is_bug"}
 //   → {"plain":[…],"end":N}, answered likewise (protocol/plain.h)
@@ -34,7 +35,7 @@ class ModelProcess final : public Worker {
   void generate(const std::string& request, const OnPiece& on_piece) override;
   bool has_ended() override;
   bool generates() const override;
-  std::shared_ptr<Engine> engine() const override;
+  OpenPipe pipe() const override;
 
  private:
   struct State;

@@ -19,7 +19,6 @@ struct ProcessOptions {
   std::string title;                     // The prefix of each line of its output.
   ProcessLimits limits;
   std::size_t warmup_requests = 0;
-  std::uint32_t max_concurrency = 0;
 };
 
 class ReplicaProgram {

@@ -17,28 +17,6 @@ using nlohmann::ordered_json;
 
 constexpr std::size_t kFirstSize = std::size_t{1} << 20, kAlignment = 64;
 
-// Prefixes each string with its length, as the protocol requires.
-std::string join(const std::vector<std::string>& texts) {
-  std::string out;
-  for (const std::string& text : texts) {
-    auto length = static_cast<std::uint32_t>(text.size());
-    out.append(reinterpret_cast<const char*>(&length), sizeof length) += text;
-  }
-  return out;
-}
-
-std::vector<std::string> split(std::string_view bytes) {
-  std::vector<std::string> out;
-  while (bytes.size() >= sizeof(std::uint32_t)) {
-    std::uint32_t length = 0;
-    std::memcpy(&length, bytes.data(), sizeof length);
-    bytes.remove_prefix(sizeof length);
-    out.emplace_back(bytes.substr(0, length));
-    bytes.remove_prefix(std::min<std::size_t>(length, bytes.size()));
-  }
-  return out;
-}
-
 }  // namespace
 
 SharedMemory::SharedMemory(const std::string& path)
@@ -72,7 +50,7 @@ ordered_json SharedMemory::write(const Values& values, std::size_t begin) {
   ordered_json out = ordered_json::array();
   for (const Value& value : values) {
     bool is_text = !value.numbers.defined();
-    std::string texts = is_text ? join(value.texts) : std::string();
+    std::string texts = is_text ? pack_texts(value.texts) : std::string();
     Tensor numbers = is_text ? Tensor() : value.numbers.contiguous();
     std::size_t size = is_text ? texts.size() : numbers.nbytes();
     hold(begin + size);
@@ -99,7 +77,7 @@ Values SharedMemory::read(const ordered_json& descriptors) {
       if (size > 0)
         std::memcpy(value.numbers.data(), memory_ + begin, std::min(size, value.numbers.nbytes()));
     } else {
-      value.texts = split({memory_ + begin, size});
+      value.texts = unpack_texts({memory_ + begin, size});
     }
     out.push_back(std::move(value));
   }

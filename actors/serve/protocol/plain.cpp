@@ -7,6 +7,7 @@
 
 #include "actors/serve/protocol/values.h"
 #include "troupe/http.h"
+#include "troupe/http.h"
 
 namespace troupe::serve {
 namespace {
@@ -92,6 +93,32 @@ Response to_response(Values values) {
     throw std::out_of_range("the response content type must not contain a line break");
   if (out.status == 204 || out.status == 304) out.body.clear();  // It would corrupt the next response.
   return out;
+}
+
+std::string to_link_head(const Request& request) {
+  std::string out = "http";
+  auto add = [&](std::string_view field) { out.append(1, '\0').append(field); };
+  std::string path;
+  for (char c : request.path) path += c == '/' ? "/" : encode_url({&c, 1});
+  for (std::string_view field : std::initializer_list<std::string_view>{request.method, path, request.query, ""}) add(field);
+  Headers headers = request.headers;
+  if (!request.type.empty() && std::ranges::count(headers, "content-type", &Headers::value_type::first) == 0)
+    headers.emplace_back("content-type", request.type);
+  for (const auto& [name, value] : headers) {
+    add(name);
+    add(value);
+  }
+  return out;
+}
+
+Response from_link_head(std::string_view head, std::optional<std::uint64_t>& length) {
+  Values values(1);
+  std::vector<std::string>& texts = values[0].texts;
+  for (std::size_t end = 0; end != head.npos; head.remove_prefix(std::min(end, head.size() - 1) + 1))
+    texts.emplace_back(head.substr(0, end = head.find('\0')));
+  if (!texts.at(2).empty()) length = std::stoull(texts[2]);
+  texts[2] = std::exchange(texts[0], "");  // This is the order of to_values().
+  return to_response(std::move(values));
 }
 
 Response Model::handle(const Request& /*request*/) {

@@ -14,10 +14,15 @@ from _troupe_serve import environment
 def main() -> None:
     if requirements := os.environ.pop("TROUPE_MODEL_REQUIREMENTS", ""):
         environment.restart_in(environment.prepare(pathlib.Path(requirements)))
+    place = sys.argv.pop(1)  # The model may parse the command line.
+    if os.environ["TROUPE_MODEL_FORMAT"] == "application":
+        from _troupe_serve import application
+
+        return application.serve(place)
     environment.require("numpy")
     from _troupe_serve import runner  # It imports NumPy.
 
-    runner.serve(sys.argv.pop(1))  # The model may parse the command line.
+    return runner.serve(place)
 
 
 if __name__ == "__main__":

@@ -231,7 +231,23 @@ std::string list_files(const std::vector<ModelChoice>& choices) {
   return fmt::format("{}", fmt::join(names, ", "));
 }
 
+std::vector<std::string> application_modules(std::string_view text) {
+  auto is_dotted_name = [](std::string_view name) {
+    return !name.empty() && std::ranges::all_of(name, [](unsigned char c) {
+      return std::isalnum(c) != 0 || c >= 0x80 || c == '_' || c == '-' || c == '.';
+    });
+  };
+  std::size_t colon = text.find(':');
+  if (colon == text.npos || !is_dotted_name(text.substr(0, colon)) || !is_dotted_name(text.substr(colon + 1))) return {};
+  std::string module(text.substr(0, colon));
+  std::ranges::replace(module, '.', '/');
+  return {module + ".py", module + "/__init__.py"};
+}
+
 ModelChoice choose_model(const ModelVersion& version, const std::string& file, Blobs& blobs) {
+  // The module may also be in an installed package, or in a directory of PYTHONPATH.
+  if (!application_modules(file).empty() && find_file(version.files, ".", file) == nullptr)
+    return {std::string(kApplicationFormat), file};
   Recognition found = recognize(version.files, blobs);
   if (file.empty() && found.candidates.empty()) {
     refuse_version(

@@ -15,6 +15,11 @@ namespace troupe::serve {
 // The first line of a dense network's file.
 inline constexpr std::string_view kDenseMagic = "troupe dense 1\n";
 
+// The format of an ASGI application, or of one of troupe.serve. Its file is MODULE:ATTRIBUTE.
+inline constexpr std::string_view kApplicationFormat = "application";
+// Returns the files that could have the module, or none unless the text has the form MODULE:ATTRIBUTE.
+std::vector<std::string> application_modules(std::string_view text);
+
 struct ModelChoice {
   // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost, gguf and triton. In a
   // deployment, it is kEngineFormat for a model that an engine serves.

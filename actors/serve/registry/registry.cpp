@@ -160,7 +160,7 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
     for (fs::recursive_directory_iterator at(path), end; at != end; ++at) {
       // The files that editors, Git and Python keep beside a model are not part of it.
       std::string name = at->path().filename().string();
-      bool is_ignored = name[0] == '.' || name == "__pycache__";
+      bool is_ignored = name[0] == '.' || name == "__pycache__" || fs::exists(at->path() / "pyvenv.cfg", none);
       if (is_ignored && at->is_directory()) at.disable_recursion_pending();
       if (!is_ignored && at->is_regular_file())
         add(at->path(), at->path().lexically_relative(path).generic_string());

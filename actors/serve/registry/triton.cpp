@@ -140,20 +140,18 @@ class TritonModelReader {
              find_file(files_, version_prefix(model_.versions.back()), std::string(known.file)) != nullptr;
     });
     if (backend == std::end(kTritonBackends)) {
-      throw_invalid(
+      throw UnsupportedByTroupe(fmt::format(
           "{}: the backend must be onnxruntime, pytorch, python or the platform ensemble, got \"{}\"",
-          config_file_, name.empty() ? platform : name);
+          config_file_, name.empty() ? platform : name));
     }
     if (file.empty()) file = backend->file;
     config_.update(
         {{"backend", backend->name}, {"platform", backend->platform}, {"default_model_filename", file}});
     for (std::uint32_t version : model_.versions) use_version(*backend, version_prefix(version), file);
-    if (backend->name == "python") use(prefix_);  // Its code may read any file.
+    model_.is_python = backend->name == "python";
+    if (model_.is_python) use(prefix_);  // Its code may read any file.
     if (config_["parameters"].contains("EXECUTION_ENV_PATH")) {
-      throw_invalid(
-          "{}: EXECUTION_ENV_PATH is not supported; set `python` in the deployment file, or add a "
-          "requirements.txt",
-          config_file_);
+      throw UnsupportedByTroupe(config_file_ + ": EXECUTION_ENV_PATH is not supported; set `python` in the deployment file, or add a requirements.txt");
     }
     if (backend->name != "python" && !config_["parameters"].empty() &&
         std::ranges::count(into_.skipped, "parameters") == 0)
@@ -178,18 +176,17 @@ class TritonModelReader {
       throw_invalid("{}: the platform ensemble and the steps of ensemble_scheduling require each other",
                     config_file_);
     std::int64_t instances = 0;
+    model_.is_only_on_cpus = !config_["instance_group"].empty();
     for (const auto& group : config_["instance_group"]) {
       instances += std::max(group.value("count", 1), 1);
       into_.wants_gpu |= group.value("kind", "") == "KIND_GPU";
+      model_.is_only_on_cpus &= group.value("kind", "") == "KIND_CPU";
     }
     constexpr std::int64_t kMaxReplicas = 1000;
-    into_.instances =
-        std::max(into_.instances, static_cast<std::uint32_t>(std::min(instances, kMaxReplicas)));
+    model_.instances = static_cast<std::uint32_t>(std::clamp<std::int64_t>(instances, 1, kMaxReplicas));
     if (!config_.contains("dynamic_batching") || config_["max_batch_size"] <= 0) return;
-    into_.batch_rows = std::max(into_.batch_rows, config_["max_batch_size"].get<std::int64_t>());
-    into_.batch_delay_us =
-        std::max(into_.batch_delay_us,
-                 config_["dynamic_batching"].value("max_queue_delay_microseconds", std::int64_t{0}));
+    model_.batch_rows = config_["max_batch_size"];
+    model_.batch_delay_us = config_["dynamic_batching"].value("max_queue_delay_microseconds", std::int64_t{0});
   }
 
   const std::vector<ModelFile>& files_;
@@ -201,6 +198,22 @@ class TritonModelReader {
   TritonModel model_;
 };
 
+// Returns why a model cannot be served because of one of its steps, or an empty string. `users` are the ensembles
+// that contain it.
+std::string check_steps(const TritonRepository& repository, const TritonModel& model, std::set<std::string> users) {
+  if (!users.insert(model.name).second) throw_invalid("the ensemble {} contains itself", model.name);
+  for (const std::string& step : model.steps) {
+    if (repository.unsupported.contains(step)) return fmt::format("its step {} is not served", step);
+    auto found = std::ranges::find(repository.models, step, &TritonModel::name);
+    if (found == repository.models.end()) {
+      throw_invalid("the ensemble {} needs the model \"{}\"; push the whole repository, so that both are updated together",
+                    model.name, step);
+    }
+    if (std::string why = check_steps(repository, *found, users); !why.empty()) return why;
+  }
+  return "";
+}
+
 }  // namespace
 
 bool is_triton_repository(const std::vector<ModelFile>& files) { return !triton_directories(files).empty(); }
@@ -209,16 +222,26 @@ TritonRepository TritonRepository::read(const std::vector<ModelFile>& files, con
                                         Blobs& blobs) {
   TritonRepository out;
   for (const ModelFile& file : files) out.unused_files.push_back(file.path);
-  for (const std::string& directory : triton_directories(files))
-    out.models.push_back(TritonModelReader(files, directory, blobs, out).read(default_name));
-  for (const TritonModel& model : out.models) {
-    for (const std::string& step : model.steps) {
-      if (std::ranges::find(out.models, step, &TritonModel::name) != out.models.end()) continue;
-      throw_invalid(
-          "the ensemble {} needs the model \"{}\"; push the whole repository, so that both are updated "
-          "together",
-          model.name, step);
+  auto leave_out = [&](const std::string& name, const std::string& why) {
+    out.unsupported[name] = fmt::format("the model {} is not served: {}", name, why);
+  };
+  const std::set<std::string> directories = triton_directories(files);
+  for (const std::string& directory : directories) {
+    try {
+      out.models.push_back(TritonModelReader(files, directory, blobs, out).read(default_name));
+    } catch (const UnsupportedByTroupe& unsupported) {
+      if (out.unsupported.size() + 1 == directories.size()) throw;
+      leave_out(directory, unsupported.error().message);
+      std::erase_if(out.unused_files, [&](const std::string& file) { return file.starts_with(directory + "/"); });
     }
+  }
+  for (const TritonModel& model : out.models)
+    if (std::string why = check_steps(out, model, {}); !why.empty()) leave_out(model.name, why);
+  std::erase_if(out.models, [&](const TritonModel& model) { return out.unsupported.contains(model.name); });
+  if (out.models.empty() && !out.unsupported.empty()) {
+    std::vector<std::string> reasons;
+    for (const auto& [name, why] : out.unsupported) reasons.push_back(why);
+    throw_invalid("{}", fmt::format("{}", fmt::join(reasons, "; ")));
   }
   return out;
 }
@@ -231,11 +254,11 @@ std::string TritonRepository::main_model(const std::string& deployment, const st
   for (const TritonModel& model : models) roots.insert(model.name);
   for (const TritonModel& model : models)
     for (const std::string& step : model.steps) roots.erase(step);
-  return roots.size() == 1 ? *roots.begin() : "";
+  return roots.size() == 1 && unsupported.empty() ? *roots.begin() : "";
 }
 
-std::string TritonRepository::to_json(const std::string& main) const {
-  nlohmann::json out = {{"main", main}, {"skipped", skipped}};
+std::string TritonRepository::to_json() const {
+  nlohmann::json out = {{"skipped", skipped}};
   for (const TritonModel& model : models) {
     out["models"].push_back({{"directory", model.directory},
                              {"versions", model.versions},

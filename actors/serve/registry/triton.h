@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include <map>
 
 #include "actors/serve/registry/model_version.h"
 #include "troupe/blob.h"
@@ -24,16 +25,21 @@ struct TritonModel {
   std::vector<std::uint32_t> versions;  // Those that its version policy selects, in ascending order.
   std::vector<std::string> steps;       // The models of an ensemble.
   std::string config;                   // As JSON, with its backend and the name of its file.
+  std::uint32_t instances = 1;
+  bool is_python = false;
+  bool is_only_on_cpus = false;  // All of its instance groups are KIND_CPU.
+  std::int64_t batch_rows = 0;   // It is 0 without dynamic batching.
+  std::int64_t batch_delay_us = 0;
+
+  // Returns whether its replicas take their requests over a link.
+  bool runs_concurrently() const { return is_python || !steps.empty(); }
 };
 
 struct TritonRepository {
   std::vector<TritonModel> models;
   std::vector<std::string> skipped;       // The fields that affect only speed, and are not applied.
   std::vector<std::string> unused_files;  // No model reads them.
-  // These cover all models, because each replica runs all of them.
-  std::int64_t batch_rows = 0;
-  std::int64_t batch_delay_us = 0;
-  std::uint32_t instances = 1;
+  std::map<std::string, std::string> unsupported;  // The models that are left out, and why.
   bool wants_gpu = false;
 
   // A single model without a name in its configuration is named `default_name`.
@@ -42,7 +48,7 @@ struct TritonRepository {
   // Returns the model that answers under the deployment's name: the one with that name, the one in the
   // directory `file`, or the only one that is no step of an ensemble. It is empty if there is none.
   std::string main_model(const std::string& deployment, const std::string& file) const;
-  std::string to_json(const std::string& main) const;  // For the Python runner.
+  std::string to_json() const;  // For the Python runner.
 };
 
 }  // namespace troupe::serve

@@ -79,7 +79,7 @@ constexpr ConfigField kConfigFields[] = {
     {"parameters", "key", FieldKind::text},
     {"parameters", "value", FieldKind::message},
     {"value", "string_value", FieldKind::text},
-    {"model_transaction_policy", "decoupled", FieldKind::only_default}};
+    {"model_transaction_policy", "decoupled", FieldKind::flag}};
 
 class ConfigReader {
  public:
@@ -106,7 +106,7 @@ class ConfigReader {
 
  private:
   [[noreturn]] void refuse(const std::string& path) const {
-    throw_invalid("{}: {} is not supported", file_, path);
+    throw UnsupportedByTroupe(fmt::format("{}: {} is not supported", file_, path));
   }
 
   nlohmann::json read_field(const ConfigField& field, const nlohmann::json& values, const std::string& path) {

@@ -9,7 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "troupe/errors.h"
+
 namespace troupe::serve {
+
+// A model needs a feature of Triton that Troupe lacks.
+struct UnsupportedByTroupe : InvalidArgument {
+  explicit UnsupportedByTroupe(const std::string& why) : InvalidArgument(Error(ErrorKind::invalid_argument, why)) {}
+};
 
 // Returns the JSON that Triton gives to a Python model. It always has `name`, `max_batch_size`, `input`,
 // `output`, `instance_group` and `parameters`, and each field has the type of Triton's schema. The names of

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <thread>
+
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/replica/remote_engine.h"
 #include "troupe/errors.h"
@@ -34,18 +36,45 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
   throw ClusterFault(failure.error());
 }
 
+// A replica whose process has ended leaves its actor to its successor, so that other work cannot take its resources.
+class Succession {
+ public:
+  Succession() { vacated_.set_keeping(true); }
+
+  void announce() { ++announced_; }
+  void leave(std::unique_ptr<Reservation> reservation) {
+    vacated_.put(std::move(reservation));
+    --announced_;
+  }
+
+  // Returns null if no actor is left. An actor is left within kUnloading after its requests have finished.
+  std::unique_ptr<Reservation> take(const ReplicaNeeds& needs, const std::stop_token& unwanted) {
+    for (;; std::this_thread::sleep_for(kPlacementPollInterval / 10)) {
+      const bool is_coming = announced_ > 0;
+      if (auto vacated = vacated_.take(needs); vacated || !is_coming) return vacated;
+      throw_if_unwanted(unwanted);
+    }
+  }
+
+ private:
+  SpareReservations vacated_;
+  std::atomic<int> announced_{0};
+};
+
 class PlacedReplica final : public Worker {
  public:
   PlacedReplica(std::unique_ptr<Reservation> reservation, std::shared_ptr<SpareReservations> spare,
-                std::chrono::milliseconds request_timeout)
-      : reservation_(std::move(reservation)), spare_(std::move(spare)), request_timeout_(request_timeout) {}
+                std::shared_ptr<Succession> succession, std::chrono::milliseconds request_timeout)
+      : reservation_(std::move(reservation)), spare_(std::move(spare)), succession_(std::move(succession)), request_timeout_(request_timeout) {}
 
   ~PlacedReplica() override {
     if (engine_) engine_->drain(drain_timeout_, [this] { return reservation_->has_ended(); });
     // The old model must have freed its memory before the actor loads another one.
     bool is_reusable =
-        !has_died_ && spare_->is_keeping() && actor().call<&Replica::unload>().wait_for(kUnloading);
-    spare_->put(is_reusable ? std::move(reservation_) : nullptr);
+        !has_died_ && (has_successor_ || spare_->is_keeping()) && actor().call<&Replica::unload>().wait_for(kUnloading);
+    if (!is_reusable) reservation_.reset();
+    if (has_successor_) succession_->leave(std::move(reservation_));
+    spare_->put(std::move(reservation_));
   }
   PlacedReplica(const PlacedReplica&) = delete;
   PlacedReplica& operator=(const PlacedReplica&) = delete;
@@ -62,6 +91,7 @@ class PlacedReplica final : public Worker {
     signature_ = loaded.get();
     ReplicaState state = actor().with(CallOptions().deadline(call_timeout_)).call<&Replica::state>().get();
     generates_ = state.generates;
+    if (state.has_pipe) pipe_ = std::bind_front(open_remote_pipe, actor());
     drain_timeout_ = options.limits.drain;
     if (!state.has_engine) return;
     if (state.max_concurrency == 0)
@@ -78,6 +108,10 @@ class PlacedReplica final : public Worker {
   }
   bool generates() const override { return generates_; }
   std::shared_ptr<Engine> engine() const override { return engine_; }
+  OpenPipe pipe() const override { return pipe_; }
+  void expect_successor() override {
+    if (!std::exchange(has_successor_, true)) succession_->announce();
+  }
   bool is_near() const override { return is_near_; }
   std::string node() const override { return reservation_->location().node; }
 
@@ -148,10 +182,13 @@ class PlacedReplica final : public Worker {
 
   std::unique_ptr<Reservation> reservation_;
   std::shared_ptr<SpareReservations> spare_;
+  std::shared_ptr<Succession> succession_;
   std::chrono::milliseconds request_timeout_;
   std::chrono::milliseconds call_timeout_{0};
   bool has_died_ = false;
+  bool has_successor_ = false;
   bool is_near_ = false;
+  OpenPipe pipe_;
   Signature signature_;
   bool generates_ = false;
   std::shared_ptr<Engine> engine_;
@@ -170,10 +207,11 @@ Error no_capacity(const ReplicaNeeds& needs, std::chrono::milliseconds load_time
 WorkerPool::Make place_replicas(const ModelVersion& version, const Deployment& deployment,
                                 const ModelOptions& options,
                                 const std::shared_ptr<SpareReservations>& spare) {
-  return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare,
+  return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare, succession = std::make_shared<Succession>(),
           timeout = std::chrono::milliseconds(deployment.timeout_ms)](const std::stop_token& unwanted) {
-    auto replica = std::make_unique<PlacedReplica>(reserve(needs, *spare, options.limits.load, unwanted),
-                                                   spare, timeout);
+    std::unique_ptr<Reservation> reservation = succession->take(needs, unwanted);
+    if (!reservation) reservation = reserve(needs, *spare, options.limits.load, unwanted);
+    auto replica = std::make_unique<PlacedReplica>(std::move(reservation), spare, succession, timeout);
     replica->load(record, options, unwanted);
     return replica;
   };

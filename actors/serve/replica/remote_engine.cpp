@@ -47,7 +47,53 @@ class RemoteCall final : public EngineCall {
   std::optional<Stream<EnginePart>> parts_;
 };
 
+// The stream belongs to the engine loop.
+class RemotePipe final : public Pipe {
+ public:
+  RemotePipe(Handle<Replica> actor, Receiver receiver) : actor_(std::move(actor)) {
+    reading_ = std::make_shared<Reading>(Reading{std::move(receiver), actor_.call<&Replica::receive>()});
+    read(reading_);
+  }
+  ~RemotePipe() override {
+    run_on_engine_loop([reading = std::move(reading_)] {});
+  }
+  RemotePipe(const RemotePipe&) = delete;
+  RemotePipe& operator=(const RemotePipe&) = delete;
+
+  void write(std::string bytes) override try {
+    (void)actor_.call<&Replica::send>(std::move(bytes));
+  } catch (const Failure&) {
+    reading_->receiver.on_end(true);
+  }
+
+ private:
+  struct Reading {
+    Receiver receiver;
+    Stream<std::string> bytes;
+  };
+
+  static void read(const std::shared_ptr<Reading>& reading) {
+    auto pending = std::make_shared<PendingPart>([weak = std::weak_ptr(reading)](const EnginePart& part) {
+      std::shared_ptr<Reading> same = weak.lock();
+      if (!same) return;
+      if (part.state != EnginePart::State::more) return same->receiver.on_end(part.is_replica_lost);
+      same->receiver.on_bytes(part.data);
+      read(same);
+    });
+    (void)reading->bytes.next_async().then([pending = std::move(pending)](std::optional<std::string> bytes) {
+      pending->part = bytes ? EnginePart{.data = std::move(*bytes)} : EnginePart{EnginePart::State::lost};
+    });
+  }
+
+  const Handle<Replica> actor_;
+  std::shared_ptr<Reading> reading_;
+};
+
 }  // namespace
+
+std::unique_ptr<Pipe> open_remote_pipe(const Handle<Replica>& actor, Pipe::Receiver receiver) {
+  return std::make_unique<RemotePipe>(actor, std::move(receiver));
+}
 
 std::unique_ptr<EngineCall> RemoteEngine::open(const EngineRequest& request) {
   return std::make_unique<RemoteCall>(actor_, request);

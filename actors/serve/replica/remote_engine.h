@@ -23,4 +23,7 @@ class RemoteEngine final : public Engine {
   const Handle<Replica> actor_;
 };
 
+// Reaches the linked process of the actor in the same way.
+std::unique_ptr<Pipe> open_remote_pipe(const Handle<Replica>& actor, Pipe::Receiver receiver);
+
 }  // namespace troupe::serve

@@ -12,6 +12,7 @@
 #include "troupe/context.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
+#include "actors/serve/replica/inbox.h"
 
 namespace troupe::serve {
 namespace {
@@ -133,6 +134,7 @@ void Replica::unload() {
 ReplicaLocation Replica::location() const { return {this_machine(), context().node_name()}; }
 
 Signature Replica::load(const std::string& record, const ModelOptions& options) {
+  unload();
   Blobs blobs;
   ModelOptions here = options;
   here.limits.drain = {};  // The gateway waits for the requests before it calls unload().
@@ -152,7 +154,7 @@ ReplicaState Replica::state() {
   if (pool_ == nullptr) return {};
   if (pool_->has_engines()) pool_->resize(1);
   std::shared_ptr<Engine> engine = ready_engine();
-  return {pool_->generates(), pool_->has_engines(), !pool_->failure().empty(),
+  return {pool_->generates(), pool_->has_engines(), pool_->pipe() != nullptr, !pool_->failure().empty(),
           engine ? engine->max_concurrency() : 0};
 }
 
@@ -170,6 +172,18 @@ Generator<EnginePart> Replica::forward(EngineRequest request) {
     part = co_await next_part(*call);
     co_yield part;
   }
+}
+
+Generator<std::string> Replica::receive() {
+  auto inbox = std::make_shared<Inbox<std::string>>();  // An empty string is the end.
+  std::shared_ptr<Pipe> pipe = pool_->pipe()({[inbox](std::string_view bytes) { inbox->push(std::string(bytes)); },
+                                              [inbox](bool) { inbox->push(""); }});
+  pipe_ = pipe;
+  for (std::string bytes = co_await inbox->next(); !bytes.empty(); bytes = co_await inbox->next()) co_yield std::move(bytes);
+}
+
+void Replica::send(std::string bytes) {
+  if (std::shared_ptr<Pipe> pipe = pipe_.lock()) pipe->write(std::move(bytes));
 }
 
 Values Replica::predict(const Values& inputs) {

@@ -23,6 +23,7 @@ struct ReplicaLocation {
 struct ReplicaState {
   bool generates = false;
   bool has_engine = false;
+  bool has_pipe = false;
   bool has_failed = false;            // Its engine has exited, and could not be restarted.
   std::uint32_t max_concurrency = 0;  // It is 0 while the engine is not ready.
 };
@@ -43,6 +44,9 @@ class Replica {
   Generator<std::string> generate(std::string request);
   // Passes a request to the engine. Dropping the stream cancels it.
   Generator<EnginePart> forward(EngineRequest request);
+  // These relay the pipe of a linked process. The stream ends with the process, and dropping it closes the pipe.
+  Generator<std::string> receive();
+  void send(std::string bytes);
   // Restarts an engine that has exited, so it must be called regularly.
   ReplicaState state();
   ReplicaLocation location() const;
@@ -61,6 +65,7 @@ class Replica {
   std::unique_ptr<Model> model_;
   WorkerPool* pool_ = nullptr;  // It is model_, if that runs in a process.
   std::weak_ptr<Pieces> generation_;
+  std::weak_ptr<Pipe> pipe_;
 };
 
 }  // namespace troupe::serve
@@ -74,4 +79,4 @@ inline constexpr auto troupe::actor<troupe::serve::Replica> =
         .methods<&troupe::serve::Replica::load, &troupe::serve::Replica::predict,
                  &troupe::serve::Replica::generate, &troupe::serve::Replica::location,
                  &troupe::serve::Replica::unload, &troupe::serve::Replica::eviction,
-                 &troupe::serve::Replica::forward, &troupe::serve::Replica::state>();
+                 &troupe::serve::Replica::forward, &troupe::serve::Replica::state, &troupe::serve::Replica::receive, &troupe::serve::Replica::send>();

@@ -2,7 +2,8 @@
 //
 // If the cluster has no free resources for a new replica, the rollout takes those of an old one. Both
 // versions then serve, in proportion to their replicas. While the only old replica is being replaced,
-// requests wait in its queue, and move to the new version afterward.
+// requests wait in its queue, and move to the new version afterward. A group of several
+// members finishes all of its requests before any member loses its last replica.
 //
 // Owner and thread: the gateway's loader. Errors: Failure. Without commit(), the destructor restores the
 // previous versions.
@@ -29,7 +30,7 @@ class Rollout {
 
   // `previous` has no versions for a first deployment.
   Rollout(Deployment deployment, Served previous, std::shared_ptr<SpareReservations> spare,
-          std::stop_token unwanted, Callbacks callbacks);
+          std::shared_ptr<CurrentTable> table, std::stop_token unwanted, Callbacks callbacks);
   ~Rollout();
   Rollout(const Rollout&) = delete;
   Rollout& operator=(const Rollout&) = delete;
@@ -49,26 +50,30 @@ class Rollout {
 
   std::shared_ptr<Host> reusable_host(const VersionShare& share) const;
   std::shared_ptr<Host> load(const VersionShare& share);
+  std::shared_ptr<Group> plan_group(const VersionShare& share) const;
+  void load_members(Group& group, const VersionShare& share);
+  void test(Group& group);
+  std::vector<Host*> predecessors_of(const Group::Member& member) const;
   void add_warning(const std::string& warning);
   void grow(Host& host);
   void wait_for_replicas(Host& host, std::uint32_t count);
-  bool reserve(std::size_t count, Urgency urgency);
-  bool has_free_resources() const;
-  Donor* useful_donor();
-  bool frees_enough(const Donor& donor) const;
-  void take_replica(Donor& donor);
+  bool reserve(const ReplicaNeeds& needs, std::size_t count, Urgency urgency);
+  Donor* useful_donor(const ReplicaNeeds& needs);
+  void take_replica(Donor& donor, const ReplicaNeeds& needs);
+  void pause(Group& group);
+  void reroute_from_emptied();
   void publish_both();
   void restore();
   void throw_if_unwanted() const;
 
   const Deployment deployment_;
-  const ReplicaNeeds needs_;
   const Served previous_;
   const std::shared_ptr<SpareReservations> spare_;
+  const std::shared_ptr<CurrentTable> table_;
   const std::stop_token unwanted_;
   const Callbacks callbacks_;
   Served next_;
-  std::vector<std::shared_ptr<Host>> loaded_;  // The hosts that this rollout has created.
+  std::vector<std::shared_ptr<Group>> loaded_;  // The groups that this rollout has created.
   std::vector<Donor> donors_;                  // The previous hosts that hold resources and do not stay.
   std::string warning_;
   bool is_tested_ = false;

@@ -33,7 +33,8 @@ Outcome try_probe(Host& host, const Probe& probe) {
 }
 
 [[noreturn]] void reject(const Host& host, const std::string& why) {
-  throw_invalid("{} {}", host.version().name(), why);
+  const std::string& name = host.deployment().name;
+  throw_invalid("{}{} {}", host.version().name(), name == host.group().deployment().name ? "" : " (" + name + ")", why);
 }
 
 std::string send_zeros(Host& host) {
@@ -84,7 +85,7 @@ std::optional<Probe> matched(const Probe& sample, const Signature& signature, co
 
 class Replay {
  public:
-  Replay(Host& host, const Served& previous, bool replays_all)
+  Replay(Host& host, Host& previous, bool replays_all)
       : host_(host), previous_(previous), replays_all_(replays_all) {}
 
   // Returns nothing if the sample says nothing about the version.
@@ -98,11 +99,10 @@ class Replay {
  private:
   std::optional<Outcome> send_inference(const Probe& sample) {
     const std::string& name = host_.deployment().name;
-    const RepositoryModel* addressed = host_.description().addressed_by(sample.inputs);
-    Signature strict = addressed != nullptr ? addressed->signature : host_.signature();
+    const std::optional<RepositoryModel>& model = host_.description().model;
+    Signature strict = model ? model->signature : host_.signature();
     strict.is_informational = false;
     std::optional<Probe> probe = matched(sample, host_.signature(), name);
-    if (addressed == nullptr && !host_.description().models.empty()) probe.reset();
     std::optional<Outcome> outcome;
     if (probe) outcome = try_probe(host_, *probe);
     // A version that declares other inputs is meant to take other requests.
@@ -124,13 +124,12 @@ class Replay {
     Probe get{to_values(Request{"GET", request.path, "", "", "", {request.headers.back()}})};
     Outcome outcome = try_probe(host_, get);
     if (outcome.status < 500) return std::nullopt;
-    Host& old = *previous_.versions.front().host;
-    bool is_new_fault = old.replicas() > 0 ? try_probe(old, get).status < 500 : outcome.is_programming_error;
+    bool is_new_fault = previous_.replicas() > 0 ? try_probe(previous_, get).status < 500 : outcome.is_programming_error;
     return is_new_fault ? std::optional(outcome) : std::nullopt;
   }
 
   Host& host_;
-  const Served& previous_;
+  Host& previous_;
   bool replays_all_;
   bool has_other_inputs_ = false;
 };
@@ -153,12 +152,13 @@ std::string warm_up(Host& host) {
   return warning;
 }
 
-std::string replay(Host& host, const Served& previous, const std::string& mode) {
-  if (mode == "none" || previous.versions.empty()) return "";
+std::string replay(Host& host, const std::vector<Host*>& previous, const std::string& mode) {
+  if (mode == "none" || previous.empty()) return "";
   // An engine has other routes than any other model, and its requests have no side effects.
-  if (host.uses_engine() != previous.versions.front().host->uses_engine()) return "";
-  std::vector<Probe> samples = previous.samples();
-  Replay replay(host, previous, mode == "all" || host.uses_engine());
+  if (host.uses_engine() != previous.front()->uses_engine()) return "";
+  std::vector<Probe> samples;
+  for (Host* old : previous) std::ranges::move(old->samples().all(), std::back_inserter(samples));
+  Replay replay(host, *previous.front(), mode == "all" || host.uses_engine());
   for (const Probe& sample : samples) {
     std::optional<Outcome> outcome = replay.send(sample);
     if (!outcome || outcome->status == 200) continue;

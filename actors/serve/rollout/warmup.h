@@ -12,6 +12,7 @@ namespace troupe::serve {
 
 std::string warm_up(Host& host);
 // `mode` is Deployment::replay. The version fails unless it answers all samples that it is meant to take.
-std::string replay(Host& host, const Served& previous, const std::string& mode);
+// `previous` are the hosts whose place it takes.
+std::string replay(Host& host, const std::vector<Host*>& previous, const std::string& mode);
 
 }  // namespace troupe::serve

@@ -1,5 +1,4 @@
-// Reads the response of a Python model with an async generate(). Each line is {"piece": {…}}, {"end": true}
-// or {"error": "…", "is_input": bool}.
+// Reads the response of a generate() function over a link (engine/link.h). Each part is a chunk as JSON.
 //
 // Owner and thread: as in dispatcher.h.
 #pragma once
@@ -43,11 +42,8 @@ class ChunkReader final : public ResponseReader {
   bool is_congested() const override;
 
  private:
-  std::optional<Outcome> read_line(std::string_view line);
-
   std::shared_ptr<GenerationClient> client_;
   std::function<void()> on_success_;
-  std::string unread_;
   bool has_chunks_ = false;
 };
 

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "actors/serve/engine/event_loop.h"
+#include "actors/serve/engine/frame.h"
 
 namespace troupe::serve {
 namespace {
@@ -15,10 +16,15 @@ namespace {
 constexpr auto kRequestCheckInterval = std::chrono::milliseconds(20);
 // A replica whose connection has failed gets no requests for this time, in which its worker notices an exit.
 constexpr auto kAvoidFailedReplica = std::chrono::milliseconds(500);
-// A request that crashes an engine must not crash all of them.
-constexpr int kMaxRetries = 1;
 
 }  // namespace
+
+std::optional<Outcome> link_outcome(const EnginePart& part) {
+  if (part.state == EnginePart::State::more) return std::nullopt;
+  if (part.status == 200) return Outcome();
+  FrameFailure failure = FrameFailure::read(part.head);
+  return Outcome{{}, failure.status, (failure.status == 500 ? "the model failed: " : "") + failure.message};
+}
 
 struct Dispatcher::Job {
   EngineRequest request;
@@ -26,12 +32,12 @@ struct Dispatcher::Job {
   std::shared_ptr<ResponseReader> reader;
   Clock::time_point arrived = Clock::now();
   Clock::time_point deadline{};
-  std::uint64_t ticket = 0;
+  Ticket ticket{};
   std::unique_ptr<EngineCall> call{};
   ReplicaId replica = 0;
   std::uint64_t attempt = 0;
   std::set<ReplicaId> failed_on{};
-  int retries = 0;
+  std::uint32_t retries = 0;
   bool is_paused = false;
 };
 
@@ -50,7 +56,12 @@ void Dispatcher::set_engines(std::vector<std::shared_ptr<Engine>> engines, std::
       if (is_gone) router_.forget(entry.first);
       return is_gone;
     });
-    for (auto& engine : engines) targets_[++last_replica_].engine = std::move(engine);
+    for (auto& engine : engines) {
+      engine->on_capacity = [weak = weak_from_this()] {
+        if (auto dispatcher = weak.lock()) dispatcher->start_waiting();
+      };
+      targets_[++last_replica_].engine = std::move(engine);
+    }
     refusal_ = std::move(refusal);
     start_waiting();
   });
@@ -78,8 +89,10 @@ void Dispatcher::abort_all() {
 }
 
 void Dispatcher::admit(const JobPointer& job) {
-  job->ticket = ++last_ticket_;
+  const EngineRequest& request = job->request;
+  job->ticket = {request.priority > 0 ? request.priority : UINT64_MAX / 2, ++last_ticket_};
   job->deadline = job->arrived + options_.timeout;
+  if (request.timeout.count() > 0) job->deadline = std::min(job->deadline, job->arrived + request.timeout);
   queue_.emplace(job->ticket, job);
   start_waiting();
   if (queue_.size() > options_.queue && queue_.contains(job->ticket))
@@ -92,9 +105,12 @@ std::vector<Dispatcher::ReplicaId> Dispatcher::candidates_for(const Job& job) co
   auto now = Clock::now();
   for (const auto& [id, target] : targets_) {
     if (target.engine->is_ready() && now >= target.avoided_until &&
-        router_.load(id) < target.engine->max_concurrency())
+        router_.load(id) + target.engine->lingering() < target.engine->max_concurrency())
       out.push_back(id);
   }
+  // The router does not know of the calls that linger.
+  auto is_idle = [&](ReplicaId id) { return router_.load(id) + targets_.at(id).engine->lingering() == 0; };
+  if (job.prompt.all().empty() && std::ranges::any_of(out, is_idle)) std::erase_if(out, std::not_fn(is_idle));
   auto has_failed = [&](ReplicaId id) { return job.failed_on.contains(id); };
   if (!std::ranges::all_of(out, has_failed)) std::erase_if(out, has_failed);
   return out;
@@ -170,7 +186,7 @@ void Dispatcher::on_failure(const JobPointer& job, const EnginePart& part,
       options_.count_exit();
   }
   if (part.state != EnginePart::State::unreachable) ++job->retries;
-  if (job->reader->has_output() || job->retries > kMaxRetries ||
+  if (job->reader->has_output() || job->retries > options_.retries ||
       (outcome && !(options_.retries_errors && has_untried_replica(*job))))
     return finish(
         job, outcome.value_or(Outcome{{}, 502, "the replica exited before its response was complete", true}));

@@ -1,5 +1,5 @@
 // The queue of one version whose replicas take many requests at once. It chooses the replica, passes the
-// response on, retries a request that has produced no output, and enforces the timeouts. A request in
+// response on, retries a request that has produced no output if that is allowed, and enforces the timeouts. A request in
 // progress needs no thread.
 //
 // Owner: a Host, and the work that is pending on the engine loop. Thread: any; the state belongs to that
@@ -41,6 +41,9 @@ class ResponseReader {
   virtual bool is_congested() const = 0;  // The client must catch up before more is read.
 };
 
+// Returns the outcome if this frame of a link (engine/link.h) is the last one of its response.
+std::optional<Outcome> link_outcome(const EnginePart& part);
+
 class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
  public:
   using Clock = std::chrono::steady_clock;
@@ -50,6 +53,7 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
     std::size_t queue = 0;
     std::chrono::milliseconds timeout{0};
     std::chrono::milliseconds stream_timeout{0};
+    std::uint32_t retries = 0;    // How often a request is repeated after it has reached a replica.
     bool retries_errors = false;  // An error response is retried too, and not only a lost connection.
     // The reader of a request keeps these valid.
     const Traffic* traffic = nullptr;
@@ -71,6 +75,7 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
 
  private:
   using ReplicaId = PrefixRouter::ReplicaId;
+  using Ticket = std::pair<std::uint64_t, std::uint64_t>;  // The priority, and the order of arrival.
   struct Job;
   using JobPointer = std::shared_ptr<Job>;
   struct Target {
@@ -98,8 +103,8 @@ class Dispatcher : public std::enable_shared_from_this<Dispatcher> {
   std::map<ReplicaId, Target> targets_;
   ReplicaId last_replica_ = 0;
   PrefixRouter router_;
-  std::map<std::uint64_t, JobPointer> queue_;    // By ticket, so a retried request keeps its position.
-  std::map<std::uint64_t, JobPointer> running_;  // By ticket.
+  std::map<Ticket, JobPointer> queue_;    // By ticket, so a retried request keeps its position.
+  std::map<Ticket, JobPointer> running_;  // By ticket.
   std::uint64_t last_ticket_ = 0;
   std::optional<Outcome> refusal_;
   bool reroutes_ = false;

@@ -12,6 +12,7 @@
 #include "actors/serve/replica/place_replicas.h"
 #include "actors/serve/scheduler/host_work.h"
 #include "core/text/strings.h"
+#include "actors/serve/model/linked_worker.h"
 
 namespace troupe::serve {
 namespace {
@@ -24,18 +25,17 @@ constexpr auto kCongestionPollInterval = 2ms;
 
 }  // namespace
 
-Host::Host(const VersionShare& share, const Deployment& deployment,
-           const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted)
-    : version_(Registry(blobs_).read(share.record)),
+Host::Host(Group& group, const VersionShare& share, const Deployment& deployment, const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call, const std::stop_token& unwanted)
+    : group_(group), version_(Registry(blobs_).read(share.record)),
       deployment_(deployment),
       options_(model_options(deployment, share, version_, blobs_)),
       model_(deployment.is_placed()
-                 ? std::make_unique<WorkerPool>(place_replicas(version_, deployment, options_, spare),
+                 ? std::make_unique<WorkerPool>(with_links(place_replicas(version_, deployment, options_, spare), options_, on_peer_call),
                                                 unwanted, options_)
-                 : load_model(version_, blobs_, options_, unwanted)),
+                 : load_model(version_, blobs_, options_, unwanted, on_peer_call)),
       pool_(dynamic_cast<WorkerPool*>(model_.get())),
       computes_here_(model_->is_quick() && deployment.batch_rows == 0),
-      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "python", "triton"})
+      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "python", "triton", "application"})
                        ? ModelDescription::of(*model_)
                        : ModelDescription()),
       takes_requests_(text::is_one_of(options_.choice.format, {"huggingface", "triton"})),
@@ -61,9 +61,11 @@ Host::~Host() {
 
 std::shared_ptr<Dispatcher> Host::make_dispatcher() {
   if (pool_ == nullptr || !pool_->has_engines()) return nullptr;
+  // An engine's requests have no side effects, but one that crashes an engine must not crash all of them.
+  const std::uint32_t retries = deployment_.retries.value_or(uses_engine() ? 1 : 0);
   return std::make_shared<Dispatcher>(Dispatcher::Options{
       deployment_.name, deployment_.queue, std::chrono::milliseconds(deployment_.timeout_ms),
-      std::chrono::milliseconds(deployment_.stream_timeout_ms), uses_engine(), &traffic_,
+      std::chrono::milliseconds(deployment_.stream_timeout_ms), retries, uses_engine(), &traffic_,
       [this](const Outcome& outcome, Clock::duration time) { count(outcome, time); },
       [this] { ++counts_.errors; }});
 }
@@ -202,7 +204,9 @@ void Host::finish(Work& work, Outcome outcome, std::optional<int> counted_status
 }
 
 void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
-                   IsUnwanted is_unwanted, OnOutcome on_outcome) {
+                   IsUnwanted is_unwanted, OnOutcome on_outcome, TensorStream stream) {
+  if (dispatcher_ && deployment_.batch_rows == 0 && description_.links("infer"))
+    return predict_over_link(inputs, priority, timeout, std::move(is_unwanted), std::move(on_outcome), std::move(stream));
   if (computes_here_) {
     auto arrived = Clock::now();
     Outcome out = run(inputs);
@@ -225,8 +229,8 @@ void Host::generate(std::string request, const std::shared_ptr<GenerationClient>
   auto keep_sample = [this, request] {
     if (samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
   };
-  if (dispatcher_) {
-    return dispatch({.path = "/generate", .body = std::move(request), .is_stream = client->is_stream()},
+  if (description_.links("generate")) {
+    return dispatch({.path = "", .body = std::move(request), .is_stream = client->is_stream(), .head = "generate"},
                     std::move(prompt), std::make_shared<ChunkReader>(client, std::move(keep_sample)));
   }
   auto task = [this, client, keep_sample = std::move(keep_sample), request = std::move(request)](Work& work) {

@@ -1,6 +1,6 @@
-// One version of a model in a gateway: its queue, its replicas and its statistics.
+// One member of a group (group.h) in a gateway: its queue, its replicas and its statistics.
 //
-// Owner: the gateway's table, and the requests in progress. Thread: any.
+// Owner: its group. Thread: any.
 #pragma once
 
 #include <array>
@@ -30,10 +30,18 @@
 #include "actors/serve/scheduler/samples.h"
 #include "actors/serve/scheduler/token_meter.h"
 #include "actors/serve/scheduler/traffic.h"
+#include "actors/serve/engine/link.h"
 
 namespace troupe::serve {
 
+class Group;
 class SpareReservations;
+
+// Takes the responses of a decoupled Triton model, on the engine loop.
+struct TensorStream {
+  std::function<void(const Values&)> on_response;
+  std::function<bool()> is_congested;
+};
 
 class Host {
  public:
@@ -41,12 +49,12 @@ class Host {
   using IsUnwanted = std::function<bool()>;
 
   // Loads the first replica, and throws if that fails.
-  Host(const VersionShare& share, const Deployment& deployment,
-       const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted);
+  Host(Group& group, const VersionShare& share, const Deployment& deployment, const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call, const std::stop_token& unwanted);
   ~Host();  // Refuses the requests that are waiting.
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 
+  Group& group() const { return group_; }
   const ModelVersion& version() const { return version_; }
   // Its numbers of replicas are those at the time of the load.
   const Deployment& deployment() const { return deployment_; }
@@ -76,7 +84,7 @@ class Host {
   // For each of these, `on_outcome` runs once: on this thread before the call returns, or later on another
   // one. `is_unwanted` is called before the work starts.
   void predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
-               IsUnwanted is_unwanted, OnOutcome on_outcome);
+               IsUnwanted is_unwanted, OnOutcome on_outcome, TensorStream stream = {});
   // Like predict(), but divides a request that has more rows than a batch.
   void predict_in_slices(Values inputs, IsUnwanted is_unwanted, OnOutcome on_outcome);
   // The client must keep this host alive. It gets no chunk during or after its finish().
@@ -89,6 +97,7 @@ class Host {
   void dispatch(EngineRequest request, PromptPrefixes prompt, std::shared_ptr<ResponseReader> reader);
 
   bool uses_engine() const { return options_.choice.format == kEngineFormat; }
+  bool is_application() const { return options_.choice.format == kApplicationFormat; }
   bool generates() const { return pool_ != nullptr && pool_->generates(); }
   // It is null unless the replicas take concurrent requests.
   Dispatcher* dispatcher() const { return dispatcher_.get(); }
@@ -112,7 +121,6 @@ class Host {
     std::array<OfSize, 257> by_rows;  // Larger batches are only in the totals.
   };
   const Counts& counts() const { return counts_; }
-  ErrorCounts error_counts() const { return {counts_.answered, counts_.errors}; }
   void count_failure() { count(429, {}); }  // For a request that was not admitted.
   Traffic& traffic() { return traffic_; }
   TokenMeter& tokens();  // It is created on first use, because most models have no tokens.
@@ -134,6 +142,10 @@ class Host {
   std::shared_ptr<Dispatcher> make_dispatcher();
   void run_task(Work& work);
   void keep_sample(const Values& inputs);
+  // host_link.cpp
+  class TensorReader;
+  void predict_over_link(const Values& inputs, std::uint64_t priority, std::chrono::microseconds timeout,
+                         IsUnwanted is_unwanted, OnOutcome on_outcome, TensorStream stream);
   // host_batches.cpp
   struct Batch;
   void classify(Work& work) const;
@@ -155,6 +167,7 @@ class Host {
   void enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds timeout);
   std::optional<Outcome> refusal_of(const Work& work, std::chrono::microseconds timeout) const;
 
+  Group& group_;
   Blobs blobs_;
   const ModelVersion version_;
   const Deployment deployment_;

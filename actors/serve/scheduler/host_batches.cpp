@@ -37,11 +37,11 @@ struct Host::Batch {
 
 void Host::classify(Work& work) const {
   if (deployment_.batch_rows == 0) return;
-  if (const RepositoryModel* model = description_.addressed_by(work.inputs)) {
+  if (const std::optional<RepositoryModel>& model = description_.model) {
     const Shape& shape = work.inputs.front().shape;
     if (!model->has_dynamic_batching || shape.empty() || shape[0] > model->max_batch_size) return;
     work.rows = std::clamp<std::int64_t>(shape[0], 1, deployment_.batch_rows);
-    work.kind = std::hash<std::string>()(model->name + "/" + std::string(addressed_version(work.inputs))) | 1;
+    work.kind = 1;
   } else if (auto rows = rows_of(work.inputs, signature())) {
     work.rows = *rows;
     work.kind = batch_kind_of(work.inputs);

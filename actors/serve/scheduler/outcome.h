@@ -27,6 +27,7 @@ using OnOutcome = std::function<void(Outcome)>;
 
 inline constexpr char kStreamTimeoutMessage[] = "the stream has reached its time limit (stream_timeout)";
 inline constexpr char kRequestTimeoutMessage[] = "the request timed out waiting for the model (timeout)";
+inline constexpr char kDecoupledMessage[] = "this model is decoupled, so it streams its responses; use ModelStreamInfer of gRPC, or generate_stream";
 
 Outcome rerouted_outcome();
 

@@ -1,5 +1,4 @@
-// The models of a Triton repository, as the replica has described them after loading. All of them belong to
-// one version of a deployment. A request names its model among its parameters.
+// What the replica of a Python model has described after loading, such as a model of a Triton repository.
 //
 // Immutable; any thread. Errors: BadRequest.
 #pragma once
@@ -9,6 +8,7 @@
 #include <string>
 #include <string_view>
 #include <vector>
+#include <optional>
 
 #include "actors/serve/protocol/infer.h"
 
@@ -23,29 +23,27 @@ struct RepositoryModel {
   bool has_dynamic_batching = false;
   std::map<std::string, std::vector<std::string>> labels;  // By output.
   std::string config;                                      // As JSON.
+  bool is_decoupled = false;  // It sends any number of responses to a request.
+  std::string json;  // The whole description.
 
   // Returns 0 if it has no such version. An empty text selects the latest one.
   std::uint32_t find_version(std::string_view number) const;
-  // Tells the replica and write_answer() that the request is for this model. Call it before match().
-  void address(InferRequest& request, std::uint32_t version) const;
+  // Tells the replica the id and the outputs of the request, and write_answer() their labels. Call it before match().
+  void address(InferRequest& request) const;
 };
-
-// Returns the version that matched inputs are for, as text. "0" is the latest one.
-std::string_view addressed_version(const Values& inputs);
 
 // What a loader reports besides its signature.
 struct ModelDescription {
-  std::vector<RepositoryModel> models;  // Empty for the other formats.
-  std::string main;                     // The model that answers under the deployment's name, or empty.
+  std::optional<RepositoryModel> model;  // It is empty for the other formats.
   std::string warning;
-  std::string unbatched;     // Why the loader runs each row alone, or empty.
-  bool has_handler = false;  // A Python model defines handle().
+  std::string unbatched;  // Why the loader runs each row alone, or empty.
+  // What the replicas take over their links: any of infer, generate, http and method.
+  std::vector<std::string> operations;
+  std::string members;  // If it is not empty, the replica has only described an application's classes, as JSON.
 
   // Asks a model whose format has a description.
   static ModelDescription of(Model& model);
-  const RepositoryModel* find(std::string_view name) const;  // Returns null if there is no such model.
-  // Returns the model that matched inputs are for, or null if it or the addressed version does not exist.
-  const RepositoryModel* addressed_by(const Values& inputs) const;
+  bool links(std::string_view operation) const;
 };
 
 }  // namespace troupe::serve

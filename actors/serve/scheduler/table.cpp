@@ -39,13 +39,6 @@ bool Served::answers_with(const Host& host) const {
                      [&](const Version& version) { return version.host.get() == &host; });
 }
 
-std::vector<Probe> Served::samples() const {
-  std::vector<Probe> out;
-  for (const Version& version : versions)
-    for (Probe& one : version.host->samples().all()) out.push_back(std::move(one));
-  return out;
-}
-
 std::set<std::shared_ptr<Host>> Table::hosts() const {
   std::set<std::shared_ptr<Host>> out;
   for (const auto& [name, entry] : served)

@@ -10,13 +10,13 @@
 #include <string_view>
 #include <vector>
 
-#include "actors/serve/scheduler/host.h"
+#include "actors/serve/scheduler/group.h"
 
 namespace troupe::serve {
 
 struct Served {
   struct Version {
-    std::shared_ptr<Host> host;
+    std::shared_ptr<Host> host;  // The first member of its group.
     std::uint32_t number = 0, percent = 100;
   };
   std::vector<Version> versions, shadows;
@@ -26,7 +26,6 @@ struct Served {
   const Version* numbered(std::string_view number) const;  // Returns null if there is no such version.
   const Version& any() const;                              // Chooses by the traffic shares.
   bool answers_with(const Host& host) const;
-  std::vector<Probe> samples() const;  // Returns requests that the versions have recently served.
 };
 
 struct Table {

@@ -68,9 +68,11 @@ class TwoHostsCase(IsolatedCase):
 class ComparisonCase(IsolatedCase):
     """A program runs on Ray and through troupe.ray, and prints a line with "result" and JSON. `packages` has the PYTHONPATH of each."""
 
+    ray = "ray==2.61.0"
+
     def setUp(self):
         super().setUp()
-        ray = require_packages("ray==2.61.0")
+        ray = require_packages(self.ray)
         sys.path.remove(ray)  # Ray's dependencies must not replace those of the other tests in this process.
         self.packages = {"ray": ray, "troupe": str(self.package)}
         self.env |= {"RAY_TMPDIR": str(self.directory), "RAY_ENABLE_WINDOWS_OR_OSX_CLUSTER": "0", "RAY_USAGE_STATS_ENABLED": "0", "RAY_AUTH_MODE": "disabled"}

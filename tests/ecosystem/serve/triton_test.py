@@ -2,6 +2,7 @@
 
 import io
 import json
+import queue
 import subprocess
 import textwrap
 import urllib.request
@@ -13,7 +14,7 @@ from onnx import helper, numpy_helper
 from tritonclient import grpc, http
 from tritonclient.utils import InferenceServerException, np_to_triton_dtype
 
-from support.ecosystem import slow
+from support.ecosystem import TIMEOUT_SECONDS, slow
 
 from . import gateway
 
@@ -146,7 +147,7 @@ class Repositories(gateway.GatewayCase):
             """,
         )
         self.assertIn("not applied: dynamic_batching.preferred_batch_size", self.deploy(self.work / "repository"))
-        self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["replicas"], 2)
+        self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["members"]["words"]["ready"], 2)
         self.assert_answers("words", {"text_input": np.array([["a b"]], object)}, "text_output", [[b"a", b"b!"]])
 
         with urllib.request.urlopen(self.address + "/generate", b'{"text_input": "a"}', 60) as response:
@@ -234,5 +235,55 @@ class Repositories(gateway.GatewayCase):
         prompt = {"prompt": np.float32([[1, 2, 3]])}
         self.assert_answers("pipeline", prompt, "image", [[2, 4, 6]])
         self.assert_answers("pipeline", {**prompt, "steps": np.int32([[3]])}, "image", [[9, 17, 25]], parameters={"offset": 1})
-        self.write("pipeline/config.pbtxt", f'backend: "python"\n{ports}model_transaction_policy {{ decoupled: true }}')
-        self.assertIn("pipeline/config.pbtxt: model_transaction_policy.decoupled is not supported", self.deploy(self.work / "repository", status=1))
+        self.write("pipeline/config.pbtxt", f'backend: "python"\n{ports}sequence_batching {{ }}')
+        self.assertIn("sequence_batching is not supported, but the previous version serves it", self.deploy(self.work / "repository", status=1))
+
+    def test_an_unsupported_model_does_not_stop_the_others(self):
+        self.write_onnx("network/1/model.onnx", 2, ["batch", 3])
+        self.write("forest/config.pbtxt", 'backend: "fil"')
+        self.write("forest/1/xgboost.json", "{}")
+        self.write("both/config.pbtxt", f'platform: "ensemble" ensemble_scheduling {{ step [ {step("forest", {}, {})} ] }}')
+        self.assertIn("the model both is not served: its step forest is not served", self.deploy(self.work / "repository"))
+        self.assert_answers("network", {"data_0": np.ones((1, 3), "float32")}, "fc6_1", [[2] * 3])
+        with self.assertRaisesRegex(InferenceServerException, 'the backend must be .* got "fil"'):
+            self.ask(grpc, "forest", {"data_0": np.ones((1, 3), "float32")}, "fc6_1")
+        self.assertEqual({one["name"]: one["state"] for one in self.http.get_model_repository_index()}, {"network": "READY", "forest": "UNAVAILABLE", "both": "UNAVAILABLE"})
+
+    def test_a_decoupled_model_streams_over_grpc_and_through_an_ensemble(self):
+        """The first request ends only after the second one has begun, so the requests of one stream overlap."""
+        ports = port("input", "in", "FP32", [1]) + port("output", "out", "FP32", [1, 3])
+        self.write("repeat/config.pbtxt", f'backend: "python"\n{ports}model_transaction_policy {{ decoupled: true }}')
+        self.write_python(
+            "repeat/1/model.py",
+            """
+            def initialize(self, args):
+                import threading
+                self.both = threading.Barrier(2)
+
+            def execute(self, requests):
+                import threading
+                for request in requests:
+                    threading.Thread(target=self.respond, args=(request.get_response_sender(), request.inputs()[0].as_numpy().item())).start()
+
+            def respond(self, sender, count):
+                self.both.wait()
+                for index in range(int(count)):
+                    sender.send(pb_utils.InferenceResponse([pb_utils.Tensor("out", np.full((1, 3), index, "float32"))]))
+                sender.send(flags=pb_utils.TRITONSERVER_RESPONSE_COMPLETE_FINAL)
+            """,
+        )
+        self.write_onnx("network/1/model.onnx", 2, ["batch", 3])
+        steps = step("repeat", {"in": "in"}, {"out": "row"}), step("network", {"data_0": "row"}, {"fc6_1": "out"})
+        self.write("doubled/config.pbtxt", f'platform: "ensemble"\n{ports}ensemble_scheduling {{ step [ {", ".join(steps)} ] }}')
+        self.deploy(self.work / "repository")
+        results, seen = queue.Queue(), {"repeat": [], "doubled": []}
+        self.grpc.start_stream(lambda result, error: results.put(error or result))
+        for model, count in (("repeat", 3000), ("doubled", 3)):
+            self.grpc.async_stream_infer(model, [grpc.InferInput("in", [1], "FP32").set_data_from_numpy(np.float32([count]))], request_id=model, enable_empty_final_response=True)
+        while any(values[-1:] != ["end"] for values in seen.values()):
+            response = (result := results.get(timeout=TIMEOUT_SECONDS)).get_response()
+            seen[response.id].append("end" if response.parameters["triton_final_response"].bool_param else result.as_numpy("out")[0, 0])
+        self.grpc.stop_stream()
+        self.assertEqual(seen, {"repeat": [*range(3000), "end"], "doubled": [0, 2, 4, "end"]})
+        with self.assertRaisesRegex(InferenceServerException, "this model is decoupled"):
+            self.ask(http, "repeat", {"in": np.float32([1])}, "out")

@@ -7,6 +7,9 @@
 #include <atomic>
 #include <future>
 #include <stdexcept>
+#include <condition_variable>
+#include <deque>
+#include <list>
 
 #include "actors/serve/gateway/grpc_server.h"
 #include "core/http/message.h"
@@ -22,6 +25,8 @@ using grpc::Status;
 
 constexpr std::string_view kJsonSizeHeader = "inference-header-content-length";
 constexpr auto kCancellationCheck = std::chrono::milliseconds(20);
+constexpr std::size_t kMaxUnreadBytes = std::size_t{1} << 20;
+constexpr std::size_t kMaxRequestsOfStream = 256;  // Further requests of one stream wait in the client.
 constexpr int kMaxThreads = 4096;
 constexpr unsigned kCertificateCheckSeconds = 1;
 
@@ -29,13 +34,14 @@ struct HttpResult {
   int status = 499;
   std::string body = R"({"error":"the call was cancelled"})";
   std::size_t json_size = 0;
+  bool is_part = false;  // One of the responses of a decoupled model.
 };
 
 // It may outlive its call, so it copies everything that it needs.
 class GrpcExchange final : public serve::Exchange {
  public:
-  GrpcExchange(const ServerContext& context, const char* method, std::string path, BinaryBody body)
-      : method_(method), path_(std::move(path)), body_(std::move(body.bytes)) {
+  GrpcExchange(const ServerContext& context, const char* method, std::string path, BinaryBody body, bool takes_parts)
+      : method_(method), path_(std::move(path)), body_(std::move(body.bytes)), takes_parts_(takes_parts) {
     body_.reserve(body_.size() + kHttpPadding);
     if (body.json_size > 0) headers_.emplace(kJsonSizeHeader, std::to_string(body.json_size));
     for (const char* name : {"authorization", "traceparent"}) {
@@ -57,26 +63,46 @@ class GrpcExchange final : public serve::Exchange {
     if (name == "Inference-Header-Content-Length") json_size_ = std::stoull(std::string(value));
   }
   void send(int status, std::string_view body, std::string_view /*type*/) override {
-    result_.set_value({status, std::string(body), json_size_ > 0 ? json_size_ : body.size()});
+    push({status, std::string(body), json_size_ > 0 ? json_size_ : body.size()});
   }
+
+  bool begin_parts() override { return has_parts_ = takes_parts_; }
+  bool has_parts() const { return has_parts_; }
+  void send_part(std::string_view body, std::size_t json_size) override { push({200, std::string(body), json_size, true}); }
+  bool is_congested() const override { return unread_ > kMaxUnreadBytes; }
 
   // The gateway answers within the deployment's timeout.
   HttpResult wait(const ServerContext& context) {
-    while (sent_.wait_for(kCancellationCheck) != std::future_status::ready) {
+    std::unique_lock lock(mutex_);
+    do {
       is_cancelled_ = context.IsCancelled();
       if (is_cancelled_) return {};
-    }
-    return sent_.get();
+    } while (!has_result_.wait_for(lock, kCancellationCheck, [this] { return !results_.empty(); }));
+    HttpResult result = std::move(results_.front());
+    results_.pop_front();
+    unread_ -= result.body.size();
+    return result;
   }
 
  private:
+  void push(HttpResult result) {
+    std::lock_guard lock(mutex_);
+    unread_ += result.body.size();
+    results_.push_back(std::move(result));
+    has_result_.notify_one();
+  }
+
   const char* method_;
   std::string path_;
   std::string body_;
   std::map<std::string, std::string, std::less<>> headers_;
   std::size_t json_size_ = 0;
-  std::promise<HttpResult> result_;
-  std::future<HttpResult> sent_ = result_.get_future();
+  const bool takes_parts_;
+  std::atomic<bool> has_parts_{false};
+  std::mutex mutex_;
+  std::condition_variable has_result_;
+  std::deque<HttpResult> results_;
+  std::atomic<std::size_t> unread_{0};
   std::atomic<bool> is_cancelled_{false};
 };
 
@@ -152,27 +178,74 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
     }
   }
 
-  // The requests of one stream are answered one after another.
+  // The requests of one stream are answered one after another, except that those to decoupled models overlap.
   Status ModelStreamInfer(
       ServerContext* context,
       grpc::ServerReaderWriter<inference::StreamResponse, inference::InferRequest>* stream) override {
+    std::mutex writing;
+    const Write write = [&](const inference::StreamResponse& response) {
+      std::lock_guard lock(writing);
+      stream->Write(response);  // If the client has left, the context is cancelled.
+    };
+    std::list<std::future<Status>> overlapping;
     for (inference::InferRequest request; stream->Read(&request);) {
-      inference::StreamResponse response;
-      Status status = ModelInfer(context, &request, response.mutable_response());
-      if (status.error_code() == grpc::UNAUTHENTICATED) return status;
-      response.set_error(status.error_message());
-      response.mutable_response()->set_id(request.id());
-      if (!stream->Write(response)) break;
+      std::shared_ptr<GrpcExchange> exchange;
+      try {
+        exchange = start(*context, "POST", model_path(request.model_name(), request.model_version()) + "/infer", to_http(request), true);
+      } catch (const std::exception& failure) {
+        write(response_to(request, failure.what()));
+        continue;
+      }
+      auto relay = [=, &write] { return relay_responses(*context, request, *exchange, write); };
+      if (exchange->has_parts())
+        overlapping.push_back(std::async(std::launch::async, relay));
+      else if (Status status = relay(); status.error_code() == grpc::UNAUTHENTICATED)
+        return status;
+      if (overlapping.size() >= kMaxRequestsOfStream) overlapping.front().wait();
+      overlapping.remove_if([](auto& one) { return one.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
     }
     return Status::OK;
   }
 
  private:
+  using Write = std::function<void(const inference::StreamResponse&)>;
+
+  static inference::StreamResponse response_to(const inference::InferRequest& request, const std::string& error) {
+    inference::StreamResponse response;
+    response.set_error(error);
+    response.mutable_response()->set_id(request.id());
+    response.mutable_response()->set_model_name(request.model_name());
+    return response;
+  }
+
+  // As in Triton, the end of a decoupled model's responses is sent only to a client that asks for it.
+  static Status relay_responses(const ServerContext& context, const inference::InferRequest& request,
+                                GrpcExchange& exchange, const Write& write) {
+    auto asked = request.parameters().find("triton_enable_empty_final_response");
+    const bool wants_end = asked != request.parameters().end() && asked->second.boolean();
+    for (;;) {
+      HttpResult result = exchange.wait(context);
+      Status status = to_grpc_status(result.status, result.body);
+      if (status.error_code() == grpc::UNAUTHENTICATED) return status;
+      inference::StreamResponse response = response_to(request, status.error_message());
+      const bool is_only_end = status.ok() && exchange.has_parts() && !result.is_part;
+      if (status.ok() && !is_only_end) from_http(result.body, result.json_size, *response.mutable_response());
+      (*response.mutable_response()->mutable_parameters())["triton_final_response"].set_boolean(!result.is_part);
+      if (!is_only_end || wants_end) write(response);
+      if (!result.is_part) return status;
+    }
+  }
+
+  std::shared_ptr<GrpcExchange> start(const ServerContext& context, const char* method, std::string path,
+                                      BinaryBody body, bool takes_parts) const {
+    auto exchange = std::make_shared<GrpcExchange>(context, method, std::move(path), std::move(body), takes_parts);
+    on_exchange_(exchange);
+    return exchange;
+  }
+
   HttpResult ask(const ServerContext& context, const char* method, std::string path,
                  BinaryBody body = {}) const {
-    auto exchange = std::make_shared<GrpcExchange>(context, method, std::move(path), std::move(body));
-    on_exchange_(exchange);
-    return exchange->wait(context);
+    return start(context, method, std::move(path), std::move(body), false)->wait(context);
   }
 
   Status check(const ServerContext& context, std::string path, inference::Flag& response) const {
@@ -229,9 +302,9 @@ class Server final : public serve::GrpcServer {
 }  // namespace
 }  // namespace troupe::tools
 
-extern "C" [[gnu::visibility("default")]] troupe::serve::StartGrpc troupe_start_grpc_1;
+extern "C" [[gnu::visibility("default")]] troupe::serve::StartGrpc troupe_start_grpc_2;
 
-troupe::serve::GrpcServer* troupe_start_grpc_1(const troupe::serve::GrpcOptions& options,
+troupe::serve::GrpcServer* troupe_start_grpc_2(const troupe::serve::GrpcOptions& options,
                                                const troupe::serve::OnExchange& on_exchange) {
   auto server = std::make_unique<troupe::tools::Server>(options, on_exchange);
   return server->is_listening() ? server.release() : nullptr;

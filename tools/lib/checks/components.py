@@ -47,6 +47,7 @@ RULES = {
     "actors/finetune/": "finetune cli",
     "actors/jobs/": "cli dashboard jobs",
     "actors/python/": "compatibility python",
+    "actors/python/troupe/serve/": "python serve",
     "actors/serve/": "serve",
     "actors/support/": "data finetune serve sweep train workflow jobs",
     "actors/sweep/": "sweep",

@@ -26,6 +26,7 @@ std::string script_of_case(const std::string& name) {
   if (name.starts_with("cluster_")) return "cluster";
   if (name.starts_with("python_") || name == "sweep_python" || name.starts_with("train_python"))
     return "python_calls";
+  if (name.starts_with("serve_asgi") || name == "serve_composed") return "serve_python";
   if (name.starts_with("shuffle_")) return "shuffle";
   if (name == "sweep_quality" || name == "serve_embeddings") return name;
   for (const char* prefix :
@@ -61,7 +62,7 @@ Run add_bench(App& app) {
                        bench, folder / "jobs", folder / "workflows", folder / "serve_llm",
                        folder / "train_torch", folder / "data_pipelines", folder / "finetune",
                        folder / "parallel", folder / "sweep_quality", folder / "shuffle",
-                       folder / "serve_embeddings", folder / "cluster", folder / "python_calls"});
+                       folder / "serve_embeddings", folder / "cluster", folder / "python_calls", folder / "serve_python"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))

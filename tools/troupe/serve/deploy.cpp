@@ -38,7 +38,8 @@ using serve::ControllerView;
 
 struct DeployOptions {
   std::optional<std::string> head;
-  std::string what, name, file;
+  std::string what, name, file, route_prefix;
+  std::string app_directory;
   std::vector<std::string> ignore;
   GatewayRequest gateway;
   bool json = false;
@@ -60,7 +61,8 @@ bool is_deployment_file(const std::string& source, Blobs& blobs) {
   std::string head(kInspectedBytes, '\0');
   head.resize(static_cast<std::size_t>(
       std::ifstream(source, std::ios::binary).read(head.data(), kInspectedBytes).gcount()));
-  return ("\n" + text::to_utf8(head)).find("\nmodel:") != std::string::npos;
+  head = "\n" + text::to_utf8(head);
+  return head.find("\nmodel:") != std::string::npos || head.find("\napplication:") != std::string::npos;
 }
 
 struct Source {
@@ -68,14 +70,44 @@ struct Source {
   bool is_file = false;
 };
 
+// The name of a model may have a colon too.
+bool is_application(const DeployOptions& options) {
+  std::vector<std::string> modules = serve::application_modules(options.what);
+  if (options.app_directory.empty())
+    return std::ranges::any_of(modules, [](const std::string& file) { return std::filesystem::exists(file); });
+  if (modules.empty())
+    throw UsageError(fmt::format("with --app-dir, SOURCE must have the form module:attribute, got \"{}\"", options.what));
+  return true;
+}
+
+void push_application(serve::DeploymentConfig& plan, Blobs& blobs) {
+  plan.model = plan.deployment.name;
+  serve::ModelVersion version = serve::Registry(blobs).push(plan.model, plan.directory, {});
+  plan.model += "@" + std::to_string(version.number);
+  if (std::filesystem::exists(std::filesystem::path(plan.directory) / ".env"))
+    fmt::print(stderr, "warning: hidden files such as .env are not deployed; set `env` in a deployment file\n");
+}
+
 Source read_source(const DeployOptions& options) {
   Blobs blobs;
-  bool is_file = is_deployment_file(options.what, blobs);
-  Source out{is_file ? serve::read_config(checked(read_file(options.what)), options.what)
-                     : serve::read_config("model: " + ordered_json(options.what).dump(), "the command"),
-             is_file};
+  Source out;
+  if (is_application(options)) {
+    auto directory = std::filesystem::absolute(options.app_directory.empty() ? "." : options.app_directory);
+    out.plan = serve::read_config("application: " + ordered_json(options.what).dump() +
+                                      (options.name.empty() ? "" : "\nname: " + ordered_json(options.name).dump()),
+                                  directory / "the command");
+  } else if (is_deployment_file(options.what, blobs)) {
+    out = {serve::read_config(checked(read_file(options.what)), options.what), true};
+  } else {
+    out.plan = serve::read_config("model: " + ordered_json(options.what).dump(), "the command");
+  }
   serve::Deployment& deployment = out.plan.deployment;
   if (!options.name.empty()) serve::check_name(deployment.name = options.name, "--name");
+  if (!options.route_prefix.empty()) {
+    deployment.route_prefix = serve::checked_route_prefix(options.route_prefix, "--route-prefix");
+    out.plan.has_route_prefix = true;
+  }
+  if (!out.plan.directory.empty()) push_application(out.plan, blobs);
   if (!options.file.empty()) deployment.file = options.file;
   deployment.ignore.insert(deployment.ignore.end(), options.ignore.begin(), options.ignore.end());
   serve::Registry(blobs).find(out.plan.model);
@@ -229,6 +261,7 @@ void print_deployment_json(std::FILE* output, const serve::Deployment& deploymen
                       {"node", gateway.node},
                       {"reachable", address.is_reachable},
                       {"requires_key", gateway.has_keys}};
+  if (!deployment.route_prefix.empty()) out["address"] = address.http + deployment.route_prefix;
   if (!address.grpc.empty()) out["grpc_address"] = address.grpc;
   if (std::fprintf(output, "%s\n", out.dump().c_str()) < 0 || std::fflush(output) != 0)
     throw Failed(system_error(errno, "cannot write the output, although the model was deployed"));
@@ -246,7 +279,10 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
         name, gateway.node, port_of(address.http));
     return;
   }
-  if (deployment.versions.front().format == serve::kEngineFormat) {
+  if (deployment.versions.front().format == serve::kApplicationFormat) {
+    const std::string& prefix = deployment.route_prefix;
+    fmt::print("{} is serving {}\n", name, prefix.empty() ? "handles" : "at " + address.http + prefix);
+  } else if (deployment.versions.front().format == serve::kEngineFormat) {
     fmt::print("{} is serving at {} (the base_url for OpenAI clients)\n", name, base_url);
     for (const serve::LoraAdapter& adapter : deployment.engine.adapters)
       fmt::print("its adapter {} is served under that name\n", adapter.name);
@@ -315,12 +351,14 @@ int deploy(const DeployOptions& options) {
 Run add_deploy(App& app) {
   auto options = std::make_shared<DeployOptions>();
   app.add_option("SOURCE", options->what,
-                 "deployment file, or model version: NAME, NAME@VERSION or NAME@LABEL")
+                 "deployment file, application (MODULE:ATTRIBUTE), or model version: NAME, NAME@VERSION or NAME@LABEL")
       ->required();
   add_head_option(app, options->head);
   add_value(app, options->name,
             {"--name", "NAME", "name of the deployment, which clients use",
-             "the name in the file, or the model's name"});
+             "the name in the file, or that of the model or of the application's directory"});
+  add_value(app, options->app_directory, {"--app-dir", "DIR", "directory of the application, which is pushed as a version", "the working directory"});
+  add_value(app, options->route_prefix, {"--route-prefix", "PATH", "path under which the application answers, or none", "/"});
   add_value(app, options->file,
             {"--file", "FILE", "model file to serve, if the version has several", "the only one"});
   add_repeated(app, options->ignore,
@@ -358,7 +396,7 @@ Run add_deploy(App& app) {
            {"A model version keeps the settings of the deployment that it updates. A file replaces them.",
             "The certificate, its key and the access log are files on the gateway's node.",
             "If no cluster is running, a temporary one serves until the command exits."},
-       .examples = {"troupe serve deploy digits@stable --port 8080",
+       .examples = {"troupe serve deploy digits@stable --port 8080", "troupe serve deploy main:app --name shop",
                     "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
   return [options, host, port, grpc, cors, certificate, log] {
     options->gateway.has_terms =

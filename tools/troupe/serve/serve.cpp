@@ -59,7 +59,7 @@ struct Visit {
 
 serve::VersionCounts counts_of(const serve::DeploymentStatus& of, std::uint32_t number, bool is_shadow) {
   for (const auto& one : of.counts)
-    if (one.number == number && one.is_shadow == is_shadow) return one;
+    if (one.number == number && one.is_shadow == is_shadow && one.member.empty()) return one;
   return {};
 }
 
@@ -67,7 +67,7 @@ serve::VersionCounts counts_of(const serve::DeploymentStatus& of, std::uint32_t 
 serve::VersionCounts total(const serve::DeploymentStatus& of, bool is_shadow = false) {
   serve::VersionCounts out;
   for (const auto& one : of.counts) {
-    if (one.is_shadow != is_shadow) continue;
+    if (one.is_shadow != is_shadow || !one.member.empty()) continue;
     out.replicas += one.replicas;
     out.answered += one.answered;
     out.failed += one.failed;
@@ -82,6 +82,18 @@ ordered_json to_json(const serve::DeploymentStatus& of, const serve::VersionShar
           {"ready", counts.replicas},
           {"answered", counts.answered},
           {"failed", counts.failed}};
+}
+
+// Returns the totals of each member over the live versions.
+std::map<std::string, serve::VersionCounts> members_of(const serve::DeploymentStatus& of) {
+  std::map<std::string, serve::VersionCounts> out;
+  for (const auto& one : of.counts) {
+    if (one.is_shadow || one.member.empty()) continue;
+    out[one.member].replicas += one.replicas;
+    out[one.member].answered += one.answered;
+    out[one.member].failed += one.failed;
+  }
+  return out;
 }
 
 std::string join_notes(const std::string& first, const std::string& second) {
@@ -181,9 +193,15 @@ int status(const ServeOptions& options) {
       for (const auto& shadow : one.deployment.shadows) shadows.push_back(to_json(one, shadow, true));
       serve::VersionCounts all = total(one);
       ordered_json grpc_addresses = ordered_json::array();
+      ordered_json gateways = ordered_json::array();
+      ordered_json members = ordered_json::object();
+      for (const auto& [name, counts] : members_of(one))
+        members[name] = {{"ready", counts.replicas}, {"answered", counts.answered}, {"failed", counts.failed}};
       for (const auto& gateway : view.gateways) {
-        if (!gateway.address.empty())
-          addresses.push_back(model_address(gateway.address, one.deployment.name));
+        const std::string& prefix = one.deployment.route_prefix;
+        if (gateway.address.empty()) continue;
+        gateways.push_back(gateway.actor);
+        addresses.push_back(prefix.empty() ? model_address(gateway.address, one.deployment.name) : gateway.address + prefix);
         if (!gateway.grpc_address.empty()) grpc_addresses.push_back(gateway.grpc_address);
       }
       std::printf("%s\n", ordered_json({{"name", one.deployment.name},
@@ -196,7 +214,7 @@ int status(const ServeOptions& options) {
                                         {"answered", all.answered},
                                         {"failed", all.failed},
                                         {"addresses", addresses},
-                                        {"grpc_addresses", grpc_addresses},
+                                        {"grpc_addresses", grpc_addresses}, {"members", members}, {"gateways", gateways}, {"format", one.deployment.versions.front().format},
                                         {"note", join_notes(one.note, one.gateway_note)}})
                               .dump(-1, ' ', false, ordered_json::error_handler_t::replace)
                               .c_str());
@@ -218,6 +236,10 @@ int status(const ServeOptions& options) {
     std::string note = join_notes(summary_of(one.note), summary_of(one.gateway_note));
     table.add({one.deployment.name, state_of(one), versions, std::to_string(all.replicas),
                std::to_string(all.answered), failed, note.empty() ? "-" : note});
+    for (const auto& [name, counts] : members_of(one)) {
+      table.add({one.deployment.name + "/" + name, "-", "-", std::to_string(counts.replicas),
+                 std::to_string(counts.answered), std::to_string(counts.failed), "-"});
+    }
   }
   for (const auto& [name, why] : view.failures)
     table.add({name, "failed", "-", "-", "-", "-", summary_of(why)});

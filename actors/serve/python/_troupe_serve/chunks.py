@@ -1,4 +1,4 @@
-"""The chunks that generate() yields, and the errors of a model, as messages to the gateway."""
+"""The chunks that generate() yields, as messages to the gateway."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import codecs
 import contextlib
 import json
 import numbers
-import traceback
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -26,15 +25,6 @@ def converting_result() -> Iterator[None]:
 
 def encode(message: Message) -> bytes:
     return json.dumps(message, ensure_ascii=False).encode(errors="replace") + b"\n"
-
-
-def report(error: Exception) -> Message:
-    """Prints the traceback, and returns the message for the client."""
-    traceback.print_exception(type(error), error, error.__traceback__)
-    message = str(error).partition("\nStack trace:")[0]  # XGBoost appends that of its C++ code.
-    # No value in a request causes these exceptions. That is not true of their subclass UnboundLocalError.
-    is_bug = type(error) in (NameError, ImportError, ModuleNotFoundError, SyntaxError)
-    return {"error": f"{type(error).__name__}: {message}", "is_input": isinstance(error, ValueError), "is_bug": is_bug}
 
 
 def as_iterable(result: Any) -> Any:

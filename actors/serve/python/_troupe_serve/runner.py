@@ -1,4 +1,4 @@
-"""Answers the requests of a gateway, one at a time. Only the calls of an async generate() run concurrently."""
+"""Answers the requests of a gateway, one at a time. The functions that linked_model.py serves may run concurrently."""
 
 from __future__ import annotations
 
@@ -12,13 +12,14 @@ import pathlib
 import socket
 import sys
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any
 
 import numpy as np
 
 from . import formats, results
-from .chunks import ChunkEncoder, Message, as_iterable, converting_result, encode, report
+from .chunks import ChunkEncoder, Message, as_iterable, converting_result, encode
+from .errors import report
 from .tensors import SEPARATOR, Array, SharedMemory
 
 Outputs = list[tuple[str, Array]]
@@ -58,21 +59,6 @@ def for_each_chunk(chunks: Any, send: Callable[[Any], bool]) -> None:
         awaited(in_one_task())
     else:
         all(map(send, chunks))
-
-
-def to_response(result: Any) -> list[Any]:
-    """Returns the body, the content type, the status, and the names and values of the headers (protocol/plain.h)."""
-    body, *rest = result if isinstance(result, tuple) and result else (result,)
-    headers = rest.pop() if rest and isinstance(rest[-1], (Mapping, list)) else {}
-    if len(rest) > 1:
-        raise TypeError(f"handle() must return a body, with an optional status and headers, got a tuple of {len(result)} items")
-    if isinstance(body, (str, bytes)):
-        content_type = "text/plain; charset=utf-8" if isinstance(body, str) else "application/octet-stream"
-    else:
-        body, content_type = results.to_json(body), "application/json"
-    pairs = headers.items() if isinstance(headers, Mapping) else headers
-    fields = [part if isinstance(part, bytes) else str(part) for name, value in pairs for part in (name, value)]
-    return [body, content_type, str(int(rest[0])) if rest else "200", *fields]
 
 
 def takes_parameters(code: Any) -> bool:
@@ -116,11 +102,14 @@ class Replica:
         check_functions(self.code)
         self.model = awaited(self.code.load(directory)) if hasattr(self.code, "load") else None
         self.is_informational = isinstance(self.code, formats.LibraryModel)
-        self.generations: Any = None
-        if is_async(getattr(self.code, "generate", None)):
-            from .concurrent_generation import GenerationServer  # It imports asyncio.
+        operations = {"infer": "predict", "generate": "generate", "http": "handle"}
+        functions = {operation: getattr(self.code, name) for operation, name in operations.items() if hasattr(self.code, name)}
+        linked = {operation: is_async(function) for operation, function in functions.items() if operation == "http" or is_async(function)}
+        self.linked: Any = None
+        if linked:
+            from .linked_model import LinkedModel  # It imports asyncio.
 
-            self.generations = GenerationServer(functools.partial(self.code.generate, self.model), event_loop(), place + "/stream")
+            self.linked = LinkedModel(self, linked, event_loop(), place)
 
     def send(self, message: Message) -> None:
         self.messages.write(encode(message))
@@ -149,24 +138,22 @@ class Replica:
             batch = [self.read_request(tensors[begin + 1 : end]) for begin, end in zip([-1, *ends], ends)]
             separator = (SEPARATOR, np.empty(0, object))
             return [output for result in self.code.predict_batch(batch) for output in (*self.to_outputs(result), separator)]
-        inputs, parameters = self.read_request(tensors)
-        options = {"parameters": parameters} if len(inputs) < len(tensors) else {}
-        return self.to_outputs(awaited(self.function("predict")(self.model, inputs, **options)))
+        return self.to_outputs(awaited(self.call_predict({tensor["name"]: self.memory.read(tensor) for tensor in tensors})))
+
+    def call_predict(self, inputs: dict[str, Array]) -> Any:
+        options = {"parameters": json.loads(inputs.pop(".parameters")[0])} if ".parameters" in inputs else {}
+        return self.function("predict")(self.model, inputs, **options)
+
+    def describe(self) -> Message:
+        return self.code.describe() if self.is_informational else {}
 
     def handle(self, request: Message) -> Outputs:
-        result: Any = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
-        texts = self.memory.read(request["plain"][0])
-        if not texts[0]:  # description_request() in protocol/plain.h
-            result = self.code.describe() if self.is_informational else {"has_handler": hasattr(self.code, "handle")}
-        elif hasattr(self.code, "handle"):
-            fields = dict(zip(("method", "path", "query", "type"), (text.decode(errors="replace") for text in texts)))
-            headers: dict[str, str] = {}
-            for name, value in zip(texts[5::2], texts[6::2]):
-                key, text = name.decode(errors="replace"), value.decode(errors="replace")
-                headers[key] = f"{headers[key]}{'; ' if key == 'cookie' else ', '}{text}" if key in headers else text
-            result = awaited(self.code.handle(self.model, {**fields, "body": texts[4], "headers": headers}))
-        with converting_result():
-            return [(".plain", np.array(to_response(result), object))]
+        """A request without a method asks for the description (protocol/plain.h). A function handle() has the link."""
+        if self.memory.read(request["plain"][0])[0]:
+            body, status = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, "404"
+        else:
+            body, status = self.describe(), "200"
+        return [(".plain", np.array([results.to_json(body), "application/json", status], object))]
 
     def generate(self, request: Message) -> None:
         encoder = ChunkEncoder()
@@ -183,8 +170,8 @@ class Replica:
             encoder.check_complete()
 
     def next_request(self) -> bytes:
-        if self.generations:
-            self.generations.run_until_readable(self.link)
+        if self.linked:
+            self.linked.run_until_readable(self.link)
         return self.messages.readline()
 
     def answer(self, request: Message) -> Message:
@@ -198,7 +185,7 @@ class Replica:
 
     def run(self) -> None:
         ports = {"inputs": getattr(self.code, "INPUTS", {}), "outputs": getattr(self.code, "OUTPUTS", {})}
-        generation = {"generates": hasattr(self.code, "generate"), "concurrent": self.generations is not None}
+        generation = {"generates": hasattr(self.code, "generate"), "linked": self.linked is not None}
         self.send({**ports, **generation, "parameters": takes_parameters(self.code), "informational": self.is_informational})
         while line := self.next_request():
             try:
@@ -211,4 +198,9 @@ class Replica:
 
 
 def serve(place: str) -> None:
-    Replica(place).run()
+    if os.environ["TROUPE_MODEL_FORMAT"] == "triton" and formats.triton.member_plan()[0]["backend"] in ("python", ""):
+        from .formats.triton import linked  # It imports asyncio.
+
+        linked.serve(place)
+    else:
+        Replica(place).run()

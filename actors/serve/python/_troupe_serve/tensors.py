@@ -1,4 +1,4 @@
-"""Tensors in the memory that a replica shares with its gateway."""
+"""Tensors in the memory that a replica shares with its gateway, and in the frames of its link."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ DTYPES = {
 }  # fmt: skip
 DATATYPES = {dtype: datatype for datatype, dtype in DTYPES.items()}
 ALIGNMENT = 64
+PACKED_SIZES = struct.Struct("<IQ")
 MISSING_TEXT = b"\xff"  # A null in the JSON data of a BYTES input (kMissingText in protocol/values.h).
 SEPARATOR = ".end"  # It follows each request of a batch, and each response (kSeparatorName).
 
@@ -32,6 +33,55 @@ class BFloat16:
 
 def datatype_of(array: Array) -> str:
     return "BYTES" if array.dtype.kind in "OSU" else DATATYPES.get(array.dtype.name, str(array.dtype))
+
+
+def read_array(buffer: Any, offset: int, datatype: str, shape: list[int]) -> Array:
+    """Returns a copy. BF16 becomes float32, which is lossless."""
+    count = math.prod(shape)
+    if datatype == "BYTES":
+        flat = np.empty(count, object)
+        for i in range(count):
+            (size,) = struct.unpack_from("<I", buffer, offset)
+            flat[i] = buffer[offset + 4 : offset + 4 + size]
+            offset += 4 + size
+    elif datatype == "BF16":
+        flat = (np.frombuffer(buffer, "uint16", count, offset).astype("uint32") << 16).view("float32")
+    else:
+        flat = np.frombuffer(buffer, DTYPES[datatype], count, offset).copy()
+    return flat.reshape(shape)
+
+
+def to_data(name: str, output: Array) -> tuple[str, list[int], Any]:
+    """Returns the datatype, the shape and the bytes."""
+    array = output.bits if isinstance(output, BFloat16) else output
+    datatype = "BF16" if isinstance(output, BFloat16) else datatype_of(array)
+    if datatype == "BYTES":
+        texts = [text if isinstance(text, bytes) else text.encode() for text in array.ravel().tolist()]
+        return datatype, list(array.shape), b"".join(struct.pack("<I", len(text)) + text for text in texts)
+    if array.dtype.name not in DATATYPES:
+        raise TypeError(f"output {name} has the unsupported dtype {array.dtype}")
+    return datatype, list(array.shape), np.ascontiguousarray(array, array.dtype.name).reshape(-1).view("uint8").data
+
+
+def pack(arrays: Iterable[tuple[str, Array]]) -> bytes:
+    """Returns the tensors as the body of a frame (protocol/packed_values.h)."""
+    parts = []
+    for name, array in arrays:
+        datatype, shape, data = to_data(name, array)
+        label = f"{datatype} {','.join(map(str, shape))} {name}".encode()
+        parts += (PACKED_SIZES.pack(len(label), len(data)), label, data)
+    return b"".join(parts)
+
+
+def unpack(packed: bytes) -> dict[str, Array]:
+    arrays, offset = {}, 0
+    while offset < len(packed):
+        label_size, data_size = PACKED_SIZES.unpack_from(packed, offset)
+        data = offset + PACKED_SIZES.size + label_size
+        datatype, sizes, name = packed[data - label_size : data].decode().split(" ", 2)
+        arrays[name] = read_array(packed, data, datatype, [int(size) for size in sizes.split(",") if size])
+        offset = data + data_size
+    return arrays
 
 
 class SharedMemory:
@@ -49,34 +99,15 @@ class SharedMemory:
         self.map = mmap.mmap(self.file, 0)
 
     def read(self, tensor: dict[str, Any]) -> Array:
-        """Returns a copy, because the next request overwrites the memory. BF16 becomes float32, which is lossless."""
-        count, offset = math.prod(tensor["shape"]), tensor["at"]
-        if tensor["datatype"] == "BYTES":
-            flat = np.empty(count, object)
-            for i in range(count):
-                (size,) = struct.unpack_from("<I", self.map, offset)
-                flat[i] = self.map[offset + 4 : offset + 4 + size]
-                offset += 4 + size
-        elif tensor["datatype"] == "BF16":
-            flat = (np.frombuffer(self.map, "uint16", count, offset).astype("uint32") << 16).view("float32")
-        else:
-            flat = np.frombuffer(self.map, DTYPES[tensor["datatype"]], count, offset).copy()
-        return flat.reshape(tensor["shape"])
+        """Returns a copy, because the next request overwrites the memory."""
+        return read_array(self.map, tensor["at"], tensor["datatype"], tensor["shape"])
 
     def write(self, outputs: Iterable[tuple[str, Array]], offset: int) -> list[dict[str, Any]]:
         tensors = []
         for name, output in outputs:
-            array = output.bits if isinstance(output, BFloat16) else output
-            datatype = "BF16" if isinstance(output, BFloat16) else datatype_of(array)
-            if datatype == "BYTES":
-                texts = [text if isinstance(text, bytes) else text.encode() for text in array.ravel().tolist()]
-                data: Any = b"".join(struct.pack("<I", len(text)) + text for text in texts)
-            elif array.dtype.name in DATATYPES:
-                data = np.ascontiguousarray(array, array.dtype.name).reshape(-1).view("uint8").data
-            else:
-                raise TypeError(f"output {name} has the unsupported dtype {array.dtype}")
+            datatype, shape, data = to_data(name, output)
             self.reserve(offset + len(data))
             self.map[offset : offset + len(data)] = data
-            tensors.append({"name": name, "datatype": datatype, "shape": list(array.shape), "at": offset, "size": len(data)})
+            tensors.append({"name": name, "datatype": datatype, "shape": shape, "at": offset, "size": len(data)})
             offset += -(-len(data) // ALIGNMENT) * ALIGNMENT
         return tensors

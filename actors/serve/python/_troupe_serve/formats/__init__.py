@@ -31,7 +31,7 @@ def load(model_format: str, file: pathlib.Path) -> Any:
         "onnx": onnx.OnnxModel,
         "pt2": pytorch.ExportedModel,
         "torchscript": pytorch.ScriptedModel,
-        "triton": triton.Repository,
+        "triton": triton.TensorMember,
         "xgboost": tabular.load_xgboost,
     }
     return loaders[model_format](file)

@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import sys
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, ClassVar
+from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
+from typing import Any
 
 import numpy as np
 
 from ...tensors import DTYPES, Array, datatype_of
-from .models import Call, Config, Tensors, as_bytes, data_type_for
+from . import peers
+from .models import Call, Config, as_bytes, data_type_for
 
 # In the order of Triton's enumeration, which starts at 1.
 TRITON_STRING_TO_NUMPY = {**{data_type_for(datatype): np.dtype(dtype).type for datatype, dtype in DTYPES.items()}, "TYPE_STRING": np.object_}
 TRITONSERVER_MEMORY_CPU, TRITONSERVER_MEMORY_GPU = 0, 2
-directories: list[str] = []  # Those of the models that are running, the innermost last.
+TRITONSERVER_RESPONSE_COMPLETE_FINAL = 1
+process: dict[str, Any] = {}  # The `link` of this process, and the `directory` of its model's version.
+warnings: list[str] = []
 
 
 class TritonModelException(Exception):  # noqa: N818  The name is Triton's.
@@ -107,10 +111,64 @@ class InferenceResponse:
         return self._error
 
 
+class ResponseSender:
+    """Any thread may use it."""
+
+    def __init__(self, respond: Callable[[InferenceResponse | None], None], is_cancelled: Callable[[], bool]) -> None:
+        self._respond, self.is_cancelled = respond, is_cancelled
+        self.is_taken = self._is_closed = False
+
+    def send(self, response: InferenceResponse | None = None, flags: int = 0) -> None:
+        if self._is_closed:
+            raise TritonModelException("Unable to send response. Response sender has been closed.")
+        if response is not None:
+            self._respond(response)
+        if flags & TRITONSERVER_RESPONSE_COMPLETE_FINAL:
+            self.close()
+
+    def close(self) -> None:
+        if not self._is_closed:
+            self._is_closed = True
+            self._respond(None)
+
+    def __del__(self) -> None:
+        """Otherwise, the client would wait until its timeout."""
+        if not self._is_closed and not self.is_cancelled():
+            self._respond(InferenceResponse(error="the model has dropped a request without TRITONSERVER_RESPONSE_COMPLETE_FINAL"))
+        self.close()
+
+
+class Metric:
+    """It keeps its value, but the gateway does not export it."""
+
+    def __init__(self, labels: Mapping[str, str] | None = None, buckets: Iterable[float] | None = None) -> None:
+        self._value = 0.0
+
+    def increment(self, value: float) -> None:
+        self._value += value
+
+    def set(self, value: float) -> None:
+        self._value = value
+
+    def value(self) -> float:
+        return self._value
+
+    observe = increment
+
+
+class MetricFamily:
+    COUNTER, GAUGE, HISTOGRAM = range(3)
+    Metric = Metric
+
+    def __init__(self, name: str, description: str, kind: int) -> None:
+        warnings.append(f"the custom metric {name} is not exported")
+        Logger.log(warnings[-1])
+
+
 class InferenceRequest:
     """A request to the model, or one that it makes to another model of its repository."""
 
-    run: ClassVar[Callable[[str, int, Call], Tensors]]
+    sender: ResponseSender
 
     def __init__(
         self,
@@ -152,21 +210,41 @@ class InferenceRequest:
         return self._outputs
 
     def is_cancelled(self) -> bool:
-        return False
+        return hasattr(self, "sender") and self.sender.is_cancelled()
+
+    def get_response_sender(self) -> ResponseSender:
+        self.sender.is_taken = True
+        return self.sender
 
     def trace(self) -> None:
         return None
 
-    def exec(self) -> InferenceResponse:
+    async def _responses(self, decoupled: bool) -> AsyncGenerator[InferenceResponse, None]:
         inputs = {tensor.name(): as_bytes(tensor.as_numpy()) for tensor in self._inputs}
         try:
-            outputs = InferenceRequest.run(*self._model, Call(inputs, self._outputs, self._parameters, self._id))
+            async for outputs in peers.infer(process["link"], *self._model, Call(inputs, self._outputs, self._parameters, self._id), is_decoupled=decoupled):
+                yield InferenceResponse([Tensor(*output) for output in outputs.items()])
         except Exception as error:  # noqa: BLE001  Triton reports any failure of the other model in the response.
-            return InferenceResponse(error=TritonError(str(error), TritonError.INVALID_ARG if isinstance(error, ValueError) else TritonError.INTERNAL))
-        return InferenceResponse([Tensor(*output) for output in outputs.items()])
+            codes = {400: TritonError.INVALID_ARG, 404: TritonError.NOT_FOUND, 499: TritonError.CANCELLED}
+            yield InferenceResponse(error=TritonError(str(error), codes.get(getattr(error, "status", 400), TritonError.INTERNAL)))
 
-    async def async_exec(self) -> InferenceResponse:
-        return self.exec()
+    def exec(self, decoupled: bool = False) -> InferenceResponse | Iterator[InferenceResponse]:
+        responses = self._responses(decoupled)
+        iterator = iter(lambda: _on_link(_next_of(responses)).result(), None)
+        return iterator if decoupled else next(iterator)
+
+    async def async_exec(self, decoupled: bool = False) -> Any:
+        return self.exec(True) if decoupled else await asyncio.wrap_future(_on_link(_next_of(self._responses(False))))
+
+
+async def _next_of(responses: AsyncGenerator[InferenceResponse, None]) -> Any:
+    async for response in responses:
+        return response
+    return None
+
+
+def _on_link(coroutine: Any) -> Any:
+    return asyncio.run_coroutine_threadsafe(coroutine, process["link"].loop)
 
 
 class ModelConfig:
@@ -187,8 +265,7 @@ class ModelConfig:
         self._config.setdefault("dynamic_batching", {})
 
     def set_model_transaction_policy(self, transaction_policy_dict: Config) -> None:
-        if transaction_policy_dict.get("decoupled"):
-            raise ValueError("decoupled models are not supported")
+        self._config["model_transaction_policy"] = {"decoupled": bool(transaction_policy_dict.get("decoupled"))}
 
     def _add_port(self, kind: str, port: Config) -> None:
         known = port_named(self._config[kind], port["name"])
@@ -241,4 +318,4 @@ def using_decoupled_model_transaction_policy(model_config: Config) -> bool:
 
 
 def get_model_dir() -> str:
-    return directories[-1]
+    return str(process["directory"])

@@ -1,4 +1,4 @@
-"""Triton's backends for ONNX Runtime and PyTorch, and its ensembles."""
+"""Triton's backends for ONNX Runtime and PyTorch."""
 
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from typing import Any
 import numpy as np
 
 from ... import results
-from ...tensors import BFloat16
 from ..library import input_errors
 from ..onnx import OnnxModel
 from ..pytorch import ScriptedModel, to_tensor
-from .models import Call, Config, Model, Response, Tensors, data_type_for, datatype_in, fits
+from .models import Call, Config, Model, Tensors, data_type_for, datatype_in
 
 DEFAULT_MAX_BATCH_SIZE = 4  # Triton's default for a model whose configuration it completes.
 
@@ -55,7 +54,7 @@ class TensorModel(Model):
 
 
 class Onnx(TensorModel):
-    def load_backend(self) -> None:
+    def load(self) -> None:
         self.model = OnnxModel(self.file / "model.onnx" if self.file.is_dir() else self.file)
         declared = {"input": self.model.INPUTS, "output": self.model.OUTPUTS}
         has_rows = all(shape[:1] == [-1] for ports in declared.values() for _, shape in ports.values())
@@ -93,7 +92,7 @@ def positions_of(ports: list[Config]) -> dict[str, int]:
 
 
 class TorchScript(TensorModel):
-    def load_backend(self) -> None:
+    def load(self) -> None:
         self.model = ScriptedModel(self.file)
         if not self.config["input"] or not self.config["output"]:
             self.refuse("config.pbtxt must list the inputs and outputs of a TorchScript model")
@@ -115,71 +114,3 @@ class TorchScript(TensorModel):
         for port, (name, position) in zip(self.config["output"], positions_of(self.config["output"]).items()):
             outputs[name] = results.cast(name, results.to_array(values[name] if isinstance(values, dict) else values[position]), datatype_in(port))
         return outputs
-
-
-class Ensemble(Model):
-    is_complete = False
-
-    def load_backend(self) -> None:
-        self.complete_ports()
-        waiting: list[Config] = [{"input_map": {}, "output_map": {}, **step} for step in self.config["ensemble_scheduling"]["step"]]
-        known = {port["name"] for port in self.config["input"]}
-        self.steps: list[tuple[Model, dict[str, str], dict[str, str]]] = []
-        while waiting:
-            ready = next((step for step in waiting if set(step["input_map"].values()) <= known), None)
-            if ready is None:
-                self.refuse(f"no step produces {', '.join(sorted(set(waiting[0]['input_map'].values()) - known))} before it is needed")
-            waiting.remove(ready)
-            self.add_step(ready, known)
-        if missing := [port["name"] for port in self.config["output"] if port["name"] not in known]:
-            self.refuse(f"no step produces the output {', '.join(missing)}")
-        self.is_complete = True
-
-    def add_step(self, step: Config, known: set[str]) -> None:
-        model = self.find(step["model_name"], step.get("model_version", -1)).load()
-        if isinstance(model, Ensemble) and not model.is_complete:
-            self.refuse(f"it contains itself through {model.name}")
-        for kind in ("input", "output"):
-            if unknown := set(step[f"{kind}_map"]) - {port["name"] for port in model.config[kind]}:
-                self.refuse(f"its step {model.name} has no {kind} {', '.join(sorted(unknown))}")
-        if missing := {port["name"] for port in model.config["input"] if not port["optional"]} - set(step["input_map"]):
-            self.refuse(f"the input_map of its step {model.name} lacks {', '.join(sorted(missing))}")
-        if twice := known & set(step["output_map"].values()):
-            self.refuse(f"{', '.join(sorted(twice))} is produced twice")
-        known.update(step["output_map"].values())
-        self.steps.append((model, step["input_map"], step["output_map"]))
-
-    def has_dynamic_batching(self) -> bool:
-        return self.config["max_batch_size"] > 0 and any(model.has_dynamic_batching() for model, _, _ in self.steps)
-
-    def labels(self) -> dict[str, list[str]]:
-        inherited = {outputs[name]: labels for model, _, outputs in self.steps for name, labels in model.labels().items() if name in outputs}
-        return {**inherited, **super().labels()}
-
-    def run(self, calls: list[Call]) -> list[Response]:
-        tensors = [dict(call.inputs) for call in calls]
-        failures: dict[int, Exception] = {}
-        for model, inputs, outputs in self.steps:
-            running = [index for index in range(len(calls)) if index not in failures]
-            given = ({name: tensors[index][source] for name, source in inputs.items() if source in tensors[index]} for index in running)
-            step_calls = [Call(passed_to(model, "input", some), list(outputs), calls[index].parameters, calls[index].id) for index, some in zip(running, given)]
-            for index, response in zip(running, model.infer(step_calls)):
-                if isinstance(response, Exception):
-                    failures[index] = response
-                else:
-                    tensors[index].update({outputs[name]: array for name, array in response.items() if name in outputs})
-        return [failures.get(index) or passed_to(self, "output", known) for index, known in enumerate(tensors)]
-
-
-def passed_to(model: Model, kind: str, tensors: Tensors) -> Tensors:
-    """Between a model with a batch dimension and one without, Triton adds or removes a dimension of size 1."""
-    passed = {}
-    for port in (port for port in model.config[kind] if port["name"] in tensors):
-        array, expected = tensors[port["name"]], model.shape_of(port)
-        array = results.cast("", array, "FP32") if isinstance(array, BFloat16) else array
-        if model.config["max_batch_size"] > 0 and fits(array.shape, expected[1:]):
-            array = array[None]
-        elif model.config["max_batch_size"] <= 0 and fits(array.shape, [1, *expected]):
-            array = array.reshape(array.shape[1:])
-        passed[port["name"]] = array
-    return passed

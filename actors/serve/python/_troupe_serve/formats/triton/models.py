@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import copy
 import dataclasses
 import math
 import pathlib
-import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any, NoReturn, Union
 
 import numpy as np
 
 from ... import results
+from ...errors import Refusal
 from ...tensors import DTYPES, MISSING_TEXT, Array, BFloat16, datatype_of
 
 Config = dict[str, Any]
@@ -26,6 +25,13 @@ class Call:
     outputs: list[str] = dataclasses.field(default_factory=list)  # If it is empty, all are wanted.
     parameters: dict[str, Any] = dataclasses.field(default_factory=dict)
     id: str = ""
+    batch_rows: int | None = None  # For the statistics (scheduler/host_link.cpp).
+
+    @staticmethod
+    def of(inputs: Tensors, parameters: dict[str, Any]) -> Call:
+        """The gateway adds the id and the outputs to the parameters of a client's request, but not to those of `warmup`."""
+        address = parameters if ".parameters" in parameters else {".parameters": parameters}
+        return Call(inputs, address.get(".outputs", []), address[".parameters"], address.get(".id", ""))
 
 
 def datatype_in(port: Config) -> str:
@@ -56,27 +62,23 @@ def reshaped(array: Array, declared: list[int], target: list[int]) -> Array:
 class Model:
     """One version of a model. The subclasses are the backends."""
 
-    def __init__(self, config: Config, directory: pathlib.Path, version: int, find: Callable[[str, int], Model]) -> None:
-        self.config, self.directory, self.version, self.find = copy.deepcopy(config), directory, version, find
+    def __init__(self, config: Config, directory: pathlib.Path, version: int) -> None:
+        self.config, self.directory, self.version = config, directory, version
         self.name: str = config["name"]
         self.file = directory / str(version) / config["default_model_filename"]
-        self.is_loaded = False
 
-    def load_backend(self) -> None:
+    def load(self) -> None:
         """It may complete the configuration, and must then call complete_ports()."""
         raise NotImplementedError
 
     def run(self, calls: list[Call]) -> Sequence[Response]:
         raise NotImplementedError
 
-    def load(self) -> Model:
-        if not self.is_loaded:
-            self.is_loaded = True
-            self.load_backend()
-        return self
-
     def refuse(self, why: str) -> NoReturn:
-        sys.exit(f"the Triton model {self.name} cannot be served: {why}")
+        raise Refusal(f"the Triton model {self.name} cannot be served: {why}")
+
+    def is_decoupled(self) -> bool:
+        return bool(self.config.get("model_transaction_policy", {}).get("decoupled"))
 
     def complete_ports(self) -> None:
         defaults: dict[str, Config] = {"input": {"format": "FORMAT_NONE", "optional": False}, "output": {"label_filename": ""}}
@@ -109,7 +111,29 @@ class Model:
             for kind in ("input", "output")
         }
         platform = self.config["platform"] or self.config["backend"]
-        return {"name": self.name, "platform": platform, **ports, "batches": self.has_dynamic_batching(), "labels": self.labels(), "config": self.config}
+        identity = {"name": self.name, "version": self.version, "platform": platform, "decoupled": self.is_decoupled()}
+        return {**identity, **ports, "batches": self.has_dynamic_batching(), "labels": self.labels(), "config": self.config}
+
+    def to_tensor(self, port: Config, value: Any) -> Array:
+        """A list fills the last dimension."""
+        datatype, shape = datatype_in(port), self.shape_of(port)
+        try:
+            array = as_bytes(np.array(value, object)) if datatype == "BYTES" else np.array(value, DTYPES.get(datatype, "float32"))
+        except (TypeError, OverflowError) as error:
+            raise ValueError(f"{port['name']} must have the datatype {datatype}: {error}") from error
+        return array.reshape([1] * (len(shape) - array.ndim) + list(array.shape))
+
+    def call_of_generation(self, request: dict[str, Any]) -> Call:
+        """Triton's route for JSON: the fields and parameters that name inputs are their values."""
+        body = request.get(".parameters", request)
+        fields = {**(body.get("parameters") or {}), **{key: value for key, value in body.items() if key not in ("parameters", "id")}}
+        inputs = {port["name"]: self.to_tensor(port, fields.pop(port["name"])) for port in self.config["input"] if port["name"] in fields}
+        return Call(inputs, [], fields, str(body.get("id", "")))
+
+    @staticmethod
+    def to_chunk(outputs: Tensors) -> dict[str, Any]:
+        values = {name: results.cast(name, array, "FP32") if isinstance(array, BFloat16) else array for name, array in outputs.items()}
+        return {name: array.item() if array.size == 1 else array.ravel() for name, array in values.items()}
 
     def check_input(self, port: Config, array: Array) -> Array:
         """BF16 inputs arrive as FP32."""
@@ -155,7 +179,6 @@ class Model:
 
     def infer(self, calls: list[Call]) -> list[Response]:
         """A request that is invalid, or that the model rejects, does not affect the others."""
-        self.load()
         batches: list[list[Call]] = []
         free_rows = 0
         failures: dict[int, Exception] = {}
