@@ -22,11 +22,10 @@ from pathlib import Path
 from random import Random
 from urllib.parse import urlsplit
 
+import generated_groups as generated
 from support import serving
 from support.processes import troupe
 from support.waiting import TIMEOUT_SECONDS, wait_until
-
-from serve import generated_groups as generated
 
 PACKAGE = Path(shutil.which("troupe")).parents[1] / "python"
 
@@ -202,3 +201,7 @@ class Groups(unittest.TestCase):
                 if seed % 2 == 0 and not PACKAGE.exists():
                     self.skipTest("the Python package was not built")
                 Scenario(self, seed).run()
+
+
+if __name__ == "__main__":
+    unittest.main()
