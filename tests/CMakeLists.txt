@@ -59,8 +59,8 @@ troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement 
 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
-  TESTS Batching Capacity Clients Commands Completions Engines Environment Formats Gateway Handlers Https Isolation Nodes
-        OpenaiApi Placement PythonModels Queue Recovery Replicas Results Routes Timeouts Updates Warmup)
+  TESTS Batching Capacity Clients Commands Completions Engines Environment Filter Formats Gateway Handlers Https Isolation
+        Nodes OpenaiApi Placement PythonModels Queue Recovery Replicas Results Routes Timeouts Updates Warmup)
 troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits

@@ -11,6 +11,7 @@
 #include "actors/serve/openai/json_object.h"
 #include "actors/serve/openai/request.h"
 #include "actors/serve/openai/rerank.h"
+#include "actors/serve/openai/transcript.h"
 #include "core/http/message.h"
 #include "tests/fuzz/target.h"
 
@@ -113,6 +114,24 @@ std::string relay_in_pieces(std::string_view events, std::size_t piece) {
   return output;
 }
 
+void transcribe(const std::string& body, std::string_view events) {
+  constexpr std::size_t kWindow = 32;
+  serve::Transcript whole;
+  try {
+    whole.add_request(body);
+  } catch (const ApiError& error) {
+    check_error(error, 400, 400);
+  }
+  whole.add_events(events);
+  serve::Transcript cut = whole;
+  std::size_t bytes = 0;
+  for (const std::string& piece : cut.take(kWindow)) {
+    require(!piece.empty() && piece.size() <= kWindow, "a piece fits into the judge's window");
+    bytes += piece.size();
+  }
+  require(bytes >= whole.new_bytes(), "the pieces cover the text");
+}
+
 }  // namespace
 
 void run(std::span<const std::uint8_t> input) {
@@ -123,6 +142,7 @@ void run(std::span<const std::uint8_t> input) {
                          ApiRoute::cohere_v1_embedding, ApiRoute::cohere_v2_embedding, ApiRoute::rerank,
                          ApiRoute::score, ApiRoute::other})
     answer(route, body, rest);
+  transcribe(body, rest);
   serve::read_form_request(text_of(input));
   require(relay_in_pieces(rest, rest.size()) == relay_in_pieces(rest, 1 + input.size() % 16),
           "the relayed events do not depend on how they arrive");

@@ -57,6 +57,16 @@ class Deploy(unittest.TestCase):
         self.assertIn("must define predict", failed.stderr)
         self.assertEqual(send_text(self.address, "x")[0], 200)
 
+    def test_only_the_addresses_that_the_model_may_have_are_printed(self) -> None:
+        serving.push("addresses", {"model.py": "def predict(model, inputs): return inputs  # It generates nothing."})
+        output = troupe("serve", "deploy", serving.python_config("addresses")).stdout
+        self.addCleanup(troupe, "serve", "delete", "addresses")
+        self.assertNotRegex(output, "OpenAI|plain HTTP")
+        serving.push("addresses", {"model.py": "def predict(model, inputs): return inputs\ndef generate(model, request): yield str(request['parameters'])"})
+        output = troupe("serve", "deploy", "addresses").stdout
+        self.assertEqual(("OpenAI" in output, "plain HTTP" in output), (True, False))
+        self.assertIn('"text_output":"{}"', serving.fetch(serving.address_of("addresses") + "/generate", {"text_input": "Hi"})[1])
+
     def test_a_missing_space_in_a_traffic_share_is_reported(self) -> None:
         message = troupe("serve", "deploy", serving.python_config("talker", "shadow: {stable:100}"), status=None).stderr
         self.assertIn("space", message)

@@ -87,7 +87,7 @@ class PythonModels(unittest.TestCase):
     def test_responses_are_valid_json_for_any_content(self) -> None:
         self.assertIn("binary_data_output", self.output(""))
         self.assertIn("'usual\ufffd'", serving.fetch(self.address + "%FF")[1])
-        self.assertIn('"text_output":"?","logprob":null', serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1])
+        self.assertIn('"text_output":"?","logprob":"-Infinity"', serving.fetch(self.address + "/generate_stream", {"text_input": ""})[1])
 
     def test_a_file_can_be_the_raw_body(self) -> None:
         serving.push("echo", {"model.py": 'INPUTS = {"file": ("BYTES", [1])}\ndef predict(model, inputs): return inputs'})

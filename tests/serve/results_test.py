@@ -75,6 +75,7 @@ class Results(unittest.TestCase):
     def test_missing_values_and_infinities_arrive(self):
         numbers = {"name": "x", "datatype": "FP32", "shape": [4], "data": [None, float("nan"), float("-inf"), 1]}
         self.assertEqual(self.predict("[str(x) for x in inputs['x']] + ['NaN']", numbers)["output"][2], ["nan", "nan", "-inf", "1.0", "NaN"])
+        self.assertEqual(self.predict("-inputs['x']", numbers)["output"][2], [None, None, "Infinity", -1])
 
     def test_bf16_is_widened(self):
         inputs = [

@@ -172,7 +172,7 @@ std::string read_text_options(const Section& all) {
   if (all.has("truncation")) out["truncation"] = all.boolean("truncation", false);
   if (all.has("prompt") && all.has("prompt_name"))
     all.fail("prompt and prompt_name exclude each other", all.node("prompt"));
-  for (const char* key : {"prompt", "prompt_name"})
+  for (const char* key : {"prompt", "prompt_name", "task"})
     if (all.has(key)) out[key] = all.text(key);
   if (all.has("dimensions")) out["dimensions"] = all.integer("dimensions", 1, 1, 1'000'000);
   if (all.has("pooling")) out["pooling"] = all.choice("pooling", {"mean", "cls", "max", "lasttoken"});
@@ -258,7 +258,9 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
               "prompt",
               "prompt_name",
               "dimensions",
-              "pooling"});
+              "pooling",
+              "task",
+              "filter"});
   DeploymentConfig out;
   out.model = all.text("model");
   if (out.model.empty()) all.fail("model is missing; set the name of the model to serve");
@@ -280,7 +282,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
   if (all.has("backend"))
     out.backend = all.choice("backend", {"dense", "program", "python", "torchscript", "onnx", "pt2",
-                                         "huggingface", "xgboost", "triton"});
+                                         "huggingface", "xgboost", "mlflow", "triton"});
   to.file = all.text("file");
   to.ignore = all.texts("ignore");
   to.text_options = read_text_options(all);
@@ -333,7 +335,8 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
     check_backend(plan, version, choice);
     if (!out.text_options.empty() && choice.format != "huggingface") {
       throw_invalid(
-          "truncation, prompt, prompt_name, dimensions and pooling need a Hugging Face model without an "
+          "task, truncation, prompt, prompt_name, dimensions and pooling need a Hugging Face model without "
+          "an "
           "engine, but {} has the format {}",
           version.name(), choice.format);
     }

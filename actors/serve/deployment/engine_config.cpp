@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "actors/serve/deployment/filter_config.h"
 #include "actors/serve/engine/presets.h"
 #include "actors/serve/openai/request.h"
 #include "actors/serve/registry/companions.h"
@@ -33,7 +34,8 @@ std::vector<std::string> read_words(const Section& from, const char* key) {
 }
 
 std::string read_preset(const Section& from, const char* key) {
-  return from.has(key) ? from.choice(key, {"llama-server", "vllm", "sglang", "transformers"}) : "";
+  return from.has(key) ? from.choice(key, {"llama-server", "vllm", "sglang", "transformers", "tensorrt-llm"})
+                       : "";
 }
 
 // Names in capital letters are left to a shell.
@@ -59,7 +61,7 @@ void check_preset_arguments(const Section& from, const EngineOptions& engine) {
     }
   }
   if (!engine.executable.empty() && engine.name.empty())
-    from.fail("executable requires name: llama-server, vllm, sglang or transformers");
+    from.fail("executable requires name: llama-server, vllm, sglang, transformers or tensorrt-llm");
   if (!engine.model_name.empty()) from.fail("model_name applies only to a command", from.node("model_name"));
 }
 
@@ -137,6 +139,16 @@ std::string file_for_command(const DeploymentConfig& plan, const ModelVersion& v
   return is_known ? candidates[0].file : ".";
 }
 
+UnusedFiles unused_in(const Deployment& deployment, const ModelVersion& version, const ModelChoice& choice,
+                      Blobs& blobs) {
+  std::vector<std::string> ignored = deployment.ignore;
+  ignored.push_back(deployment.requirements);
+  for (const char* option : {"--trust-remote-code", "--trust_remote_code"})
+    if (std::ranges::count(deployment.engine.args, option) > 0) ignored.emplace_back("*.py");
+  std::erase(ignored, "");
+  return unused_files(version, choice, !deployment.file.empty(), ignored, blobs);
+}
+
 LoraAdapter resolve_adapter(const std::string& name, const ModelVersion& version, Blobs& blobs) {
   std::vector<std::string> found = adapters_in(version.files, blobs);
   if (found.size() != 1) {
@@ -159,6 +171,7 @@ void check_name_at(const Section& from, const YamlNode& at, const std::string& n
 }
 
 void read_engine_config(const Section& all, DeploymentConfig& plan) {
+  plan.deployment.filter = read_filter(all);
   plan.names_engine = all.has("engine");
   if (plan.names_engine) plan.deployment.engine = read_engine(all, plan.deployment);
   if (all.has("adapters")) read_adapters(all, plan);
@@ -169,12 +182,8 @@ ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& 
   const std::string engine(kEngineFormat);
   if (!plan.deployment.engine.command.empty()) return {engine, file_for_command(plan, version, blobs)};
   ModelChoice choice = choose_model(version, plan.deployment.file, blobs);
-  std::vector<std::string> ignored = plan.deployment.ignore;
-  if (std::ranges::count(plan.deployment.engine.args, "--trust-remote-code") > 0)
-    ignored.emplace_back("*.py");
-  if (auto unused = unused_files(version, choice, !plan.deployment.file.empty(), ignored, blobs);
-      !unused.empty())
-    throw_invalid("{} cannot be served: {}", version.name(), describe_unused(unused));
+  if (UnusedFiles unused = unused_in(plan.deployment, version, choice, blobs); !unused.weights.empty())
+    throw_invalid("{} cannot be served: {}", version.name(), unused.refusal());
   bool is_directory = choice.format == "huggingface";
   if (choice.format == "gguf" ||
       (is_directory && (plan.names_engine || generates_text(version.files, choice.file, blobs))))
@@ -187,7 +196,15 @@ ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& 
   return choice;
 }
 
+std::string unused_files_warning(const Deployment& deployment, Blobs& blobs) {
+  if (!deployment.engine.command.empty()) return "";
+  const VersionShare& newest = *std::ranges::max_element(deployment.versions, {}, &VersionShare::number);
+  ModelVersion version = Registry(blobs).read(newest.record);
+  return unused_in(deployment, version, choose_model(version, deployment.file, blobs), blobs).warning();
+}
+
 void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs& blobs) {
+  check_filter(deployment);
   for (const auto& [name, model] : plan.adapters)
     deployment.engine.adapters.push_back(resolve_adapter(name, Registry(blobs).find(model), blobs));
   if (deployment.engine.has_adapter(deployment.name))

@@ -1,4 +1,4 @@
-// The keys `engine` and `adapters` of a deployment file. Thread and errors: as in config.h.
+// The keys `engine`, `adapters` and `filter` of a deployment file. Thread and errors: as in config.h.
 #pragma once
 
 #include "actors/serve/deployment/config.h"
@@ -15,5 +15,8 @@ void read_engine_config(const settings::Section& all, DeploymentConfig& plan);
 ModelChoice choose_for_config(const DeploymentConfig& plan, const ModelVersion& version, Blobs& blobs);
 // Adds the adapters and the defaults of engines to a deployment that has its versions.
 void resolve_engine(const DeploymentConfig& plan, Deployment& deployment, Blobs& blobs);
+// Returns the warning about the files of the newest version that its library does not read, or an empty
+// string.
+std::string unused_files_warning(const Deployment& deployment, Blobs& blobs);
 
 }  // namespace troupe::serve

@@ -38,6 +38,18 @@ void visit_fields(EngineOptions& self, const auto& visit) {
   visit("routes", self.routes);
 }
 
+void visit_fields(FilterOptions& self, const auto& visit) {
+  visit("judge", self.judge);
+  visit("blocks", self.blocks);
+  visit("checks_input", self.checks_input);
+  visit("checks_output", self.checks_output);
+  visit("labels", self.labels);
+  visit("allow", self.allow);
+  visit("threshold", self.threshold);
+  visit("window", self.window);
+  visit("interval", self.interval);
+}
+
 void visit_fields(Deployment& self, const auto& visit) {
   visit("name", self.name);
   visit("versions", self.versions);
@@ -73,6 +85,7 @@ void visit_fields(Deployment& self, const auto& visit) {
   visit("rollback_min_errors", self.rollback.min_errors);
   visit("rollback_window_ms", self.rollback.window_ms);
   visit("engine", self.engine);
+  visit("filter", self.filter);
   visit("max_concurrency", self.max_concurrency);
   visit("verifies_batches", self.verifies_batches);
   visit("file", self.file);

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/serve/deployment/filter_options.h"
 #include "actors/serve/engine/engine_options.h"
 
 namespace troupe::serve {
@@ -66,6 +67,7 @@ struct Deployment {
   std::string replay = "safe";            // Or "all" or "none".
   RollbackRule rollback;
   EngineOptions engine;
+  FilterOptions filter;
   std::uint32_t max_concurrency = 0;  // For each replica. 0 selects the default of its engine.
   bool verifies_batches = true;
   std::string file;                 // The model among the files of each version, if the user has named it.

@@ -53,6 +53,7 @@ std::vector<std::string> settings_of(const Deployment& of) {
   add("rollback.min_errors", of.rollback.min_errors != usual.rollback.min_errors);
   add("rollback.window", of.rollback.window_ms != usual.rollback.window_ms);
   add("max_concurrency", of.max_concurrency > 0);
+  add("filter", !of.filter.judge.empty());
   add("engine.name", !engine.name.empty());
   add("engine.executable", !engine.executable.empty());
   add("engine.command", !engine.command.empty());

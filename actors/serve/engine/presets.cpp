@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdlib>
+#include <filesystem>
 #include <optional>
 
 #include "actors/support/checked.h"
@@ -30,6 +31,7 @@ std::string installation_of(const std::string& preset) {
     return "llama-server (`conda install -c conda-forge llama.cpp`, or a release of llama.cpp)";
   if (preset == "vllm") return "vLLM (`pip install vllm`)";
   if (preset == "sglang") return "SGLang (`pip install sglang`)";
+  if (preset == "tensorrt-llm") return "TensorRT-LLM 1.0 or later (`pip install tensorrt-llm`)";
   return "transformers 5 or later (`pip install 'transformers[serving]'`)";
 }
 
@@ -165,6 +167,24 @@ void plan_sglang(EngineLaunch& launch, const EngineModel& model) {
   append(launch.command, named_adapters(model));
 }
 
+// The server calls the model by the name of its directory, because --served_model_name is missing up to
+// version 1.2. Its fraction limits only the key-value cache, and refers to the memory that the weights leave
+// free.
+void plan_tensorrt_llm(EngineLaunch& launch, const EngineModel& model) {
+  if (model.is_embedding)
+    throw_invalid(
+        "the engine tensorrt-llm is for text generation; use vllm, sglang or no engine for embeddings");
+  launch.command.push_back(model.path);
+  add_gpu_options(launch.command, model.gpus, 1, "--tp_size", "--kv_cache_free_gpu_memory_fraction");
+  select_by_name(launch, model,
+                 (std::filesystem::path(model.path) / "").lexically_normal().parent_path().filename());
+}
+
+const char* context_option_of(const std::string& preset) {
+  if (preset == "tensorrt-llm") return "--max_seq_len";
+  return preset == "sglang" ? "--context-length" : "--max-model-len";
+}
+
 // With --continuous-batching, the server would ignore stop sequences.
 void plan_transformers(EngineLaunch& launch, const EngineModel& model) {
   launch.command.push_back(model.path);
@@ -180,10 +200,9 @@ void plan_preset(EngineLaunch& launch, const EngineOptions& options, const Engin
   if (launch.name == "vllm") plan_vllm(launch, model);
   if (launch.name == "sglang") plan_sglang(launch, model);
   if (launch.name == "transformers") plan_transformers(launch, model);
-  if (options.context_length > 0 && launch.name != "llama-server") {
-    append(launch.command, {launch.name == "sglang" ? "--context-length" : "--max-model-len",
-                            std::to_string(options.context_length)});
-  }
+  if (launch.name == "tensorrt-llm") plan_tensorrt_llm(launch, model);
+  if (options.context_length > 0 && launch.name != "llama-server")
+    append(launch.command, {context_option_of(launch.name), std::to_string(options.context_length)});
   append(launch.command, {"--host", "127.0.0.1", "--port", std::to_string(port)});
   if (launch.max_concurrency == 0) launch.max_concurrency = kGpuEngineConcurrency;
   launch.warmup = model.is_embedding
@@ -216,12 +235,14 @@ void check_engine(const EngineOptions& options, bool is_gguf) {
         "the engine llama-server needs a .gguf file; convert the model with convert_hf_to_gguf.py of "
         "llama.cpp, or use vllm, sglang or transformers");
   }
-  if (options.name == "transformers" && is_gguf)
-    throw_invalid(
-        "the engine transformers needs a Hugging Face directory; use llama-server for a .gguf file");
+  bool needs_whole_model = options.name == "transformers" || options.name == "tensorrt-llm";
+  if (needs_whole_model && is_gguf)
+    throw_invalid("the engine {} needs a Hugging Face directory; use llama-server for a .gguf file",
+                  options.name);
   if (options.adapters.empty()) return;
-  if (options.name == "transformers")
-    throw_invalid("the engine transformers does not serve LoRA adapters; use vllm, sglang or llama-server");
+  if (needs_whole_model)
+    throw_invalid("the engine {} does not serve LoRA adapters; use vllm, sglang or llama-server",
+                  options.name);
   if (!options.command.empty()) {
     if (std::ranges::count(options.command, "${adapters}") + std::ranges::count(options.args, "${adapters}") >
         0)

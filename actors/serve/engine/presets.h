@@ -51,7 +51,9 @@ struct EngineLaunch {
 std::string choose_preset(const EngineOptions& options, const EngineModel& model,
                           const InstalledEngines& installed);
 // Such an engine may be busy for minutes without answering, at its start and later.
-inline bool compiles_kernels(std::string_view preset) { return preset == "vllm" || preset == "sglang"; }
+inline bool compiles_kernels(std::string_view preset) {
+  return preset == "vllm" || preset == "sglang" || preset == "tensorrt-llm";
+}
 // Throws if the options cannot serve such a model on any machine. Only the kinds of the files matter.
 void check_engine(const EngineOptions& options, bool is_gguf);
 EngineLaunch plan_launch(const EngineOptions& options, const EngineModel& model,

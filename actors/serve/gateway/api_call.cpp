@@ -50,11 +50,7 @@ void ApiCall::succeed(std::string_view body, const std::optional<TokenUsage>& us
 void ApiCall::fail(const ApiError& error, const std::optional<TokenUsage>& usage) {
   if (!has_stream()) return send_api_error(*exchange, error);
   count_usage(usage);
-  // The clients of responses and messages look at the event's name or its type.
-  std::string json = error.to_json();
-  write_events(request.is_completion()
-                   ? "data: " + json + "\n\n"
-                   : "event: error\ndata: {\"type\":\"error\"," + json.substr(1) + "\n\n");
+  write_events(error.to_event(request.is_completion()));
   end_stream();
 }
 

@@ -9,6 +9,7 @@
 #include "actors/serve/openai/completion.h"
 #include "actors/serve/openai/embeddings.h"
 #include "actors/serve/openai/rerank.h"
+#include "core/text/strings.h"
 
 namespace troupe::serve {
 namespace {
@@ -65,8 +66,13 @@ class GeneratedCompletion final : public GenerationClient,
   std::optional<ApiError> error_;
 };
 
-bool truncates_by_default(const Host& host) {
-  return JsonObject::parse(host.deployment().text_options).value_or(JsonObject()).get("truncation") == "true";
+// Cohere's service truncates. It shares the route /v1/rerank with servers that do not, but its clients name
+// themselves.
+bool truncates_by_default(const ApiCall& call) {
+  JsonObject options = JsonObject::parse(call.host->deployment().text_options).value_or(JsonObject());
+  if (options.has("truncation")) return options.get("truncation") == "true";
+  return text::is_one_of(call.request.path, {"/v1/embed", "/v2/embed", "/v2/rerank"}) ||
+         call.exchange->header("x-fern-sdk-name").starts_with("cohere");
 }
 
 using WriteResponse = std::function<ApiResponse(const Values& outputs, const std::string& model)>;
@@ -92,9 +98,8 @@ void complete_with_generate(const std::shared_ptr<ApiCall>& call) {
 }
 
 void compute_embeddings(const std::shared_ptr<ApiCall>& call) {
-  EmbeddingRequest request =
-      read_embedding_request(call->request.route, call->exchange->body(), call->host->signature(),
-                             truncates_by_default(*call->host));
+  EmbeddingRequest request = read_embedding_request(call->request.route, call->exchange->body(),
+                                                    call->host->signature(), truncates_by_default(*call));
   Values inputs = std::exchange(request.inputs, {});
   answer_with_inference(call, std::move(inputs), [request](const Values& outputs, const std::string& model) {
     return write_embeddings(request, outputs, model, new_completion_id());
@@ -103,7 +108,7 @@ void compute_embeddings(const std::shared_ptr<ApiCall>& call) {
 
 void compute_ranking(const std::shared_ptr<ApiCall>& call) {
   RerankRequest request = read_rerank_request(call->request.route, call->exchange->body(),
-                                              call->host->signature(), truncates_by_default(*call->host));
+                                              call->host->signature(), truncates_by_default(*call));
   Values inputs = std::exchange(request.inputs, {});
   answer_with_inference(call, std::move(inputs),
                         [request = std::move(request)](const Values& outputs, const std::string& model) {

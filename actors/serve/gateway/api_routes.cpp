@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "actors/serve/gateway/api_call.h"
+#include "actors/serve/gateway/filter.h"
 #include "actors/serve/openai/embeddings.h"
 #include "actors/serve/openai/rerank.h"
 #include "troupe/text.h"
@@ -149,6 +150,7 @@ void answer_api_request(const Router& router, const std::shared_ptr<Exchange>& e
                                host.uses_engine() ? "an entry in engine.routes" : requirement_of(route)),
                    "model"};
   }
+  if (start_filter(router, exchange, host)) return;
   auto call = std::make_shared<ApiCall>(router, exchange, version->host, std::move(request));
   if (host.uses_engine())
     relay_to_engine(call);

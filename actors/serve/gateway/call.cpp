@@ -4,6 +4,7 @@
 
 #include <cstdio>
 
+#include "actors/serve/gateway/filter.h"
 #include "actors/serve/protocol/infer.h"
 
 namespace troupe::serve {
@@ -34,7 +35,9 @@ Call::Call(const Router& by, std::shared_ptr<Exchange> of, std::shared_ptr<Host>
       host(std::move(to)),
       model(std::move(name)),
       span(span_of(*exchange)),
-      reserved_bytes(body_budget.take(exchange->body().size())) {}
+      reserved_bytes(body_budget.take(exchange->body().size())) {
+  check_filtered(*exchange, *host);
+}
 
 bool Call::handle_failure(const Outcome& outcome) const {
   if (outcome.is_rerouted)
@@ -44,23 +47,29 @@ bool Call::handle_failure(const Outcome& outcome) const {
   return outcome.status != 200;
 }
 
+HttpStream open_event_stream(Exchange& exchange) {
+  // nginx buffers a response unless it has the first of these headers.
+  return exchange.http_reply()->stream("text/event-stream",
+                                       {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
+}
+
 void StreamingCall::write_events(std::string_view events) {
-  if (!stream_) {
-    // nginx buffers a response unless it has the first of these headers.
-    stream_ = exchange->http_reply()->stream("text/event-stream",
-                                             {{"X-Accel-Buffering", "no"}, {"Cache-Control", "no-cache"}});
-  }
+  sink_ = exchange->event_sink();
+  if (sink_ != nullptr) return sink_->write_events(events);
+  if (!stream_) stream_ = open_event_stream(*exchange);
   stream_->append(events);
 }
 
 void StreamingCall::end_stream() {
   write_events("");
+  if (sink_ != nullptr) sink_->end_events();
   stream_.reset();
 }
 
 bool StreamingCall::is_congested() const {
   // A replica that takes one request at a time should not wait for a client that is merely behind.
   std::size_t max_unsent_bytes = std::size_t{1} << (host->dispatcher() != nullptr ? 14 : 20);
+  if (sink_ != nullptr) return sink_->unsent() > max_unsent_bytes;
   return stream_ && stream_->unsent() > max_unsent_bytes;
 }
 

@@ -36,13 +36,16 @@ class StreamingCall : public Call {
   void write_events(std::string_view events);
   void end_stream();
   // Once this is true, the status has been sent, so an error must be an event too.
-  bool has_stream() const { return stream_.has_value(); }
+  bool has_stream() const { return stream_.has_value() || sink_ != nullptr; }
   bool is_unwanted() const { return stream_ ? stream_->is_unwanted() : exchange->is_unwanted(); }
   bool is_congested() const;
 
  private:
   std::optional<HttpStream> stream_;
+  EventSink* sink_ = nullptr;
 };
+
+HttpStream open_event_stream(Exchange& exchange);
 
 // Throws with status 503 while the deployment loads, and returns null if there is none.
 const Served* find_served(const Table& table, const std::string& name);

@@ -16,6 +16,17 @@ class HttpReply;
 
 namespace troupe::serve {
 
+// Receives the server-sent events of a response in place of the client.
+class EventSink {
+ public:
+  virtual void write_events(std::string_view events) = 0;
+  virtual void end_events() = 0;
+  virtual std::size_t unsent() const = 0;  // In bytes.
+
+ protected:
+  ~EventSink() = default;
+};
+
 class Exchange {
  public:
   Exchange() = default;
@@ -40,6 +51,7 @@ class Exchange {
   void send_json(int status, std::string_view body) { send(status, body, "application/json"); }
   // Returns the reply for a streamed response, or null if the request did not come over HTTP.
   virtual HttpReply* http_reply() { return nullptr; }
+  virtual EventSink* event_sink() { return nullptr; }  // It takes precedence, and lives as long as this.
 };
 
 using OnExchange = std::function<void(std::shared_ptr<Exchange>)>;

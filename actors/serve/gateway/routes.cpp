@@ -9,6 +9,8 @@
 #include "actors/serve/gateway/api_routes.h"
 #include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/descriptions.h"
+#include "actors/serve/gateway/filter.h"
+#include "actors/serve/gateway/library_routes.h"
 #include "actors/serve/gateway/target.h"
 #include "actors/serve/openai/errors.h"
 #include "actors/serve/protocol/infer.h"
@@ -134,6 +136,7 @@ class Generation final : public GenerationClient {
 void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   std::string request = check_json(exchange->body());
+  if (start_filter(router, exchange, *target.chosen->host)) return;
   if (target.triton != nullptr) {
     InferRequest addressed;
     addressed.parameters = std::move(request);
@@ -262,7 +265,7 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
       exchange->send_json(is_ready ? 200 : 400, is_ready ? R"({"ready":true})" : R"({"ready":false})");
     } else if (path == "/health" && !has_handler(*table, "health")) {
       exchange->send_json(table->is_ready() ? 200 : 503, "");
-    } else if (!answer_api(*this, exchange, *table)) {
+    } else if (!answer_library_route(*this, exchange, *table) && !answer_api(*this, exchange, *table)) {
       answer_plainly(*this, exchange, *table);
     }
   } catch (const BadRequest& wrong) {

@@ -20,6 +20,7 @@ class Router {
   void answer(const std::shared_ptr<Exchange>& exchange) const;
   // Returns whether the request asks for the liveness or readiness of the gateway or of a model.
   bool is_health_check(const Exchange& exchange) const;
+  std::shared_ptr<const Table> table() const { return table_(); }
 
  private:
   CurrentTable table_;

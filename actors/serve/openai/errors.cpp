@@ -48,6 +48,12 @@ std::string ApiError::to_json() const {
 
 // llama-server and vLLM nest an object under "error", SGLang has its fields at the top, and FastAPI uses
 // "detail".
+// The clients of responses and messages look at the event's name or its type.
+std::string ApiError::to_event(bool is_completion) const {
+  return is_completion ? "data: " + to_json() + "\n\n"
+                       : "event: error\ndata: {\"type\":\"error\"," + to_json().substr(1) + "\n\n";
+}
+
 ApiError read_engine_error(int status, std::string_view body) {
   JsonObject top = JsonObject::parse(body).value_or(JsonObject());
   JsonObject fields = JsonObject::parse(top.get("error")).value_or(top);

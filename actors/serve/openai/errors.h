@@ -18,6 +18,7 @@ struct ApiError {
   std::string type{};  // If it is empty, it follows from the status.
 
   std::string to_json() const;
+  std::string to_event(bool is_completion) const;  // For a stream that has begun.
 };
 
 // Takes an error response or an error event of any engine. `status` is 0 for an event.

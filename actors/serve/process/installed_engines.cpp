@@ -39,9 +39,10 @@ InstalledEngines engines_in_path(const EngineOptions& options, const std::vector
   };
   if (!options.executable.empty()) return {{options.name, command_of(options.name, options.executable)}};
   InstalledEngines out;
-  for (const char* preset : {"llama-server", "vllm", "sglang", "transformers"})
-    if (std::string program = program_in_path(preset, environment); !program.empty())
-      out.emplace(preset, command_of(preset, program));
+  for (std::string preset : {"llama-server", "vllm", "sglang", "transformers", "tensorrt-llm"}) {
+    std::string program = program_in_path(preset == "tensorrt-llm" ? "trtllm-serve" : preset, environment);
+    if (!program.empty()) out.emplace(preset, command_of(preset, program));
+  }
   return out;
 }
 

@@ -36,6 +36,7 @@ std::string check_json(const std::string& request) {
   auto json = ordered_json::parse(check_depth(request), nullptr, false);
   if (!json.is_object() || !json.contains("text_input") || !json["text_input"].is_string())
     throw BadRequest("the body must be a JSON object with the string field text_input");
+  if (json["parameters"].is_null()) json["parameters"] = ordered_json::object();
   return text::dump_json(json);
 }
 

@@ -6,7 +6,8 @@
 
 namespace troupe::serve {
 
-// Returns the request as a single line. Throws BadRequest unless it is a JSON object with text_input.
+// Returns the request as a single line, which always has `parameters`. Throws BadRequest unless it is a JSON
+// object with text_input.
 std::string check_json(const std::string& request);
 // Returns the JSON, or throws BadRequest if it is nested too deeply to be processed.
 const std::string& check_depth(const std::string& json);

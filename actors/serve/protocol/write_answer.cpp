@@ -20,8 +20,9 @@ void append_number(std::string& out, T number) {
     append_number(out, static_cast<float>(number));
   } else {
     if constexpr (std::is_floating_point_v<T>) {
-      if (!std::isfinite(number)) {  // JSON cannot represent it.
-        out += "null";
+      if (!std::isfinite(number)) {  // JSON has no such numbers, and Protocol Buffers writes these strings.
+        const char* infinity = number > 0 ? R"("Infinity")" : R"("-Infinity")";
+        out += std::isnan(number) ? "null" : infinity;
         return;
       }
     }

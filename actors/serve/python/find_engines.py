@@ -16,6 +16,7 @@ SERVERS = {
     "vllm": ["vllm.entrypoints.cli.main", "serve"],
     "sglang": ["sglang.launch_server"],
     "transformers": ["transformers.cli.transformers", "serve"],
+    "tensorrt-llm": ["tensorrt_llm.commands.serve", "serve"],
 }
 
 

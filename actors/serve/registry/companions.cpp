@@ -161,7 +161,10 @@ void check_weights(CompanionCheck& check) {
     for (const std::string& shard : shards) check.require(shard, name);
     return;
   }
-  check.require("model.safetensors.index.json", "a model in several shards");
+  if (check.find("adapter_config.json") != nullptr)
+    check.problems.emplace_back(kMergeAdapter);
+  else
+    check.require("model.safetensors.index.json", "a model in several shards");
 }
 
 void check_hugging_face(CompanionCheck& check) {
@@ -171,7 +174,10 @@ void check_hugging_face(CompanionCheck& check) {
   constexpr const char* kVocabularies[] = {"tokenizer.json",         "vocab.txt",    "vocab.json",
                                            "tokenizer.model",        "spiece.model", "spm.model",
                                            "sentencepiece.bpe.model"};
-  if (config.is_object() && config.contains("vocab_size") &&
+  // A classifier of audio keeps the vocab_size of the model for speech from which it was derived.
+  bool classifies_media = config.is_object() && check.find("preprocessor_config.json") != nullptr &&
+                          config["architectures"].dump().find("Classification") != std::string::npos;
+  if (config.is_object() && config.contains("vocab_size") && !classifies_media &&
       std::ranges::none_of(kVocabularies, [&](const char* name) { return check.find(name) != nullptr; })) {
     check.problems.emplace_back(
         "the tokenizer is missing (tokenizer.json); save it in the same directory with "
@@ -208,6 +214,21 @@ std::string read_part(const ModelFile& file, Blobs& blobs, std::uint64_t offset,
   return bytes;
 }
 
+bool is_pickled_container(std::string_view head) {
+  constexpr std::size_t kFrameBytes = 9;
+  std::size_t first = head.size() > 2 && head[2] == '\x95' ? 2 + kFrameBytes : 2;
+  return first < head.size() && std::string_view("]}()").find(head[first]) != std::string_view::npos;
+}
+
+bool mentions_file(std::string_view description, std::string_view name) {
+  auto is_boundary = [&](std::size_t at) {
+    return at >= description.size() || std::string_view(" /:'\"\r\n").find(description[at]) != name.npos;
+  };
+  for (std::size_t at = 0; !name.empty() && (at = description.find(name, at)) != name.npos; ++at)
+    if (is_boundary(at - 1) && is_boundary(at + name.size())) return true;
+  return false;
+}
+
 std::set<std::string> external_data_of(const std::string& onnx_path) {
   std::error_code error;
   std::uint64_t size = fs::file_size(onnx_path, error);
@@ -225,13 +246,21 @@ std::vector<SentenceModule> sentence_modules(const std::vector<ModelFile>& files
     std::string path =
         (fs::path(directory) / module["path"].get<std::string>() / "").lexically_normal().parent_path();
     out.push_back({type.substr(type.rfind('.') + 1), path.empty() ? "." : path});
+    if (out.back().kind != "Router" && out.back().kind != "Asym") continue;
+    CompanionCheck router(files, blobs, out.back().directory);
+    nlohmann::json config =
+        router.read_json(router.find("router_config.json") ? "router_config.json" : "config.json");
+    if (!config.is_object()) continue;
+    for (const auto& route : config["types"].items())
+      out.push_back({"", (fs::path(path) / route.key()).lexically_normal()});
   }
   return out;
 }
 
 std::vector<std::string> missing_companions(const ModelChoice& choice, const std::vector<ModelFile>& files,
                                             Blobs& blobs) {
-  if (choice.format == "triton") return {};  // TritonRepository::read() checks its files.
+  // TritonRepository::read() and MLflow check their files.
+  if (choice.format == "triton" || choice.format == "mlflow") return {};
   fs::path path(choice.file);
   bool is_directory = choice.format == "huggingface";
   if (auto modules = is_directory ? sentence_modules(files, path, blobs) : std::vector<SentenceModule>();

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <filesystem>
 
 #include "actors/serve/registry/companions.h"
@@ -42,7 +43,6 @@ bool is_xgboost(std::string_view head) {
 // A pickle begins with the module of its class. Labels, arrays and scalers are often saved beside a model.
 bool may_be_estimator(std::string_view head) {
   constexpr std::size_t kModuleBytes = 56;
-  constexpr std::size_t kFrameBytes = 9;
   constexpr std::string_view kOtherModules[] = {"numpy",
                                                 "pandas",
                                                 "builtins",
@@ -54,15 +54,14 @@ bool may_be_estimator(std::string_view head) {
                                                 "sklearn.compose._column"};
   if (!head.starts_with('\x80')) return true;  // It is compressed.
   std::string_view module = head.substr(0, kModuleBytes);
-  std::size_t first = module.size() > 2 && module[2] == '\x95' ? 2 + kFrameBytes : 2;
-  bool is_container = first < module.size() && contains("]}()", module.substr(first, 1));
-  return !is_container &&
+  return !is_pickled_container(module) &&
          std::ranges::none_of(kOtherModules, [&](auto name) { return contains(module, name); });
 }
 
 struct FileKind {
   std::string format{};
-  bool is_certain = true;  // If it is false, only the name suggests the format.
+  bool is_certain = true;    // If it is false, only the name suggests the format.
+  bool is_fallback = false;  // Any other model takes precedence.
 };
 
 FileKind classify_file(const ModelFile& file, Blobs& blobs) {
@@ -76,6 +75,8 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
   }
   std::string head = read_part(file, blobs, 0, kHeadBytes);
   if (text::is_one_of(extension, {".joblib", ".pkl", ".pickle"})) return {"python", may_be_estimator(head)};
+  if (extension == ".skops" || head.starts_with("tree\nversion=v"))
+    return {"python", true, true};  // LightGBM
   if (head.starts_with(kDenseMagic)) return {"dense"};
   return {is_xgboost(head) ? "xgboost" : ""};
 }
@@ -83,6 +84,12 @@ FileKind classify_file(const ModelFile& file, Blobs& blobs) {
 std::string directory_of(const std::string& path) {
   std::string directory = fs::path(path).parent_path();
   return directory.empty() ? "." : directory;
+}
+
+bool is_below_any(const std::vector<ModelChoice>& directories, const std::string& path) {
+  return std::ranges::any_of(directories, [&](const ModelChoice& directory) {
+    return directory.file == "." || path.starts_with(directory.file + "/");
+  });
 }
 
 // Returns the directories that have a modules.json, or a config.json and weights that are not one of its
@@ -109,9 +116,22 @@ std::vector<std::string> hugging_face_directories(const std::vector<ModelFile>& 
   return out;
 }
 
+// Returns the outermost directories that MLflow has saved.
+std::vector<ModelChoice> mlflow_directories(const std::vector<ModelFile>& files) {
+  if (find_file(files, ".", kMlflowDescription) != nullptr) return {{"mlflow", "."}};
+  std::vector<ModelChoice> out;
+  for (const ModelFile& file : files)
+    if (fs::path(file.path).filename() == kMlflowDescription)
+      out.push_back({"mlflow", directory_of(file.path)});
+  std::erase_if(out, [all = out](const ModelChoice& one) { return is_below_any(all, one.file); });
+  return out;
+}
+
 std::vector<ModelChoice> own_code(const std::vector<ModelFile>& files, Blobs& blobs) {
   const ModelFile& program = program_of(files);
   if (is_library(files.back())) return {{"program", program.path}};
+  const ModelFile* mlflow = find_file(files, ".", kMlflowDescription);
+  if (mlflow != nullptr && mentions_file(blobs.read(mlflow->blob), "model.py")) return {};
   if (find_file(files, ".", "model.py") != nullptr) return {{"python", "model.py"}};
   if (files.size() == 1 && program.path.ends_with(".py")) {
     if (is_triton_repository(files) && contains(blobs.read(program.blob), "TritonPythonModel")) return {};
@@ -171,6 +191,7 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
   out.candidates = own_code(files, blobs);
   std::vector<ModelChoice> certain;
   std::vector<ModelChoice> possible;
+  std::vector<ModelChoice> fallbacks;
   for (const std::string& directory : hugging_face_directories(files, blobs))
     certain.push_back({"huggingface", directory});
   // Without weights, a directory only describes the exports in it.
@@ -179,7 +200,8 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
       }))
     certain.clear();
   auto is_at_top = [&](const ModelFile& file) {
-    return !contains(file.path, "/") && !classify_file(file, blobs).format.empty();
+    return !contains(file.path, "/") &&
+           (file.path == kMlflowDescription || !classify_file(file, blobs).format.empty());
   };
   if (out.candidates.empty() && is_triton_repository(files) &&
       std::ranges::find(certain, ".", &ModelChoice::file) == certain.end() &&
@@ -191,24 +213,34 @@ Recognition recognize(const std::vector<ModelFile>& files, Blobs& blobs) {
     FileKind kind = classify_file(file, blobs);
     if (out.hint.empty()) out.hint = hint_for(file, kind);
     if (kind.format.empty() || kind.format == "checkpoint") continue;
-    (kind.is_certain ? certain : possible).push_back({kind.format, file.path});
+    std::vector<ModelChoice>& list = kind.is_certain ? certain : possible;
+    (kind.is_fallback ? fallbacks : list).push_back({kind.format, file.path});
   }
-  // Code takes precedence over the weights beside it, and a Hugging Face repository over the exports and
-  // checkpoints in its subdirectories.
+  // Code takes precedence over the weights beside it, an MLflow model over its own files, and a Hugging Face
+  // repository over the exports and checkpoints in its subdirectories.
   bool has_code = !out.candidates.empty();
+  const std::vector<ModelChoice> packages = mlflow_directories(files);
+  for (const ModelChoice& choice : packages)
+    (has_code || (is_repository && choice.file != ".") ? out.alternatives : out.candidates).push_back(choice);
   for (const ModelChoice& choice : certain) {
     bool is_below = choice.format == "huggingface" ? choice.file != "." : contains(choice.file, "/");
-    (has_code || (is_repository && is_below) ? out.alternatives : out.candidates).push_back(choice);
+    bool is_part = (is_repository && is_below) || is_below_any(packages, choice.file);
+    (has_code || is_part ? out.alternatives : out.candidates).push_back(choice);
   }
+  std::ranges::copy(fallbacks,
+                    std::back_inserter(out.candidates.empty() ? out.candidates : out.alternatives));
   // A scaler beside other files belongs to a model that was not recognized.
   bool has_nothing_else = out.candidates.empty() && out.hint.empty();
   for (const ModelChoice& choice : possible) {
     bool is_candidate = has_nothing_else && (choice.format != "python" || files.size() == 1);
     (is_candidate ? out.candidates : out.alternatives).push_back(choice);
   }
-  if (out.candidates.empty() && !adapters_in(files, blobs).empty()) {
+  if (auto adapters = adapters_in(files, blobs); out.candidates.empty() && !adapters.empty()) {
     out.is_adapter = true;
-    out.hint = "it is a LoRA adapter; list it under `adapters` in the deployment file of its base model";
+    out.hint =
+        adapts_other_task(files, adapters.front(), blobs)
+            ? kMergeAdapter
+            : "it is a LoRA adapter; list it under `adapters` in the deployment file of its base model";
   }
   if (out.candidates.empty() && out.hint.empty() && !out.alternatives.empty()) {
     out.hint = fmt::format(
@@ -239,8 +271,8 @@ ModelChoice choose_model(const ModelVersion& version, const std::string& file, B
         !found.hint.empty()
             ? found.hint
             : "no file has a supported format (model.py, .onnx, .pt2, .gguf, TorchScript, a "
-              "Hugging Face directory, a Triton repository, XGBoost, scikit-learn, a dense network, or a "
-              "program that calls troupe::serve::run_model)");
+              "Hugging Face or MLflow directory, a Triton repository, XGBoost, LightGBM, scikit-learn, a "
+              "dense network, or a program that calls troupe::serve::run_model)");
   }
   if (file.empty() && found.candidates.size() > 1) {
     refuse_version(version, fmt::format("several files could be the model ({}); choose one with the key "
@@ -251,6 +283,20 @@ ModelChoice choose_model(const ModelVersion& version, const std::string& file, B
   if (auto problems = missing_companions(choice, version.files, blobs); !problems.empty())
     refuse_version(version, fmt::format("{}", fmt::join(problems, "; ")));
   return choice;
+}
+
+bool may_define(const ModelVersion& version, const ModelChoice& choice, std::string_view function,
+                Blobs& blobs) {
+  if (choice.format != "python" || !choice.file.ends_with(".py")) return choice.format == "program";
+  const ModelFile* file = find_file(version.files, ".", choice.file);
+  std::string code = file == nullptr ? "" : blobs.read(file->blob);
+  auto is_in_name = [&](std::size_t at) {
+    return at < code.size() &&
+           (std::isalnum(static_cast<unsigned char>(code[at])) != 0 || code[at] == '_' || code[at] == '.');
+  };
+  for (std::size_t at = 0; (at = code.find(function, at)) != code.npos; ++at)
+    if (!is_in_name(at - 1) && !is_in_name(at + function.size())) return true;
+  return contains(code, "import *");
 }
 
 ModelChoice first_of_format(const ModelVersion& version) {

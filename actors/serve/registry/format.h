@@ -16,10 +16,11 @@ namespace troupe::serve {
 inline constexpr std::string_view kDenseMagic = "troupe dense 1\n";
 
 struct ModelChoice {
-  // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost, gguf and triton. In a
-  // deployment, it is kEngineFormat for a model that an engine serves.
+  // One of dense, program, python, onnx, torchscript, pt2, huggingface, xgboost, mlflow, gguf and triton.
+  // In a deployment, it is kEngineFormat for a model that an engine serves.
   std::string format;
-  // The path in the model's directory. For huggingface and triton it is a directory, and the top one is ".".
+  // The path in the model's directory. For huggingface, mlflow and triton it is a directory, and the top one
+  // is ".".
   std::string file;
 };
 
@@ -38,6 +39,9 @@ std::string format_of(const std::vector<ModelFile>& files, Blobs& blobs);
 ModelChoice choose_model(const ModelVersion& version, const std::string& file, Blobs& blobs);
 // Returns the model that a deployment without a stored choice serves: the first file of the version's format.
 ModelChoice first_of_format(const ModelVersion& version);
+// Returns false if the model's own code cannot define this function, because it never mentions the name.
+bool may_define(const ModelVersion& version, const ModelChoice& choice, std::string_view function,
+                Blobs& blobs);
 // Returns, for example, "a.onnx, b.pt2".
 std::string list_files(const std::vector<ModelChoice>& choices);
 

@@ -125,6 +125,11 @@ std::vector<std::string> adapters_in(const std::vector<ModelFile>& files, Blobs&
   return out;
 }
 
+bool adapts_other_task(const std::vector<ModelFile>& files, const std::string& directory, Blobs& blobs) {
+  nlohmann::json task = read_model_config(files, directory, "adapter_config.json", blobs)["task_type"];
+  return task.is_string() && task != "CAUSAL_LM";
+}
+
 int adapter_rank(const std::vector<ModelFile>& files, const std::string& file, Blobs& blobs) {
   nlohmann::json config = read_model_config(files, file, "adapter_config.json", blobs);
   int rank = config["r"].is_number_integer() ? config["r"].get<int>() : 0;

@@ -32,6 +32,12 @@ bool is_embedding_model(const std::vector<ModelFile>& files, const std::string& 
 // Returns the LoRA adapters: GGUF files and PEFT directories. One in the top directory hides the checkpoints
 // below it.
 std::vector<std::string> adapters_in(const std::vector<ModelFile>& files, Blobs& blobs);
+// Returns whether a PEFT directory adapts a classifier or another model that no engine serves.
+bool adapts_other_task(const std::vector<ModelFile>& files, const std::string& directory, Blobs& blobs);
+inline constexpr char kMergeAdapter[] =
+    "it is a PEFT adapter without the weights of its base model; load it with peft, and push the directory "
+    "that "
+    "merge_and_unload().save_pretrained() and the tokenizer write";
 // Returns the highest rank of a PEFT adapter, or 0.
 int adapter_rank(const std::vector<ModelFile>& files, const std::string& file, Blobs& blobs);
 

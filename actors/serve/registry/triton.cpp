@@ -180,8 +180,9 @@ class TritonModelReader {
     std::int64_t instances = 0;
     for (const auto& group : config_["instance_group"]) {
       instances += std::max(group.value("count", 1), 1);
-      into_.wants_gpu |= group.value("kind", "") == "KIND_GPU";
+      into_.wants_gpu |= group.value("kind", "") != "KIND_CPU";
     }
+    into_.wants_gpu |= instances == 0 && model_.steps.empty();  // Triton's default is a GPU, if there is one.
     constexpr std::int64_t kMaxReplicas = 1000;
     into_.instances =
         std::max(into_.instances, static_cast<std::uint32_t>(std::min(instances, kMaxReplicas)));

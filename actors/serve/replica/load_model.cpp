@@ -17,7 +17,7 @@ std::unique_ptr<Model> load_model(const ModelVersion& version, Blobs& blobs, con
   if (options.choice.format == kEngineFormat)
     return std::make_unique<WorkerPool>(make_engines(version, blobs, options), unwanted, options);
   for (const char* format :
-       {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost", "triton"})
+       {"python", "program", "onnx", "torchscript", "pt2", "huggingface", "xgboost", "mlflow", "triton"})
     if (options.choice.format == format)
       return std::make_unique<WorkerPool>(make_processes(version, blobs, options), unwanted, options);
   throw_invalid("{} has the format \"{}\", which this version of Troupe cannot serve", version.name(),

@@ -63,7 +63,8 @@ void try_default_prompt(Host& host) {
       !options.warmup.requests.empty())
     return;
   try {
-    host.model().generate(R"({"text_input":"Hello"})", [](const std::string&) { return false; });
+    host.model().generate(R"({"text_input":"Hello","parameters":{}})",
+                          [](const std::string&) { return false; });
   } catch (const std::exception& failure) {
     if (Outcome outcome = outcome_of(failure); outcome.is_programming_error)
       reject(host, "fails to generate text: " + outcome.why);

@@ -44,7 +44,7 @@ class Retrieval(gateway.GatewayCase):
             results = self.post(path, query=QUERY, texts=DOCUMENTS, **fields)
             np.testing.assert_allclose([one["score"] for one in results], expected[[1, 0, 2]], atol=1e-4)
         long = "Berlin " * 600
-        self.assertIn("set truncation", self.post("/v2/rerank", 400, query=QUERY, documents=[long])["error"]["message"])
+        self.assertIn("set truncation", self.post("/v1/rerank", 400, query=QUERY, documents=[long])["error"]["message"])
         for fields, document in (({"truncate_prompt_tokens": -1}, long), ({"max_tokens_per_doc": 2}, "Berlin Berlin")):
             result = self.post("/v2/rerank", query=QUERY, documents=[{"text": long}], **fields)["results"][0]
             self.assertAlmostEqual(result["relevance_score"], library.predict((QUERY, document)), delta=1e-4)
@@ -65,6 +65,7 @@ class Retrieval(gateway.GatewayCase):
         answer = self.post("/v1/embed", texts=long, truncate="END", output_dimension=8, embedding_types=["float"])
         np.testing.assert_allclose(answer["embeddings"]["float"], library.encode(long, truncate_dim=8, normalize_embeddings=True), atol=1e-5)
         self.assertEqual((answer["texts"], answer["meta"]["billed_units"]["input_tokens"]), (long, 256))
+        np.testing.assert_allclose(self.post("/v2/embed", texts=long)["embeddings"]["float"], library.encode(long), atol=1e-5)
         self.assertIn("the maximum is 256", self.post("/v2/embed", 400, texts=long, truncate="NONE")["error"]["message"])
         for name, value in (("truncate", "START"), ("embedding_types", ["int8"]), ("images", ["data:"])):
             self.assertEqual(self.post("/v2/embed", 400, texts=["a"], **{name: value})["error"]["param"], name)

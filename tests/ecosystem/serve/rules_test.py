@@ -1,7 +1,7 @@
 """Generated requests and model directories, for each format and task.
 
-A response equals that of the library, alone and in any batch. A weight, a configuration file or a script that the loader
-does not know stops the deployment. TROUPE_SEEDS sets the number of batches for each kind of model."""
+A response equals that of the library, alone and in any batch. Weights that the loader does not use stop the deployment.
+TROUPE_SEEDS sets the number of batches for each kind of model."""
 
 import json
 import os
@@ -16,18 +16,16 @@ from support.ecosystem import needs_model, slow
 from . import gateway, gguf_files, model_kinds, openai_test
 
 SEEDS = int(os.environ.get("TROUPE_SEEDS", "25"))
-UNKNOWN_FILES = {
-    "weight": ["head.safetensors", "adapter_model.bin", "calibration.npz"],
-    "configuration": ["thresholds.json", "adapter_config.json", "normalization.yaml"],
-    "script": ["handler.py", "code/inference.py", "postprocess.py"],
-}
+UNKNOWN_WEIGHTS = ["head.safetensors", "adapter/adapter_model.bin", "calibration.npz", "head.pt", "steps/scaler.pkl.gz"]
 
 
 def check_unknown_files(case, directory, random):
-    for names in UNKNOWN_FILES.values():
-        changed, name = shutil.copytree(directory, case.work / "changed"), random.choice(names)
+    import torch
+
+    for name in random.choice(UNKNOWN_WEIGHTS, 2, replace=False):
+        changed = shutil.copytree(directory, case.work / "changed")
         (changed / name).parent.mkdir(exist_ok=True)
-        (changed / name).write_text("{}")
+        torch.save({"weight": torch.ones(2)}, changed / name)
         case.assertRegex(case.deploy(changed, status=1), f"cannot be served: .*{name}")
         shutil.rmtree(changed)
 

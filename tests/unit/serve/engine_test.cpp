@@ -17,6 +17,7 @@ using testing::HasSubstr;
 const InstalledEngines kAllEngines = {{"llama-server", {"llama-server"}},
                                       {"vllm", {"vllm", "serve"}},
                                       {"sglang", {"sglang", "serve"}},
+                                      {"tensorrt-llm", {"trtllm-serve", "serve"}},
                                       {"transformers", {"transformers", "serve"}}};
 
 std::string command_line(const EngineOptions& options, const EngineModel& model) {
@@ -45,6 +46,21 @@ TEST(EnginePresets, UseTheReservedGpus) {
   EXPECT_THAT(command_line(options, model), HasSubstr("--mem-fraction-static 0.45 "));
   options.name = "vllm";
   EXPECT_THAT(command_line(options, model), HasSubstr("--gpu-memory-utilization 0.45 "));
+}
+
+TEST(EnginePresets, StartTensorRtLlmOnlyByName) {
+  EngineOptions options;
+  EngineModel model{.name = "chat", .path = "/m/files", .gpus = 2, .sees_gpu = true};
+  EXPECT_THROW(choose_preset(options, model, {{"tensorrt-llm", {}}}), InvalidArgument);
+  options.name = "tensorrt-llm";
+  options.context_length = 4096;
+  EXPECT_EQ(command_line(options, model),
+            "trtllm-serve serve /m/files --tp_size 2 --max_seq_len 4096 --host 127.0.0.1 --port 20001");
+  model.gpus = 0.5;
+  EXPECT_THAT(command_line(options, model), HasSubstr("--kv_cache_free_gpu_memory_fraction 0.45 "));
+  EXPECT_THROW(check_engine(options, true), InvalidArgument);
+  options.adapters = {{"a", "record", "."}};
+  EXPECT_THROW(check_engine(options, false), InvalidArgument);
 }
 
 TEST(EnginePresets, GiveEachLlamaSlotItsOwnContext) {

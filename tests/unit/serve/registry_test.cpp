@@ -154,27 +154,46 @@ TEST_F(RegistryTest, FilesThatNoLoaderReadsAreNamed) {
                     const std::vector<std::string>& ignored = {}) {
     std::string chosen = choice(files);
     ModelVersion version = registry_->find("m");
-    return fmt::format(
-        "{}: {}", chosen,
-        fmt::join(unused_files(version, choose_model(version, "", *blobs_), false, ignored, *blobs_), " "));
+    UnusedFiles found = unused_files(version, choose_model(version, "", *blobs_), false, ignored, *blobs_);
+    return fmt::format("{}: {}; {}", chosen, fmt::join(found.weights, " "), fmt::join(found.others, " "));
   };
   EXPECT_EQ(
       unused({{"README.md", ""}, {"net.onnx", ""}, {"train.py", ""}, {"scale.npy", ""}, {"code/run.py", ""}},
              {"code"}),
-      "onnx net.onnx: scale.npy");
-  EXPECT_EQ(unused({{"model.py", ""}, {"any.json", ""}}), "python model.py: ");
+      "onnx net.onnx: scale.npy; README.md train.py");
+  EXPECT_EQ(unused({{"model.py", ""}, {"any.json", ""}}), "python model.py: ; ");
   EXPECT_EQ(unused({{"config.json", "{}"},
                     {"model.safetensors", ""},
                     {"pytorch_model.bin", ""},
                     {"onnx/model.onnx", ""},
                     {"adapter_config.json", ""}}),
-            "huggingface .: adapter_config.json");
+            "huggingface .: ; adapter_config.json onnx/");
   EXPECT_EQ(unused({{"config.pbtxt", "backend: 'onnxruntime'"},
                     {"1/old.py", ""},
                     {"2/model.onnx", ""},
                     {"2/model.py", ""}}),
-            "triton .: 2/model.py");
-  EXPECT_EQ(unused({{"config.pbtxt", ""}, {"model.onnx", ""}}), "onnx model.onnx: config.pbtxt");
+            "triton .: ; 2/model.py");
+  EXPECT_EQ(unused({{"config.pbtxt", ""}, {"model.onnx", ""}}), "onnx model.onnx: ; config.pbtxt");
+  const std::string whole(1000, 'x');
+  EXPECT_EQ(
+      unused({{"config.json", "{}"},
+              {"model.safetensors", whole},
+              {"consolidated.safetensors", whole},
+              {"head.pt", "PK head/data.pkl FloatStorage"},
+              {"training_args.bin", "PK training_args/data.pkl"},
+              {"step-5/adapter_model.safetensors", "x"},
+              {"step-5/trainer_state.json", "{}"},
+              {"vision/head.safetensors", "x"}}),
+      "huggingface .: head.pt vision/head.safetensors; consolidated.safetensors step-5/ training_args.bin");
+  const std::string mlflow =
+      "flavors:\n  python_function:\n    model_code_path: /home/model.py\n    data: data\n";
+  EXPECT_EQ(
+      unused({{"MLmodel", mlflow}, {"model.py", ""}, {"data/net.onnx", ""}, {"odel.py", ""}, {"b.npy", ""}}),
+      "mlflow .: b.npy; odel.py");
+  EXPECT_EQ(unused({{"MLmodel", "model_path: model.pkl"}, {"model.py", ""}, {"model.pkl", ""}}),
+            "python model.py: ; ");
+  EXPECT_EQ(unused({{"out/MLmodel", "model_path: model.pkl"}, {"out/model.pkl", ""}}), "mlflow out: ; ");
+  EXPECT_EQ(unused({{"a.onnx", ""}, {"model.txt", "tree\nversion=v4"}}), "onnx a.onnx: ; model.txt");
 }
 
 TEST_F(RegistryTest, AnAmbiguousOrIncompleteModelIsRejected) {

@@ -13,10 +13,12 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/deployment/config.h"
+#include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/deployment/update.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "core/text/encoding.h"
+#include "core/text/strings.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/inherited_attributes.h"
 #include "tools/client/users.h"
@@ -104,6 +106,12 @@ serve::Deployment deployment_of(const Source& source, const ControllerView& exis
                                      : source.plan;
   serve::Deployment out = serve::resolve(plan, blobs);
   if (!out.has_chosen_gpus && out.gpus == 0 && serve::wants_gpu(out, blobs)) reserve_gpu(out);
+  if (std::string unused = serve::unused_files_warning(out, blobs); !unused.empty())
+    fmt::print(stderr, "warning: {}\n", text::one_line(unused, 2000));
+  auto is_judge = [&](const auto& other) { return other.deployment.name == out.filter.judge; };
+  if (!out.filter.judge.empty() && std::ranges::none_of(existing.deployments, is_judge))
+    throw Failed(
+        fmt::format("filter.judge must name a deployment, got {}; deploy it first", out.filter.judge));
   if (out.ignore != source.plan.deployment.ignore)
     fmt::print(stderr, "this update keeps ignoring the files and weights {}\n", fmt::join(out.ignore, ", "));
   for (const auto& other : existing.deployments) {
@@ -148,10 +156,11 @@ void share_files(const serve::Deployment& deployment) {
   }
 }
 
-// Only the user's own code can handle plain HTTP requests.
-bool is_own_code(const serve::Deployment& deployment) {
-  const serve::VersionShare& version = deployment.versions.front();
-  return version.format == "program" || (version.format == "python" && version.file.ends_with(".py"));
+bool may_define(const serve::Deployment& deployment, std::string_view function) {
+  Blobs blobs;
+  const serve::VersionShare& share = deployment.versions.front();
+  return serve::may_define(serve::Registry(blobs).read(share.record), {share.format, share.file}, function,
+                           blobs);
 }
 
 // Returns whether there is no running cluster that this command could use.
@@ -255,9 +264,11 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
     if (!deployment.models.empty())
       fmt::print("its models answer under their own names: {}\n", fmt::join(deployment.models, ", "));
     if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
-    if (is_own_code(deployment) && name != "v1")
+    if (may_define(deployment, "generate") && name != "v1")
       fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
-    if (is_own_code(deployment) && name != "metrics" && name != "v2")
+    if (deployment.versions.front().format == "mlflow")
+      fmt::print("MLflow's requests go to {}/{}/invocations\n", address.http, encode_url(name));
+    if (may_define(deployment, "handle") && name != "metrics" && name != "v2")
       fmt::print("plain HTTP requests go to {}/{}, if the model handles them\n", address.http,
                  encode_url(name));
   }

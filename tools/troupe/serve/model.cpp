@@ -66,8 +66,9 @@ std::vector<std::string> problems_of(const serve::ModelVersion& version, const s
   if (found.candidates.size() == 1) {
     std::vector<std::string> problems = serve::missing_companions(found.candidates[0], version.files, blobs);
     try {
-      if (auto unused = serve::unused_files(version, found.candidates[0], false, {}, blobs); !unused.empty())
-        problems.push_back(serve::describe_unused(unused));
+      if (auto unused = serve::unused_files(version, found.candidates[0], false, {}, blobs);
+          !unused.weights.empty())
+        problems.push_back(unused.refusal());
     } catch (const InvalidArgument& invalid) {
       problems.push_back(invalid.error().message);
     }

@@ -29,12 +29,12 @@ def plain_value(value: Any) -> Any:
     if hasattr(value, "tolist"):
         return plain_value(value.tolist())
     if isinstance(value, float) and not np.isfinite(value):
-        return None
+        return None if np.isnan(value) else json.dumps(value)
     return value
 
 
 def to_json(value: Any) -> str:
-    """Arrays become lists, and numbers that are not finite become null."""
+    """Arrays become lists, NaN becomes null, and an infinity becomes "Infinity" or "-Infinity"."""
     return json.dumps(plain_value(value))
 
 

@@ -7,7 +7,7 @@ import pathlib
 import sys
 from typing import Any
 
-from . import hugging_face, onnx, pytorch, tabular, triton
+from . import hugging_face, mlflow, onnx, pytorch, tabular, triton
 from .library import LibraryModel, Request
 
 __all__ = ["LibraryModel", "Request", "load"]
@@ -28,6 +28,7 @@ def load(model_format: str, file: pathlib.Path) -> Any:
         return load_module(file) if file.suffix == ".py" else tabular.load_pickle(file)
     loaders = {
         "huggingface": hugging_face.load,
+        "mlflow": mlflow.MlflowModel,
         "onnx": onnx.OnnxModel,
         "pt2": pytorch.ExportedModel,
         "torchscript": pytorch.ScriptedModel,

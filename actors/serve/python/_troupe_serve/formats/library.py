@@ -57,6 +57,12 @@ def succeeded(response: dict[str, Any] | Exception) -> dict[str, Any]:
     return response
 
 
+def model_parameters(parameters: dict[str, Any]) -> dict[str, Any]:
+    """Drops the parameters that the clients of Triton and MLServer add for their protocol."""
+    prefixes = ("triton_",) if parameters.get("sequence_id") else ("triton_", "sequence_")
+    return {key: value for key, value in parameters.items() if key not in ("content_type", "headers") and not key.startswith(prefixes)}
+
+
 def is_ignored(name: str) -> bool:
     """Returns whether the key `ignore` of the deployment file matches the name."""
     return any(fnmatch.fnmatchcase(name, pattern) for pattern in os.environ.get("TROUPE_MODEL_IGNORE", "").splitlines())

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import importlib
 import json
 import pathlib
@@ -122,13 +123,26 @@ def categorical_columns(booster: Any) -> set[str]:
     return {name for name, kind in zip(booster.feature_names or [], booster.feature_types or []) if kind == "c"}
 
 
+@functools.cache
+def encodings_of(booster: Any) -> dict[str, Any]:
+    """Returns the stored categories of each column: integers, or the bytes of strings with their offsets."""
+    trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
+    return dict(zip(booster.feature_names, trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])))
+
+
+def first_category(booster: Any, name: str) -> Any:
+    encoding = encodings_of(booster)[name]
+    if "offsets" not in encoding:
+        return encoding["values"][0]
+    text = bytes(value % 256 for value in encoding["values"]).decode(errors="ignore")
+    return text[: encoding["offsets"][1]]  # XGBoost counts the offsets in characters.
+
+
 def booster_kinds(booster: Any) -> Kinds:
     """Only the categorical columns whose categories are not integers have text."""
     kinds = dict.fromkeys(booster.feature_names or [], "number")
     if names := categorical_columns(booster):
-        trees = json.loads(booster.save_raw("json"))["learner"]["gradient_booster"]
-        encodings = trees.get("gbtree", trees)["model"].get("cats", {}).get("enc", [])
-        names -= {name for name, encoding in zip(booster.feature_names, encodings) if "offsets" not in encoding}
+        names -= {name for name, encoding in encodings_of(booster).items() if "offsets" not in encoding}
     return {**kinds, **dict.fromkeys(names, "text")}
 
 
@@ -142,7 +156,9 @@ def with_categories(table: Any, booster: Any) -> Any:
         raise ValueError("the model does not store its categories; save it with XGBoost 3.1 or later, or encode them in a model.py")
     for name in names:
         column = table[name]
-        if column.dtype.kind == "f":  # The categories of XGBoost are strings or integers.
+        if column.isna().all():  # XGBoost rejects a column without any category.
+            table[name] = pandas.Categorical.from_codes([-1] * len(column), [first_category(booster, name)])
+        elif column.dtype.kind == "f":  # The categories of XGBoost are strings or integers.
             categories = pandas.Index(column.dropna().unique()).astype("int64")
             if not column.dropna().isin(categories).all():
                 raise ValueError(f"column {name} is categorical, so it must contain strings or integers")
@@ -165,22 +181,27 @@ class Estimator(TableModel):
                 sys.exit(f"the vectorizer's input must be 'content', because clients send texts, got '{source}'")
             self.INPUTS = {"input": ("BYTES", [-1])}
 
-    def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
+    def read_inputs(self, inputs: dict[str, Array]) -> Any:
         if reads_documents(self.estimator):
             check_names(inputs, ["input"])
-            table: Any = read_texts(inputs, "input")
-        elif isinstance(table := self.read_table(inputs), dict):
-            table = as_table(table) if self.booster is None else with_categories(as_table(table), self.booster)
+            return read_texts(inputs, "input")
+        if not isinstance(table := self.read_table(inputs), dict):
+            return table
+        return as_table(table) if self.booster is None else with_categories(as_table(table), self.booster)
+
+    def probabilities(self, table: Any) -> dict[str, Any]:
+        if not hasattr(self.estimator, "predict_proba"):
+            return {}
+        matrices = self.estimator.predict_proba(table)  # A classifier with several targets returns a list of them.
+        is_ragged = isinstance(matrices, list) and len({np.shape(matrix) for matrix in matrices}) > 1
+        return {"probabilities": dict(enumerate(matrices)) if is_ragged else matrices}
+
+    def predict(self, _: Any, inputs: dict[str, Array]) -> dict[str, Any]:
+        table = self.read_inputs(inputs)
         try:
-            outputs = {"output": (getattr(self.estimator, "predict", None) or self.estimator.transform)(table)}
-            if hasattr(self.estimator, "predict_proba"):
-                outputs["probabilities"] = self.estimator.predict_proba(table)
+            return {"output": (getattr(self.estimator, "predict", None) or self.estimator.transform)(table), **self.probabilities(table)}
         except TypeError as error:  # For example, numbers in a column of strings.
             raise ValueError(str(error)) from error
-        # A classifier with several targets returns a list of matrices.
-        if isinstance(matrices := outputs.get("probabilities"), list) and len({np.shape(matrix) for matrix in matrices}) > 1:
-            outputs["probabilities"] = dict(enumerate(matrices))
-        return outputs
 
 
 class Booster(TableModel):
@@ -200,13 +221,23 @@ class Booster(TableModel):
         return {"output": self.booster.predict(require("xgboost").DMatrix(table, **options))}
 
 
-def load_pickle(file: pathlib.Path) -> TableModel:
+def read_estimator(file: pathlib.Path) -> Any:
+    if file.suffix == ".skops":  # It is trusted as much as a pickle is.
+        skops = require("skops.io", "skops")
+        return skops.load(file, trusted=skops.get_untrusted_types(file=file))
+    with file.open("rb") as start:
+        if start.readline(8) == b"tree\n":
+            return require("lightgbm").Booster(model_file=str(file))
     try:
         load = importlib.import_module("joblib").load
     except ImportError:
-        load = None
+        return pickle.loads(file.read_bytes())
+    return load(file)
+
+
+def load_pickle(file: pathlib.Path) -> TableModel:
     try:
-        model = load(file) if load else pickle.loads(file.read_bytes())
+        model = read_estimator(file)
     except ModuleNotFoundError as error:
         require(error.name or "", "scikit-learn" if error.name == "sklearn" else "")
         raise

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import pathlib
 import re
 import sys
@@ -26,6 +27,11 @@ def read_json(file: pathlib.Path) -> Any:
         sys.exit(f"{file.name} is not valid JSON: {error}")
 
 
+def deployment_settings() -> dict[str, Any]:
+    """Returns the keys of the deployment file that apply to Hugging Face models."""
+    return dict(json.loads(os.environ.get("TROUPE_MODEL_TEXT", "{}")))
+
+
 def pretraining_modules(model: Any) -> set[str]:
     """Returns the names of the modules that the saved class has for predicting tokens, if only its encoder was loaded."""
     architecture = (getattr(model.config, "architectures", None) or [""])[0]
@@ -45,6 +51,8 @@ def check_weights(model: Any, report: dict[str, Any]) -> None:
         sys.exit(f"the weights of {name} lack {len(missing)} tensors, such as {missing[0]}")
     unused = sorted(key for key in report["unexpected_keys"] if not OPTIONAL_WEIGHT.search(key) and not is_ignored(key))
     heads = pretraining_modules(model) if unused else set()
+    if name.endswith("ForMaskedLM"):  # BERT was also trained to predict the next sentence.
+        unused = [key for key in unused if not key.startswith("cls.seq_relationship.")]
     if unused := [key for key in unused if key.partition(".")[0] not in heads]:
         sys.exit(
             f"{name} does not use the weights {', '.join(unused[:10])}; write a model.py that applies them, or list"

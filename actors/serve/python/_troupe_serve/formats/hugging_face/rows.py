@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import itertools
 import json
-import os
 import sys
 from collections.abc import Callable, Hashable
 from typing import Any, NamedTuple
@@ -13,7 +12,9 @@ import numpy as np
 
 from ...environment import require
 from ...tensors import Array
-from ..library import BatchModel, Request, check_names, read_texts
+from ..library import BatchModel, Request, check_names, model_parameters, read_texts
+from . import text_routes
+from .loading import deployment_settings
 
 Options = dict[str, Any]
 
@@ -22,7 +23,7 @@ CALL_COST = {"cpu": 64, "cuda": 2048}
 MAX_GROUP_TOKENS = {"cpu": 2048, "cuda": 32768}
 PROBES = ["good", "the film was long and slow but fine", "it was not very good , and the end was bad . " * 4]
 PARAMETER_TYPES = {
-    "truncation": bool, "count_tokens": bool, "normalize_embeddings": bool, "relevance": bool,
+    "truncation": bool, "count_tokens": bool, "normalize_embeddings": bool, "relevance": bool, "list_labels": bool,
     "max_length": int, "max_pair_length": int, "prompt": str, "prompt_name": str, "input_type": str,
 }  # fmt: skip
 # The prompts for Cohere's input types, in the order in which sentence-transformers looks for them.
@@ -74,8 +75,8 @@ class RowModel(BatchModel):
     def __init__(self) -> None:
         self.torch = require("torch")
         self.device = "cuda" if self.torch.cuda.is_available() else "cpu"
-        self.settings: Options = json.loads(os.environ.get("TROUPE_MODEL_TEXT", "{}"))
-        if unknown := sorted(set(self.settings) - {*self.PARAMETERS, *self.SETTINGS}):
+        self.settings: Options = deployment_settings()
+        if unknown := sorted(set(self.settings) - {*self.PARAMETERS, *self.SETTINGS, "task"}):
             sys.exit(f"{', '.join(unknown)} in the deployment file needs an embedding model")
         self.pads = True
 
@@ -109,11 +110,11 @@ class RowModel(BatchModel):
     def describe(self) -> dict[str, Any]:
         return {} if self.pads else {"unbatched": "the model gives other results for a text when it is padded"}
 
+    def handle(self, _: Any, request: dict[str, Any]) -> Any:
+        return text_routes.answer(self, request)
+
     def read_options(self, parameters: Options) -> Options:
-        """The parameters that the clients of Triton and MLServer add for their protocol are dropped."""
-        given = {key: value for key, value in parameters.items() if key not in ("content_type", "headers") and not key.startswith("triton_")}
-        if not given.get("sequence_id"):
-            given = {key: value for key, value in given.items() if not key.startswith("sequence_")}
+        given = model_parameters(parameters)
         if unknown := set(given) - set(self.PARAMETERS):
             raise ValueError(f"unknown parameter {', '.join(sorted(unknown))}; this model takes {', '.join(self.PARAMETERS)}")
         for key, value in given.items():
@@ -201,7 +202,7 @@ class EmbeddingModel(RowModel):
         return {"embedding": shorten(embeddings, self.dimensions)}
 
 
-def classify(logits: Any, config: Any, relevance: Callable[[Any], Any] | None) -> dict[str, Any]:
+def classify(logits: Any, config: Any, relevance: Callable[[Any], Any] | None, lists_labels: bool = False) -> dict[str, Any]:
     """The scores are those of the text-classification and image-classification pipelines."""
     problem = getattr(config, "problem_type", None)
     if problem == "regression":
@@ -212,6 +213,8 @@ def classify(logits: Any, config: Any, relevance: Callable[[Any], Any] | None) -
         scores = logits.softmax(-1)
     best, indices = scores.max(-1)
     outputs = {"logits": logits, "scores": scores, "label": [config.id2label[index] for index in indices.tolist()], "score": best}
+    if lists_labels:
+        outputs["labels"] = [[config.id2label[index] for index in range(scores.shape[1])]] * len(scores)
     return {**outputs, "relevance": relevance(logits)} if relevance else outputs
 
 

@@ -37,11 +37,13 @@ class SentenceModel(RowModel):
 class SentenceEncoder(SentenceModel, EmbeddingModel):
     SETTINGS = (*EmbeddingModel.SETTINGS, "pooling")
 
-    def __init__(self, directory: pathlib.Path) -> None:
+    def __init__(self, directory: pathlib.Path, class_name: str) -> None:
         super().__init__()
         if "pooling" in self.settings:
             sys.exit("pooling must not be set in the deployment file, because the model's modules.json sets it")
-        self.load_library(directory, "SentenceTransformer")
+        self.load_library(directory, class_name)
+        modes = [getattr(module, "pooling_mode", None) for module in self.model]
+        self.pooling = "splade" if class_name == "SparseEncoder" else next(filter(None, modes), "mean")
         self.INPUTS = {"text": ("BYTES", [-1])}
         width = self.model.encode(PROBES[:1], show_progress_bar=False, convert_to_tensor=True).shape[1]
         self.declare_embeddings(width, self.model.prompts, self.model.default_prompt_name)
@@ -58,7 +60,7 @@ class SentenceEncoder(SentenceModel, EmbeddingModel):
         self.apply_max_length(options)
         texts = [row.content for row in rows]
         embeddings = self.model.encode(texts, prompt=self.prompt_of(options), batch_size=len(rows), show_progress_bar=False, convert_to_tensor=True)
-        return list(embeddings.float().cpu().numpy())
+        return list(embeddings.to_dense().float().cpu().numpy())
 
 
 class PairScorer(SentenceModel):

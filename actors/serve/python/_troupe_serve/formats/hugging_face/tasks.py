@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
-import io
 import json
 import pathlib
 import sys
@@ -17,6 +15,7 @@ from ...tensors import Array
 from ..library import check_names, input_errors
 from ..pytorch import name_outputs, to_tensor
 from .loading import read_json
+from .pipelines import Pipeline, find_task, read_image
 from .rows import EmbeddingModel, Options, Row, RowModel, classifier_ports, classify
 
 POOLING_KEYS = {
@@ -55,6 +54,14 @@ class Transformer(RowModel):
         else:
             sys.exit(f"{type(self.model).__name__} takes {self.model.main_input_name}, which needs a model.py")
         self.image_processor: Any = None
+        self.pipeline: Pipeline | None = None
+
+    def handle(self, _: Any, request: dict[str, Any]) -> Any:
+        """A model with a head also answers as its pipeline does."""
+        task = find_task(self.directory, type(self.model).__name__) if request["path"] == "/" and not self.pipeline else None
+        if task:
+            self.pipeline = Pipeline(self.directory, self.settings.get("task", task), self.model)
+        return self.pipeline.handle(_, request) if self.pipeline and request["path"] == "/" else super().handle(_, request)
 
     def test_padding(self, dtype: Any) -> None:
         if self.takes_text:
@@ -69,12 +76,10 @@ class Transformer(RowModel):
     def read_images(self, inputs: dict[str, Array]) -> list[Any]:
         check_names(inputs, ["image"])
         try:
-            pillow = importlib.import_module("PIL.Image")
             self.image_processor = self.image_processor or self.transformers.AutoImageProcessor.from_pretrained(self.directory)
-            upright = importlib.import_module("PIL.ImageOps").exif_transpose
-            images = [upright(pillow.open(io.BytesIO(data))).convert("RGB") for data in inputs["image"].ravel()]
-        except (OSError, TypeError) as error:
-            raise ValueError(f"cannot read the input image as BYTES of image files: {error}") from error
+        except OSError as error:
+            raise ValueError(f"cannot read the input image without the model's image processor: {error}") from error
+        images = [read_image(data) for data in inputs["image"].ravel()]
         return [self.image_processor(image, return_tensors="pt")["pixel_values"][0] for image in images]
 
     def read_rows(self, inputs: dict[str, Array], options: Options) -> list[Row] | None:
@@ -105,7 +110,7 @@ class Transformer(RowModel):
 
 
 class Classifier(Transformer):
-    PARAMETERS = (*RowModel.PARAMETERS, "max_pair_length", "relevance")
+    PARAMETERS = (*RowModel.PARAMETERS, "max_pair_length", "relevance", "list_labels")
 
     def __init__(self, directory: pathlib.Path, auto_class: str) -> None:
         super().__init__()
@@ -127,7 +132,8 @@ class Classifier(Transformer):
         return list(self.forward(self.stack(rows)).logits.float().cpu().numpy())
 
     def respond(self, rows: list[Row], results: list[Array], options: Options) -> dict[str, Any]:
-        return classify(self.torch.from_numpy(np.stack(results)), self.config, self.relevance() if options.get("relevance") else None)
+        relevance = self.relevance() if options.get("relevance") else None
+        return classify(self.torch.from_numpy(np.stack(results)), self.config, relevance, options.get("list_labels", False))
 
     def predict_tensors(self, inputs: dict[str, Array], options: Options) -> dict[str, Any]:
         return classify(self.forward(self.read_tensors(inputs)).logits.float(), self.config, None)
