@@ -67,12 +67,13 @@ class MlflowModel(LibraryModel):
         flavors = self.mlflow.models.Model.load(str(directory)).flavors
         if "python_function" not in flavors:
             sys.exit(f"MLmodel must have the flavor python_function, got {', '.join(flavors) or 'none'}; load the model in a model.py")
-        self.model = self.server.load_model_with_mlflow_config(str(directory))
+        self.model = self.mlflow.pyfunc.load_model(str(directory))
         os.environ["_MLFLOW_IS_IN_SERVING_ENVIRONMENT"] = "true"
         self.schema = self.model.metadata.get_input_schema()
         # An estimator knows its columns without a signature, and a classifier also gives its probabilities.
-        is_estimator = ("sklearn" in flavors or "xgboost" in flavors) and hasattr(self.model.get_raw_model(), "get_params")
-        self.estimator = Estimator(self.model.get_raw_model()) if is_estimator else None
+        has_raw_model = ("sklearn" in flavors or "xgboost" in flavors) and hasattr(self.model, "get_raw_model")  # Since MLflow 2.16.
+        raw = self.model.get_raw_model() if has_raw_model else None
+        self.estimator = Estimator(raw) if hasattr(raw, "get_params") else None
         self.INPUTS = ports_of(self.schema) if self.schema else getattr(self.estimator, "INPUTS", {})
 
     def read_columns(self, inputs: dict[str, Array]) -> Any:

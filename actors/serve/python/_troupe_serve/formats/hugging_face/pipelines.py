@@ -23,7 +23,7 @@ from ..library import BatchModel, Request, check_names, input_errors, model_para
 from .removed_tasks import QuestionAnswering, TextToText
 
 # For each task: its input, and the mappings of transformers that have its classes. The first task of a class is its default.
-TASKS = {
+TASKS: dict[str, tuple[str, list[str]]] = {
     "text-classification": ("text", ["SEQUENCE_CLASSIFICATION"]),
     "zero-shot-classification": ("text", ["SEQUENCE_CLASSIFICATION"]),
     "token-classification": ("text", ["TOKEN_CLASSIFICATION"]),

@@ -95,8 +95,8 @@ def predict(model: Any, body: Body) -> Any:
         raise ValueError("inputs must be a text, a pair of texts, or an array of arrays with one or two texts")
     labels, predictions = model.model.config.id2label, []
     for outputs in score(model, rows, body):
-        scores = outputs["logits" if body.get("raw_scores") else "scores"][0].tolist()
-        predictions.append([{"score": scores[index], "label": labels[index]} for index in sorted(labels, key=lambda index: -scores[index])])
+        scores: list[float] = outputs["logits" if body.get("raw_scores") else "scores"][0].tolist()
+        predictions.append([{"score": scores[index], "label": labels[index]} for index in sorted(labels, key=scores.__getitem__, reverse=True)])
     return predictions if is_batch else predictions[0]
 
 
