@@ -68,7 +68,8 @@ class HttpConnection : public std::enable_shared_from_this<HttpConnection> {
   // Any thread may call these between a request and the end of its response.
   void add_header(const HttpField& field);
   void answer(int status, std::string_view body, std::string_view type, HttpFields fields);
-  void begin_stream(int status, std::string_view type, HttpFields fields, std::optional<std::uint64_t> length);
+  void begin_stream(int status, std::string_view type, HttpFields fields,
+                    std::optional<std::uint64_t> length);
   void abort_stream() { is_aborted_ = true; }
   const std::string& peer() const { return peer_; }
   void append_stream(std::string_view part);

@@ -45,8 +45,10 @@ void run(std::span<const std::uint8_t> input) {
 
 std::vector<Input> seeds() {
   std::string bytes;
-  serve::Values values = {{"text", {2}, {}, {"a", ""}}, {"x y", {1, 2}, Tensor::zeros(DType::f32, {1, 2}), {}}};
-  serve::append_frame(bytes, {serve::FrameKind::part, 1, serve::join_fields({"200", "text/plain", "5", "a", "b"})});
+  serve::Values values = {{"text", {2}, {}, {"a", ""}},
+                          {"x y", {1, 2}, Tensor::zeros(DType::f32, {1, 2}), {}}};
+  serve::append_frame(bytes,
+                      {serve::FrameKind::part, 1, serve::join_fields({"200", "text/plain", "5", "a", "b"})});
   serve::append_frame(bytes, {serve::FrameKind::end, 2, "", serve::pack_values(values)});
   serve::append_frame(bytes, {serve::FrameKind::fail, 3, serve::FrameFailure{400, true, "why"}.to_head()});
   return {input_of(bytes)};

@@ -10,6 +10,7 @@
 #include <set>
 
 #include "actors/serve/deployment/engine_config.h"
+#include "actors/serve/deployment/members.h"
 #include "actors/serve/model/probe.h"
 #include "actors/serve/protocol/bad_request.h"
 #include "actors/serve/registry/companions.h"
@@ -18,7 +19,6 @@
 #include "actors/support/settings/section.h"
 #include "core/os/files.h"
 #include "core/text/strings.h"
-#include "actors/serve/deployment/members.h"
 
 namespace troupe::serve {
 namespace {
@@ -173,7 +173,7 @@ std::string read_text_options(const Section& all) {
   if (all.has("truncation")) out["truncation"] = all.boolean("truncation", false);
   if (all.has("prompt") && all.has("prompt_name"))
     all.fail("prompt and prompt_name exclude each other", all.node("prompt"));
-  for (const char* key : {"prompt", "prompt_name"})
+  for (const char* key : {"prompt", "prompt_name", "task"})
     if (all.has(key)) out[key] = all.text(key);
   if (all.has("dimensions")) out["dimensions"] = all.integer("dimensions", 1, 1, 1'000'000);
   if (all.has("pooling")) out["pooling"] = all.choice("pooling", {"mean", "cls", "max", "lasttoken"});
@@ -187,30 +187,35 @@ void read_resources(const Section& from, Deployment& to) {
   if (to.gpus < 0) from.fail(fmt::format("gpus must be >= 0, got {}", to.gpus));
   to.memory = from.bytes("memory");
   if (constexpr double kMinMemory = 1 << 20; to.memory > 0 && to.memory < kMinMemory) {
-    from.fail(fmt::format("memory must be 0 or at least 1MiB, got {0:.0f} bytes; add a unit, as in {0:.0f}MiB",
-                          to.memory),
-              from.node("memory"));
+    from.fail(
+        fmt::format("memory must be 0 or at least 1MiB, got {0:.0f} bytes; add a unit, as in {0:.0f}MiB",
+                    to.memory),
+        from.node("memory"));
   }
 }
 
 nlohmann::json read_member(const Section& from) {
-  from.expect({"replicas", "autoscaling", "cpus", "gpus", "memory", "max_concurrency", "queue", "env", "user_config"});
+  from.expect({"replicas", "autoscaling", "cpus", "gpus", "memory", "max_concurrency", "queue", "env",
+               "user_config"});
   Deployment resources;
   read_resources(from, resources);
   nlohmann::json out = nlohmann::json::object();
-  for (const auto& [key, amount] : {std::pair{"cpus", resources.cpus}, {"gpus", resources.gpus}, {"memory", resources.memory}})
+  for (const auto& [key, amount] :
+       {std::pair{"cpus", resources.cpus}, {"gpus", resources.gpus}, {"memory", resources.memory}})
     if (from.has(key)) out[key] = amount;
-  for (const auto& [key, max] : {std::pair{"replicas", 1000}, {"max_concurrency", 10'000}, {"queue", 1'000'000}})
+  for (const auto& [key, max] :
+       {std::pair{"replicas", 1000}, {"max_concurrency", 10'000}, {"queue", 1'000'000}})
     if (from.has(key)) out[key] = from.integer(key, 1, 1, max);
   if (from.has("env")) out["env"] = read_env(from.section("env", "env"));
   if (from.has("user_config")) {
-    out["user_config"] = nlohmann::json::parse(settings::to_json(settings::to_value(from.node("user_config"))), nullptr, false);
+    out["user_config"] = nlohmann::json::parse(
+        settings::to_json(settings::to_value(from.node("user_config"))), nullptr, false);
     if (out["user_config"].is_discarded()) from.fail("user_config must have only values that JSON allows");
   }
   if (from.has("autoscaling")) {
     Scaling rules = read_scaling(from.section("autoscaling", "autoscaling"));
-    out["autoscaling"] = {{"min", rules.min}, {"max", rules.max}, {"target", rules.target},
-                          {"window", rules.window}, {"up", rules.up}, {"down", rules.down}};
+    out["autoscaling"] = {{"min", rules.min},       {"max", rules.max}, {"target", rules.target},
+                          {"window", rules.window}, {"up", rules.up},   {"down", rules.down}};
   }
   return out;
 }
@@ -227,7 +232,8 @@ void read_group(const Section& all, DeploymentConfig& out) {
   if (all.has("retries")) to.retries = static_cast<std::uint32_t>(all.integer("retries", 0, 0, 100));
   out.has_route_prefix = all.has("route_prefix");
   try {
-    if (out.has_route_prefix) to.route_prefix = checked_route_prefix(all.text("route_prefix"), "route_prefix");
+    if (out.has_route_prefix)
+      to.route_prefix = checked_route_prefix(all.text("route_prefix"), "route_prefix");
   } catch (const InvalidArgument& invalid) {
     all.fail(invalid.error().message, all.node("route_prefix"));
   }
@@ -238,7 +244,8 @@ void read_model(const Section& all, DeploymentConfig& out) {
   out.model = all.text("model");
   out.deployment.file = all.text(all.key("file", "application"));
   if (all.has("application") && application_modules(out.deployment.file).empty())
-    all.fail(fmt::format("application must have the form module:attribute, got \"{}\"", out.deployment.file), all.node("application"));
+    all.fail(fmt::format("application must have the form module:attribute, got \"{}\"", out.deployment.file),
+             all.node("application"));
   if (out.model.empty() && all.has("application")) {
     std::filesystem::path directory = std::filesystem::absolute(all.file()).lexically_normal().parent_path();
     out.directory = directory;
@@ -253,21 +260,26 @@ void resolve_triton(Deployment& to, Blobs& blobs) {
     if (share.format != kTritonFormat) continue;
     ModelVersion version = Registry(blobs).read(share.record);
     auto repository = TritonRepository::read(version.files, version.model, blobs);
-    (void)plan_triton_members(to, repository, repository.main_model(to.name, share.file));  // It checks the settings.
+    (void)plan_triton_members(to, repository,
+                              repository.main_model(to.name, share.file));  // It checks the settings.
     for (const TritonModel& model : repository.models) names.insert(model.name);
     for (const auto& [name, why] : repository.unsupported) names.insert(name);
-    if (to.batch_rows > 0 && std::ranges::count(repository.models, 0, &TritonModel::batch_rows) == std::ssize(repository.models))
-      throw_invalid("`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
+    if (to.batch_rows > 0 &&
+        std::ranges::count(repository.models, 0, &TritonModel::batch_rows) == std::ssize(repository.models))
+      throw_invalid(
+          "`batching` needs dynamic_batching and max_batch_size in the config.pbtxt of a Triton model");
   }
   names.erase(to.name);
   to.models.assign(names.begin(), names.end());
 }
 
-// An application may wait as long as an engine. Any of its requests may have side effects, so none is replayed.
+// An application may wait as long as an engine. Any of its requests may have side effects, so none is
+// replayed.
 void resolve_application(const DeploymentConfig& plan, Deployment& to) {
   const std::string& format = to.versions.front().format;
   if (!to.members.empty() && format != kApplicationFormat && format != kTritonFormat)
-    throw_invalid("`members` needs an application or a Triton repository, but {} has the format {}", to.name, format);
+    throw_invalid("`members` needs an application or a Triton repository, but {} has the format {}", to.name,
+                  format);
   if (format != kApplicationFormat) {
     if (!to.route_prefix.empty())
       throw_invalid("`route_prefix` needs an application, but {} has the format {}", to.name, format);
@@ -275,10 +287,13 @@ void resolve_application(const DeploymentConfig& plan, Deployment& to) {
   }
   if (to.batch_rows > 0) throw_invalid("an application takes no `batching`; use @serve.batch in its code");
   if (!to.shadows.empty())
-    throw_invalid("requests to an application are not mirrored; use `traffic` instead of `shadow` to try a version");
+    throw_invalid(
+        "requests to an application are not mirrored; use `traffic` instead of `shadow` to try a version");
   if (!plan.has_route_prefix) to.route_prefix = "/";
   if (!plan.has_replay) to.replay = "none";
-  if (!plan.has_timeout) to.timeout_ms = to.hang_timeout_ms > 0 ? std::min(to.hang_timeout_ms, kEngineTimeoutMs) : kEngineTimeoutMs;
+  if (!plan.has_timeout)
+    to.timeout_ms =
+        to.hang_timeout_ms > 0 ? std::min(to.hang_timeout_ms, kEngineTimeoutMs) : kEngineTimeoutMs;
 }
 
 void check_backend(const DeploymentConfig& plan, const ModelVersion& version, const ModelChoice& choice) {
@@ -302,9 +317,13 @@ std::string program_path(const std::string& name, const std::string& file) {
 std::string checked_route_prefix(std::string prefix, const char* field) {
   if (prefix == "none") return "";
   if (prefix.size() > 1 && prefix.ends_with('/')) prefix.pop_back();
-  auto is_plain = [](unsigned char c) { return std::isalnum(c) != 0 || std::string_view("/-._~").find(static_cast<char>(c)) != std::string_view::npos; };
+  auto is_plain = [](unsigned char c) {
+    return std::isalnum(c) != 0 ||
+           std::string_view("/-._~").find(static_cast<char>(c)) != std::string_view::npos;
+  };
   if (!prefix.starts_with('/') || !std::ranges::all_of(prefix, is_plain) || prefix.find("//") != prefix.npos)
-    throw_invalid("{} must be none, or a path of letters, digits and \"-._~\" such as /api, got \"{}\"", field, prefix);
+    throw_invalid("{} must be none, or a path of letters, digits and \"-._~\" such as /api, got \"{}\"",
+                  field, prefix);
   if (prefix == "/metrics" || (prefix + "/").starts_with("/v2/health/"))
     throw_invalid("{} must not be a path of the gateway itself, got \"{}\"", field, prefix);
   return prefix;
@@ -348,7 +367,13 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
               "prompt",
               "prompt_name",
               "dimensions",
-              "pooling", "application", "route_prefix", "members", "retries"});
+              "pooling",
+              "task",
+              "filter",
+              "application",
+              "route_prefix",
+              "members",
+              "retries"});
   DeploymentConfig out;
   read_model(all, out);
   if (all.has("traffic") && out.model.find('@') != out.model.npos)
@@ -369,7 +394,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   if (all.has("autoscaling")) to.scaling = read_scaling(all.section("autoscaling", "autoscaling"));
   if (all.has("backend"))
     out.backend = all.choice("backend", {"dense", "program", "python", "torchscript", "onnx", "pt2",
-                                         "huggingface", "xgboost", "triton"});
+                                         "huggingface", "xgboost", "mlflow", "triton"});
   to.ignore = all.texts("ignore");
   to.text_options = read_text_options(all);
   read_environment(all, out);
@@ -413,7 +438,8 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
     check_backend(plan, version, choice);
     if (!out.text_options.empty() && choice.format != "huggingface") {
       throw_invalid(
-          "truncation, prompt, prompt_name, dimensions and pooling need a Hugging Face model without an "
+          "task, truncation, prompt, prompt_name, dimensions and pooling need a Hugging Face model without "
+          "an "
           "engine, but {} has the format {}",
           version.name(), choice.format);
     }

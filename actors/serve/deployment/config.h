@@ -18,10 +18,10 @@ inline constexpr std::int64_t kEngineTimeoutMs = 600'000;  // The default of the
 inline constexpr std::int64_t kDefaultBatchRows = 32;
 
 struct DeploymentConfig {
-  Deployment deployment;                     // Its versions are not set.
-  std::string model;                         // In the syntax of Registry::find().
+  Deployment deployment;  // Its versions are not set.
+  std::string model;      // In the syntax of Registry::find().
   std::string directory;  // If it is set, the command pushes it as the model, which is an application.
-  std::string backend;                       // If it is empty, the model's files determine it.
+  std::string backend;    // If it is empty, the model's files determine it.
   bool requires_requirements = false;        // The user has named the requirements file.
   std::vector<std::string> warmup_requests;  // As JSON.
   using Shares = std::vector<std::pair<std::string, std::uint32_t>>;

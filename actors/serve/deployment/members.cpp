@@ -36,7 +36,8 @@ void apply_member_options(const ordered_json& options, MemberPlan& plan) {
   if (options.contains("user_config")) to.env["TROUPE_MODEL_USER_CONFIG"] = options["user_config"].dump();
   if (!options.contains("autoscaling")) return;
   const ordered_json& rules = options["autoscaling"];
-  plan.scaling = Scaling{rules.at("min"), rules.at("max"), rules.at("target"), rules.at("window"), rules.at("up"), rules.at("down")};
+  plan.scaling = Scaling{rules.at("min"),    rules.at("max"), rules.at("target"),
+                         rules.at("window"), rules.at("up"),  rules.at("down")};
 }
 
 // The deployment file takes precedence over the options in the model's own files.
@@ -52,12 +53,14 @@ void overlay_members(const Deployment& group, std::vector<MemberDraft>& drafts) 
   }
   for (const auto& member : given.items()) {
     if (std::ranges::count(names, member.key()) == 0)
-      throw_invalid("members must name {}, got \"{}\"", fmt::format("{}", fmt::join(names, ", ")), member.key());
+      throw_invalid("members must name {}, got \"{}\"", fmt::format("{}", fmt::join(names, ", ")),
+                    member.key());
   }
 }
 
 // The processes that name no CPUs or GPUs of their own share those of the group.
-std::vector<MemberPlan> complete_members(const Deployment& group, std::vector<MemberDraft> drafts, bool has_main) {
+std::vector<MemberPlan> complete_members(const Deployment& group, std::vector<MemberDraft> drafts,
+                                         bool has_main) {
   overlay_members(group, drafts);
   std::uint32_t on_cpus = 0;
   std::uint32_t on_gpus = 0;
@@ -132,7 +135,8 @@ std::vector<MemberPlan> plan_triton_members(const Deployment& group, const Trito
       draft.shares_gpus = any_may_use_gpu ? may_use_gpu(model) : model.steps.empty();
       draft.plan.deployment.env["TROUPE_MODEL_VERSION"] = std::to_string(version);
       set_triton_batching(group, model, draft.plan.deployment);
-      drafts.insert(model.name == main && version == model.versions.back() ? drafts.begin() : drafts.end(), std::move(draft));
+      drafts.insert(model.name == main && version == model.versions.back() ? drafts.begin() : drafts.end(),
+                    std::move(draft));
     }
   }
   return complete_members(group, std::move(drafts), !main.empty());
@@ -142,7 +146,8 @@ std::vector<MemberPlan> plan_application_members(const Deployment& group, const 
   std::vector<MemberDraft> drafts;
   const ordered_json members = ordered_json::parse(described);
   for (const auto& member : members.items())
-    drafts.push_back({{.name = member.key(), .deployment = group, .takes_clients = drafts.empty()}, member.value()});
+    drafts.push_back(
+        {{.name = member.key(), .deployment = group, .takes_clients = drafts.empty()}, member.value()});
   return complete_members(group, std::move(drafts), true);
 }
 

@@ -1,5 +1,5 @@
-// The members of a group: the models of a Triton repository, or the classes of an application. Each has its own
-// replicas, and all are updated together.
+// The members of a group: the models of a Triton repository, or the classes of an application. Each has its
+// own replicas, and all are updated together.
 //
 // Pure; any thread. Errors: InvalidArgument.
 #pragma once
@@ -14,9 +14,9 @@
 namespace troupe::serve {
 
 struct MemberPlan {
-  std::string name;           // It is empty for the only member of an ordinary model.
-  std::uint32_t version = 0;  // Each version of a Triton model is a member.
-  Deployment deployment{};    // The settings of its replicas.
+  std::string name;             // It is empty for the only member of an ordinary model.
+  std::uint32_t version = 0;    // Each version of a Triton model is a member.
+  Deployment deployment{};      // The settings of its replicas.
   std::uint32_t instances = 1;  // Its replicas for each replica of the group.
   std::optional<Scaling> scaling{};
   bool takes_clients = true;  // Otherwise, only other members call it.

@@ -5,10 +5,11 @@
 #include <concepts>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
-#include <optional>
 
+#include "actors/serve/deployment/filter_options.h"
 #include "actors/serve/engine/engine_options.h"
 
 namespace troupe::serve {
@@ -67,15 +68,18 @@ struct Deployment {
   std::string replay = "safe";            // Or "all" or "none".
   RollbackRule rollback;
   EngineOptions engine;
+  FilterOptions filter;
   std::uint32_t max_concurrency = 0;  // For each replica. 0 selects the default of its engine.
   bool verifies_batches = true;
   std::string file;                 // The model among the files of each version, if the user has named it.
   std::vector<std::string> ignore;  // Shell patterns of the files and weights that may stay unused.
   std::string text_options;         // The defaults of a Hugging Face model's parameters as JSON, or empty.
   std::vector<std::string> models;  // The other names under which the models of a Triton repository answer.
-  std::string route_prefix;  // The paths of an application start with it. If it is empty, only handles reach it.
-  std::string members;       // The options of single members as JSON (members.h), or empty.
-  std::optional<std::uint32_t> retries;  // For a request whose replica exits. The default depends on the format.
+  std::string
+      route_prefix;     // The paths of an application start with it. If it is empty, only handles reach it.
+  std::string members;  // The options of single members as JSON (members.h), or empty.
+  std::optional<std::uint32_t>
+      retries;  // For a request whose replica exits. The default depends on the format.
   // Release 0.4 derived these two from a Triton repository, and stored them with the settings.
   std::uint32_t derived_replicas = 0;
   bool has_derived_batching = false;

@@ -58,6 +58,7 @@ std::vector<std::string> settings_of(const Deployment& of) {
   add("rollback.min_errors", of.rollback.min_errors != usual.rollback.min_errors);
   add("rollback.window", of.rollback.window_ms != usual.rollback.window_ms);
   add("max_concurrency", of.max_concurrency > 0);
+  add("filter", !of.filter.judge.empty());
   add("engine.name", !engine.name.empty());
   add("engine.executable", !engine.executable.empty());
   add("engine.command", !engine.command.empty());
@@ -135,8 +136,10 @@ std::vector<std::string> dropped_settings(const Deployment& previous, const Depl
 std::vector<std::string> settle_names(Deployment& deployment, const Deployment& other) {
   if (deployment.name == other.name) return {};
   if (!deployment.route_prefix.empty() && deployment.route_prefix == other.route_prefix) {
-    throw_invalid("the route prefix {} is used by the deployment {}; choose another one, or update that deployment by its name",
-                  other.route_prefix, other.name);
+    throw_invalid(
+        "the route prefix {} is used by the deployment {}; choose another one, or update that deployment by "
+        "its name",
+        other.route_prefix, other.name);
   }
   std::vector<std::string> taken = other.aliases();
   if (std::ranges::count(taken, deployment.name) > 0) {

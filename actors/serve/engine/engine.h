@@ -20,9 +20,9 @@ struct EngineRequest {
   std::string adapter{};  // The name of a LoRA adapter, or empty for the base model.
   std::string id{};       // For the header X-Request-Id.
   bool is_stream = false;
-  std::string type{};  // The content type of a body that is not JSON.
-  std::string head{};  // For a link, instead of the other descriptions.
-  std::uint64_t priority = 0;             // As in InferRequest.
+  std::string type{};                    // The content type of a body that is not JSON.
+  std::string head{};                    // For a link, instead of the other descriptions.
+  std::uint64_t priority = 0;            // As in InferRequest.
   std::chrono::microseconds timeout{0};  // If it is not 0, it can shorten that of the deployment.
 };
 
@@ -93,8 +93,8 @@ class Engine {
   const std::shared_ptr<void> calls_ = std::make_shared<char>();  // Each call has a copy.
 };
 
-// Returns nothing if the time has come or `gives_up`, which is polled, has returned true. It must not be called
-// on the engine loop.
+// Returns nothing if the time has come or `gives_up`, which is polled, has returned true. It must not be
+// called on the engine loop.
 std::optional<EnginePart> read_part(EngineCall& call, std::chrono::steady_clock::time_point end,
                                     const std::function<bool()>& gives_up);
 // Returns the whole response as one part. Its state is `more` if the limit has passed or `gives_up`, which is

@@ -2,7 +2,8 @@
 // other. python/_troupe_serve/link.py has the replica's side.
 //
 // A frame is its head's size and its body's size (32 bits each), an id (64 bits) and its kind (8 bits), all
-// little-endian, followed by the head and the body. A head consists of fields that are separated by zero bytes.
+// little-endian, followed by the head and the body. A head consists of fields that are separated by zero
+// bytes.
 //
 // Pure; one thread at a time.
 #pragma once
@@ -28,7 +29,8 @@ enum class FrameKind : std::uint8_t {
   // From the replica, without an id.
   ready = 8,   // The body describes the model as JSON (scheduler/repository.h).
   broken = 9,  // The body says why the replica cannot load its model, or why it must be replaced.
-  started = 10,  // The id is the number of calls that the replica has received. It has run no code for later ones.
+  started =
+      10,  // The id is the number of calls that the replica has received. It has run no code for later ones.
 };
 
 struct Frame {

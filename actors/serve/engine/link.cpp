@@ -92,13 +92,14 @@ Link::State Link::state() const {
 
 std::unique_ptr<EngineCall> Link::open(const EngineRequest& request) {
   const std::uint64_t id = ++last_id_;
-  run_on_engine_loop([self = shared_from_this(), frame = Frame{FrameKind::call, id, request.head, request.body}] {
-    Pending& pending = self->calls_[frame.id];
-    pending.position = ++self->sent_calls_;
-    if (self->pipe_) return self->send(frame);
-    pending.parts.push_back({EnginePart::State::unreachable});
-    pending.is_done = true;
-  });
+  run_on_engine_loop(
+      [self = shared_from_this(), frame = Frame{FrameKind::call, id, request.head, request.body}] {
+        Pending& pending = self->calls_[frame.id];
+        pending.position = ++self->sent_calls_;
+        if (self->pipe_) return self->send(frame);
+        pending.parts.push_back({EnginePart::State::unreachable});
+        pending.is_done = true;
+      });
   return std::make_unique<Call>(shared_from_this(), id);
 }
 
@@ -210,7 +211,8 @@ void Link::on_end(bool is_actor_lost) {
     if (std::exchange(pending.is_answered, true)) continue;
     // With the actor, its last frames may have been lost too.
     const bool may_have_run = is_actor_lost || pending.position <= started_calls_;
-    pending.parts.push_back({.state = may_have_run ? EnginePart::State::lost : EnginePart::State::unreachable, .is_replica_lost = is_actor_lost});
+    pending.parts.push_back({.state = may_have_run ? EnginePart::State::lost : EnginePart::State::unreachable,
+                             .is_replica_lost = is_actor_lost});
     post_to_engine_loop([self = shared_from_this(), id = id] { self->deliver(id); });
   }
   std::lock_guard lock(mutex_);

@@ -64,7 +64,7 @@ class Link final : public Engine, public std::enable_shared_from_this<Link> {
   struct Pending {
     std::deque<EnginePart> parts{};
     EngineCall::OnPart on_part{};
-    std::size_t consumed = 0;  // The bytes since the last credit.
+    std::size_t consumed = 0;    // The bytes since the last credit.
     std::uint64_t position = 0;  // Among the calls that were sent.
     bool has_reader = true;
     bool is_answered = false;

@@ -68,7 +68,8 @@ class LocalPipe final : public Pipe {
  public:
   LocalPipe(const std::string& path, Receiver receiver)
       : socket_(std::make_shared<PipeSocket>(std::move(receiver))) {
-    post_to_engine_loop([socket = socket_, to = asio::local::stream_protocol::endpoint(path)] { socket->connect(to); });
+    post_to_engine_loop(
+        [socket = socket_, to = asio::local::stream_protocol::endpoint(path)] { socket->connect(to); });
   }
   ~LocalPipe() override {
     post_to_engine_loop([socket = std::move(socket_)] { socket->close(); });

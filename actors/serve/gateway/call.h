@@ -36,17 +36,21 @@ class StreamingCall : public Call {
   void write_events(std::string_view events);
   void end_stream();
   // Once this is true, the status has been sent, so an error must be an event too.
-  bool has_stream() const { return stream_.has_value(); }
+  bool has_stream() const { return stream_.has_value() || sink_ != nullptr; }
   bool is_unwanted() const { return stream_ ? stream_->is_unwanted() : exchange->is_unwanted(); }
   bool is_congested() const;
 
  private:
   std::optional<HttpStream> stream_;
+  EventSink* sink_ = nullptr;
 };
+
+HttpStream open_event_stream(Exchange& exchange);
 
 // Returns the pointer that a call to this host needs. If it is null, the request waits for an update, and is
 // then routed again.
-std::shared_ptr<Host> enter_or_wait(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host);
+std::shared_ptr<Host> enter_or_wait(const Router& router, const std::shared_ptr<Exchange>& exchange,
+                                    Host& host);
 // `path` is the rest of the request's path, after the name of the deployment.
 Request plain_request(const Exchange& exchange, std::string_view path);
 // Throws with status 503 while the deployment loads, and returns null if there is none.

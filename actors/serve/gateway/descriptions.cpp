@@ -42,21 +42,21 @@ ordered_json batch_statistics(const Host::Counts& counts) {
 }
 
 ordered_json statistics_of(const Host& host, const std::string& model, std::uint32_t version) {
-      const Host::Counts& counts = host.counts();
-      std::uint64_t answered = counts.answered, computed = counts.computed_ns, waited = counts.waited_ns;
-      return {{"name", model},
-                     {"version", std::to_string(version)},
-                     {"last_inference", counts.last_unix_ms.load()},
-                     {"inference_count", counts.rows.load()},
-                     {"execution_count", counts.batches.load()},
-                     {"inference_stats",
-                      {{"success", duration(answered, computed + waited)},
-                       {"fail", duration(counts.failed, 0)},
-                       {"queue", duration(answered, waited)},
-                       {"compute_input", duration(answered, 0)},
-                       {"compute_infer", duration(answered, computed)},
-                       {"compute_output", duration(answered, 0)}}},
-                     {"batch_stats", batch_statistics(counts)}};
+  const Host::Counts& counts = host.counts();
+  std::uint64_t answered = counts.answered, computed = counts.computed_ns, waited = counts.waited_ns;
+  return {{"name", model},
+          {"version", std::to_string(version)},
+          {"last_inference", counts.last_unix_ms.load()},
+          {"inference_count", counts.rows.load()},
+          {"execution_count", counts.batches.load()},
+          {"inference_stats",
+           {{"success", duration(answered, computed + waited)},
+            {"fail", duration(counts.failed, 0)},
+            {"queue", duration(answered, waited)},
+            {"compute_input", duration(answered, 0)},
+            {"compute_infer", duration(answered, computed)},
+            {"compute_output", duration(answered, 0)}}},
+          {"batch_stats", batch_statistics(counts)}};
 }
 
 }  // namespace
@@ -73,7 +73,8 @@ std::string server_json() {
 std::string model_json(const Target& target) {
   ordered_json versions = ordered_json::array();
   if (target.triton != nullptr)
-    for (std::uint32_t number : target.host->group().find_model(target.triton->name)->versions) versions.push_back(std::to_string(number));
+    for (std::uint32_t number : target.host->group().find_model(target.triton->name)->versions)
+      versions.push_back(std::to_string(number));
   else
     for (const auto& version : target.served->versions) versions.push_back(std::to_string(version.number));
   return text::dump_json<ordered_json>(
@@ -111,7 +112,8 @@ std::string statistics_json(const Table& table, const Target* target) {
         const bool is_triton = plan.version > 0;
         const std::uint32_t version = is_triton ? plan.version : one.number;
         if (!plan.takes_clients) continue;
-        if (target != nullptr && !target->version.empty() && std::to_string(version) != target->version) continue;
+        if (target != nullptr && !target->version.empty() && std::to_string(version) != target->version)
+          continue;
         if (target != nullptr && target->triton != nullptr && target->triton->name != plan.name) continue;
         all.push_back(statistics_of(*host, is_triton ? plan.name : name, version));
       }
@@ -136,7 +138,8 @@ std::string index_json(const Table& table, bool only_ready) {
         add(has_own_name ? model.name : name + "/" + model.name, std::to_string(number), first.is_ready());
     }
     for (const auto& [model, why] : first.group().unsupported())
-      if (!only_ready) all.push_back({{"name", model}, {"version", ""}, {"state", "UNAVAILABLE"}, {"reason", why}});
+      if (!only_ready)
+        all.push_back({{"name", model}, {"version", ""}, {"state", "UNAVAILABLE"}, {"reason", why}});
     if (!first.group().models().empty()) continue;
     for (const auto& one : served.versions) add(name, std::to_string(one.number), one.host->is_ready());
   }

@@ -26,7 +26,8 @@ constexpr auto kFinalDrainTimeout = std::chrono::seconds(5);
 constexpr std::chrono::milliseconds kMaxUnreadyPeriod = std::chrono::seconds(15);
 
 void add_note(DeploymentState& state, const std::string& note) {
-  if (!note.empty() && state.note.find(note) == std::string::npos) state.note += (state.note.empty() ? "" : "; ") + note;
+  if (!note.empty() && state.note.find(note) == std::string::npos)
+    state.note += (state.note.empty() ? "" : "; ") + note;
 }
 
 // Adds the health of the replicas to the state of a live deployment.
@@ -41,8 +42,9 @@ void describe_replicas(const Served& served, DeploymentState& state) {
         state.note = fmt::format("a replica of {} failed to load and is retried: {}", title, failure);
       } else if (host->ready_replicas() < wanted && state.note.empty()) {
         std::string needs = ReplicaNeeds::of(host->deployment()).describe();
-        state.note = fmt::format("{} of {} replicas of {} are ready; the others are loading{}", host->ready_replicas(),
-                                 wanted, title, needs.empty() ? "" : " or waiting for resources (" + needs + ")");
+        state.note =
+            fmt::format("{} of {} replicas of {} are ready; the others are loading{}", host->ready_replicas(),
+                        wanted, title, needs.empty() ? "" : " or waiting for resources (" + needs + ")");
       }
     }
   }
@@ -61,11 +63,13 @@ void count_members(const Group& group, VersionCounts all, std::vector<VersionCou
   all.replicas = UINT32_MAX;
   for (const auto& [plan, host] : group.members()) {
     const Host::Counts& counts = host->counts();
-    all.replicas = std::min(all.replicas, plan.scaling ? group.deployment().replicas : host->ready_replicas() / plan.instances);
+    all.replicas = std::min(
+        all.replicas, plan.scaling ? group.deployment().replicas : host->ready_replicas() / plan.instances);
     all.answered += plan.takes_clients ? counts.answered.load() : 0;
     all.failed += plan.takes_clients ? counts.failed.load() : 0;
     if (!plan.name.empty())
-      to.push_back({all.deployment, all.number, all.is_shadow, host->ready_replicas(), counts.answered, counts.failed, plan.name});
+      to.push_back({all.deployment, all.number, all.is_shadow, host->ready_replicas(), counts.answered,
+                    counts.failed, plan.name});
   }
   to.push_back(std::move(all));
 }
@@ -294,7 +298,8 @@ std::string Gateway::roll_out(const Loading& next) try {
     std::lock_guard lock(mutex_);
     if (is_latest(next)) states_[name].note = progress;
   };
-  Rollout rollout(next.deployment, previous, spare, current_table_, next.unwanted.get_token(), {route, report});
+  Rollout rollout(next.deployment, previous, spare, current_table_, next.unwanted.get_token(),
+                  {route, report});
   const Served& served = rollout.run();
   keep_files(next, &served);
   {
@@ -327,7 +332,8 @@ void Gateway::watch_errors(const Deployment& deployment, const Served& previous,
   }
   for (const Served::Version& version : next.versions) {
     if (previous.answers_with(*version.host)) continue;
-    ErrorWatch errors(deployment.rollback, baseline, version.host->group().error_counts(), Host::Clock::now());
+    ErrorWatch errors(deployment.rollback, baseline, version.host->group().error_counts(),
+                      Host::Clock::now());
     watches_.emplace(deployment.name, Watch{version.host, errors});
   }
 }
@@ -336,7 +342,8 @@ void Gateway::watch_errors(const Deployment& deployment, const Served& previous,
 std::string Gateway::find_regression(const std::string& name) const {
   for (auto [watch, end] = watches_.equal_range(name); watch != end; ++watch) {
     const Host& host = *watch->second.host;
-    if (std::string why = watch->second.errors.update(host.group().error_counts(), Host::Clock::now()); !why.empty())
+    if (std::string why = watch->second.errors.update(host.group().error_counts(), Host::Clock::now());
+        !why.empty())
       return host.version().name() + " " + why;
   }
   return "";

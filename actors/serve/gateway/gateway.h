@@ -116,4 +116,5 @@ inline constexpr auto troupe::actor<troupe::serve::Gateway> =
     troupe::describe<troupe::serve::Gateway>("troupe::serve::Gateway")
         .constructor<troupe::serve::GatewayOptions>()
         .concurrent(1 << 20)  // The queues of the deployments limit the calls of handles.
-        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view, &troupe::serve::Gateway::call>();
+        .methods<&troupe::serve::Gateway::apply, &troupe::serve::Gateway::view,
+                 &troupe::serve::Gateway::call>();

@@ -26,7 +26,10 @@ Generator<HandleReply> Gateway::call(std::string head, std::vector<std::byte> bo
   auto caller = std::make_shared<ProgramCaller>();
   auto leave = [](ProgramCaller* same) { same->has_left = true; };
   const std::unique_ptr<ProgramCaller, decltype(leave)> until_dropped(caller.get(), leave);
-  call_deployment(current_table_, {FrameKind::call, 0, std::move(head), {reinterpret_cast<const char*>(body.data()), body.size()}}, caller);
+  call_deployment(
+      current_table_,
+      {FrameKind::call, 0, std::move(head), {reinterpret_cast<const char*>(body.data()), body.size()}},
+      caller);
   for (bool has_more = true; has_more;) {
     HandleReply reply = co_await caller->replies.next();
     has_more = reply.kind == FrameKind::part;

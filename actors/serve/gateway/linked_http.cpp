@@ -41,7 +41,9 @@ class HttpRelay final : public ResponseReader {
   }
 
   bool has_output() const override { return response_.has_value(); }
-  bool is_unwanted() const override { return stream_ ? stream_->is_unwanted() : call_.exchange->is_unwanted(); }
+  bool is_unwanted() const override {
+    return stream_ ? stream_->is_unwanted() : call_.exchange->is_unwanted();
+  }
   bool is_congested() const override { return stream_ && stream_->unsent() > kCreditWindow; }
 
  private:
@@ -80,7 +82,8 @@ const Served* find_application(const Table& table, std::string_view path) {
   return found;
 }
 
-void relay_over_link(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host, std::string_view path) {
+void relay_over_link(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host,
+                     std::string_view path) {
   std::shared_ptr<Host> entered = enter_or_wait(router, exchange, host);
   if (!entered) return;
   std::string head = join_fields({"http", exchange->method(), path, exchange->query(), exchange->client()});
@@ -93,7 +96,8 @@ void relay_over_link(const Router& router, const std::shared_ptr<Exchange>& exch
   std::optional<Request> sample;
   if (host.samples().is_due(Route::plain, Host::Clock::now())) sample = plain_request(*exchange, path);
   EngineRequest request{.path = "", .body = exchange->body(), .is_stream = true, .head = std::move(head)};
-  host.dispatch(std::move(request), {}, std::make_shared<HttpRelay>(router, exchange, std::move(entered), std::move(sample)));
+  host.dispatch(std::move(request), {},
+                std::make_shared<HttpRelay>(router, exchange, std::move(entered), std::move(sample)));
 }
 
 }  // namespace troupe::serve

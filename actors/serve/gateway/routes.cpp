@@ -9,6 +9,9 @@
 #include "actors/serve/gateway/api_routes.h"
 #include "actors/serve/gateway/call.h"
 #include "actors/serve/gateway/descriptions.h"
+#include "actors/serve/gateway/filter.h"
+#include "actors/serve/gateway/library_routes.h"
+#include "actors/serve/gateway/linked_http.h"
 #include "actors/serve/gateway/target.h"
 #include "actors/serve/openai/errors.h"
 #include "actors/serve/protocol/infer.h"
@@ -16,7 +19,6 @@
 #include "actors/serve/registry/registry.h"
 #include "core/text/strings.h"
 #include "troupe/http.h"
-#include "actors/serve/gateway/linked_http.h"
 
 namespace troupe::serve {
 namespace {
@@ -43,8 +45,11 @@ void send_to_shadows(const Target& target, const InferRequest& asked, std::size_
   thread_local std::minstd_rand random{std::random_device()()};
   for (const auto& shadow : target.served->shadows) {
     Group& group = shadow.host->group();
-    const Group::Member* member = target.triton != nullptr && !group.models().empty() ? group.find(target.triton->name) : &group.members().front();
-    std::shared_ptr<Host> host = member != nullptr && random() % 100 < shadow.percent ? group.enter(*member->host) : nullptr;
+    const Group::Member* member = target.triton != nullptr && !group.models().empty()
+                                      ? group.find(target.triton->name)
+                                      : &group.members().front();
+    std::shared_ptr<Host> host =
+        member != nullptr && random() % 100 < shadow.percent ? group.enter(*member->host) : nullptr;
     if (!host || host->is_full()) continue;
     InferRequest copy = asked;
     try {
@@ -67,7 +72,9 @@ TensorStream stream_of(const std::shared_ptr<Inference>& call, std::uint32_t ver
   if (!call->exchange->begin_parts()) throw BadRequest(kDecoupledMessage);
   auto send = [call, version](const Values& outputs) {
     InferRequest request = call->request;
-    std::erase_if(request.outputs, [&](const WantedOutput& wanted) { return std::ranges::count(outputs, wanted.name, &Value::name) == 0; });
+    std::erase_if(request.outputs, [&](const WantedOutput& wanted) {
+      return std::ranges::count(outputs, wanted.name, &Value::name) == 0;
+    });
     InferAnswer answer = write_answer(request, outputs, call->model, version);
     call->exchange->send_part(answer.body, answer.header.value_or(answer.body.size()));
   };
@@ -115,7 +122,8 @@ void infer(const Router& router, const std::shared_ptr<Exchange>& exchange, cons
 
 class Generation final : public GenerationClient {
  public:
-  Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target, std::shared_ptr<Host> host)
+  Generation(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target,
+             std::shared_ptr<Host> host)
       : call_(router, exchange, std::move(host), target.model),
         version_(std::to_string(target.number)),
         is_stream_(target.action == "generate_stream") {}
@@ -156,6 +164,7 @@ class Generation final : public GenerationClient {
 void generate(const Router& router, const std::shared_ptr<Exchange>& exchange, const Target& target) {
   expect_method(*exchange, "POST");
   std::string request = check_json(exchange->body());
+  if (start_filter(router, exchange, *target.chosen->host)) return;
   if (target.triton != nullptr) {
     InferRequest addressed;
     addressed.parameters = std::move(request);
@@ -187,10 +196,14 @@ void answer_plainly(const Router& router, const std::shared_ptr<Exchange>& excha
   if (version.host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes), 404);
   if (version.host->is_application()) {
     const std::string& prefix = version.host->deployment().route_prefix;
-    throw BadRequest(fmt::format("the application {} answers {}", name, prefix.empty() ? "only handles" : "under " + prefix), 404);
+    throw BadRequest(fmt::format("the application {} answers {}", name,
+                                 prefix.empty() ? "only handles" : "under " + prefix),
+                     404);
   }
-  if (version.host->description().links("http")) return relay_over_link(router, exchange, *version.host, rest);
-  if (version.host->description().model) throw BadRequest("this model has no plain HTTP handler; use the routes under /v2/models", 404);
+  if (version.host->description().links("http"))
+    return relay_over_link(router, exchange, *version.host, rest);
+  if (version.host->description().model)
+    throw BadRequest("this model has no plain HTTP handler; use the routes under /v2/models", 404);
   auto call = std::make_shared<Plain>(router, exchange, version.host, name);
   call->host->handle(
       plain_request(*exchange, rest), call->response, [call] { return call->exchange->is_unwanted(); },
@@ -205,7 +218,9 @@ void send_readiness(Exchange& exchange, const Target& target) {
   auto is_ready = [](const Served::Version& version) {
     return version.percent == 0 || version.host->is_ready();
   };
-  bool ready = target.version.empty() && target.triton == nullptr ? std::ranges::all_of(target.served->versions, is_ready) : target.host->is_ready();
+  bool ready = target.version.empty() && target.triton == nullptr
+                   ? std::ranges::all_of(target.served->versions, is_ready)
+                   : target.host->is_ready();
   exchange.send_json(ready ? 200 : 400, model_ready_json(target.model, ready));
 }
 
@@ -219,7 +234,8 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
   Target target = find_target(table, parts);
   bool runs_model = target.action == "infer" || target.action.starts_with("generate");
   if (runs_model && target.chosen->host->uses_engine()) throw BadRequest(std::string(kOnlyOpenAiRoutes));
-  if (runs_model && target.host->is_application()) throw BadRequest("an application answers only under its route prefix", 404);
+  if (runs_model && target.host->is_application())
+    throw BadRequest("an application answers only under its route prefix", 404);
   if (target.action == "infer") return infer(router, exchange, target);
   if (target.action == "generate" || target.action == "generate_stream")
     return generate(router, exchange, target);
@@ -231,8 +247,7 @@ void answer_for_model(const Router& router, const std::shared_ptr<Exchange>& exc
   else if (target.action == "config")
     exchange->send_json(200, config_json(target));
   else if (target.action == "stats")
-    exchange->send_json(
-        200, statistics_json(table, &target));
+    exchange->send_json(200, statistics_json(table, &target));
   else
     throw BadRequest(fmt::format("unknown model endpoint '{}'", target.action), 404);
 }
@@ -256,19 +271,26 @@ void answer_for_repository(Exchange& exchange, const Table& table, std::string_v
 // Returns whether a model, and no application, has this name or a name that starts with it and a slash.
 bool starts_model_name(const Table& table, const std::string& word) {
   return std::ranges::any_of(table.served, [&](const auto& entry) {
-    return (entry.first == word || entry.first.starts_with(word + "/")) && !entry.second.versions.front().host->is_application();
+    return (entry.first == word || entry.first.starts_with(word + "/")) &&
+           !entry.second.versions.front().host->is_application();
   });
 }
 
 // An application at "/" gets every request that is not meant for a model.
 const Served* application_for(const Exchange& exchange, const Table& table) {
   std::string_view path = exchange.path();
-  const Served* served = exchange.client().empty() || path.starts_with("/v2/health/") ? nullptr : find_application(table, path);
+  const Served* served =
+      exchange.client().empty() || path.starts_with("/v2/health/") ? nullptr : find_application(table, path);
   if (served == nullptr || served->versions.front().host->deployment().route_prefix != "/") return served;
-  auto is_application = [](const auto& entry) { return entry.second.versions.front().host->is_application(); };
+  auto is_application = [](const auto& entry) {
+    return entry.second.versions.front().host->is_application();
+  };
   if (std::ranges::all_of(table.served, is_application)) return served;
-  const bool is_protocol = path == "/v2" || path.starts_with("/v2/models/") || path.starts_with("/v2/repository/");
-  return is_protocol || starts_model_name(table, next_part(path)) || names_api_model(exchange, table) ? nullptr : served;
+  const bool is_protocol =
+      path == "/v2" || path.starts_with("/v2/models/") || path.starts_with("/v2/repository/");
+  return is_protocol || starts_model_name(table, next_part(path)) || names_api_model(exchange, table)
+             ? nullptr
+             : served;
 }
 
 }  // namespace
@@ -290,7 +312,8 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
   try {
     if (const Served* application = application_for(*exchange, *table)) {
       const std::string& prefix = application->versions.front().host->deployment().route_prefix;
-      relay_over_link(*this, exchange, *application->any().host, path.substr(prefix == "/" ? 0 : prefix.size()));
+      relay_over_link(*this, exchange, *application->any().host,
+                      path.substr(prefix == "/" ? 0 : prefix.size()));
     } else if (path.starts_with("/v2/models/")) {
       answer_for_model(*this, exchange, *table, path.substr(kModels.size()));
     } else if (path.starts_with("/v2/repository/")) {
@@ -306,7 +329,7 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
       exchange->send_json(is_ready ? 200 : 400, is_ready ? R"({"ready":true})" : R"({"ready":false})");
     } else if (path == "/health" && !has_handler(*table, "health")) {
       exchange->send_json(table->is_ready() ? 200 : 503, "");
-    } else if (!answer_api(*this, exchange, *table)) {
+    } else if (!answer_library_route(*this, exchange, *table) && !answer_api(*this, exchange, *table)) {
       answer_plainly(*this, exchange, *table);
     }
   } catch (const BadRequest& wrong) {

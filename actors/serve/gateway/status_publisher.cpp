@@ -24,9 +24,10 @@ void StatusPublisher::show(const Table& table, const std::string& address) {
         if (!numbers.insert(number).second) continue;
         for (const auto& [plan, host] : first->group().members()) {
           const std::string& title = plan.deployment.name;
-          std::string id = fmt::format("{} {}{}", title, number, plan.version > 0 ? fmt::format(" {}", plan.version) : "");
-          std::string version = fmt::format(R"("name":{},"version":{},"replicas":{})", telemetry::quote(title),
-                                            number, host->replicas());
+          std::string id =
+              fmt::format("{} {}{}", title, number, plan.version > 0 ? fmt::format(" {}", plan.version) : "");
+          std::string version = fmt::format(R"("name":{},"version":{},"replicas":{})",
+                                            telemetry::quote(title), number, host->replicas());
           add("deployments", id,
               fmt::format(R"({},"percent":{},"shadow":{},"answered":{},"failed":{},"history":{})", version,
                           percent, all == &served.shadows, host->counts().answered.load(),

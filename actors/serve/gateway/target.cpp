@@ -68,7 +68,8 @@ Target find_target(const Table& table, const ModelPath& path) {
   std::string name = find_deployment(table, out);
   out.chosen = &out.served->any();
   // During an update, only some of the versions may have the model.
-  if (!name.empty() && out.chosen->host->group().find_model(name) == nullptr) out.chosen = &out.served->versions.front();
+  if (!name.empty() && out.chosen->host->group().find_model(name) == nullptr)
+    out.chosen = &out.served->versions.front();
   if (const Group& group = out.chosen->host->group(); !group.models().empty()) {
     const std::vector<RepositoryModel>& models = group.models();
     const RepositoryModel* model = group.find_model(name);
@@ -79,7 +80,8 @@ Target find_target(const Table& table, const ModelPath& path) {
       return out;
     }
     if (path.action == "ready") refuse_unknown(path);  // That route needs no API key.
-    if (auto reason = group.unsupported().find(name); reason != group.unsupported().end()) throw BadRequest(reason->second, 404);
+    if (auto reason = group.unsupported().find(name); reason != group.unsupported().end())
+      throw BadRequest(reason->second, 404);
     std::vector<std::string> names;
     names.reserve(models.size());
     for (const RepositoryModel& model : models)

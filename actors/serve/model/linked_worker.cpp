@@ -44,8 +44,10 @@ class LinkedWorker final : public Worker {
       Link::State state = link_->state();
       description_ = state.description;
       if (!state.failure.empty()) throw_failure(Error(ErrorKind::actor_died, state.failure));
-      if (state.is_closed) throw_lost(state.is_actor_lost, "exited while it loaded the model; see the server log");
-      if (unwanted.stop_requested()) throw_failure(Error(ErrorKind::cancelled, "the replica is no longer needed"));
+      if (state.is_closed)
+        throw_lost(state.is_actor_lost, "exited while it loaded the model; see the server log");
+      if (unwanted.stop_requested())
+        throw_failure(Error(ErrorKind::cancelled, "the replica is no longer needed"));
       if (Link::Clock::now() > end)
         throw_lost(false, fmt::format("timed out after {} (load_timeout)", text::format_limit(limits_.load)));
     }
@@ -68,7 +70,8 @@ class LinkedWorker final : public Worker {
     Link::State state = link_->state();
     std::string why = state.failure;
     if (hangs(state))
-      why = fmt::format("a cancelled request has not returned within {} (hang_timeout)", text::format_limit(limits_.hang));
+      why = fmt::format("a cancelled request has not returned within {} (hang_timeout)",
+                        text::format_limit(limits_.hang));
     if (why.empty() && !state.is_closed) return false;
     if (!why.empty()) std::printf("%s: replacing a replica: %s\n", name_.c_str(), why.c_str());
     telemetry::tell_end("a replica of " + name_, why.empty() ? "its process exited" : why, true);
@@ -82,9 +85,11 @@ class LinkedWorker final : public Worker {
     if (asks_for_description(inputs)) return to_values(Response{description_});
     if (!operations_.contains(is_plain(inputs) ? "http" : "infer")) return worker_->predict(inputs);
     if (!is_plain(inputs))
-      return unpack_values(next_part(*link_->start({.path = "", .body = pack_values(inputs), .head = "infer"})).data);
+      return unpack_values(
+          next_part(*link_->start({.path = "", .body = pack_values(inputs), .head = "infer"})).data);
     Request request = to_request(inputs);
-    EnginePart part = next_part(*link_->start({.path = "", .body = request.body, .head = to_link_head(request)}));
+    EnginePart part =
+        next_part(*link_->start({.path = "", .body = request.body, .head = to_link_head(request)}));
     std::optional<std::uint64_t> length;
     Response response = from_link_head(part.head, length);
     response.body = std::move(part.data);
@@ -110,8 +115,11 @@ class LinkedWorker final : public Worker {
   }
 
   EnginePart next_part(EngineCall& call) const {
-    std::optional<EnginePart> part = read_part(call, Link::Clock::now() + limits_.warmup, [] { return false; });
-    if (!part) throw_lost(false, fmt::format("timed out after {} (warmup_timeout)", text::format_limit(limits_.warmup)));
+    std::optional<EnginePart> part =
+        read_part(call, Link::Clock::now() + limits_.warmup, [] { return false; });
+    if (!part)
+      throw_lost(false,
+                 fmt::format("timed out after {} (warmup_timeout)", text::format_limit(limits_.warmup)));
     if (part->status == 0) throw_lost(part->is_replica_lost, "exited");
     if (part->status == 200) return std::move(*part);
     FrameFailure failure = FrameFailure::read(part->head);
@@ -132,8 +140,8 @@ class LinkedWorker final : public Worker {
 }  // namespace
 
 WorkerPool::Make with_links(WorkerPool::Make make, const ModelOptions& options, OnPeerCall on_peer_call) {
-  return [make = std::move(make), options,
-          on_peer_call = std::move(on_peer_call)](const std::stop_token& unwanted) -> std::unique_ptr<Worker> {
+  return [make = std::move(make), options, on_peer_call = std::move(on_peer_call)](
+             const std::stop_token& unwanted) -> std::unique_ptr<Worker> {
     std::unique_ptr<Worker> worker = make(unwanted);
     if (!worker->pipe()) return worker;
     auto linked = std::make_unique<LinkedWorker>(std::move(worker), options, on_peer_call);

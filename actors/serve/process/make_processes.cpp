@@ -73,12 +73,7 @@ std::vector<std::vector<std::string>> commands_for(const ModelOptions& options, 
 
 ProcessOptions process_options(const std::vector<std::string>& command, const ModelVersion& version,
                                const std::string& directory, const ModelOptions& options) {
-  ProcessOptions out{{},
-                     {},
-                     directory,
-                     version.model,
-                     options.limits,
-                     options.warmup.requests.size()};
+  ProcessOptions out{{}, {}, directory, version.model, options.limits, options.warmup.requests.size()};
   if (std::string supervisor = sibling_program("troupe"); !supervisor.empty())
     out.command = {supervisor, std::string(kReplicaSupervisorArgument), std::to_string(::getpid())};
   // The variables of the dynamic loader must not apply to the supervisor.
@@ -100,8 +95,7 @@ WorkerPool::Make make_processes(const ModelVersion& version, Blobs& blobs, const
       version, blobs, options.choice.format == "program" ? options.choice.file : "");
   if (options.choice.format == kTritonFormat) {
     auto repository = TritonRepository::read(version.files, version.model, blobs);
-    directory->add_file(ModelDirectory::kTritonModels,
-                        repository.to_json());
+    directory->add_file(ModelDirectory::kTritonModels, repository.to_json());
   }
   std::vector<ProcessOptions> attempts;
   for (const auto& command : commands_for(options, directory->path()))

@@ -1,5 +1,6 @@
-// Tensors as the body of a frame (engine/frame.h). Each is the size of its label (32 bits) and of its data (64
-// bits), the label "DATATYPE SIZE,SIZE,… NAME", and the data as in the binary form of the inference protocol.
+// Tensors as the body of a frame (engine/frame.h). Each is the size of its label (32 bits) and of its data
+// (64 bits), the label "DATATYPE SIZE,SIZE,… NAME", and the data as in the binary form of the inference
+// protocol.
 //
 // Pure; any thread.
 #pragma once

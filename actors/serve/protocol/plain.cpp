@@ -7,7 +7,6 @@
 
 #include "actors/serve/protocol/values.h"
 #include "troupe/http.h"
-#include "troupe/http.h"
 
 namespace troupe::serve {
 namespace {
@@ -100,7 +99,9 @@ std::string to_link_head(const Request& request) {
   auto add = [&](std::string_view field) { out.append(1, '\0').append(field); };
   std::string path;
   for (char c : request.path) path += c == '/' ? "/" : encode_url({&c, 1});
-  for (std::string_view field : std::initializer_list<std::string_view>{request.method, path, request.query, ""}) add(field);
+  for (std::string_view field :
+       std::initializer_list<std::string_view>{request.method, path, request.query, ""})
+    add(field);
   Headers headers = request.headers;
   if (!request.type.empty() && std::ranges::count(headers, "content-type", &Headers::value_type::first) == 0)
     headers.emplace_back("content-type", request.type);

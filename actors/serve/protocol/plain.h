@@ -17,7 +17,8 @@ Response to_response(Values values);
 // The head of a request over a link (engine/link.h) has the fields "http", the method, the path and the query
 // as they were received, the client's address, and the names and values of the headers.
 std::string to_link_head(const Request& request);
-// The head of the response's first part has the status, the content type, the length or nothing, and the headers.
+// The head of the response's first part has the status, the content type, the length or nothing, and the
+// headers.
 Response from_link_head(std::string_view head, std::optional<std::uint64_t>& length);
 
 // Asks the Python runner for a ModelDescription. No request of a client has its empty method.

@@ -151,7 +151,9 @@ class TritonModelReader {
     model_.is_python = backend->name == "python";
     if (model_.is_python) use(prefix_);  // Its code may read any file.
     if (config_["parameters"].contains("EXECUTION_ENV_PATH")) {
-      throw UnsupportedByTroupe(config_file_ + ": EXECUTION_ENV_PATH is not supported; set `python` in the deployment file, or add a requirements.txt");
+      throw UnsupportedByTroupe(config_file_ +
+                                ": EXECUTION_ENV_PATH is not supported; set `python` in the deployment file, "
+                                "or add a requirements.txt");
     }
     if (backend->name != "python" && !config_["parameters"].empty() &&
         std::ranges::count(into_.skipped, "parameters") == 0)
@@ -179,14 +181,16 @@ class TritonModelReader {
     model_.is_only_on_cpus = !config_["instance_group"].empty();
     for (const auto& group : config_["instance_group"]) {
       instances += std::max(group.value("count", 1), 1);
-      into_.wants_gpu |= group.value("kind", "") == "KIND_GPU";
+      into_.wants_gpu |= group.value("kind", "") != "KIND_CPU";
       model_.is_only_on_cpus &= group.value("kind", "") == "KIND_CPU";
     }
+    into_.wants_gpu |= instances == 0 && model_.steps.empty();  // Triton's default is a GPU, if there is one.
     constexpr std::int64_t kMaxReplicas = 1000;
     model_.instances = static_cast<std::uint32_t>(std::clamp<std::int64_t>(instances, 1, kMaxReplicas));
     if (!config_.contains("dynamic_batching") || config_["max_batch_size"] <= 0) return;
     model_.batch_rows = config_["max_batch_size"];
-    model_.batch_delay_us = config_["dynamic_batching"].value("max_queue_delay_microseconds", std::int64_t{0});
+    model_.batch_delay_us =
+        config_["dynamic_batching"].value("max_queue_delay_microseconds", std::int64_t{0});
   }
 
   const std::vector<ModelFile>& files_;
@@ -198,16 +202,19 @@ class TritonModelReader {
   TritonModel model_;
 };
 
-// Returns why a model cannot be served because of one of its steps, or an empty string. `users` are the ensembles
-// that contain it.
-std::string check_steps(const TritonRepository& repository, const TritonModel& model, std::set<std::string> users) {
+// Returns why a model cannot be served because of one of its steps, or an empty string. `users` are the
+// ensembles that contain it.
+std::string check_steps(const TritonRepository& repository, const TritonModel& model,
+                        std::set<std::string> users) {
   if (!users.insert(model.name).second) throw_invalid("the ensemble {} contains itself", model.name);
   for (const std::string& step : model.steps) {
     if (repository.unsupported.contains(step)) return fmt::format("its step {} is not served", step);
     auto found = std::ranges::find(repository.models, step, &TritonModel::name);
     if (found == repository.models.end()) {
-      throw_invalid("the ensemble {} needs the model \"{}\"; push the whole repository, so that both are updated together",
-                    model.name, step);
+      throw_invalid(
+          "the ensemble {} needs the model \"{}\"; push the whole repository, so that both are updated "
+          "together",
+          model.name, step);
     }
     if (std::string why = check_steps(repository, *found, users); !why.empty()) return why;
   }
@@ -232,7 +239,8 @@ TritonRepository TritonRepository::read(const std::vector<ModelFile>& files, con
     } catch (const UnsupportedByTroupe& unsupported) {
       if (out.unsupported.size() + 1 == directories.size()) throw;
       leave_out(directory, unsupported.error().message);
-      std::erase_if(out.unused_files, [&](const std::string& file) { return file.starts_with(directory + "/"); });
+      std::erase_if(out.unused_files,
+                    [&](const std::string& file) { return file.starts_with(directory + "/"); });
     }
   }
   for (const TritonModel& model : out.models)

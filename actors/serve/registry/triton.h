@@ -4,10 +4,10 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
-#include <map>
 
 #include "actors/serve/registry/model_version.h"
 #include "troupe/blob.h"
@@ -37,8 +37,8 @@ struct TritonModel {
 
 struct TritonRepository {
   std::vector<TritonModel> models;
-  std::vector<std::string> skipped;       // The fields that affect only speed, and are not applied.
-  std::vector<std::string> unused_files;  // No model reads them.
+  std::vector<std::string> skipped;                // The fields that affect only speed, and are not applied.
+  std::vector<std::string> unused_files;           // No model reads them.
   std::map<std::string, std::string> unsupported;  // The models that are left out, and why.
   bool wants_gpu = false;
 

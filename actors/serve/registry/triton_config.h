@@ -15,7 +15,8 @@ namespace troupe::serve {
 
 // A model needs a feature of Triton that Troupe lacks.
 struct UnsupportedByTroupe : InvalidArgument {
-  explicit UnsupportedByTroupe(const std::string& why) : InvalidArgument(Error(ErrorKind::invalid_argument, why)) {}
+  explicit UnsupportedByTroupe(const std::string& why)
+      : InvalidArgument(Error(ErrorKind::invalid_argument, why)) {}
 };
 
 // Returns the JSON that Triton gives to a Python model. It always has `name`, `max_batch_size`, `input`,

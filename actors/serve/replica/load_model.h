@@ -4,8 +4,8 @@
 #include <memory>
 #include <stop_token>
 
-#include "actors/serve/model/model.h"
 #include "actors/serve/engine/link.h"
+#include "actors/serve/model/model.h"
 
 namespace troupe::serve {
 

@@ -36,7 +36,8 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
   throw ClusterFault(failure.error());
 }
 
-// A replica whose process has ended leaves its actor to its successor, so that other work cannot take its resources.
+// A replica whose process has ended leaves its actor to its successor, so that other work cannot take its
+// resources.
 class Succession {
  public:
   Succession() { vacated_.set_keeping(true); }
@@ -65,13 +66,16 @@ class PlacedReplica final : public Worker {
  public:
   PlacedReplica(std::unique_ptr<Reservation> reservation, std::shared_ptr<SpareReservations> spare,
                 std::shared_ptr<Succession> succession, std::chrono::milliseconds request_timeout)
-      : reservation_(std::move(reservation)), spare_(std::move(spare)), succession_(std::move(succession)), request_timeout_(request_timeout) {}
+      : reservation_(std::move(reservation)),
+        spare_(std::move(spare)),
+        succession_(std::move(succession)),
+        request_timeout_(request_timeout) {}
 
   ~PlacedReplica() override {
     if (engine_) engine_->drain(drain_timeout_, [this] { return reservation_->has_ended(); });
     // The old model must have freed its memory before the actor loads another one.
-    bool is_reusable =
-        !has_died_ && (has_successor_ || spare_->is_keeping()) && actor().call<&Replica::unload>().wait_for(kUnloading);
+    bool is_reusable = !has_died_ && (has_successor_ || spare_->is_keeping()) &&
+                       actor().call<&Replica::unload>().wait_for(kUnloading);
     if (!is_reusable) reservation_.reset();
     if (has_successor_) succession_->leave(std::move(reservation_));
     spare_->put(std::move(reservation_));
@@ -207,7 +211,8 @@ Error no_capacity(const ReplicaNeeds& needs, std::chrono::milliseconds load_time
 WorkerPool::Make place_replicas(const ModelVersion& version, const Deployment& deployment,
                                 const ModelOptions& options,
                                 const std::shared_ptr<SpareReservations>& spare) {
-  return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare, succession = std::make_shared<Succession>(),
+  return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare,
+          succession = std::make_shared<Succession>(),
           timeout = std::chrono::milliseconds(deployment.timeout_ms)](const std::stop_token& unwanted) {
     std::unique_ptr<Reservation> reservation = succession->take(needs, unwanted);
     if (!reservation) reservation = reserve(needs, *spare, options.limits.load, unwanted);

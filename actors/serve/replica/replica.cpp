@@ -8,11 +8,11 @@
 #include <thread>
 
 #include "actors/serve/registry/registry.h"
+#include "actors/serve/replica/inbox.h"
 #include "actors/serve/replica/load_model.h"
 #include "troupe/context.h"
 #include "troupe/gang.h"
 #include "troupe/runtime.h"
-#include "actors/serve/replica/inbox.h"
 
 namespace troupe::serve {
 namespace {
@@ -176,10 +176,12 @@ Generator<EnginePart> Replica::forward(EngineRequest request) {
 
 Generator<std::string> Replica::receive() {
   auto inbox = std::make_shared<Inbox<std::string>>();  // An empty string is the end.
-  std::shared_ptr<Pipe> pipe = pool_->pipe()({[inbox](std::string_view bytes) { inbox->push(std::string(bytes)); },
-                                              [inbox](bool) { inbox->push(""); }});
+  std::shared_ptr<Pipe> pipe =
+      pool_->pipe()({[inbox](std::string_view bytes) { inbox->push(std::string(bytes)); },
+                     [inbox](bool) { inbox->push(""); }});
   pipe_ = pipe;
-  for (std::string bytes = co_await inbox->next(); !bytes.empty(); bytes = co_await inbox->next()) co_yield std::move(bytes);
+  for (std::string bytes = co_await inbox->next(); !bytes.empty(); bytes = co_await inbox->next())
+    co_yield std::move(bytes);
 }
 
 void Replica::send(std::string bytes) {

@@ -44,7 +44,8 @@ class Replica {
   Generator<std::string> generate(std::string request);
   // Passes a request to the engine. Dropping the stream cancels it.
   Generator<EnginePart> forward(EngineRequest request);
-  // These relay the pipe of a linked process. The stream ends with the process, and dropping it closes the pipe.
+  // These relay the pipe of a linked process. The stream ends with the process, and dropping it closes the
+  // pipe.
   Generator<std::string> receive();
   void send(std::string bytes);
   // Restarts an engine that has exited, so it must be called regularly.
@@ -79,4 +80,5 @@ inline constexpr auto troupe::actor<troupe::serve::Replica> =
         .methods<&troupe::serve::Replica::load, &troupe::serve::Replica::predict,
                  &troupe::serve::Replica::generate, &troupe::serve::Replica::location,
                  &troupe::serve::Replica::unload, &troupe::serve::Replica::eviction,
-                 &troupe::serve::Replica::forward, &troupe::serve::Replica::state, &troupe::serve::Replica::receive, &troupe::serve::Replica::send>();
+                 &troupe::serve::Replica::forward, &troupe::serve::Replica::state,
+                 &troupe::serve::Replica::receive, &troupe::serve::Replica::send>();

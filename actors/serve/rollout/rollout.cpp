@@ -3,16 +3,16 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <thread>
 #include <future>
+#include <thread>
 
 #include "actors/serve/model/lost_replicas.h"
+#include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/place_replicas.h"
 #include "actors/serve/rollout/warmup.h"
+#include "actors/support/checked.h"
 #include "troupe/errors.h"
 #include "troupe/nodes.h"
-#include "actors/support/checked.h"
-#include "actors/serve/registry/registry.h"
 
 namespace troupe::serve {
 namespace {
@@ -98,12 +98,14 @@ std::shared_ptr<Host> Rollout::reusable_host(const VersionShare& share) const {
 // The classes of an application are known only after a process has imported it.
 std::shared_ptr<Group> Rollout::plan_group(const VersionShare& share) const {
   if (share.format != kTritonFormat)
-    return std::make_shared<Group>(deployment_, std::vector<MemberPlan>{{"", 0, deployment_}}, Group::Reasons(), table_);
+    return std::make_shared<Group>(deployment_, std::vector<MemberPlan>{{"", 0, deployment_}},
+                                   Group::Reasons(), table_);
   Blobs blobs;
   ModelVersion version = Registry(blobs).read(share.record);
   auto repository = TritonRepository::read(version.files, version.model, blobs);
   return std::make_shared<Group>(
-      deployment_, plan_triton_members(deployment_, repository, repository.main_model(deployment_.name, share.file)),
+      deployment_,
+      plan_triton_members(deployment_, repository, repository.main_model(deployment_.name, share.file)),
       repository.unsupported, table_);
 }
 
@@ -113,10 +115,12 @@ std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
     std::shared_ptr<Group> planned = plan_group(share);
     load_members(*planned, share);
     if (std::string members = planned->first().description().members; !members.empty()) {
-      planned = std::make_shared<Group>(deployment_, plan_application_members(deployment_, members), Group::Reasons(), table_);
+      planned = std::make_shared<Group>(deployment_, plan_application_members(deployment_, members),
+                                        Group::Reasons(), table_);
       load_members(*planned, share);
     } else if (!deployment_.members.empty() && share.format == kApplicationFormat) {
-      throw_invalid("`members` needs an application of troupe.serve, but {} is a plain ASGI application", share.file);
+      throw_invalid("`members` needs an application of troupe.serve, but {} is a plain ASGI application",
+                    share.file);
     }
     return planned;
   });
@@ -124,7 +128,8 @@ std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
   callbacks_.report(fmt::format("testing version {}", share.number));
   for (const auto& [name, why] : group->unsupported()) {
     for (const Served::Version& old : previous_.versions)
-      if (old.host->group().find(name) != nullptr) throw_invalid("{}, but the previous version serves it", why);
+      if (old.host->group().find(name) != nullptr)
+        throw_invalid("{}, but the previous version serves it", why);
   }
   for (const Group::Member& member : group->members()) add_warning(warm_up(*member.host));
   return group->share(group->first());
@@ -167,7 +172,8 @@ std::vector<Host*> Rollout::predecessors_of(const Group::Member& member) const {
   const bool is_latest = own.find(member.plan.name) == &member;
   std::vector<Host*> out;
   for (const Served::Version& version : previous_.versions) {
-    if (const Group::Member* same = version.host->group().find(member.plan.name, is_latest ? 0 : member.plan.version))
+    if (const Group::Member* same =
+            version.host->group().find(member.plan.name, is_latest ? 0 : member.plan.version))
       out.push_back(same->host.get());
     else if (version.host->deployment().name == member.plan.deployment.name)
       out.push_back(version.host.get());
@@ -198,7 +204,8 @@ const Served& Rollout::run() {
       // An autoscaled version starts with the replicas that the current load has required.
       std::uint32_t replicas = member.plan.replicas_in(deployment_);
       const Scaling scaling = member.plan.scaling_in(deployment_);
-      if (auto old = predecessors_of(member); scaling.max > 0 && old.size() == 1 && next_.versions.size() == 1)
+      if (auto old = predecessors_of(member);
+          scaling.max > 0 && old.size() == 1 && next_.versions.size() == 1)
         replicas = std::max(replicas, old[0]->wanted_replicas());
       member.host->limit_replicas(1);
       member.host->scale(replicas, scaling);
@@ -237,7 +244,8 @@ void Rollout::grow(Host& host) {
   const ReplicaNeeds needs = ReplicaNeeds::of(host.deployment());
   for (std::uint32_t count = 1; count < wanted;) {
     std::uint32_t more = host.deployment().is_placed() ? 0 : wanted - count;
-    while (count + more < wanted && reserve(needs, more + 1, more == 0 ? Urgency::may_replace : Urgency::if_free))
+    while (count + more < wanted &&
+           reserve(needs, more + 1, more == 0 ? Urgency::may_replace : Urgency::if_free))
       ++more;
     if (more == 0) return;
     count += more;

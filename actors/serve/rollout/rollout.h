@@ -74,7 +74,7 @@ class Rollout {
   const Callbacks callbacks_;
   Served next_;
   std::vector<std::shared_ptr<Group>> loaded_;  // The groups that this rollout has created.
-  std::vector<Donor> donors_;                  // The previous hosts that hold resources and do not stay.
+  std::vector<Donor> donors_;                   // The previous hosts that hold resources and do not stay.
   std::string warning_;
   bool is_tested_ = false;
   bool is_published_ = false;

@@ -34,7 +34,8 @@ Outcome try_probe(Host& host, const Probe& probe) {
 
 [[noreturn]] void reject(const Host& host, const std::string& why) {
   const std::string& name = host.deployment().name;
-  throw_invalid("{}{} {}", host.version().name(), name == host.group().deployment().name ? "" : " (" + name + ")", why);
+  throw_invalid("{}{} {}", host.version().name(),
+                name == host.group().deployment().name ? "" : " (" + name + ")", why);
 }
 
 std::string send_zeros(Host& host) {
@@ -64,7 +65,8 @@ void try_default_prompt(Host& host) {
       !options.warmup.requests.empty())
     return;
   try {
-    host.model().generate(R"({"text_input":"Hello"})", [](const std::string&) { return false; });
+    host.model().generate(R"({"text_input":"Hello","parameters":{}})",
+                          [](const std::string&) { return false; });
   } catch (const std::exception& failure) {
     if (Outcome outcome = outcome_of(failure); outcome.is_programming_error)
       reject(host, "fails to generate text: " + outcome.why);
@@ -124,7 +126,8 @@ class Replay {
     Probe get{to_values(Request{"GET", request.path, "", "", "", {request.headers.back()}})};
     Outcome outcome = try_probe(host_, get);
     if (outcome.status < 500) return std::nullopt;
-    bool is_new_fault = previous_.replicas() > 0 ? try_probe(previous_, get).status < 500 : outcome.is_programming_error;
+    bool is_new_fault =
+        previous_.replicas() > 0 ? try_probe(previous_, get).status < 500 : outcome.is_programming_error;
     return is_new_fault ? std::optional(outcome) : std::nullopt;
   }
 

@@ -1,6 +1,5 @@
 #include "actors/serve/scheduler/chunk_reader.h"
 
-
 namespace troupe::serve {
 
 void ChunkReader::start_attempt() {

@@ -1,6 +1,6 @@
 // The queue of one version whose replicas take many requests at once. It chooses the replica, passes the
-// response on, retries a request that has produced no output if that is allowed, and enforces the timeouts. A request in
-// progress needs no thread.
+// response on, retries a request that has produced no output if that is allowed, and enforces the timeouts. A
+// request in progress needs no thread.
 //
 // Owner: a Host, and the work that is pending on the engine loop. Thread: any; the state belongs to that
 // loop.

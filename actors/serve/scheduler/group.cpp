@@ -12,8 +12,8 @@ constexpr auto kGroupPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
 
-Group::Group(Deployment deployment, std::vector<MemberPlan> plans,
-             Reasons unsupported, std::shared_ptr<CurrentTable> table)
+Group::Group(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsupported,
+             std::shared_ptr<CurrentTable> table)
     : deployment_(std::move(deployment)),
       unsupported_(std::move(unsupported)),
       peers_(std::make_shared<Peers>(plans, unsupported_, std::move(table))) {
@@ -23,7 +23,8 @@ Group::Group(Deployment deployment, std::vector<MemberPlan> plans,
 // The first member ends alone, because its background work and its shutdown may still call the others.
 Group::~Group() {
   auto is_busy = [](const Member& member) {
-    return member.host && member.host->dispatcher() != nullptr && member.host->dispatcher()->in_progress() > 0;
+    return member.host && member.host->dispatcher() != nullptr &&
+           member.host->dispatcher()->in_progress() > 0;
   };
   auto end = Host::Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms);
   while (!is_aborted_ && std::ranges::any_of(members_, is_busy) && Host::Clock::now() < end)
@@ -43,7 +44,8 @@ Group::~Group() {
 void Group::load(std::size_t member, const VersionShare& share,
                  const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted) {
   auto& [plan, host] = members_.at(member);
-  host = std::make_unique<Host>(*this, share, plan.deployment, spare, std::bind_front(&Peers::serve, peers_), unwanted);
+  host = std::make_unique<Host>(*this, share, plan.deployment, spare, std::bind_front(&Peers::serve, peers_),
+                                unwanted);
   if (members_.size() > 1) host->scale(1, {});  // The others may call it while they load.
   peers_->add(plan, *host);
 }
@@ -97,13 +99,17 @@ void Group::wait_while_paused(OnOutcome resume) {
 }
 
 void Group::poll_pause(Host::Clock::time_point deadline, OnOutcome resume) {
-  post_to_engine_loop(kGroupPollInterval, [this, self = shared_from_this(), deadline, resume = std::move(resume)] {
+  post_to_engine_loop(kGroupPollInterval, [this, self = shared_from_this(), deadline,
+                                           resume = std::move(resume)] {
     if (is_aborted_)
       resume({{}, 503, "the gateway is shutting down"});
     else if (!is_paused_ || first().is_rerouting())
       resume({});
     else if (Host::Clock::now() > deadline)
-      resume({{}, 504, "the request timed out waiting for an update that needs the resources of this version (timeout)"});
+      resume(
+          {{},
+           504,
+           "the request timed out waiting for an update that needs the resources of this version (timeout)"});
     else
       poll_pause(deadline, resume);
   });

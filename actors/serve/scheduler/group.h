@@ -52,10 +52,11 @@ class Group : public std::enable_shared_from_this<Group> {
 
   // A request from outside of the group holds this pointer to a member. It is null while the group is paused.
   std::shared_ptr<Host> enter(Host& host);
-  // Calls `resume` on the engine loop with an empty outcome when the request should be routed again, or with the
-  // reason why it cannot wait any longer.
+  // Calls `resume` on the engine loop with an empty outcome when the request should be routed again, or with
+  // the reason why it cannot wait any longer.
   void wait_while_paused(OnOutcome resume);
-  // No request may be in progress when a member gives up its last replica, so a rollout pauses the group first.
+  // No request may be in progress when a member gives up its last replica, so a rollout pauses the group
+  // first.
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   bool has_requests() const { return requests_ > 0; }
   void abort_requests();  // As Dispatcher::abort_all(), for all members.

@@ -6,13 +6,13 @@
 #include <ctime>
 
 #include "actors/serve/deployment/model_options.h"
+#include "actors/serve/model/linked_worker.h"
 #include "actors/serve/protocol/plain.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/serve/replica/load_model.h"
 #include "actors/serve/replica/place_replicas.h"
 #include "actors/serve/scheduler/host_work.h"
 #include "core/text/strings.h"
-#include "actors/serve/model/linked_worker.h"
 
 namespace troupe::serve {
 namespace {
@@ -25,19 +25,24 @@ constexpr auto kCongestionPollInterval = 2ms;
 
 }  // namespace
 
-Host::Host(Group& group, const VersionShare& share, const Deployment& deployment, const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call, const std::stop_token& unwanted)
-    : group_(group), version_(Registry(blobs_).read(share.record)),
+Host::Host(Group& group, const VersionShare& share, const Deployment& deployment,
+           const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call,
+           const std::stop_token& unwanted)
+    : group_(group),
+      version_(Registry(blobs_).read(share.record)),
       deployment_(deployment),
       options_(model_options(deployment, share, version_, blobs_)),
-      model_(deployment.is_placed()
-                 ? std::make_unique<WorkerPool>(with_links(place_replicas(version_, deployment, options_, spare), options_, on_peer_call),
-                                                unwanted, options_)
-                 : load_model(version_, blobs_, options_, unwanted, on_peer_call)),
+      model_(deployment.is_placed() ? std::make_unique<WorkerPool>(
+                                          with_links(place_replicas(version_, deployment, options_, spare),
+                                                     options_, on_peer_call),
+                                          unwanted, options_)
+                                    : load_model(version_, blobs_, options_, unwanted, on_peer_call)),
       pool_(dynamic_cast<WorkerPool*>(model_.get())),
       computes_here_(model_->is_quick() && deployment.batch_rows == 0),
-      description_(text::is_one_of(options_.choice.format, {"huggingface", "pt2", "python", "triton", "application"})
-                       ? ModelDescription::of(*model_)
-                       : ModelDescription()),
+      description_(
+          text::is_one_of(options_.choice.format, {"huggingface", "pt2", "python", "triton", "application"})
+              ? ModelDescription::of(*model_)
+              : ModelDescription()),
       takes_requests_(text::is_one_of(options_.choice.format, {"huggingface", "triton"})),
       // Dense networks are independent by construction, and the Hugging Face loader tests its own batches.
       is_audited_(deployment.verifies_batches &&
@@ -206,7 +211,8 @@ void Host::finish(Work& work, Outcome outcome, std::optional<int> counted_status
 void Host::predict(Values inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                    IsUnwanted is_unwanted, OnOutcome on_outcome, TensorStream stream) {
   if (dispatcher_ && deployment_.batch_rows == 0 && description_.links("infer"))
-    return predict_over_link(inputs, priority, timeout, std::move(is_unwanted), std::move(on_outcome), std::move(stream));
+    return predict_over_link(inputs, priority, timeout, std::move(is_unwanted), std::move(on_outcome),
+                             std::move(stream));
   if (computes_here_) {
     auto arrived = Clock::now();
     Outcome out = run(inputs);
@@ -230,8 +236,9 @@ void Host::generate(std::string request, const std::shared_ptr<GenerationClient>
     if (samples_.is_due(Route::generate, Clock::now())) samples_.add({{}, request});
   };
   if (description_.links("generate")) {
-    return dispatch({.path = "", .body = std::move(request), .is_stream = client->is_stream(), .head = "generate"},
-                    std::move(prompt), std::make_shared<ChunkReader>(client, std::move(keep_sample)));
+    return dispatch(
+        {.path = "", .body = std::move(request), .is_stream = client->is_stream(), .head = "generate"},
+        std::move(prompt), std::make_shared<ChunkReader>(client, std::move(keep_sample)));
   }
   auto task = [this, client, keep_sample = std::move(keep_sample), request = std::move(request)](Work& work) {
     model_->generate(request, [&](const std::string& chunk) { return pass_chunk(work, *client, chunk); });

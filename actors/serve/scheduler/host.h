@@ -20,6 +20,7 @@
 
 #include "actors/serve/deployment/error_watch.h"
 #include "actors/serve/deployment/messages.h"
+#include "actors/serve/engine/link.h"
 #include "actors/serve/model/worker_pool.h"
 #include "actors/serve/scheduler/autoscaler.h"
 #include "actors/serve/scheduler/batch_audit.h"
@@ -30,7 +31,6 @@
 #include "actors/serve/scheduler/samples.h"
 #include "actors/serve/scheduler/token_meter.h"
 #include "actors/serve/scheduler/traffic.h"
-#include "actors/serve/engine/link.h"
 
 namespace troupe::serve {
 
@@ -49,7 +49,9 @@ class Host {
   using IsUnwanted = std::function<bool()>;
 
   // Loads the first replica, and throws if that fails.
-  Host(Group& group, const VersionShare& share, const Deployment& deployment, const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call, const std::stop_token& unwanted);
+  Host(Group& group, const VersionShare& share, const Deployment& deployment,
+       const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call,
+       const std::stop_token& unwanted);
   ~Host();  // Refuses the requests that are waiting.
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;

@@ -9,7 +9,8 @@ namespace troupe::serve {
 // for the first request, and 0 for the others.
 class Host::TensorReader final : public ResponseReader {
  public:
-  TensorReader(Host& host, const Values& inputs, TensorStream stream, IsUnwanted is_unwanted, OnOutcome on_outcome)
+  TensorReader(Host& host, const Values& inputs, TensorStream stream, IsUnwanted is_unwanted,
+               OnOutcome on_outcome)
       : host_(host),
         rows_(rows_of(inputs, host.signature()).value_or(1)),
         stream_(std::move(stream)),
@@ -30,7 +31,8 @@ class Host::TensorReader final : public ResponseReader {
       stream_.on_response(std::exchange(outputs_, {}));
       return std::nullopt;
     }
-    if (std::string wrong = check_outputs(outputs_, host_.signature()); !wrong.empty()) return Outcome{{}, 500, wrong};
+    if (std::string wrong = check_outputs(outputs_, host_.signature()); !wrong.empty())
+      return Outcome{{}, 500, wrong};
     if (std::int64_t rows = part.head.empty() ? rows_ : std::stoll(part.head); rows > 0)
       host_.count_model_call({}, rows, Clock::now() - started_);
     if (sample_) host_.samples_.add({std::move(*sample_)});
@@ -60,10 +62,15 @@ class Host::TensorReader final : public ResponseReader {
 
 void Host::predict_over_link(const Values& inputs, std::uint64_t priority, std::chrono::microseconds timeout,
                              IsUnwanted is_unwanted, OnOutcome on_outcome, TensorStream stream) {
-  EngineRequest request{.path = "", .body = pack_values(inputs), .is_stream = stream.on_response != nullptr,
-                        .head = "infer", .priority = priority, .timeout = timeout};
+  EngineRequest request{.path = "",
+                        .body = pack_values(inputs),
+                        .is_stream = stream.on_response != nullptr,
+                        .head = "infer",
+                        .priority = priority,
+                        .timeout = timeout};
   dispatch(std::move(request), {},
-           std::make_shared<TensorReader>(*this, inputs, std::move(stream), std::move(is_unwanted), std::move(on_outcome)));
+           std::make_shared<TensorReader>(*this, inputs, std::move(stream), std::move(is_unwanted),
+                                          std::move(on_outcome)));
 }
 
 }  // namespace troupe::serve

@@ -20,8 +20,8 @@ struct PeerAddress {
     constexpr std::size_t kFields = 5;
     std::vector<std::string> fields = split_fields(call.head, kFields);
     fields.resize(kFields);
-    return {fields[0], fields[1], fields[2], static_cast<std::uint32_t>(std::strtoul(fields[3].c_str(), nullptr, 10)),
-            std::move(fields[4])};
+    return {fields[0], fields[1], fields[2],
+            static_cast<std::uint32_t>(std::strtoul(fields[3].c_str(), nullptr, 10)), std::move(fields[4])};
   }
 
   std::string describe_member() const {
@@ -39,14 +39,15 @@ struct PeerRoute {
   std::function<void()> again{};
 
   void fail(Caller& caller, const Outcome& outcome) const {
-    outcome.is_rerouted && again ? again() : refuse_peer(caller, outcome);
+    outcome.is_rerouted&& again ? again() : refuse_peer(caller, outcome);
   }
 };
 
 // Passes on the frames of a method's response. A failure keeps its body, which is the pickled exception.
 class MethodRelay final : public ResponseReader {
  public:
-  MethodRelay(std::shared_ptr<Caller> caller, PeerRoute route) : caller_(std::move(caller)), route_(std::move(route)) {}
+  MethodRelay(std::shared_ptr<Caller> caller, PeerRoute route)
+      : caller_(std::move(caller)), route_(std::move(route)) {}
 
   void start_attempt() override {}
   std::optional<Outcome> read(const EnginePart& part) override {
@@ -70,11 +71,12 @@ class MethodRelay final : public ResponseReader {
   bool is_answered_ = false;
 };
 
-void infer_for_peer(Host& host, const PeerAddress& address, const Frame& call, const std::shared_ptr<Caller>& caller,
-                    const PeerRoute& route) {
+void infer_for_peer(Host& host, const PeerAddress& address, const Frame& call,
+                    const std::shared_ptr<Caller>& caller, const PeerRoute& route) {
   std::vector<std::string> fields = split_fields(address.rest);
   fields.resize(std::max<std::size_t>(fields.size(), 2));
-  InferRequest request{.id = fields[1], .inputs = unpack_values(call.body), .outputs = {}, .parameters = fields[0]};
+  InferRequest request{
+      .id = fields[1], .inputs = unpack_values(call.body), .outputs = {}, .parameters = fields[0]};
   for (const std::string& name : std::span(fields).subspan(2)) request.outputs.push_back({name});
   const std::optional<RepositoryModel>& model = host.description().model;
   if (model) model->address(request);
@@ -93,16 +95,21 @@ void infer_for_peer(Host& host, const PeerAddress& address, const Frame& call, c
       std::move(stream));
 }
 
-void call_host(Host& host, const PeerAddress& address, const Frame& call, const std::shared_ptr<Caller>& caller,
-               PeerRoute route = {}) try {
+void call_host(Host& host, const PeerAddress& address, const Frame& call,
+               const std::shared_ptr<Caller>& caller, PeerRoute route = {}) try {
   const std::string& name = host.deployment().name;
+  if (!address.deployment.empty() && !host.deployment().filter.judge.empty())
+    throw BadRequest(fmt::format("{} has a filter, so it answers no handle; use its OpenAI API", name), 403);
   if (address.operation == "method") {
     if (!host.description().links("method"))
-      throw BadRequest(fmt::format("{} is no class of troupe.serve; for a model, use get_model_handle()", name));
-    return host.dispatch({.path = "", .body = call.body, .is_stream = true, .head = join_fields({"method", address.rest})}, {},
-                         std::make_shared<MethodRelay>(caller, std::move(route)));
+      throw BadRequest(
+          fmt::format("{} is no class of troupe.serve; for a model, use get_model_handle()", name));
+    return host.dispatch(
+        {.path = "", .body = call.body, .is_stream = true, .head = join_fields({"method", address.rest})}, {},
+        std::make_shared<MethodRelay>(caller, std::move(route)));
   }
-  if (address.operation == "describe") return caller->send(FrameKind::end, "", host.description().model.value().json);
+  if (address.operation == "describe")
+    return caller->send(FrameKind::end, "", host.description().model.value().json);
   if (host.uses_engine() || host.is_application())
     throw BadRequest(fmt::format("{} takes no tensors; use get_app_handle() or an HTTP client", name));
   infer_for_peer(host, address, call, caller, route);
@@ -122,20 +129,29 @@ void CurrentTable::set(std::shared_ptr<const Table> table) {
   table_.swap(table);
 }
 
-void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& call, const std::shared_ptr<Caller>& caller) {
+void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& call,
+                     const std::shared_ptr<Caller>& caller) {
   const PeerAddress address = PeerAddress::of(call);
   std::shared_ptr<const Table> now = table->get();
   const Served* served = now ? now->find(address.deployment) : nullptr;
   if (served == nullptr && (!now || now->pending.contains(address.deployment)))
-    return refuse_peer(*caller, {{}, 503, fmt::format("the deployment {} is not serving yet", address.deployment)});
+    return refuse_peer(*caller,
+                       {{}, 503, fmt::format("the deployment {} is not serving yet", address.deployment)});
   if (served == nullptr)
-    return refuse_peer(*caller, {{}, 404, fmt::format("the deployment {} does not exist", address.deployment)});
+    return refuse_peer(*caller,
+                       {{}, 404, fmt::format("the deployment {} does not exist", address.deployment)});
   Group& group = served->any().host->group();
-  const Group::Member* member = address.member.empty() ? &group.members().front() : group.find(address.member, address.version);
-  if (member == nullptr || (address.member.empty() && !group.models().empty() && group.find_model("") == nullptr)) {
-    return refuse_peer(*caller, {{}, 404, fmt::format("the deployment {} has no member {}", address.deployment, address.describe_member())});
+  const Group::Member* member =
+      address.member.empty() ? &group.members().front() : group.find(address.member, address.version);
+  if (member == nullptr ||
+      (address.member.empty() && !group.models().empty() && group.find_model("") == nullptr)) {
+    return refuse_peer(*caller, {{},
+                                 404,
+                                 fmt::format("the deployment {} has no member {}", address.deployment,
+                                             address.describe_member())});
   }
-  PeerRoute route{group.enter(*member->host), [table, call, caller] { call_deployment(table, call, caller); }};
+  PeerRoute route{group.enter(*member->host),
+                  [table, call, caller] { call_deployment(table, call, caller); }};
   if (route.entered) return call_host(*member->host, address, call, caller, std::move(route));
   group.wait_while_paused([route, caller](const Outcome& outcome) {
     outcome.status == 200 ? route.again() : refuse_peer(*caller, outcome);
@@ -166,12 +182,17 @@ void Peers::serve(const Frame& call, const std::shared_ptr<Caller>& caller) {
   if (found == hosts_.begin() || (--found)->first.first != address.member ||
       (address.version > 0 && found->first.second != address.version)) {
     auto reason = unsupported_.find(address.member);
-    return refuse_peer(*caller, {{}, 404, reason != unsupported_.end() ? reason->second : "the deployment has no member " + address.describe_member()});
+    return refuse_peer(*caller, {{},
+                                 404,
+                                 reason != unsupported_.end()
+                                     ? reason->second
+                                     : "the deployment has no member " + address.describe_member()});
   }
   if (found->second != nullptr) return call_host(*found->second, address, call, caller);
   // The caller leaves if the load fails or exceeds its limit.
   if (!caller->is_unwanted())
-    post_to_engine_loop(kLoadingPeerInterval, [self = shared_from_this(), call, caller] { self->serve(call, caller); });
+    post_to_engine_loop(kLoadingPeerInterval,
+                        [self = shared_from_this(), call, caller] { self->serve(call, caller); });
 }
 
 }  // namespace troupe::serve

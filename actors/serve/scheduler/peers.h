@@ -1,7 +1,8 @@
 // Routes the calls that replicas and Python programs make through handles (engine/link.h).
 //
-// A call has the fields OPERATION, DEPLOYMENT, MEMBER and VERSION. An empty deployment is the caller's own group,
-// an empty member is the one that answers under the deployment's name, and version 0 is the latest one.
+// A call has the fields OPERATION, DEPLOYMENT, MEMBER and VERSION. An empty deployment is the caller's own
+// group, an empty member is the one that answers under the deployment's name, and version 0 is the latest
+// one.
 //
 //   method    The further fields and the body go to a class of an application.
 //   infer     The further fields are the parameters as JSON, the id and the names of the outputs. The body and
@@ -36,7 +37,8 @@ class CurrentTable {
 };
 
 // Serves a call that names a deployment.
-void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& call, const std::shared_ptr<Caller>& caller);
+void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& call,
+                     const std::shared_ptr<Caller>& caller);
 
 class Peers : public std::enable_shared_from_this<Peers> {
  public:

@@ -31,8 +31,8 @@ void RepositoryModel::address(InferRequest& request) const {
     if (auto found = labels.find(wanted.name); found != labels.end()) wanted.labels = &found->second;
     wanted.batch_dimensions = max_batch_size > 0 ? 1 : 0;
   }
-  request.parameters = fmt::format(R"({{".id":{},".outputs":[{}],".parameters":{}}})", text::quote_json(request.id),
-                                   fmt::join(outputs, ","), request.parameters);
+  request.parameters = fmt::format(R"({{".id":{},".outputs":[{}],".parameters":{}}})",
+                                   text::quote_json(request.id), fmt::join(outputs, ","), request.parameters);
 }
 
 ModelDescription ModelDescription::of(Model& model) {
@@ -54,6 +54,8 @@ ModelDescription ModelDescription::of(Model& model) {
   return out;
 }
 
-bool ModelDescription::links(std::string_view operation) const { return std::ranges::count(operations, operation) > 0; }
+bool ModelDescription::links(std::string_view operation) const {
+  return std::ranges::count(operations, operation) > 0;
+}
 
 }  // namespace troupe::serve

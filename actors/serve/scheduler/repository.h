@@ -5,10 +5,10 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
-#include <optional>
 
 #include "actors/serve/protocol/infer.h"
 
@@ -23,12 +23,13 @@ struct RepositoryModel {
   bool has_dynamic_batching = false;
   std::map<std::string, std::vector<std::string>> labels;  // By output.
   std::string config;                                      // As JSON.
-  bool is_decoupled = false;  // It sends any number of responses to a request.
-  std::string json;  // The whole description.
+  bool is_decoupled = false;                               // It sends any number of responses to a request.
+  std::string json;                                        // The whole description.
 
   // Returns 0 if it has no such version. An empty text selects the latest one.
   std::uint32_t find_version(std::string_view number) const;
-  // Tells the replica the id and the outputs of the request, and write_answer() their labels. Call it before match().
+  // Tells the replica the id and the outputs of the request, and write_answer() their labels. Call it before
+  // match().
   void address(InferRequest& request) const;
 };
 
@@ -39,7 +40,8 @@ struct ModelDescription {
   std::string unbatched;  // Why the loader runs each row alone, or empty.
   // What the replicas take over their links: any of infer, generate, http and method.
   std::vector<std::string> operations;
-  std::string members;  // If it is not empty, the replica has only described an application's classes, as JSON.
+  std::string
+      members;  // If it is not empty, the replica has only described an application's classes, as JSON.
 
   // Asks a model whose format has a description.
   static ModelDescription of(Model& model);

@@ -5,11 +5,11 @@
 #include <grpcpp/security/tls_credentials_options.h>
 
 #include <atomic>
-#include <future>
-#include <stdexcept>
 #include <condition_variable>
 #include <deque>
+#include <future>
 #include <list>
+#include <stdexcept>
 
 #include "actors/serve/gateway/grpc_server.h"
 #include "core/http/message.h"
@@ -40,7 +40,8 @@ struct HttpResult {
 // It may outlive its call, so it copies everything that it needs.
 class GrpcExchange final : public serve::Exchange {
  public:
-  GrpcExchange(const ServerContext& context, const char* method, std::string path, BinaryBody body, bool takes_parts)
+  GrpcExchange(const ServerContext& context, const char* method, std::string path, BinaryBody body,
+               bool takes_parts)
       : method_(method), path_(std::move(path)), body_(std::move(body.bytes)), takes_parts_(takes_parts) {
     body_.reserve(body_.size() + kHttpPadding);
     if (body.json_size > 0) headers_.emplace(kJsonSizeHeader, std::to_string(body.json_size));
@@ -68,7 +69,9 @@ class GrpcExchange final : public serve::Exchange {
 
   bool begin_parts() override { return has_parts_ = takes_parts_; }
   bool has_parts() const { return has_parts_; }
-  void send_part(std::string_view body, std::size_t json_size) override { push({200, std::string(body), json_size, true}); }
+  void send_part(std::string_view body, std::size_t json_size) override {
+    push({200, std::string(body), json_size, true});
+  }
   bool is_congested() const override { return unread_ > kMaxUnreadBytes; }
 
   // The gateway answers within the deployment's timeout.
@@ -191,7 +194,9 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
     for (inference::InferRequest request; stream->Read(&request);) {
       std::shared_ptr<GrpcExchange> exchange;
       try {
-        exchange = start(*context, "POST", model_path(request.model_name(), request.model_version()) + "/infer", to_http(request), true);
+        exchange =
+            start(*context, "POST", model_path(request.model_name(), request.model_version()) + "/infer",
+                  to_http(request), true);
       } catch (const std::exception& failure) {
         write(response_to(request, failure.what()));
         continue;
@@ -202,7 +207,8 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
       else if (Status status = relay(); status.error_code() == grpc::UNAUTHENTICATED)
         return status;
       if (overlapping.size() >= kMaxRequestsOfStream) overlapping.front().wait();
-      overlapping.remove_if([](auto& one) { return one.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
+      overlapping.remove_if(
+          [](auto& one) { return one.wait_for(std::chrono::seconds(0)) == std::future_status::ready; });
     }
     return Status::OK;
   }
@@ -210,7 +216,8 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
  private:
   using Write = std::function<void(const inference::StreamResponse&)>;
 
-  static inference::StreamResponse response_to(const inference::InferRequest& request, const std::string& error) {
+  static inference::StreamResponse response_to(const inference::InferRequest& request,
+                                               const std::string& error) {
     inference::StreamResponse response;
     response.set_error(error);
     response.mutable_response()->set_id(request.id());
@@ -230,7 +237,8 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
       inference::StreamResponse response = response_to(request, status.error_message());
       const bool is_only_end = status.ok() && exchange.has_parts() && !result.is_part;
       if (status.ok() && !is_only_end) from_http(result.body, result.json_size, *response.mutable_response());
-      (*response.mutable_response()->mutable_parameters())["triton_final_response"].set_boolean(!result.is_part);
+      (*response.mutable_response()->mutable_parameters())["triton_final_response"].set_boolean(
+          !result.is_part);
       if (!is_only_end || wants_end) write(response);
       if (!result.is_part) return status;
     }
@@ -238,7 +246,8 @@ class InferenceService final : public inference::GRPCInferenceService::Service {
 
   std::shared_ptr<GrpcExchange> start(const ServerContext& context, const char* method, std::string path,
                                       BinaryBody body, bool takes_parts) const {
-    auto exchange = std::make_shared<GrpcExchange>(context, method, std::move(path), std::move(body), takes_parts);
+    auto exchange =
+        std::make_shared<GrpcExchange>(context, method, std::move(path), std::move(body), takes_parts);
     on_exchange_(exchange);
     return exchange;
   }

@@ -62,7 +62,8 @@ Run add_bench(App& app) {
                        bench, folder / "jobs", folder / "workflows", folder / "serve_llm",
                        folder / "train_torch", folder / "data_pipelines", folder / "finetune",
                        folder / "parallel", folder / "sweep_quality", folder / "shuffle",
-                       folder / "serve_embeddings", folder / "cluster", folder / "python_calls", folder / "serve_python"});
+                       folder / "serve_embeddings", folder / "cluster", folder / "python_calls",
+                       folder / "serve_python"});
     if (options->cases.empty()) throw UsageError("CASE is required; --list shows the available cases");
     std::string script = script_of_case(options->cases.front());
     if (std::ranges::any_of(options->cases, [&](const auto& name) { return script_of_case(name) != script; }))

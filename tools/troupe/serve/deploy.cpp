@@ -13,10 +13,12 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/serve/deployment/config.h"
+#include "actors/serve/deployment/engine_config.h"
 #include "actors/serve/deployment/update.h"
 #include "actors/support/checked.h"
 #include "core/os/files.h"
 #include "core/text/encoding.h"
+#include "core/text/strings.h"
 #include "runtime/process/own_cluster.h"
 #include "runtime/worker/inherited_attributes.h"
 #include "tools/client/users.h"
@@ -74,9 +76,11 @@ struct Source {
 bool is_application(const DeployOptions& options) {
   std::vector<std::string> modules = serve::application_modules(options.what);
   if (options.app_directory.empty())
-    return std::ranges::any_of(modules, [](const std::string& file) { return std::filesystem::exists(file); });
+    return std::ranges::any_of(modules,
+                               [](const std::string& file) { return std::filesystem::exists(file); });
   if (modules.empty())
-    throw UsageError(fmt::format("with --app-dir, SOURCE must have the form module:attribute, got \"{}\"", options.what));
+    throw UsageError(
+        fmt::format("with --app-dir, SOURCE must have the form module:attribute, got \"{}\"", options.what));
   return true;
 }
 
@@ -85,7 +89,8 @@ void push_application(serve::DeploymentConfig& plan, Blobs& blobs) {
   serve::ModelVersion version = serve::Registry(blobs).push(plan.model, plan.directory, {});
   plan.model += "@" + std::to_string(version.number);
   if (std::filesystem::exists(std::filesystem::path(plan.directory) / ".env"))
-    fmt::print(stderr, "warning: hidden files such as .env are not deployed; set `env` in a deployment file\n");
+    fmt::print(stderr,
+               "warning: hidden files such as .env are not deployed; set `env` in a deployment file\n");
 }
 
 Source read_source(const DeployOptions& options) {
@@ -93,9 +98,10 @@ Source read_source(const DeployOptions& options) {
   Source out;
   if (is_application(options)) {
     auto directory = std::filesystem::absolute(options.app_directory.empty() ? "." : options.app_directory);
-    out.plan = serve::read_config("application: " + ordered_json(options.what).dump() +
-                                      (options.name.empty() ? "" : "\nname: " + ordered_json(options.name).dump()),
-                                  directory / "the command");
+    out.plan =
+        serve::read_config("application: " + ordered_json(options.what).dump() +
+                               (options.name.empty() ? "" : "\nname: " + ordered_json(options.name).dump()),
+                           directory / "the command");
   } else if (is_deployment_file(options.what, blobs)) {
     out = {serve::read_config(checked(read_file(options.what)), options.what), true};
   } else {
@@ -136,6 +142,12 @@ serve::Deployment deployment_of(const Source& source, const ControllerView& exis
                                      : source.plan;
   serve::Deployment out = serve::resolve(plan, blobs);
   if (!out.has_chosen_gpus && out.gpus == 0 && serve::wants_gpu(out, blobs)) reserve_gpu(out);
+  if (std::string unused = serve::unused_files_warning(out, blobs); !unused.empty())
+    fmt::print(stderr, "warning: {}\n", text::one_line(unused, 2000));
+  auto is_judge = [&](const auto& other) { return other.deployment.name == out.filter.judge; };
+  if (!out.filter.judge.empty() && std::ranges::none_of(existing.deployments, is_judge))
+    throw Failed(
+        fmt::format("filter.judge must name a deployment, got {}; deploy it first", out.filter.judge));
   if (out.ignore != source.plan.deployment.ignore)
     fmt::print(stderr, "this update keeps ignoring the files and weights {}\n", fmt::join(out.ignore, ", "));
   for (const auto& other : existing.deployments) {
@@ -180,10 +192,11 @@ void share_files(const serve::Deployment& deployment) {
   }
 }
 
-// Only the user's own code can handle plain HTTP requests.
-bool is_own_code(const serve::Deployment& deployment) {
-  const serve::VersionShare& version = deployment.versions.front();
-  return version.format == "program" || (version.format == "python" && version.file.ends_with(".py"));
+bool may_define(const serve::Deployment& deployment, std::string_view function) {
+  Blobs blobs;
+  const serve::VersionShare& share = deployment.versions.front();
+  return serve::may_define(serve::Registry(blobs).read(share.record), {share.format, share.file}, function,
+                           blobs);
 }
 
 // Returns whether there is no running cluster that this command could use.
@@ -291,9 +304,11 @@ void print_deployment(const serve::Deployment& deployment, const serve::GatewayS
     if (!deployment.models.empty())
       fmt::print("its models answer under their own names: {}\n", fmt::join(deployment.models, ", "));
     if (!address.grpc.empty()) fmt::print("gRPC clients connect to {}\n", address.grpc);
-    if (is_own_code(deployment) && name != "v1")
+    if (may_define(deployment, "generate") && name != "v1")
       fmt::print("OpenAI clients use the base_url {}, if the model generates text\n", base_url);
-    if (is_own_code(deployment) && name != "metrics" && name != "v2")
+    if (deployment.versions.front().format == "mlflow")
+      fmt::print("MLflow's requests go to {}/{}/invocations\n", address.http, encode_url(name));
+    if (may_define(deployment, "handle") && name != "metrics" && name != "v2")
       fmt::print("plain HTTP requests go to {}/{}, if the model handles them\n", address.http,
                  encode_url(name));
   }
@@ -351,14 +366,18 @@ int deploy(const DeployOptions& options) {
 Run add_deploy(App& app) {
   auto options = std::make_shared<DeployOptions>();
   app.add_option("SOURCE", options->what,
-                 "deployment file, application (MODULE:ATTRIBUTE), or model version: NAME, NAME@VERSION or NAME@LABEL")
+                 "deployment file, application (MODULE:ATTRIBUTE), or model version: NAME, NAME@VERSION or "
+                 "NAME@LABEL")
       ->required();
   add_head_option(app, options->head);
   add_value(app, options->name,
             {"--name", "NAME", "name of the deployment, which clients use",
              "the name in the file, or that of the model or of the application's directory"});
-  add_value(app, options->app_directory, {"--app-dir", "DIR", "directory of the application, which is pushed as a version", "the working directory"});
-  add_value(app, options->route_prefix, {"--route-prefix", "PATH", "path under which the application answers, or none", "/"});
+  add_value(app, options->app_directory,
+            {"--app-dir", "DIR", "directory of the application, which is pushed as a version",
+             "the working directory"});
+  add_value(app, options->route_prefix,
+            {"--route-prefix", "PATH", "path under which the application answers, or none", "/"});
   add_value(app, options->file,
             {"--file", "FILE", "model file to serve, if the version has several", "the only one"});
   add_repeated(app, options->ignore,
@@ -396,7 +415,8 @@ Run add_deploy(App& app) {
            {"A model version keeps the settings of the deployment that it updates. A file replaces them.",
             "The certificate, its key and the access log are files on the gateway's node.",
             "If no cluster is running, a temporary one serves until the command exits."},
-       .examples = {"troupe serve deploy digits@stable --port 8080", "troupe serve deploy main:app --name shop",
+       .examples = {"troupe serve deploy digits@stable --port 8080",
+                    "troupe serve deploy main:app --name shop",
                     "troupe serve deploy serve.yaml --host 0.0.0.0 --key-file api.key"}});
   return [options, host, port, grpc, cors, certificate, log] {
     options->gateway.has_terms =

@@ -196,12 +196,14 @@ int status(const ServeOptions& options) {
       ordered_json gateways = ordered_json::array();
       ordered_json members = ordered_json::object();
       for (const auto& [name, counts] : members_of(one))
-        members[name] = {{"ready", counts.replicas}, {"answered", counts.answered}, {"failed", counts.failed}};
+        members[name] = {
+            {"ready", counts.replicas}, {"answered", counts.answered}, {"failed", counts.failed}};
       for (const auto& gateway : view.gateways) {
         const std::string& prefix = one.deployment.route_prefix;
         if (gateway.address.empty()) continue;
         gateways.push_back(gateway.actor);
-        addresses.push_back(prefix.empty() ? model_address(gateway.address, one.deployment.name) : gateway.address + prefix);
+        addresses.push_back(prefix.empty() ? model_address(gateway.address, one.deployment.name)
+                                           : gateway.address + prefix);
         if (!gateway.grpc_address.empty()) grpc_addresses.push_back(gateway.grpc_address);
       }
       std::printf("%s\n", ordered_json({{"name", one.deployment.name},
@@ -214,7 +216,10 @@ int status(const ServeOptions& options) {
                                         {"answered", all.answered},
                                         {"failed", all.failed},
                                         {"addresses", addresses},
-                                        {"grpc_addresses", grpc_addresses}, {"members", members}, {"gateways", gateways}, {"format", one.deployment.versions.front().format},
+                                        {"grpc_addresses", grpc_addresses},
+                                        {"members", members},
+                                        {"gateways", gateways},
+                                        {"format", one.deployment.versions.front().format},
                                         {"note", join_notes(one.note, one.gateway_note)}})
                               .dump(-1, ' ', false, ordered_json::error_handler_t::replace)
                               .c_str());

@@ -12,40 +12,13 @@ import inspect
 import json
 import socket
 import urllib.parse
-from collections.abc import AsyncIterator, Callable, Iterator, Mapping
+from collections.abc import Callable
 from typing import Any
 
-from . import chunks, results, tensors
+from . import chunks, plain, tensors
 from .link import Handler, Incoming, Link, join_fields, to_the_end
 
 _END = object()
-
-
-def to_bytes(text: Any) -> bytes:
-    return text if isinstance(text, bytes) else str(text).encode()
-
-
-def to_response(result: Any) -> tuple[bytes, Any]:
-    """Returns the head of the response (protocol/plain.h), and its body as bytes or as an iterator."""
-    body, *rest = result if isinstance(result, tuple) and result else (result,)
-    headers = rest.pop() if rest and isinstance(rest[-1], (Mapping, list)) else {}
-    if len(rest) > 1:
-        raise TypeError(f"handle() must return a body, with an optional status and headers, got a tuple of {len(result)} items")
-    content_type = "application/octet-stream" if isinstance(body, bytes) else "text/plain; charset=utf-8"
-    if not isinstance(body, (str, bytes, Iterator, AsyncIterator)):
-        body, content_type = results.to_json(body), "application/json"
-    pairs = headers.items() if isinstance(headers, Mapping) else headers
-    fields = [int(rest[0]) if rest else 200, content_type, "", *(part for pair in pairs for part in pair)]
-    return join_fields(list(map(to_bytes, fields))), body.encode() if isinstance(body, str) else body
-
-
-def to_request(call: Incoming) -> dict[str, Any]:
-    method, path, query, _, *fields = (field.decode(errors="replace") for field in call.fields)
-    headers: dict[str, str] = {}
-    for name, value in zip(fields[::2], fields[1::2]):
-        headers[name] = f"{headers[name]}{'; ' if name == 'cookie' else ', '}{value}" if name in headers else value
-    return {"method": method, "path": urllib.parse.unquote(path) or "/", "query": query, "type": headers.get("content-type", ""),
-            "body": call.body, "headers": headers}
 
 
 class LinkedModel:
@@ -127,9 +100,12 @@ class LinkedModel:
         encoder.check_complete()
 
     async def handle(self, call: Incoming) -> None:
-        result = await self.invoke(call, lambda: self.replica.code.handle(self.replica.model, to_request(call)))
+        method, path, query, _, *fields = call.fields
+        request = plain.to_request(method, urllib.parse.unquote_to_bytes(path), query, call.body, fields)
+        result = await self.invoke(call, lambda: self.replica.code.handle(self.replica.model, request))
         with chunks.converting_result():
-            head, body = to_response(result)
+            body, content_type, status, headers = plain.to_response(result)
+        head = join_fields([status, content_type, b"", *headers])
         if isinstance(body, bytes):
             call.end(head, body)
             return
@@ -139,7 +115,7 @@ class LinkedModel:
             if not isinstance(chunk, (str, bytes)):
                 raise TypeError(f"handle() must yield str or bytes, got {type(chunk).__name__}")
             first, head = head, b""
-            await call.send(first, to_bytes(chunk))
+            await call.send(first, plain.to_bytes(chunk))
 
         await self.stream(call, body, send)
         call.end(head)

@@ -17,7 +17,7 @@ from typing import Any
 
 import numpy as np
 
-from . import formats, results
+from . import formats, plain, results
 from .chunks import ChunkEncoder, Message, as_iterable, converting_result, encode
 from .errors import report
 from .tensors import SEPARATOR, Array, SharedMemory
@@ -106,7 +106,7 @@ class Replica:
         functions = {operation: getattr(self.code, name) for operation, name in operations.items() if hasattr(self.code, name)}
         linked = {operation: is_async(function) for operation, function in functions.items() if operation == "http" or is_async(function)}
         self.linked: Any = None
-        if linked:
+        if linked and not self.is_informational:
             from .linked_model import LinkedModel  # It imports asyncio.
 
             self.linked = LinkedModel(self, linked, event_loop(), place)
@@ -148,12 +148,16 @@ class Replica:
         return self.code.describe() if self.is_informational else {}
 
     def handle(self, request: Message) -> Outputs:
-        """A request without a method asks for the description (protocol/plain.h). A function handle() has the link."""
-        if self.memory.read(request["plain"][0])[0]:
-            body, status = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, "404"
-        else:
-            body, status = self.describe(), "200"
-        return [(".plain", np.array([results.to_json(body), "application/json", status], object))]
+        """A request without a method asks for the description (protocol/plain.h). The handle() of a model.py has the link."""
+        method, path, query, content_type, body, *fields = self.memory.read(request["plain"][0])
+        result: Any = {"error": "this model has no plain HTTP handler; use the routes under /v2/models"}, 404
+        if not method:
+            result = self.describe()
+        elif hasattr(self.code, "handle"):
+            result = self.code.handle(self.model, {**plain.to_request(method, path, query, body, fields), "type": content_type.decode(errors="replace")})
+        with converting_result():
+            *parts, headers = plain.to_response(result)
+        return [(".plain", np.array([*parts, *headers], object))]
 
     def generate(self, request: Message) -> None:
         encoder = ChunkEncoder()

@@ -16,8 +16,12 @@ class Model:
     async def scale(self, values: list[int], factor: list[int]):
         return [[value * one, len(values)] for value, one in zip(values, factor, strict=True)]
 
+    async def count(self, limit):
+        async for step in self.count_together(limit):
+            yield step
+
     @serve.batch(max_batch_size=2, batch_wait_timeout_s=60)
-    async def count(self, limits: list[int]):
+    async def count_together(self, limits: list[int]):
         for step in range(max(limits)):
             yield [step if step < limit else StopIteration for limit in limits]
 

@@ -64,7 +64,7 @@ def post(body):
         response = urllib.request.urlopen("http://127.0.0.1:8000/sums/any?q=a%20b", json.dumps(body).encode(), 60)
     except urllib.error.HTTPError as error:
         response = error
-    return response.status, response.headers["content-type"], response.read().decode()
+    return response.status, response.headers["content-type"] if response.status == 200 else "", response.read().decode()
 
 
 ray.init(num_cpus=2)
