@@ -59,9 +59,10 @@ troupe_script_tests(Graphs graphs LABELS actors integration NEEDS reinforcement 
 
 # Serving.
 troupe_script_tests(Serve serve ON_CLUSTER LABELS serve NEEDS digits ${TROUPE_BACKENDS}
-  TESTS Batching Capacity Clients Commands Completions Engines Environment Filter Formats Gateway Groups Handlers Https Isolation
+  TESTS Applications Batching Capacity Clients Commands Completions Engines Environment Filter Formats Gateway Groups Handlers Https Isolation
         Nodes OpenaiApi Placement PythonModels Queue Recovery Replicas Results Routes Timeouts Updates Warmup)
 troupe_test_needs(Serve.Handlers snippet_handler snippet_model)
+troupe_test_needs(Serve.Applications snippet_model)
 troupe_test(Serve.ManyStreams LABELS serve NEEDS troupe troupe-bench COMMAND troupe bench serve_llm_streams --runs 1)
 troupe_test(Examples.ServeDigits LABELS serve NEEDS troupe digits
             COMMAND ${python_on_cluster} ${troupe_SOURCE_DIR}/examples/serve_digits/update.py)

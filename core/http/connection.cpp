@@ -349,6 +349,11 @@ void HttpConnection::flush() {
   }
   if (!closes_) return;
   std::error_code none;
+  // Only a reset tells a client of HTTP/1.0 that a response without a length is incomplete.
+  if (is_aborted_ && !is_chunked_ && !stream_length_) {
+    socket_.set_option(asio::socket_base::linger(true, 0), none);
+    return close();
+  }
   if (tls_) socket_.write_some(asio::buffer(tls_->end()), none);
   socket_.shutdown(asio::ip::tcp::socket::shutdown_send, none);
   limit_ = loop_.now + kLingering;

@@ -124,8 +124,8 @@ class Member:
 def generate_members(random):
     """A member calls only later ones, and the last one is called by none. No member is reached twice by one request."""
     names = [f"m{index}" for index in range(random.randint(2, 4))]
-    has_streams = random.random() < 0.6
-    members = [Member(name, random.randint(1, 2), has_streams and random.random() < 0.5, random.random() < 0.6, []) for name in names]
+    has_streams, has_batches = random.random() < 0.6, random.random() < 0.6
+    members = [Member(name, random.randint(1, 2), has_streams and random.random() < 0.5, has_batches and random.random() < 0.7, []) for name in names]
     for index in range(1, len(members) - 1):
         if random.random() < 0.8:
             random.choice(members[:index]).calls.append(names[index])

@@ -254,7 +254,7 @@ void read_model(const Section& all, DeploymentConfig& out) {
   if (out.model.empty()) all.fail("model is missing; set the name of the model to serve, or set application");
 }
 
-void resolve_triton(Deployment& to, Blobs& blobs) {
+void resolve_triton(const DeploymentConfig& plan, Deployment& to, Blobs& blobs) {
   std::set<std::string> names;
   for (const VersionShare& share : to.versions) {
     if (share.format != kTritonFormat) continue;
@@ -262,7 +262,10 @@ void resolve_triton(Deployment& to, Blobs& blobs) {
     auto repository = TritonRepository::read(version.files, version.model, blobs);
     (void)plan_triton_members(to, repository,
                               repository.main_model(to.name, share.file));  // It checks the settings.
-    for (const TritonModel& model : repository.models) names.insert(model.name);
+    for (const TritonModel& model : repository.models) {
+      names.insert(model.name);
+      if (!plan.has_replicas) to.derived_replicas = to.replicas = std::max(to.replicas, model.instances);
+    }
     for (const auto& [name, why] : repository.unsupported) names.insert(name);
     if (to.batch_rows > 0 &&
         std::ranges::count(repository.models, 0, &TritonModel::batch_rows) == std::ssize(repository.models))
@@ -409,6 +412,7 @@ DeploymentConfig read_config(const std::string& text, const std::string& file) {
   to.queue = static_cast<std::uint32_t>(all.integer("queue", 1000, 1, 1'000'000));
   read_timeouts(all, to);
   out.has_timeout = all.has("timeout");
+  out.has_replicas = all.has("replicas");
   out.has_replay = all.has("replay");
   read_group(all, out);
   to.has_chosen_gpus = all.has("gpus");
@@ -463,7 +467,7 @@ Deployment resolve(const DeploymentConfig& plan, Blobs& blobs) {
   add(plan.traffic, out.versions);
   add(plan.shadow, out.shadows);
   resolve_engine(plan, out, blobs);
-  resolve_triton(out, blobs);
+  resolve_triton(plan, out, blobs);
   resolve_application(plan, out);
   return out;
 }

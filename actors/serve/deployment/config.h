@@ -28,6 +28,7 @@ struct DeploymentConfig {
   Shares traffic, shadow;  // Version labels or numbers, with percentages.
   // These tell whether the user has set the key.
   bool has_timeout = false;
+  bool has_replicas = false;
   bool has_replay = false;
   bool has_route_prefix = false;
   bool names_engine = false;

@@ -16,6 +16,15 @@ using nlohmann::ordered_json;
 // The scheduler counts in ten-thousandths, and a share that is rounded up would not fit.
 double rounded_down(double amount) { return std::floor(amount * 10'000) / 10'000; }
 
+bool follows_triton_counts(const Deployment& group) {
+  return group.revision >= 3 && group.replicas == group.derived_replicas && group.scaling.max == 0;
+}
+
+// Returns how many of a member's processes share the resources of one replica of the group.
+std::uint32_t sharers_of(const MemberPlan& plan, const Deployment& group) {
+  return plan.version == 0 || plan.has_own_replicas || follows_triton_counts(group) ? plan.instances : 1;
+}
+
 struct MemberDraft {
   MemberPlan plan;
   ordered_json options = ordered_json::object();
@@ -24,7 +33,6 @@ struct MemberDraft {
 
 void apply_member_options(const ordered_json& options, MemberPlan& plan) {
   Deployment& to = plan.deployment;
-  plan.instances = options.value("replicas", plan.instances);
   to.cpus = options.value("cpus", to.cpus);
   to.gpus = options.value("gpus", to.gpus);
   to.memory = options.value("memory", to.memory);
@@ -49,6 +57,7 @@ void overlay_members(const Deployment& group, std::vector<MemberDraft>& drafts) 
     ordered_json own = given.value(draft.plan.name, ordered_json::object());
     if (own.contains("replicas")) draft.options.erase("autoscaling");
     draft.options.update(own);
+    draft.plan.has_own_replicas = draft.options.contains("replicas");
     draft.plan.instances = draft.options.value("replicas", draft.plan.instances);
   }
   for (const auto& member : given.items()) {
@@ -65,8 +74,8 @@ std::vector<MemberPlan> complete_members(const Deployment& group, std::vector<Me
   std::uint32_t on_cpus = 0;
   std::uint32_t on_gpus = 0;
   for (const MemberDraft& draft : drafts) {
-    if (!draft.options.contains("cpus")) on_cpus += draft.plan.instances;
-    if (!draft.options.contains("gpus") && draft.shares_gpus) on_gpus += draft.plan.instances;
+    if (!draft.options.contains("cpus")) on_cpus += sharers_of(draft.plan, group);
+    if (!draft.options.contains("gpus") && draft.shares_gpus) on_gpus += sharers_of(draft.plan, group);
   }
   std::vector<MemberPlan> out;
   for (MemberDraft& draft : drafts) {
@@ -100,12 +109,13 @@ void set_triton_batching(const Deployment& group, const TritonModel& model, Depl
 
 }  // namespace
 
-// Release 0.4 stored the largest number of instances as the number of replicas.
 std::uint32_t MemberPlan::replicas_in(const Deployment& group) const {
-  return instances * (version > 0 && group.replicas == group.derived_replicas ? 1 : group.replicas);
+  if (version == 0) return instances * group.replicas;
+  return has_own_replicas || follows_triton_counts(group) ? instances : group.replicas;
 }
 
 Scaling MemberPlan::scaling_in(const Deployment& group) const {
+  if (version > 0) return scaling.value_or(has_own_replicas ? Scaling() : group.scaling);
   Scaling multiplied = group.scaling;
   multiplied.min *= instances;
   multiplied.max *= instances;
@@ -145,9 +155,15 @@ std::vector<MemberPlan> plan_triton_members(const Deployment& group, const Trito
 std::vector<MemberPlan> plan_application_members(const Deployment& group, const std::string& described) {
   std::vector<MemberDraft> drafts;
   const ordered_json members = ordered_json::parse(described);
+  // Unless the deployment sets these limits, classes have the defaults of Ray Serve.
+  constexpr std::uint32_t kOngoingRequests = 5;
+  constexpr std::uint32_t kQueuedRequests = 1'000'000;
+  Deployment usual = group;
+  if (usual.max_concurrency == 0) usual.max_concurrency = kOngoingRequests;
+  if (usual.queue == Deployment().queue) usual.queue = kQueuedRequests;
   for (const auto& member : members.items())
     drafts.push_back(
-        {{.name = member.key(), .deployment = group, .takes_clients = drafts.empty()}, member.value()});
+        {{.name = member.key(), .deployment = usual, .takes_clients = drafts.empty()}, member.value()});
   return complete_members(group, std::move(drafts), true);
 }
 

@@ -14,12 +14,15 @@
 namespace troupe::serve {
 
 struct MemberPlan {
-  std::string name;             // It is empty for the only member of an ordinary model.
-  std::uint32_t version = 0;    // Each version of a Triton model is a member.
-  Deployment deployment{};      // The settings of its replicas.
-  std::uint32_t instances = 1;  // Its replicas for each replica of the group.
+  std::string name;           // It is empty for the only member of an ordinary model.
+  std::uint32_t version = 0;  // Each version of a Triton model is a member.
+  Deployment deployment{};    // The settings of its replicas.
+  // A class has this many replicas for each replica of its application. A Triton model has this many unless
+  // the deployment sets the number for all models.
+  std::uint32_t instances = 1;
   std::optional<Scaling> scaling{};
-  bool takes_clients = true;  // Otherwise, only other members call it.
+  bool has_own_replicas = false;  // Its options set `instances`.
+  bool takes_clients = true;      // Otherwise, only other members call it.
 
   // Its numbers of replicas while the group has these settings.
   std::uint32_t replicas_in(const Deployment& group) const;

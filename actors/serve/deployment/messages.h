@@ -55,8 +55,9 @@ struct Deployment {
   double cpus = 0, gpus = 0, memory = 0;
   std::string node;  // If it is set, the replicas run only on this node.
   // A stored deployment of revision 1 was not rejected for a programming error in its warm-up, and has no
-  // `requirements`. It keeps loading as it did.
-  std::uint32_t revision = 2;
+  // `requirements`. It keeps loading as it did. Up to revision 2, each replica has one instance of each
+  // Triton model.
+  std::uint32_t revision = 3;
   std::map<std::string, std::string> env;
   std::string requirements;  // The file to install, in those versions that have it.
   std::int64_t load_timeout_ms = 600'000;
@@ -80,9 +81,10 @@ struct Deployment {
   std::string members;  // The options of single members as JSON (members.h), or empty.
   std::optional<std::uint32_t>
       retries;  // For a request whose replica exits. The default depends on the format.
-  // Release 0.4 derived these two from a Triton repository, and stored them with the settings.
+  // While `replicas` has this value, each Triton model has the instances that its configuration asks for.
   std::uint32_t derived_replicas = 0;
-  bool has_derived_batching = false;
+  bool has_derived_batching =
+      false;                     // Release 0.4 stored the batching of a Triton repository with the settings.
   bool has_chosen_gpus = false;  // Otherwise, an update that keeps the settings decides again.
 
   std::vector<std::string> aliases() const;  // Its adapters and its models.

@@ -93,10 +93,11 @@ DeploymentConfig with_settings_of(const Deployment& previous, DeploymentConfig p
   Deployment& to = plan.deployment;
   to.versions.clear();
   to.shadows.clear();
-  if (previous.revision < given.revision) to.requirements = given.requirements;
+  if (previous.revision == 1) to.requirements = given.requirements;
   to.revision = given.revision;
   to.file = !given.file.empty() ? given.file : named_file(previous, blobs);
-  if (to.replicas == std::exchange(to.derived_replicas, 0)) to.replicas = given.replicas;
+  plan.has_replicas = to.replicas != std::exchange(to.derived_replicas, 0) && to.replicas != given.replicas;
+  if (!plan.has_replicas) to.replicas = given.replicas;
   for (const std::string& pattern : given.ignore)
     if (std::ranges::count(to.ignore, pattern) == 0) to.ignore.push_back(pattern);
 

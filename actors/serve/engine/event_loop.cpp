@@ -6,6 +6,7 @@
 #include <asio/io_context.hpp>
 #include <asio/post.hpp>
 #include <asio/steady_timer.hpp>
+#include <asio/thread_pool.hpp>
 #include <cstdio>
 #include <memory>
 
@@ -40,6 +41,14 @@ asio::io_context& engine_loop() {
 void run_on_engine_loop(std::function<void()> function) {
   if (engine_loop().get_executor().running_in_this_thread()) return function();
   post_to_engine_loop(std::move(function));
+}
+
+void run_by_size(std::size_t bytes, std::function<void()> function) {
+  constexpr std::size_t kFewBytes = std::size_t{16} << 10;
+  constexpr std::size_t kThreads = 4;
+  if (bytes <= kFewBytes) return function();
+  static auto* const threads = new asio::thread_pool(kThreads);  // They inherit the loop's blocked signals.
+  asio::post(*threads, std::move(function));
 }
 
 void post_to_engine_loop(std::function<void()> function) { asio::post(engine_loop(), std::move(function)); }

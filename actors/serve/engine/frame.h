@@ -26,6 +26,8 @@ enum class FrameKind : std::uint8_t {
   end = 5,   // The last part.
   fail = 6,  // The fields are an HTTP status, "bug" or nothing, and a message.
   done = 7,  // After `end`, `fail` or `cancel`: the replica's code has returned.
+  // From the gateway to a replica whose description has "stops": it runs its shutdown code, and exits.
+  stop = 11,
   // From the replica, without an id.
   ready = 8,   // The body describes the model as JSON (scheduler/repository.h).
   broken = 9,  // The body says why the replica cannot load its model, or why it must be replaced.

@@ -78,11 +78,16 @@ void Link::connect(const OpenPipe& open_pipe) {
 void Link::close() {
   auto closed = std::make_shared<std::promise<void>>();
   post_to_engine_loop([this, closed] {
+    started_calls_ = sent_calls_;  // The process may still read them.
     on_end(false);
     on_peer_call_ = nullptr;
     closed->set_value();
   });
   closed->get_future().wait();
+}
+
+void Link::ask_to_stop() {
+  post_to_engine_loop([self = shared_from_this()] { self->send({FrameKind::stop}); });
 }
 
 Link::State Link::state() const {

@@ -55,6 +55,7 @@ class Link final : public Engine, public std::enable_shared_from_this<Link> {
   // Fails the calls in progress. When it returns, the replica makes no further call. It must not be called on
   // the engine loop.
   void close();
+  void ask_to_stop();
   State state() const;
 
  private:

@@ -190,8 +190,9 @@ bool names_api_model(const Exchange& exchange, const Table& table) try {
   if (exchange.path().starts_with(kModelList)) return !describe_api_models(table).empty();
   std::optional<ApiRoute> route = find_route(table, exchange.path());
   if (!route || exchange.method() != "POST") return false;
-  const Served::Version* version = find_api_model(table, read_request(exchange, *route, "").model);
-  return version != nullptr && !version->host->is_application();
+  const std::string model = read_request(exchange, *route, "").model;
+  const Served::Version* version = find_api_model(table, model);
+  return version != nullptr ? !version->host->is_application() : table.pending.contains(model);
 } catch (const ApiError&) {
   return false;
 }

@@ -77,10 +77,13 @@ bool StreamingCall::is_congested() const {
 std::shared_ptr<Host> enter_or_wait(const Router& router, const std::shared_ptr<Exchange>& exchange,
                                     Host& host) {
   if (std::shared_ptr<Host> entered = host.group().enter(host)) return entered;
-  host.group().wait_while_paused([&router, exchange](const Outcome& outcome) {
-    if (outcome.status != 200) return send_refusal(*exchange, outcome);
-    if (!exchange->is_unwanted()) router.answer(exchange);
-  });
+  host.group().wait_while_paused([exchange] { return exchange->is_unwanted(); },
+                                 [&router, exchange,
+                                  budget = std::make_shared<ByteBudget::Share>(
+                                      body_budget.take(exchange->body().size()))](const Outcome& outcome) {
+                                   if (outcome.status != 200) return send_refusal(*exchange, outcome);
+                                   router.answer(exchange);
+                                 });
   return nullptr;
 }
 

@@ -58,13 +58,17 @@ void describe_replicas(const Served& served, DeploymentState& state) {
   }
 }
 
-// The version has as many replicas as it has complete sets of members.
+// An application has as many replicas as it has complete sets of members, and a repository as its largest
+// model.
 void count_members(const Group& group, VersionCounts all, std::vector<VersionCounts>& to) {
-  all.replicas = UINT32_MAX;
+  const bool is_repository = !group.models().empty();
+  all.replicas = is_repository ? 0 : UINT32_MAX;
   for (const auto& [plan, host] : group.members()) {
     const Host::Counts& counts = host->counts();
-    all.replicas = std::min(
-        all.replicas, plan.scaling ? group.deployment().replicas : host->ready_replicas() / plan.instances);
+    const std::uint32_t sets =
+        plan.scaling ? group.deployment().replicas : host->ready_replicas() / plan.instances;
+    all.replicas =
+        is_repository ? std::max(all.replicas, host->ready_replicas()) : std::min(all.replicas, sets);
     all.answered += plan.takes_clients ? counts.answered.load() : 0;
     all.failed += plan.takes_clients ? counts.failed.load() : 0;
     if (!plan.name.empty())
@@ -127,6 +131,11 @@ void Gateway::abort_dispatched() {
     hosts.merge(table_->hosts());
   }
   for (const auto& host : hosts) host->group().abort_requests();
+  // The calls of handles keep their group alive, and a group must not end on a thread that serves it.
+  auto is_busy = [](const auto& host) { return !host->group().is_idle(); };
+  for (auto end = Host::Clock::now() + std::chrono::seconds(1);
+       std::ranges::any_of(hosts, is_busy) && Host::Clock::now() < end;)
+    std::this_thread::sleep_for(kCleanupInterval);
 }
 
 // Load balancers get time to notice the failing readiness check before the port closes.
@@ -164,10 +173,12 @@ GatewayView Gateway::apply(const Wanted& wanted) {
       next->is_configured = true;
       next->pending.clear();
       next->aliases.clear();
+      next->route_prefixes.clear();
       std::set<std::string> names;
       for (const Deployment& deployment : wanted.deployments) {
         names.insert(deployment.name);
         for (const std::string& alias : deployment.aliases()) next->aliases[alias] = deployment.name;
+        if (!deployment.route_prefix.empty()) next->route_prefixes[deployment.name] = deployment.route_prefix;
         auto& now = wanted_[deployment.name];
         if (now == deployment && states_[deployment.name].failure.empty()) continue;
         now = deployment;

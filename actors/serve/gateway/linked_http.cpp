@@ -1,5 +1,6 @@
 #include "actors/serve/gateway/linked_http.h"
 
+#include "actors/serve/engine/event_loop.h"
 #include "actors/serve/gateway/call.h"
 #include "actors/serve/protocol/plain.h"
 #include "core/text/strings.h"
@@ -7,7 +8,9 @@
 namespace troupe::serve {
 namespace {
 
-class HttpRelay final : public ResponseReader {
+constexpr std::size_t kMaxUnsentBytes = std::size_t{1} << 20;
+
+class HttpRelay final : public ResponseReader, public std::enable_shared_from_this<HttpRelay> {
  public:
   HttpRelay(const Router& router, const std::shared_ptr<Exchange>& exchange, std::shared_ptr<Host> host,
             std::optional<Request> sample)
@@ -37,14 +40,16 @@ class HttpRelay final : public ResponseReader {
       return (void)call_.handle_failure(refusal);
     }
     if (sample_ && response_->status < 400) call_.host->samples().add({to_values(std::move(*sample_))});
-    call_.exchange->send(response_->status, response_->body, response_->type);
+    run_by_size(response_->body.size(), [this, self = shared_from_this()] {
+      call_.exchange->send(response_->status, response_->body, response_->type);
+    });
   }
 
   bool has_output() const override { return response_.has_value(); }
   bool is_unwanted() const override {
     return stream_ ? stream_->is_unwanted() : call_.exchange->is_unwanted();
   }
-  bool is_congested() const override { return stream_ && stream_->unsent() > kCreditWindow; }
+  bool is_congested() const override { return stream_ && stream_->unsent() > kMaxUnsentBytes; }
 
  private:
   void begin(const EnginePart& part, bool is_whole) {
@@ -69,16 +74,19 @@ class HttpRelay final : public ResponseReader {
 
 }  // namespace
 
-const Served* find_application(const Table& table, std::string_view path) {
-  const Served* found = nullptr;
+std::string_view find_application(const Table& table, std::string_view path) {
+  std::string_view found;
   std::size_t longest = 0;
-  for (const auto& [name, served] : table.served) {
-    const std::string& prefix = served.versions.front().host->deployment().route_prefix;
-    if (prefix.size() <= longest || !path.starts_with(prefix)) continue;
-    if (prefix != "/" && path.size() > prefix.size() && path[prefix.size()] != '/') continue;
-    found = &served;
+  auto consider = [&](const std::string& name, const std::string& prefix) {
+    if (prefix.size() <= longest || !path.starts_with(prefix)) return;
+    if (prefix != "/" && path.size() > prefix.size() && path[prefix.size()] != '/') return;
+    found = name;
     longest = prefix.size();
-  }
+  };
+  for (const auto& [name, served] : table.served)
+    consider(name, served.versions.front().host->deployment().route_prefix);
+  for (const auto& [name, prefix] : table.route_prefixes)
+    if (table.pending.contains(name)) consider(name, prefix);
   return found;
 }
 

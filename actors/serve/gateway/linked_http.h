@@ -7,8 +7,9 @@
 
 namespace troupe::serve {
 
-// Returns the application whose route prefix is the longest one that has the path, or null.
-const Served* find_application(const Table& table, std::string_view path);
+// Returns the name of the application whose route prefix is the longest one that has the path, or an empty
+// string. It may still be loading.
+std::string_view find_application(const Table& table, std::string_view path);
 // `path` is the rest of the request's path, after the prefix or the deployment's name.
 void relay_over_link(const Router& router, const std::shared_ptr<Exchange>& exchange, Host& host,
                      std::string_view path);

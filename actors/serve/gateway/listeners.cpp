@@ -14,16 +14,19 @@ namespace {
 constexpr auto kListenInterval = std::chrono::milliseconds(200);
 constexpr auto kKeyFileInterval = std::chrono::seconds(1);
 
-// Anthropic's clients send their key in a header of its own.
-std::string authorization_of(const Exchange& exchange) {
-  std::string_view usual = exchange.header("authorization");
-  return usual.empty() ? "Bearer " + std::string(exchange.header("x-api-key")) : std::string(usual);
+// Returns the header that has a valid key, or an empty string. Anthropic's clients send theirs in x-api-key,
+// and so do the clients of an application that needs Authorization for itself.
+template <class Message>
+std::string_view header_with_key(const Message& request, const KeyRing& keys) {
+  if (!keys.is_required()) return "";
+  if (keys.admits(std::string(request.header("authorization")))) return "authorization";
+  return keys.admits("Bearer " + std::string(request.header("x-api-key"))) ? "x-api-key" : "";
 }
 
 class HttpExchange final : public Exchange {
  public:
-  HttpExchange(const HttpRequest& request, HttpReply reply, bool hides_authorization)
-      : request_(request), reply_(std::move(reply)), hides_authorization_(hides_authorization) {}
+  HttpExchange(const HttpRequest& request, HttpReply reply, std::string_view key_header)
+      : request_(request), reply_(std::move(reply)), key_header_(key_header) {}
 
   std::string_view method() const override { return request_.method(); }
   std::string_view path() const override { return request_.path(); }
@@ -36,9 +39,8 @@ class HttpExchange final : public Exchange {
   HttpReply* http_reply() override { return &reply_; }
 
   std::string_view api_key() const override {
-    std::string_view authorization = hides_authorization_ ? header("authorization") : "";
-    if (hides_authorization_ && authorization.empty()) return header("x-api-key");
-    return authorization.substr(authorization.find(' ') + 1);
+    std::string_view value = key_header_.empty() ? "" : header(key_header_);
+    return value.substr(value.find(' ') + 1);
   }
 
   // The body has been decoded, so the headers about its encoding no longer apply.
@@ -47,8 +49,7 @@ class HttpExchange final : public Exchange {
     std::erase_if(all, [&](const auto& header) {
       auto is = [&](const char* name) { return equals_ignoring_case(header.first, name); };
       return is("content-encoding") || is("transfer-encoding") ||
-             (hides_authorization_ &&
-              is(this->header("authorization").empty() ? "x-api-key" : "authorization"));
+             equals_ignoring_case(header.first, key_header_);
     });
     return all;
   }
@@ -61,7 +62,7 @@ class HttpExchange final : public Exchange {
  private:
   const HttpRequest& request_;
   HttpReply reply_;
-  bool hides_authorization_;
+  std::string_view key_header_;  // A model does not see it.
 };
 
 }  // namespace
@@ -148,7 +149,7 @@ void Listeners::describe(GatewayView& view) const {
 }
 
 bool Listeners::admit(Exchange& exchange) const {
-  if (!keys_.is_required() || keys_.admits(authorization_of(exchange)) || router_.is_health_check(exchange))
+  if (!keys_.is_required() || !header_with_key(exchange, keys_).empty() || router_.is_health_check(exchange))
     return true;
   exchange.add_header("WWW-Authenticate", "Bearer");
   ApiError error{401, "this server requires an API key: send Authorization: Bearer KEY", "",
@@ -182,7 +183,7 @@ bool Listeners::answer_cors(const HttpRequest& request, HttpReply& reply) const 
 
 void Listeners::on_http(const HttpRequest& request, HttpReply reply) const {
   if (!options_.cors_origins.empty() && answer_cors(request, reply)) return;
-  auto exchange = std::make_shared<HttpExchange>(request, std::move(reply), keys_.is_required());
+  auto exchange = std::make_shared<HttpExchange>(request, std::move(reply), header_with_key(request, keys_));
   if (!admit(*exchange)) return;
   // An API key stands in for the cluster's token.
   if (request.path() == "/metrics")

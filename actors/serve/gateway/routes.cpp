@@ -268,29 +268,37 @@ void answer_for_repository(Exchange& exchange, const Table& table, std::string_v
       fmt::format("failed to {} '{}': use `troupe serve` to deploy and remove models", action, model));
 }
 
-// Returns whether a model, and no application, has this name or a name that starts with it and a slash.
-bool starts_model_name(const Table& table, const std::string& word) {
-  return std::ranges::any_of(table.served, [&](const auto& entry) {
-    return (entry.first == word || entry.first.starts_with(word + "/")) &&
-           !entry.second.versions.front().host->is_application();
-  });
-}
-
-// An application at "/" gets every request that is not meant for a model.
-const Served* application_for(const Exchange& exchange, const Table& table) {
+// Returns the name of the application that gets the request, or an empty string. One at "/" gets every
+// request that is not meant for a model.
+std::string application_for(const Exchange& exchange, const Table& table) {
   std::string_view path = exchange.path();
-  const Served* served =
-      exchange.client().empty() || path.starts_with("/v2/health/") ? nullptr : find_application(table, path);
-  if (served == nullptr || served->versions.front().host->deployment().route_prefix != "/") return served;
-  auto is_application = [](const auto& entry) {
-    return entry.second.versions.front().host->is_application();
-  };
-  if (std::ranges::all_of(table.served, is_application)) return served;
+  if (exchange.client().empty() || path.starts_with("/v2/health/")) return "";
+  std::string name(find_application(table, path));
+  if (name.empty() || find_application(table, "/") != name) return name;
+  const std::string word = next_part(path);
+  path = exchange.path();
   const bool is_protocol =
       path == "/v2" || path.starts_with("/v2/models/") || path.starts_with("/v2/repository/");
-  return is_protocol || starts_model_name(table, next_part(path)) || names_api_model(exchange, table)
-             ? nullptr
-             : served;
+  bool has_models = false;
+  auto is_meant = [&](const std::string& model) {
+    has_models = true;
+    return is_protocol || model == word || model.starts_with(word + "/");
+  };
+  for (const auto& [other, served] : table.served)
+    if (!served.versions.front().host->is_application() && is_meant(other)) return "";
+  for (const std::string& other : table.pending)
+    if (!table.route_prefixes.contains(other) && is_meant(other)) return "";
+  return has_models && names_api_model(exchange, table) ? "" : name;
+}
+
+// During an update, the previous version may have another prefix, or be no application at all.
+void answer_with_application(const Router& router, const std::shared_ptr<Exchange>& exchange,
+                             const Served& served) {
+  Host& current = *served.versions.front().host;
+  Host& chosen = *served.any().host;
+  const std::string& prefix = current.deployment().route_prefix;
+  relay_over_link(router, exchange, chosen.deployment().route_prefix == prefix ? chosen : current,
+                  exchange->path().substr(prefix == "/" ? 0 : prefix.size()));
 }
 
 }  // namespace
@@ -299,7 +307,7 @@ bool Router::is_health_check(const Exchange& exchange) const {
   if (exchange.method() != "GET" && exchange.method() != "HEAD") return false;
   std::string_view path = exchange.path();
   if (path == "/v2/health/live" || path == "/v2/health/ready") return true;
-  if (application_for(exchange, *table_()) != nullptr) return false;
+  if (!application_for(exchange, *table_()).empty()) return false;
   if (path == "/health") return !has_handler(*table_(), "health");
   if (!path.starts_with("/v2/models/") || !path.ends_with("/ready")) return false;
   ModelPath parts = ModelPath::parse(path.substr(kModels.size()));
@@ -310,10 +318,8 @@ void Router::answer(const std::shared_ptr<Exchange>& exchange) const {
   std::shared_ptr<const Table> table = table_();
   std::string_view path = exchange->path();
   try {
-    if (const Served* application = application_for(*exchange, *table)) {
-      const std::string& prefix = application->versions.front().host->deployment().route_prefix;
-      relay_over_link(*this, exchange, *application->any().host,
-                      path.substr(prefix == "/" ? 0 : prefix.size()));
+    if (std::string application = application_for(*exchange, *table); !application.empty()) {
+      answer_with_application(*this, exchange, *find_served(*table, application));
     } else if (path.starts_with("/v2/models/")) {
       answer_for_model(*this, exchange, *table, path.substr(kModels.size()));
     } else if (path.starts_with("/v2/repository/")) {

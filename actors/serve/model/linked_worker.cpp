@@ -16,6 +16,9 @@ namespace troupe::serve {
 namespace {
 
 constexpr auto kLoadPollInterval = std::chrono::milliseconds(5);
+// The successor of a broken replica may be waiting for its resources.
+constexpr std::chrono::milliseconds kBrokenDrain = std::chrono::seconds(20);
+constexpr auto kShutdownLimit = std::chrono::seconds(9);
 constexpr std::uint32_t kDefaultConcurrency = 1024;
 
 class LinkedWorker final : public Worker {
@@ -29,10 +32,15 @@ class LinkedWorker final : public Worker {
   }
 
   ~LinkedWorker() override {
-    link_->drain(limits_.drain, [this] {
+    auto is_over = [this] {
       Link::State state = link_->state();
       return state.is_closed || hangs(state);
-    });
+    };
+    link_->drain(has_ended_ ? std::min(limits_.drain, kBrokenDrain) : limits_.drain, is_over);
+    // The link stays open, because the shutdown code may call other members.
+    if (stops_) link_->ask_to_stop();
+    for (auto end = Link::Clock::now() + kShutdownLimit; stops_ && !is_over() && Link::Clock::now() < end;)
+      std::this_thread::sleep_for(kLoadPollInterval);
     link_->close();
   }
   LinkedWorker(const LinkedWorker&) = delete;
@@ -52,6 +60,7 @@ class LinkedWorker final : public Worker {
         throw_lost(false, fmt::format("timed out after {} (load_timeout)", text::format_limit(limits_.load)));
     }
     auto described = nlohmann::json::parse(description_);
+    stops_ = described.value("stops", false);
     operations_ = described.at("operations").get<std::set<std::string>>();
     link_->set_max_concurrency(
         described.value("concurrency", max_concurrency > 0 ? max_concurrency : kDefaultConcurrency));
@@ -134,6 +143,7 @@ class LinkedWorker final : public Worker {
   const std::shared_ptr<Link> link_;
   std::string description_;
   std::set<std::string> operations_;
+  bool stops_ = false;
   bool has_ended_ = false;
 };
 

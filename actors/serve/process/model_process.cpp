@@ -49,7 +49,6 @@ struct ModelProcess::State {
   std::unique_ptr<ReplicaProgram> program;
   bool generates = false;
   bool is_linked = false;
-  std::chrono::milliseconds exiting = kExiting;
   std::mutex program_mutex;
   std::jthread output_reader;  // Only a linked process prints while no call waits for it.
   Signature signature;
@@ -172,7 +171,6 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
                      begun.value("parameters", false), begun.value("informational", false)};
     now.generates = begun.value("generates", false);
     now.is_linked = begun.value("linked", false);
-    now.exiting = std::chrono::milliseconds(begun.value("exit_ms", now.exiting.count()));
     if (now.is_linked)
       now.output_reader = std::jthread([&now](const std::stop_token& stop) { now.read_output(stop); });
   } catch (const nlohmann::json::exception& error) {
@@ -185,7 +183,7 @@ ModelProcess::ModelProcess(const ProcessOptions& options, const std::stop_token&
 ModelProcess::~ModelProcess() {
   if (state_->has_ended) return;
   state_->channel.shut_down();
-  for (auto end = Clock::now() + state_->exiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
+  for (auto end = Clock::now() + kExiting; Clock::now() < end && state_->runs(kOutputPollInterval);) {
   }
 }
 

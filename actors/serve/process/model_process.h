@@ -3,7 +3,7 @@
 //
 //   ← {"inputs":{…},"outputs":{…},"parameters":bool,"informational":bool,"generates":bool,"linked":bool}
 //     when the model is loaded. A linked process also listens on a second socket (engine/link.h), and may load
-//     its model only after that is connected. "exit_ms" extends the time that it gets to exit.
+//     its model only after that is connected.
 //   → {"inputs":[{"name","datatype","shape","at"}],"end":N}   at: a memory offset; N: where outputs may begin
 //   ← {"outputs":[{"name","datatype","shape","at","size"}]} or {"error":"…","is_input","is_bug"}
 //   → {"plain":[…],"end":N}, answered likewise (protocol/plain.h)

@@ -24,6 +24,8 @@ constexpr auto kPollInterval = 10ms;
 constexpr auto kInfeasibleWait = 200ms;
 // A reservation that should fit is placed within this time, unless other work has taken the resources.
 constexpr auto kPlacementWait = 10s;
+// Clients wait meanwhile, so the background tasks of a paused group get only this long.
+constexpr auto kBackgroundWait = 30s;
 constexpr auto kRestoreWait = 5s;
 
 bool may_run_on(const ReplicaNeeds& needs, const NodeDescription& node) {
@@ -313,6 +315,7 @@ void Rollout::take_replica(Donor& donor, const ReplicaNeeds& needs) {
 void Rollout::pause(Group& group) {
   group.set_paused(true);
   for (; group.has_requests(); std::this_thread::sleep_for(kPollInterval)) throw_if_unwanted();
+  if (group.members().size() > 1) group.wait_until_idle(kBackgroundWait);
 }
 
 void Rollout::publish_both() {

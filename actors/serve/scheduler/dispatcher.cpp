@@ -39,6 +39,7 @@ struct Dispatcher::Job {
   std::set<ReplicaId> failed_on{};
   std::uint32_t retries = 0;
   bool is_paused = false;
+  bool has_looked_again = false;
 };
 
 void Dispatcher::submit(EngineRequest request, PromptPrefixes prompt,
@@ -156,7 +157,14 @@ void Dispatcher::read_next(const JobPointer& job) {
   // The time that a slow client takes does not count against the engine.
   if (job->reader->has_output()) job->deadline = Clock::now() + options_.timeout;
   job->is_paused = job->reader->is_congested();
+  // A client that is fast has caught up long before the next regular check.
+  if (job->is_paused && !std::exchange(job->has_looked_again, true)) {
+    post_to_engine_loop(std::chrono::milliseconds(1), [self = shared_from_this(), weak = std::weak_ptr(job)] {
+      if (JobPointer same = weak.lock(); same && same->is_paused) self->read_next(same);
+    });
+  }
   if (job->is_paused) return;
+  job->has_looked_again = false;
   job->call->read(
       [self = shared_from_this(), weak = std::weak_ptr(job), attempt = job->attempt](const EnginePart& part) {
         if (JobPointer same = weak.lock(); same && same->call && same->attempt == attempt)

@@ -22,13 +22,7 @@ Group::Group(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsup
 
 // The first member ends alone, because its background work and its shutdown may still call the others.
 Group::~Group() {
-  auto is_busy = [](const Member& member) {
-    return member.host && member.host->dispatcher() != nullptr &&
-           member.host->dispatcher()->in_progress() > 0;
-  };
-  auto end = Host::Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms);
-  while (!is_aborted_ && std::ranges::any_of(members_, is_busy) && Host::Clock::now() < end)
-    std::this_thread::sleep_for(kGroupPollInterval);
+  if (!is_aborted_ && members_.size() > 1) wait_until_idle(std::chrono::milliseconds(deployment_.timeout_ms));
   auto unload = [this](Member& member) {
     if (!member.host) return;
     peers_->remove(member.plan);
@@ -94,25 +88,45 @@ std::shared_ptr<Host> Group::enter(Host& host) {
   return is_paused_ ? nullptr : entered;
 }
 
-void Group::wait_while_paused(OnOutcome resume) {
-  poll_pause(Host::Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms), std::move(resume));
+void Group::wait_while_paused(Host::IsUnwanted is_unwanted, OnOutcome resume) {
+  if (waiting_ >= deployment_.queue)
+    return resume({{}, 503, "too many requests wait for an update of " + deployment_.name});
+  ++waiting_;
+  poll_pause(Host::Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms), std::move(is_unwanted),
+             std::move(resume));
 }
 
-void Group::poll_pause(Host::Clock::time_point deadline, OnOutcome resume) {
+void Group::poll_pause(Host::Clock::time_point deadline, Host::IsUnwanted is_unwanted, OnOutcome resume) {
   post_to_engine_loop(kGroupPollInterval, [this, self = shared_from_this(), deadline,
-                                           resume = std::move(resume)] {
+                                           is_unwanted = std::move(is_unwanted), resume = std::move(resume)] {
+    Outcome outcome;
     if (is_aborted_)
-      resume({{}, 503, "the gateway is shutting down"});
-    else if (!is_paused_ || first().is_rerouting())
-      resume({});
+      outcome = {{}, 503, "the gateway is shutting down"};
+    else if (is_unwanted())
+      outcome = {{}, 499, "the client disconnected"};
     else if (Host::Clock::now() > deadline)
-      resume(
-          {{},
-           504,
-           "the request timed out waiting for an update that needs the resources of this version (timeout)"});
-    else
-      poll_pause(deadline, resume);
+      outcome = {
+          {},
+          504,
+          "the request timed out waiting for an update that needs the resources of this version (timeout)"};
+    else if (is_paused_ && !first().is_rerouting())
+      return poll_pause(deadline, is_unwanted, resume);
+    --waiting_;
+    resume(outcome);
   });
+}
+
+bool Group::is_idle() const {
+  return waiting_ == 0 && std::ranges::all_of(members_, [](const Member& member) {
+           return !member.host || member.host->is_idle();
+         });
+}
+
+void Group::wait_until_idle(std::chrono::milliseconds limit) const {
+  auto has_work = [](const Member& member) { return member.host && !member.host->is_idle(); };
+  for (auto end = Host::Clock::now() + limit;
+       std::ranges::any_of(members_, has_work) && Host::Clock::now() < end;)
+    std::this_thread::sleep_for(kGroupPollInterval);
 }
 
 void Group::abort_requests() {

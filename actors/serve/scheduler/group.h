@@ -54,15 +54,17 @@ class Group : public std::enable_shared_from_this<Group> {
   std::shared_ptr<Host> enter(Host& host);
   // Calls `resume` on the engine loop with an empty outcome when the request should be routed again, or with
   // the reason why it cannot wait any longer.
-  void wait_while_paused(OnOutcome resume);
+  void wait_while_paused(Host::IsUnwanted is_unwanted, OnOutcome resume);
   // No request may be in progress when a member gives up its last replica, so a rollout pauses the group
   // first.
   void set_paused(bool is_paused) { is_paused_ = is_paused; }
   bool has_requests() const { return requests_ > 0; }
+  bool is_idle() const;  // No request waits for the group, and no member has work, even in the background.
+  void wait_until_idle(std::chrono::milliseconds limit) const;
   void abort_requests();  // As Dispatcher::abort_all(), for all members.
 
  private:
-  void poll_pause(Host::Clock::time_point deadline, OnOutcome resume);
+  void poll_pause(Host::Clock::time_point deadline, Host::IsUnwanted is_unwanted, OnOutcome resume);
 
   const Deployment deployment_;
   const Reasons unsupported_;
@@ -70,6 +72,7 @@ class Group : public std::enable_shared_from_this<Group> {
   std::vector<Member> members_;
   std::vector<RepositoryModel> models_;
   std::atomic<std::size_t> requests_{0};
+  std::atomic<std::size_t> waiting_{0};
   std::atomic<bool> is_paused_{false};
   std::atomic<bool> is_aborted_{false};
 };

@@ -94,6 +94,12 @@ Host::Load Host::load() const {
   return {all - waiting, waiting};
 }
 
+bool Host::is_idle() const {
+  auto lingers = [](const auto& engine) { return engine->lingering() > 0; };
+  Load now = load();
+  return now.running + now.waiting == 0 && (!dispatcher_ || std::ranges::none_of(pool_->engines(), lingers));
+}
+
 void Host::scale(std::uint32_t replicas, const Scaling& scaling) {
   if (computes_here_) return;
   std::lock_guard lock(mutex_);

@@ -108,6 +108,7 @@ class Host {
     std::size_t waiting = 0;
   };
   Load load() const;
+  bool is_idle() const;  // It has no request, and none whose code runs on after its response.
 
   // If this is true, another request would be refused, so it need not be parsed.
   bool is_full() const { return is_full_.load(std::memory_order_relaxed); }

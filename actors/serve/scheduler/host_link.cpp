@@ -1,4 +1,5 @@
 // The part of Host that sends inference requests over the links of its replicas.
+#include "actors/serve/engine/event_loop.h"
 #include "actors/serve/protocol/packed_values.h"
 #include "actors/serve/scheduler/host.h"
 #include "actors/serve/scheduler/rows.h"
@@ -7,7 +8,7 @@ namespace troupe::serve {
 
 // The head of the last frame is empty if the request has run alone. In a batch, it has the rows of the batch
 // for the first request, and 0 for the others.
-class Host::TensorReader final : public ResponseReader {
+class Host::TensorReader final : public ResponseReader, public std::enable_shared_from_this<TensorReader> {
  public:
   TensorReader(Host& host, const Values& inputs, TensorStream stream, IsUnwanted is_unwanted,
                OnOutcome on_outcome)
@@ -25,6 +26,7 @@ class Host::TensorReader final : public ResponseReader {
     std::optional<Outcome> outcome = link_outcome(part);
     if (part.status != 200) return outcome;
     outputs_ = unpack_values(part.data);
+    output_bytes_ = part.data.size();
     if (!outcome) {
       if (!stream_.on_response) return Outcome{{}, 400, kDecoupledMessage};
       has_output_ = true;
@@ -42,7 +44,10 @@ class Host::TensorReader final : public ResponseReader {
   }
 
   void finish(const Outcome& outcome) override {
-    on_outcome_(outcome.status == 200 ? Outcome{std::move(outputs_), 200, ""} : outcome);
+    if (outcome.status != 200) return on_outcome_(outcome);
+    run_by_size(output_bytes_, [this, self = shared_from_this()] {
+      on_outcome_({std::move(outputs_), 200, ""});
+    });
   }
   bool has_output() const override { return has_output_; }
   bool is_unwanted() const override { return is_unwanted_ && is_unwanted_(); }
@@ -56,6 +61,7 @@ class Host::TensorReader final : public ResponseReader {
   const OnOutcome on_outcome_;
   std::optional<Values> sample_;
   Values outputs_;
+  std::size_t output_bytes_ = 0;
   Clock::time_point started_;
   bool has_output_ = false;
 };

@@ -153,9 +153,10 @@ void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& ca
   PeerRoute route{group.enter(*member->host),
                   [table, call, caller] { call_deployment(table, call, caller); }};
   if (route.entered) return call_host(*member->host, address, call, caller, std::move(route));
-  group.wait_while_paused([route, caller](const Outcome& outcome) {
-    outcome.status == 200 ? route.again() : refuse_peer(*caller, outcome);
-  });
+  group.wait_while_paused([caller] { return caller->is_unwanted(); },
+                          [route, caller](const Outcome& outcome) {
+                            outcome.status == 200 ? route.again() : refuse_peer(*caller, outcome);
+                          });
 }
 
 Peers::Peers(const std::vector<MemberPlan>& plans, std::map<std::string, std::string> unsupported,

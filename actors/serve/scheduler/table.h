@@ -34,8 +34,9 @@ struct Table {
   std::set<std::string, std::less<>> failed;   // The pending deployments whose load is being retried.
   // The deployment of each adapter and of each model of a Triton repository, even while it loads.
   std::map<std::string, std::string> aliases;
-  bool is_configured = false;  // The controller has sent the deployments.
-  bool has_started = false;    // It has served a model without waiting for any other one.
+  std::map<std::string, std::string> route_prefixes;  // By the name of each application, even while it loads.
+  bool is_configured = false;                         // The controller has sent the deployments.
+  bool has_started = false;  // It has served a model without waiting for any other one.
   bool is_draining = false;
 
   bool is_loading() const { return pending.size() > failed.size(); }

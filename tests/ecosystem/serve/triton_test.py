@@ -147,7 +147,7 @@ class Repositories(gateway.GatewayCase):
             """,
         )
         self.assertIn("not applied: dynamic_batching.preferred_batch_size", self.deploy(self.work / "repository"))
-        self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["members"]["words"]["ready"], 2)
+        self.assertEqual(json.loads(self.call("troupe", "serve", "status", "--json"))["replicas"], 2)
         self.assert_answers("words", {"text_input": np.array([["a b"]], object)}, "text_output", [[b"a", b"b!"]])
 
         with urllib.request.urlopen(self.address + "/generate", b'{"text_input": "a"}', 60) as response:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import inspect
 from collections.abc import Callable, Mapping
@@ -14,8 +15,8 @@ from .handle import DeploymentHandle
 
 _MAX_QUEUE = 1_000_000
 _OPTIONS: dict[str, Any] = {
-    "name": None, "version": None, "num_replicas": None, "ray_actor_options": None, "user_config": None, "max_ongoing_requests": 5,
-    "max_queued_requests": -1, "autoscaling_config": None, "health_check_period_s": 10, "health_check_timeout_s": 30,
+    "name": None, "version": None, "num_replicas": None, "ray_actor_options": None, "user_config": None, "max_ongoing_requests": None,
+    "max_queued_requests": None, "autoscaling_config": None, "health_check_period_s": 10, "health_check_timeout_s": 30,
     # A replica that is stopped finishes its requests, whatever these two are.
     "graceful_shutdown_wait_loop_s": None, "graceful_shutdown_timeout_s": None,
     "logging_config": None,  # Replicas log nothing for each request.
@@ -73,15 +74,18 @@ class Deployment:
         return Deployment(self.func_or_class, kept | options)
 
     def bind(self, *args: Any, **kwargs: Any) -> Application:
-        """Each replica is constructed with these arguments. Applications among them, also in lists and dicts, become handles."""
+        """Each replica is constructed with these arguments. Applications among them, also in containers and data classes, become handles."""
         return Application(self, args, kwargs)
 
     def to_member(self) -> dict[str, Any]:
         """Returns the options in the gateway's terms."""
-        concurrency, queue = self.settings["max_ongoing_requests"], self.settings["max_queued_requests"]
-        check_count("max_ongoing_requests", concurrency, 1)
-        check_count("max_queued_requests", 1 if queue == -1 else queue, 1)
-        limits = {"max_concurrency": min(concurrency, _MAX_QUEUE), "queue": _MAX_QUEUE if queue == -1 else min(queue, _MAX_QUEUE)}
+        queue = self.settings["max_queued_requests"]
+        given = {"max_ongoing_requests": self.settings["max_ongoing_requests"], "max_queued_requests": _MAX_QUEUE if queue == -1 else queue}
+        limits = {}
+        for (name, count), key in zip(given.items(), ("max_concurrency", "queue"), strict=True):
+            if count is not None:
+                check_count(name, count, 1)
+                limits[key] = min(count, _MAX_QUEUE)
         return limits | _scaling(self.settings["num_replicas"], self.settings["autoscaling_config"]) | _resources(self.settings["ray_actor_options"] or {})
 
 
@@ -92,6 +96,25 @@ def deployment(**options: Any) -> Callable[[Callable[..., Any]], Deployment]: ..
 def deployment(func_or_class: Any = None, /, **options: Any) -> Any:
     """Turns a class or a function into a deployment. Without `ray_actor_options`, its replicas run on the gateway's node."""
     return (lambda target: Deployment(target, options)) if func_or_class is None else Deployment(func_or_class, options)
+
+
+def _with_items(value: Any, change: Callable[[Any], Any]) -> Any:
+    """Returns a container with changed items. It is the same object if none has changed."""
+    if isinstance(value, list | tuple):
+        old = dict(enumerate(value))
+    elif isinstance(value, dict):
+        old = value
+    else:
+        old = dict(getattr(value, "__dict__", {})) if dataclasses.is_dataclass(value) and not isinstance(value, type) else {}
+    changed = {key: new for key, item in old.items() if (new := change(item)) is not item}
+    if not changed:
+        return value
+    if isinstance(value, tuple):
+        return getattr(value, "_make", type(value))((old | changed).values())
+    copied = copy.copy(value)
+    for key, item in changed.items():
+        (copied if isinstance(value, list | dict) else vars(copied))[key] = item
+    return copied
 
 
 @dataclasses.dataclass(eq=False)
@@ -108,12 +131,8 @@ class Application:
         members: dict[str, Application] = {}
 
         def resolve(value: Any) -> Any:
-            if type(value) in (list, tuple):
-                return type(value)(map(resolve, value))
-            if type(value) is dict:
-                return {key: resolve(item) for key, item in value.items()}
             if not isinstance(value, Application):
-                return value
+                return _with_items(value, resolve)
             if value not in names:
                 flat = Application(value.deployment, resolve(value.args), resolve(value.kwargs))
                 name = value.deployment.name

@@ -119,8 +119,9 @@ class Replica:
         return await result if inspect.iscoroutine(result) else result
 
     async def answer_http(self, call: Incoming) -> None:
-        if b"serve_multiplexed_model_id" in call.fields:
-            _context.MODEL_ID.set(call.fields[call.fields.index(b"serve_multiplexed_model_id") + 1].decode())
+        for name, value in zip(call.fields[4::2], call.fields[5::2], strict=True):
+            if name in (b"serve_multiplexed_model_id", b"serve-multiplexed-model-id"):
+                _context.MODEL_ID.set(value.decode(errors="replace"))
         await self.server.answer(call)
 
     async def answer_request(self, scope: asgi.Message, receive: Any, send: Any) -> None:

@@ -8,6 +8,7 @@ import contextvars
 import dataclasses
 import functools
 import inspect
+import itertools
 import time
 from collections.abc import AsyncIterator, Callable
 from typing import Any
@@ -23,7 +24,6 @@ _END = object()
 class _Request:
     args: tuple[Any, ...]
     kwargs: dict[str, Any]
-    size: int
     arrived: float = dataclasses.field(default_factory=time.monotonic)
     results: asyncio.Queue[Any] = dataclasses.field(default_factory=asyncio.Queue)
     is_wanted: bool = True
@@ -37,8 +37,8 @@ class _Failure:
 class _Queue:
     """The requests for one object and one multiplexed model."""
 
-    def __init__(self, function: Callable[..., Any], settings: dict[str, Any]) -> None:
-        self.function, self.settings = function, settings
+    def __init__(self, function: Callable[..., Any], settings: dict[str, Any], on_idle: Callable[[], object]) -> None:
+        self.function, self.settings, self.on_idle = function, settings, on_idle
         self.waiting: collections.deque[_Request] = collections.deque()
         self.running: dict[asyncio.Task[None], list[_Request]] = {}
         self.timer: asyncio.TimerHandle | None = None
@@ -46,22 +46,29 @@ class _Queue:
         self.context = contextvars.Context()
         self.context.run(_context.MODEL_ID.set, _context.MODEL_ID.get())
 
+    def size_of(self, requests: list[_Request]) -> int:
+        measure = self.settings["batch_size_fn"] or len
+        return int(measure([[*request.args, *request.kwargs.values(), None][0] for request in requests]))
+
     def start_due(self, _: object = None) -> None:
         loop, limit = asyncio.get_running_loop(), self.settings["max_batch_size"]
         if self.timer is not None:
             self.timer.cancel()
         while self.waiting and len(self.running) < self.settings["max_concurrent_batches"]:
             left = self.waiting[0].arrived + self.settings["batch_wait_timeout_s"] - time.monotonic()
-            if left > 0 and sum(request.size for request in self.waiting) < limit:
+            count = 1
+            while count < len(self.waiting) and self.size_of(list(itertools.islice(self.waiting, count + 1))) <= limit:
+                count += 1
+            if left > 0 and count == len(self.waiting) and self.size_of(list(self.waiting)) < limit:
                 self.timer = loop.call_later(left, self.start_due)
                 return
-            batch = [self.waiting.popleft()]
-            while self.waiting and sum(request.size for request in batch) + self.waiting[0].size <= limit:
-                batch.append(self.waiting.popleft())
+            batch = [self.waiting.popleft() for _ in range(count)]
             task = self.context.copy().run(loop.create_task, self.run(batch))
             self.running[task] = batch
             task.add_done_callback(self.running.pop)
             task.add_done_callback(self.start_due)
+        if not self.waiting and not self.running:
+            self.on_idle()
 
     def distribute(self, batch: list[_Request], results: Any) -> None:
         if not hasattr(results, "__len__") or len(results) != len(batch):
@@ -89,6 +96,8 @@ class _Queue:
             request.results.put_nowait(last)
 
     async def results_of(self, request: _Request) -> AsyncIterator[Any]:
+        if (size := self.size_of([request])) > self.settings["max_batch_size"]:
+            raise ValueError(f"the size of a request must be at most max_batch_size, {self.settings['max_batch_size']}, got {size}")
         self.waiting.append(request)
         self.start_due()
         try:
@@ -109,7 +118,7 @@ class _Queue:
                 task.cancel()
 
 
-def _batched(function: Callable[..., Any], settings: dict[str, Any], size_of: Callable[[list[Any]], int] | None) -> Any:
+def _batched(function: Callable[..., Any], settings: dict[str, Any]) -> Any:
     if not inspect.iscoroutinefunction(function) and not inspect.isasyncgenfunction(function):
         raise TypeError(f"@serve.batch needs a function that is defined with `async def`, got {function!r}")
     is_method = list(inspect.signature(function).parameters)[:1] == ["self"]
@@ -119,11 +128,8 @@ def _batched(function: Callable[..., Any], settings: dict[str, Any], size_of: Ca
         own, args = args[:is_method], args[is_method:]
         key = (id(own[0]) if own else 0, _context.MODEL_ID.get())
         if key not in queues:
-            queues[key] = _Queue(functools.partial(function, *own), settings)
-        size = 1 if size_of is None else size_of([*args, *kwargs.values()][:1])
-        if size > settings["max_batch_size"]:
-            raise ValueError(f"the size of a request must be at most max_batch_size, {settings['max_batch_size']}, got {size}")
-        return queues[key].results_of(_Request(args, kwargs, size))
+            queues[key] = _Queue(functools.partial(function, *own), settings, lambda: queues.pop(key, None))
+        return queues[key].results_of(_Request(args, kwargs))
 
     async def call(*args: Any, **kwargs: Any) -> Any:
         return [result async for result in results_of(args, kwargs)][0]  # noqa: RUF015  The call lasts until its batch ends.
@@ -151,5 +157,6 @@ def batch(function: Callable[..., Any] | None = None, /, max_batch_size: int = 1
     check_count("max_concurrent_batches", max_concurrent_batches, 1)
     if not batch_wait_timeout_s >= 0:
         raise ValueError(f"batch_wait_timeout_s must be >= 0, got {batch_wait_timeout_s!r}")
-    settings = {"max_batch_size": max_batch_size, "batch_wait_timeout_s": batch_wait_timeout_s, "max_concurrent_batches": max_concurrent_batches}
-    return (lambda target: _batched(target, dict(settings), batch_size_fn)) if function is None else _batched(function, settings, batch_size_fn)
+    settings = {"max_batch_size": max_batch_size, "batch_wait_timeout_s": batch_wait_timeout_s, "max_concurrent_batches": max_concurrent_batches,
+                "batch_size_fn": batch_size_fn}
+    return (lambda target: _batched(target, dict(settings))) if function is None else _batched(function, settings)

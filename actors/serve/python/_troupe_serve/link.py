@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 from .errors import report
 
-CALL, CANCEL, CREDIT, PART, END, FAIL, DONE, READY, BROKEN, STARTED = range(1, 11)
+CALL, CANCEL, CREDIT, PART, END, FAIL, DONE, READY, BROKEN, STARTED, STOP = range(1, 12)
 HEADER = struct.Struct("<IIQB")
 CREDIT_WINDOW = 64 << 10
 CANCELLED = 499
@@ -90,7 +90,7 @@ class Outgoing:
         # A background task keeps the context of a call that is long over.
         self.parent = parent if parent is not None and parent.number in link.incoming else None
         link.outgoing[self.number] = self
-        if self.parent is not None and self.parent.is_cancelled:
+        if link.transport.is_closing() or (self.parent is not None and self.parent.is_cancelled):
             self.cancel()
             return
         if self.parent is not None:
@@ -133,6 +133,7 @@ class Link(asyncio.Protocol):
         """Starts listening. The loop must not be running yet."""
         self.loop = loop
         self.connected: asyncio.Future[None] = loop.create_future()
+        self.stopped: asyncio.Future[None] | None = None  # If the process sets it, the gateway lets it shut down.
         self.transport: Any = None
         self.handlers: dict[bytes, Handler] = {}
         self.incoming: dict[int, Incoming] = {}
@@ -146,7 +147,11 @@ class Link(asyncio.Protocol):
         """Tells the gateway that the model is loaded. The description may limit the `concurrency`."""
         self.handlers = {name.encode(): handler for name, handler in handlers.items()}
         await self.connected
-        self.write(READY, 0, b"", json.dumps({**description, "operations": list(handlers)}).encode())
+        self.write(READY, 0, b"", json.dumps({**description, "operations": list(handlers), "stops": self.stopped is not None}).encode())
+
+    def stop(self) -> None:
+        if self.stopped is not None and not self.stopped.done():
+            self.stopped.set_result(None)
 
     def give_up(self, why: str) -> None:
         self.write(BROKEN, 0, b"", why.encode(errors="replace"))
@@ -198,6 +203,8 @@ class Link(asyncio.Protocol):
             self.received_calls += 1
             call = self.incoming[number] = Incoming(self, number, head, body)
             call.task = self.loop.create_task(self.run(call))
+        elif kind == STOP:
+            self.stop()
         elif kind in (PART, END, FAIL):
             if number in self.outgoing:
                 self.outgoing[number].receive(Part(kind, head, body))

@@ -11,17 +11,15 @@ from typing import Any
 from .errors import Refusal
 from .link import Link
 
-EXIT_MS = 9000  # For its shutdown code. It is below kUnloading in replica/place_replicas.cpp.
-
 
 class Member:
     def __init__(self, loop: asyncio.AbstractEventLoop, place: str, **begun: Any) -> None:
         """The gateway connects the link afterward, so the model can call others while it loads."""
         self.link = Link(loop, place)
-        self.stopped: asyncio.Future[None] = loop.create_future()
+        self.stopped = self.link.stopped = loop.create_future()
         self.control = socket.socket(socket.AF_UNIX)
         self.control.connect(place + "/socket")
-        self.send({"inputs": {}, "outputs": {}, "linked": True, "exit_ms": EXIT_MS, **begun})
+        self.send({"inputs": {}, "outputs": {}, "linked": True, **begun})
         loop.add_reader(self.control, self.read_control)
         loop.run_until_complete(asyncio.wait([self.link.connected, self.stopped], return_when=asyncio.FIRST_COMPLETED))
 
@@ -32,7 +30,7 @@ class Member:
         """Only a warm-up request for a route that the member lacks arrives here."""
         if not (data := self.control.recv(1 << 16)):
             self.link.loop.remove_reader(self.control)
-            self.stopped.set_result(None)
+            self.link.stop()
         elif data.endswith(b"\n"):
             self.send({"error": "this model does not take such requests", "is_input": True})
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import sys
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator, Mapping
@@ -230,21 +231,27 @@ class InferenceRequest:
 
     def exec(self, decoupled: bool = False) -> InferenceResponse | Iterator[InferenceResponse]:
         responses = self._responses(decoupled)
-        iterator = iter(lambda: _on_link(_next_of(responses)).result(), None)
-        return iterator if decoupled else next(iterator)
+        first = self._next_of(responses)  # The call starts even if nobody reads its responses.
+        if not decoupled:
+            return first.result()  # type: ignore[no-any-return]
+        futures = itertools.chain([first], iter(lambda: self._next_of(responses), None))
+        return itertools.takewhile(bool, (future.result() for future in futures))
 
     async def async_exec(self, decoupled: bool = False) -> Any:
-        return self.exec(True) if decoupled else await asyncio.wrap_future(_on_link(_next_of(self._responses(False))))
+        return self.exec(True) if decoupled else await asyncio.wrap_future(self._next_of(self._responses(False)))
 
+    def _next_of(self, responses: AsyncGenerator[InferenceResponse, None]) -> Any:
+        """Returns a future of the next response, or of None at the end."""
 
-async def _next_of(responses: AsyncGenerator[InferenceResponse, None]) -> Any:
-    async for response in responses:
-        return response
-    return None
+        async def wait() -> InferenceResponse | None:
+            try:
+                return await asyncio.wait_for(responses.__anext__(), self._timeout / 1e6 or None)
+            except StopAsyncIteration:
+                return None
+            except asyncio.TimeoutError:
+                return InferenceResponse(error=TritonError("Request timeout expired", TritonError.UNAVAILABLE))
 
-
-def _on_link(coroutine: Any) -> Any:
-    return asyncio.run_coroutine_threadsafe(coroutine, process["link"].loop)
+        return asyncio.run_coroutine_threadsafe(wait(), process["link"].loop)
 
 
 class ModelConfig:

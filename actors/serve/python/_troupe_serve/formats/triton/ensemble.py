@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncGenerator
 from typing import NamedTuple
 
@@ -69,18 +70,31 @@ class Ensemble(Model):
         return {**inherited, **super().labels()}
 
     async def responses(self, call: Call) -> AsyncGenerator[Tensors, None]:
-        async for known in self.run_from(0, call, call.inputs):
+        async for known in self.run_steps(self.steps, call, call.inputs):
             yield self.finish(call, passed_to(self, "output", known))
 
-    async def run_from(self, index: int, call: Call, known: Tensors) -> AsyncGenerator[Tensors, None]:
-        """The later steps run once for each response of a decoupled step."""
-        if index == len(self.steps):
-            yield known
-            return
-        model, _, inputs, outputs = self.steps[index]
-        given = passed_to(model, "input", {name: known[source] for name, source in inputs.items() if source in known})
-        step_call = Call(given, list(outputs), call.parameters, call.id)
+    async def run_step(self, step: Step, call: Call, known: Tensors) -> AsyncGenerator[Tensors, None]:
+        model = step.model
+        given = passed_to(model, "input", {name: known[source] for name, source in step.inputs.items() if source in known})
+        step_call = Call(given, list(step.outputs), call.parameters, call.id)
         async for response in peers.infer(self.link, model.name, model.version, step_call, is_decoupled=model.is_decoupled()):
-            produced = {outputs[name]: array for name, array in response.items() if name in outputs}
-            async for result in self.run_from(index + 1, call, {**known, **produced}):
-                yield result
+            yield {step.outputs[name]: array for name, array in response.items() if name in step.outputs}
+
+    async def run_steps(self, steps: list[Step], call: Call, known: Tensors) -> AsyncGenerator[Tensors, None]:
+        """Independent steps run together. The later steps run once for each response of a decoupled step."""
+
+        async def only_response(step: Step) -> Tensors:
+            return [response async for response in self.run_step(step, call, known)][0]  # noqa: RUF015
+
+        while steps:
+            missing = {name for step in steps for name in step.outputs.values()}
+            ready = [step for step in steps if not missing & set(step.inputs.values()) and not step.model.is_decoupled()]
+            if not ready:
+                async for response in self.run_step(steps[0], call, known):
+                    async for result in self.run_steps(steps[1:], call, {**known, **response}):
+                        yield result
+                return
+            for response in await asyncio.gather(*map(only_response, ready)):
+                known = {**known, **response}
+            steps = [step for step in steps if not any(step is one for one in ready)]
+        yield known

@@ -1,0 +1,117 @@
+"""Applications beside models and each other: routing, keys, settings, and what happens around an update."""
+
+import json
+import shutil
+import socket
+import sys
+import unittest
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from support import serving
+from support.processes import troupe
+from support.waiting import wait_until
+
+PACKAGE = Path(shutil.which("troupe")).parents[1] / "python"
+ECHO = """
+import json
+async def app(scope, receive, send):
+    assert scope["type"] == "http"
+    await send({"type": "http.response.start", "status": 200})
+    if scope["path"].endswith("/broken"):
+        await send({"type": "http.response.body", "body": b"half", "more_body": True})
+        raise RuntimeError("broken")
+    headers = {name.decode(): value.decode() for name, value in scope["headers"] if name in (b"authorization", b"x-api-key")}
+    await send({"type": "http.response.body", "body": json.dumps([scope["root_path"], scope["path"], headers]).encode()})
+"""
+CLASSES = """
+import json, pathlib
+import numpy
+from troupe import serve
+
+@serve.deployment(user_config={"factor": 1})
+class Notes:
+    def reconfigure(self, config): self.factor = config["factor"]
+    def write(self, path): pathlib.Path(path).touch()
+    async def scaled(self):
+        return ((await serve.get_model_handle("scale").remote({"x": numpy.ones((1, 4), "float32")}))["scaled"] * self.factor).tolist()
+
+async def routes(scope, receive, send):
+    if scope["type"] == "http":
+        await send({"type": "http.response.start", "status": 200})
+        await send({"type": "http.response.body", "body": json.dumps(await serve.get_deployment_handle("Notes").scaled.remote()).encode()})
+
+@serve.deployment
+@serve.ingress(routes)
+class Front:
+    def __init__(self, notes): self.notes = notes
+    async def __del__(self): await self.notes.write.remote(FAREWELL)
+
+app = Front.bind(Notes.bind())
+"""
+
+
+class Applications(unittest.TestCase):
+    def config(self, name, code, *settings):
+        self.addCleanup(troupe, "serve", "delete", name, status=None)
+        file = Path(serving.write_config(f"name: {name}", "application: main:app", *settings))
+        file.with_name("main.py").write_text(code)
+        return str(file)
+
+    def deploy(self, *arguments, options=()):
+        url = urlsplit(serving.deploy(self.config(*arguments), "--port", "0", *options))
+        return f"http://{url.netloc}"
+
+    def test_the_longest_prefix_wins_and_models_keep_their_routes(self):
+        root = self.deploy("root", ECHO)
+        self.deploy("shop", ECHO, "route_prefix: /shop/")
+        serving.push("greet", {"model.py": "def handle(model, request): return 'hello'"})
+        serving.deploy("greet")
+        self.addCleanup(troupe, "serve", "delete", "greet")
+        for path, prefix in (("/shop", "/shop"), ("/shop/a", "/shop"), ("/shopping", ""), ("/health", ""), ("/v1/items", ""), ("/v2/users", "")):
+            self.assertEqual(json.loads(serving.fetch(root + path)[1])[:2], [prefix, path])
+        self.assertEqual([serving.fetch(root + path)[1] for path in ("/greet", "/v2/health/live")], ["hello", '{"live":true}'])
+        self.assertIn("the route prefix /shop is used by the deployment shop", serving.deploy_error(self.config("other", ECHO, "route_prefix: /shop")))
+
+    def test_a_failed_stream_is_reset_for_an_old_client(self):
+        url = urlsplit(self.deploy("root", ECHO))
+        with socket.create_connection((url.hostname, url.port)) as client, self.assertRaises(ConnectionResetError):
+            client.sendall(b"GET /broken HTTP/1.0\r\n\r\n")
+            client.makefile("rb").read()
+
+    def test_the_application_keeps_its_own_authorization(self):
+        self.deploy("root", ECHO)
+        troupe("serve", "stop")
+        self.addCleanup(troupe, "serve", "stop")
+        (keys := serving.temporary_directory() / "keys").write_text("secret\n")
+        root = self.deploy("root", ECHO, options=("--key-file", str(keys)))
+        self.assertEqual([serving.fetch(root + path, Authorization="Bearer own")[0] for path in ("/", "/health", "/v2/models/root/ready")], [401] * 3)
+        self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer secret")[1])[2], {})
+        self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer own", **{"x-api-key": "secret"})[1])[2], {"authorization": "Bearer own"})
+
+    def test_mistakes_are_named(self):
+        for code, settings, message in (
+            ("app = 1", (), "must be an ASGI application"), ("import no_such_package", (), "No module named 'no_such_package'"),
+            (ECHO, ("batching: {size: 2}",), "takes no `batching`"), (ECHO, ("route_prefix: shop",), "route_prefix must be none, or a path"),
+            (ECHO, ("members: {a: {cpus: 1}}",), "is a plain ASGI application"),
+        ):
+            self.assertIn(message, serving.deploy_error(self.config("wrong", code, *settings)))
+
+    @unittest.skipUnless(PACKAGE.exists(), "the Python package was not built")
+    def test_classes_call_a_program_and_each_other_until_their_end(self):
+        troupe("model", "push", "scale", shutil.which("snippet_model"))
+        serving.deploy("scale", "--port", "0")
+        self.addCleanup(troupe, "serve", "delete", "scale")
+        farewell = serving.temporary_directory() / "farewell"
+        code, settings = f"FAREWELL = {str(farewell)!r}\n{CLASSES}", [f"python: {sys.executable}", f"env: {{PYTHONPATH: {PACKAGE}}}"]
+        root = self.deploy("classes", code, *settings, "members: {Front: {cpus: 1}, Notes: {replicas: 2, user_config: {factor: 5}}}")
+        self.assertEqual(serving.fetch(root + "/"), (200, "[[10.0, 10.0, 10.0, 10.0]]"))
+        self.assertEqual({name: one["ready"] for name, one in serving.status_of("classes")["members"].items()}, {"Front": 1, "Notes": 2})
+        self.assertIn('members must name Front, Notes, got "Note"', serving.deploy_error(self.config("classes", code, *settings, "members: {Note: {cpus: 1}}")))
+        self.assertFalse(farewell.exists())
+        self.deploy("classes", code, *settings)
+        wait_until(farewell.exists, "the call of the old version's destructor")
+
+
+if __name__ == "__main__":
+    unittest.main()
