@@ -19,8 +19,9 @@ from .models import Call, Config, as_bytes, data_type_for
 TRITON_STRING_TO_NUMPY = {**{data_type_for(datatype): np.dtype(dtype).type for datatype, dtype in DTYPES.items()}, "TYPE_STRING": np.object_}
 TRITONSERVER_MEMORY_CPU, TRITONSERVER_MEMORY_GPU = 0, 2
 TRITONSERVER_RESPONSE_COMPLETE_FINAL = 1
-process: dict[str, Any] = {}  # The `link` of this process, and the `directory` of its model's version.
+process: dict[str, Any] = {}  # The `link` of this process, and the `name` and the `directory` of its model's version.
 warnings: list[str] = []
+PARAMETERS_WARNING = "the parameters of an InferenceResponse are not passed on to the client"
 
 
 class TritonModelException(Exception):  # noqa: N818  The name is Triton's.
@@ -99,7 +100,10 @@ class Tensor:
 
 
 class InferenceResponse:
-    def __init__(self, output_tensors: Iterable[Tensor] = (), error: TritonError | str | None = None) -> None:
+    def __init__(self, output_tensors: Iterable[Tensor] = (), error: TritonError | str | None = None, parameters: Any = None) -> None:
+        if parameters and PARAMETERS_WARNING not in warnings:
+            warnings.append(PARAMETERS_WARNING)
+            Logger.log(PARAMETERS_WARNING)
         self._outputs, self._error = list(output_tensors), TritonError(error) if isinstance(error, str) else error
 
     def output_tensors(self) -> list[Tensor]:
@@ -322,6 +326,17 @@ def numpy_to_triton_type(data_type: Any) -> int:
 
 def using_decoupled_model_transaction_policy(model_config: Config) -> bool:
     return bool(model_config.get("model_transaction_policy", {}).get("decoupled"))
+
+
+def is_model_ready(model_name: str, model_version: str = "") -> bool:
+    """It waits for a model that is still loading."""
+    if model_name == process["name"]:
+        return True
+    try:
+        asyncio.run_coroutine_threadsafe(peers.describe(process["link"], model_name, int(model_version or 0)), process["link"].loop).result()
+    except peers.PeerError:
+        return False
+    return True
 
 
 def get_model_dir() -> str:

@@ -49,7 +49,7 @@ def to_response(response: Any) -> Response:
 
 class Python(Model):
     def start(self, link: Link) -> None:
-        backend_utils.process.update(link=link, directory=str(self.file.parent))
+        backend_utils.process.update(link=link, name=self.name, directory=str(self.file.parent))
         sys.modules["triton_python_backend_utils"] = backend_utils
         sys.path[:0] = [str(self.file.parent), str(self.directory)]
         spec = importlib.util.spec_from_file_location(self.file.stem, self.file)
