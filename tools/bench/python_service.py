@@ -13,9 +13,11 @@ app = FastAPI()
 OPTIONS: dict[str, Any] = {"max_ongoing_requests": 200, "ray_actor_options": {"num_cpus": 0}, "logging_config": {"enable_access_log": False}}
 
 
-@app.get("/")
 async def root() -> dict[str, int]:
     return {"answer": 3}
+
+
+app.add_api_route("/", root)
 
 
 class Step:

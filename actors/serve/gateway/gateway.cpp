@@ -60,7 +60,7 @@ void describe_replicas(const Served& served, DeploymentState& state) {
 
 // An application has as many replicas as it has complete sets of members, and a repository as its largest
 // model.
-void count_members(const Group& group, VersionCounts all, std::vector<VersionCounts>& to) {
+void count_members(const ModelGroup& group, VersionCounts all, std::vector<VersionCounts>& to) {
   const bool is_repository = !group.models().empty();
   all.replicas = is_repository ? 0 : UINT32_MAX;
   for (const auto& [plan, host] : group.members()) {

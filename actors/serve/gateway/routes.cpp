@@ -44,10 +44,10 @@ void send_answer(Exchange& exchange, const InferRequest& request, const Outcome&
 void send_to_shadows(const Target& target, const InferRequest& asked, std::size_t bytes) {
   thread_local std::minstd_rand random{std::random_device()()};
   for (const auto& shadow : target.served->shadows) {
-    Group& group = shadow.host->group();
-    const Group::Member* member = target.triton != nullptr && !group.models().empty()
-                                      ? group.find(target.triton->name)
-                                      : &group.members().front();
+    ModelGroup& group = shadow.host->group();
+    const ModelGroup::Member* member = target.triton != nullptr && !group.models().empty()
+                                           ? group.find(target.triton->name)
+                                           : &group.members().front();
     std::shared_ptr<Host> host =
         member != nullptr && random() % 100 < shadow.percent ? group.enter(*member->host) : nullptr;
     if (!host || host->is_full()) continue;

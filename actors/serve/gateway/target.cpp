@@ -70,7 +70,7 @@ Target find_target(const Table& table, const ModelPath& path) {
   // During an update, only some of the versions may have the model.
   if (!name.empty() && out.chosen->host->group().find_model(name) == nullptr)
     out.chosen = &out.served->versions.front();
-  if (const Group& group = out.chosen->host->group(); !group.models().empty()) {
+  if (const ModelGroup& group = out.chosen->host->group(); !group.models().empty()) {
     const std::vector<RepositoryModel>& models = group.models();
     const RepositoryModel* model = group.find_model(name);
     out.number = model != nullptr ? model->find_version(path.version) : 0;

@@ -38,9 +38,9 @@ std::unique_ptr<Reservation> reserve(const ReplicaNeeds& needs, SpareReservation
 
 // A replica whose process has ended leaves its actor to its successor, so that other work cannot take its
 // resources.
-class Succession {
+class Handover {
  public:
-  Succession() { vacated_.set_keeping(true); }
+  Handover() { vacated_.set_keeping(true); }
 
   void announce() { ++announced_; }
   void leave(std::unique_ptr<Reservation> reservation) {
@@ -65,10 +65,10 @@ class Succession {
 class PlacedReplica final : public Worker {
  public:
   PlacedReplica(std::unique_ptr<Reservation> reservation, std::shared_ptr<SpareReservations> spare,
-                std::shared_ptr<Succession> succession, std::chrono::milliseconds request_timeout)
+                std::shared_ptr<Handover> handover, std::chrono::milliseconds request_timeout)
       : reservation_(std::move(reservation)),
         spare_(std::move(spare)),
-        succession_(std::move(succession)),
+        handover_(std::move(handover)),
         request_timeout_(request_timeout) {}
 
   ~PlacedReplica() override {
@@ -77,7 +77,7 @@ class PlacedReplica final : public Worker {
     bool is_reusable = !has_died_ && (has_successor_ || spare_->is_keeping()) &&
                        actor().call<&Replica::unload>().wait_for(kUnloading);
     if (!is_reusable) reservation_.reset();
-    if (has_successor_) succession_->leave(std::move(reservation_));
+    if (has_successor_) handover_->leave(std::move(reservation_));
     spare_->put(std::move(reservation_));
   }
   PlacedReplica(const PlacedReplica&) = delete;
@@ -114,7 +114,7 @@ class PlacedReplica final : public Worker {
   std::shared_ptr<Engine> engine() const override { return engine_; }
   OpenPipe pipe() const override { return pipe_; }
   void expect_successor() override {
-    if (!std::exchange(has_successor_, true)) succession_->announce();
+    if (!std::exchange(has_successor_, true)) handover_->announce();
   }
   bool is_near() const override { return is_near_; }
   std::string node() const override { return reservation_->location().node; }
@@ -186,7 +186,7 @@ class PlacedReplica final : public Worker {
 
   std::unique_ptr<Reservation> reservation_;
   std::shared_ptr<SpareReservations> spare_;
-  std::shared_ptr<Succession> succession_;
+  std::shared_ptr<Handover> handover_;
   std::chrono::milliseconds request_timeout_;
   std::chrono::milliseconds call_timeout_{0};
   bool has_died_ = false;
@@ -212,11 +212,11 @@ WorkerPool::Make place_replicas(const ModelVersion& version, const Deployment& d
                                 const ModelOptions& options,
                                 const std::shared_ptr<SpareReservations>& spare) {
   return [record = version.record, needs = ReplicaNeeds::of(deployment), options, spare,
-          succession = std::make_shared<Succession>(),
+          handover = std::make_shared<Handover>(),
           timeout = std::chrono::milliseconds(deployment.timeout_ms)](const std::stop_token& unwanted) {
-    std::unique_ptr<Reservation> reservation = succession->take(needs, unwanted);
+    std::unique_ptr<Reservation> reservation = handover->take(needs, unwanted);
     if (!reservation) reservation = reserve(needs, *spare, options.limits.load, unwanted);
-    auto replica = std::make_unique<PlacedReplica>(std::move(reservation), spare, succession, timeout);
+    auto replica = std::make_unique<PlacedReplica>(std::move(reservation), spare, handover, timeout);
     replica->load(record, options, unwanted);
     return replica;
   };

@@ -64,8 +64,8 @@ Rollout::Rollout(Deployment deployment, Served previous, std::shared_ptr<SpareRe
   for (const auto* versions : {&previous_.shadows, &previous_.versions}) {
     for (const Served::Version& version : *versions) {
       if (std::ranges::find(staying, version.host) != staying.end()) continue;
-      Group& group = version.host->group();
-      for (const Group::Member& member : group.members()) {
+      ModelGroup& group = version.host->group();
+      for (const ModelGroup::Member& member : group.members()) {
         std::shared_ptr<Host> host = group.share(*member.host);
         if (host->deployment().is_placed() && std::ranges::find(donors_, host, &Donor::host) == donors_.end())
           donors_.push_back({std::move(host), {}});
@@ -98,14 +98,14 @@ std::shared_ptr<Host> Rollout::reusable_host(const VersionShare& share) const {
 }
 
 // The classes of an application are known only after a process has imported it.
-std::shared_ptr<Group> Rollout::plan_group(const VersionShare& share) const {
+std::shared_ptr<ModelGroup> Rollout::plan_group(const VersionShare& share) const {
   if (share.format != kTritonFormat)
-    return std::make_shared<Group>(deployment_, std::vector<MemberPlan>{{"", 0, deployment_}},
-                                   Group::Reasons(), table_);
+    return std::make_shared<ModelGroup>(deployment_, std::vector<MemberPlan>{{"", 0, deployment_}},
+                                        ModelGroup::Reasons(), table_);
   Blobs blobs;
   ModelVersion version = Registry(blobs).read(share.record);
   auto repository = TritonRepository::read(version.files, version.model, blobs);
-  return std::make_shared<Group>(
+  return std::make_shared<ModelGroup>(
       deployment_,
       plan_triton_members(deployment_, repository, repository.main_model(deployment_.name, share.file)),
       repository.unsupported, table_);
@@ -113,12 +113,12 @@ std::shared_ptr<Group> Rollout::plan_group(const VersionShare& share) const {
 
 std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
   if (auto host = reusable_host(share)) return host;
-  std::shared_ptr<Group> group = load_despite_losses([&] {
-    std::shared_ptr<Group> planned = plan_group(share);
+  std::shared_ptr<ModelGroup> group = load_despite_losses([&] {
+    std::shared_ptr<ModelGroup> planned = plan_group(share);
     load_members(*planned, share);
     if (std::string members = planned->first().description().members; !members.empty()) {
-      planned = std::make_shared<Group>(deployment_, plan_application_members(deployment_, members),
-                                        Group::Reasons(), table_);
+      planned = std::make_shared<ModelGroup>(deployment_, plan_application_members(deployment_, members),
+                                             ModelGroup::Reasons(), table_);
       load_members(*planned, share);
     } else if (!deployment_.members.empty() && share.format == kApplicationFormat) {
       throw_invalid("`members` needs an application of troupe.serve, but {} is a plain ASGI application",
@@ -133,12 +133,12 @@ std::shared_ptr<Host> Rollout::load(const VersionShare& share) {
       if (old.host->group().find(name) != nullptr)
         throw_invalid("{}, but the previous version serves it", why);
   }
-  for (const Group::Member& member : group->members()) add_warning(warm_up(*member.host));
+  for (const ModelGroup::Member& member : group->members()) add_warning(warm_up(*member.host));
   return group->share(group->first());
 }
 
 // The members load at the same time, because they may call each other meanwhile. The first failure stops all.
-void Rollout::load_members(Group& group, const VersionShare& share) {
+void Rollout::load_members(ModelGroup& group, const VersionShare& share) {
   std::stop_source failed;
   std::stop_callback superseded(unwanted_, [&] { failed.request_stop(); });
   std::exception_ptr failure;
@@ -169,12 +169,12 @@ void Rollout::load_members(Group& group, const VersionShare& share) {
 }
 
 // A member that answers under the deployment's name also succeeds an ordinary model.
-std::vector<Host*> Rollout::predecessors_of(const Group::Member& member) const {
-  const Group& own = member.host->group();
+std::vector<Host*> Rollout::predecessors_of(const ModelGroup::Member& member) const {
+  const ModelGroup& own = member.host->group();
   const bool is_latest = own.find(member.plan.name) == &member;
   std::vector<Host*> out;
   for (const Served::Version& version : previous_.versions) {
-    if (const Group::Member* same =
+    if (const ModelGroup::Member* same =
             version.host->group().find(member.plan.name, is_latest ? 0 : member.plan.version))
       out.push_back(same->host.get());
     else if (version.host->deployment().name == member.plan.deployment.name)
@@ -183,8 +183,8 @@ std::vector<Host*> Rollout::predecessors_of(const Group::Member& member) const {
   return out;
 }
 
-void Rollout::test(Group& group) {
-  for (const Group::Member& member : group.members())
+void Rollout::test(ModelGroup& group) {
+  for (const ModelGroup::Member& member : group.members())
     add_warning(replay(*member.host, predecessors_of(member), deployment_.replay));
 }
 
@@ -202,7 +202,7 @@ const Served& Rollout::run() {
     next_.shadows.push_back({load(share), share.number, share.percent});
   is_tested_ = true;
   for (const auto& group : loaded_) {
-    for (const Group::Member& member : group->members()) {
+    for (const ModelGroup::Member& member : group->members()) {
       // An autoscaled version starts with the replicas that the current load has required.
       std::uint32_t replicas = member.plan.replicas_in(deployment_);
       const Scaling scaling = member.plan.scaling_in(deployment_);
@@ -214,7 +214,7 @@ const Served& Rollout::run() {
     }
   }
   for (const auto& group : loaded_)
-    for (const Group::Member& member : group->members()) grow(*member.host);
+    for (const ModelGroup::Member& member : group->members()) grow(*member.host);
   return next_;
 }
 
@@ -222,7 +222,7 @@ void Rollout::commit() {
   is_committed_ = true;
   for (const auto* versions : {&next_.versions, &next_.shadows}) {
     for (const Served::Version& version : *versions) {
-      Group& group = version.host->group();
+      ModelGroup& group = version.host->group();
       // Until now, a failure would have left all the traffic with the versions that stay.
       const bool stays = std::ranges::find(loaded_, group.shared_from_this()) == loaded_.end();
       for (const auto& [plan, host] : group.members()) {
@@ -312,7 +312,7 @@ void Rollout::take_replica(Donor& donor, const ReplicaNeeds& needs) {
 }
 
 // The limits of the requests bound this wait.
-void Rollout::pause(Group& group) {
+void Rollout::pause(ModelGroup& group) {
   group.set_paused(true);
   for (; group.has_requests(); std::this_thread::sleep_for(kPollInterval)) throw_if_unwanted();
   if (group.members().size() > 1) group.wait_until_idle(kBackgroundWait);
@@ -373,7 +373,7 @@ void Rollout::restore() {
     group->set_paused(true);
     auto end = Host::Clock::now() + std::chrono::milliseconds(deployment_.timeout_ms);
     while (group->has_requests() && Host::Clock::now() < end) std::this_thread::sleep_for(kPollInterval);
-    for (const Group::Member& member : group->members()) member.host->limit_replicas(0);
+    for (const ModelGroup::Member& member : group->members()) member.host->limit_replicas(0);
     group->first().set_rerouting(true);
   }
   next_ = {};

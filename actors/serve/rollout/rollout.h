@@ -50,17 +50,17 @@ class Rollout {
 
   std::shared_ptr<Host> reusable_host(const VersionShare& share) const;
   std::shared_ptr<Host> load(const VersionShare& share);
-  std::shared_ptr<Group> plan_group(const VersionShare& share) const;
-  void load_members(Group& group, const VersionShare& share);
-  void test(Group& group);
-  std::vector<Host*> predecessors_of(const Group::Member& member) const;
+  std::shared_ptr<ModelGroup> plan_group(const VersionShare& share) const;
+  void load_members(ModelGroup& group, const VersionShare& share);
+  void test(ModelGroup& group);
+  std::vector<Host*> predecessors_of(const ModelGroup::Member& member) const;
   void add_warning(const std::string& warning);
   void grow(Host& host);
   void wait_for_replicas(Host& host, std::uint32_t count);
   bool reserve(const ReplicaNeeds& needs, std::size_t count, Urgency urgency);
   Donor* useful_donor(const ReplicaNeeds& needs);
   void take_replica(Donor& donor, const ReplicaNeeds& needs);
-  void pause(Group& group);
+  void pause(ModelGroup& group);
   void reroute_from_emptied();
   void publish_both();
   void restore();
@@ -73,8 +73,8 @@ class Rollout {
   const std::stop_token unwanted_;
   const Callbacks callbacks_;
   Served next_;
-  std::vector<std::shared_ptr<Group>> loaded_;  // The groups that this rollout has created.
-  std::vector<Donor> donors_;                   // The previous hosts that hold resources and do not stay.
+  std::vector<std::shared_ptr<ModelGroup>> loaded_;  // The groups that this rollout has created.
+  std::vector<Donor> donors_;  // The previous hosts that hold resources and do not stay.
   std::string warning_;
   bool is_tested_ = false;
   bool is_published_ = false;

@@ -12,8 +12,8 @@ constexpr auto kGroupPollInterval = std::chrono::milliseconds(20);
 
 }  // namespace
 
-Group::Group(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsupported,
-             std::shared_ptr<CurrentTable> table)
+ModelGroup::ModelGroup(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsupported,
+                       std::shared_ptr<CurrentTable> table)
     : deployment_(std::move(deployment)),
       unsupported_(std::move(unsupported)),
       peers_(std::make_shared<Peers>(plans, unsupported_, std::move(table))) {
@@ -21,7 +21,7 @@ Group::Group(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsup
 }
 
 // The first member ends alone, because its background work and its shutdown may still call the others.
-Group::~Group() {
+ModelGroup::~ModelGroup() {
   if (!is_aborted_ && members_.size() > 1) wait_until_idle(std::chrono::milliseconds(deployment_.timeout_ms));
   auto unload = [this](Member& member) {
     if (!member.host) return;
@@ -35,8 +35,8 @@ Group::~Group() {
     others.push_back(std::async(std::launch::async, unload, std::ref(member)));
 }
 
-void Group::load(std::size_t member, const VersionShare& share,
-                 const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted) {
+void ModelGroup::load(std::size_t member, const VersionShare& share,
+                      const std::shared_ptr<SpareReservations>& spare, const std::stop_token& unwanted) {
   auto& [plan, host] = members_.at(member);
   host = std::make_unique<Host>(*this, share, plan.deployment, spare, std::bind_front(&Peers::serve, peers_),
                                 unwanted);
@@ -44,7 +44,7 @@ void Group::load(std::size_t member, const VersionShare& share,
   peers_->add(plan, *host);
 }
 
-void Group::finish_loading() {
+void ModelGroup::finish_loading() {
   for (const Member& member : members_) {
     if (member.plan.version == 0 || find(member.plan.name) != &member) continue;
     RepositoryModel& model = models_.emplace_back(member.host->description().model.value());
@@ -56,7 +56,7 @@ void Group::finish_loading() {
   std::ranges::sort(models_, {}, &RepositoryModel::name);
 }
 
-const Group::Member* Group::find(std::string_view name, std::uint32_t version) const {
+const ModelGroup::Member* ModelGroup::find(std::string_view name, std::uint32_t version) const {
   const Member* found = nullptr;
   for (const Member& member : members_) {
     if (member.plan.name != name || (version != 0 && member.plan.version != version)) continue;
@@ -65,13 +65,13 @@ const Group::Member* Group::find(std::string_view name, std::uint32_t version) c
   return found;
 }
 
-const RepositoryModel* Group::find_model(std::string_view name) const {
+const RepositoryModel* ModelGroup::find_model(std::string_view name) const {
   if (name.empty() && first().deployment().name == deployment_.name) name = members_.front().plan.name;
   auto found = std::ranges::find(models_, name, &RepositoryModel::name);
   return found == models_.end() ? nullptr : &*found;
 }
 
-ErrorCounts Group::error_counts() const {
+ErrorCounts ModelGroup::error_counts() const {
   ErrorCounts out;
   for (const Member& member : members_) {
     if (!member.plan.takes_clients) continue;
@@ -81,14 +81,14 @@ ErrorCounts Group::error_counts() const {
   return out;
 }
 
-std::shared_ptr<Host> Group::enter(Host& host) {
+std::shared_ptr<Host> ModelGroup::enter(Host& host) {
   if (members_.size() == 1) return share(host);
   ++requests_;  // A rollout that pauses the group meanwhile sees either this request or no request at all.
   std::shared_ptr<Host> entered(&host, [self = shared_from_this()](Host*) { --self->requests_; });
   return is_paused_ ? nullptr : entered;
 }
 
-void Group::wait_while_paused(Host::IsUnwanted is_unwanted, OnOutcome resume) {
+void ModelGroup::wait_while_paused(Host::IsUnwanted is_unwanted, OnOutcome resume) {
   if (waiting_ >= deployment_.queue)
     return resume({{}, 503, "too many requests wait for an update of " + deployment_.name});
   ++waiting_;
@@ -96,7 +96,8 @@ void Group::wait_while_paused(Host::IsUnwanted is_unwanted, OnOutcome resume) {
              std::move(resume));
 }
 
-void Group::poll_pause(Host::Clock::time_point deadline, Host::IsUnwanted is_unwanted, OnOutcome resume) {
+void ModelGroup::poll_pause(Host::Clock::time_point deadline, Host::IsUnwanted is_unwanted,
+                            OnOutcome resume) {
   post_to_engine_loop(kGroupPollInterval, [this, self = shared_from_this(), deadline,
                                            is_unwanted = std::move(is_unwanted), resume = std::move(resume)] {
     Outcome outcome;
@@ -116,20 +117,20 @@ void Group::poll_pause(Host::Clock::time_point deadline, Host::IsUnwanted is_unw
   });
 }
 
-bool Group::is_idle() const {
+bool ModelGroup::is_idle() const {
   return waiting_ == 0 && std::ranges::all_of(members_, [](const Member& member) {
            return !member.host || member.host->is_idle();
          });
 }
 
-void Group::wait_until_idle(std::chrono::milliseconds limit) const {
+void ModelGroup::wait_until_idle(std::chrono::milliseconds limit) const {
   auto has_work = [](const Member& member) { return member.host && !member.host->is_idle(); };
   for (auto end = Host::Clock::now() + limit;
        std::ranges::any_of(members_, has_work) && Host::Clock::now() < end;)
     std::this_thread::sleep_for(kGroupPollInterval);
 }
 
-void Group::abort_requests() {
+void ModelGroup::abort_requests() {
   is_aborted_ = true;
   for (const Member& member : members_)
     if (member.host->dispatcher() != nullptr) member.host->dispatcher()->abort_all();

@@ -14,7 +14,7 @@
 
 namespace troupe::serve {
 
-class Group : public std::enable_shared_from_this<Group> {
+class ModelGroup : public std::enable_shared_from_this<ModelGroup> {
  public:
   struct Member {
     MemberPlan plan;
@@ -24,11 +24,11 @@ class Group : public std::enable_shared_from_this<Group> {
   using Reasons = std::map<std::string, std::string>;
 
   // `unsupported` has the reason for each model of a Triton repository that is left out.
-  Group(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsupported,
-        std::shared_ptr<CurrentTable> table);
-  ~Group();  // Waits for the calls between its members.
-  Group(const Group&) = delete;
-  Group& operator=(const Group&) = delete;
+  ModelGroup(Deployment deployment, std::vector<MemberPlan> plans, Reasons unsupported,
+             std::shared_ptr<CurrentTable> table);
+  ~ModelGroup();  // Waits for the calls between its members.
+  ModelGroup(const ModelGroup&) = delete;
+  ModelGroup& operator=(const ModelGroup&) = delete;
 
   // Loads the first replica of a member, and throws if that fails. Several members may load at once.
   void load(std::size_t member, const VersionShare& share, const std::shared_ptr<SpareReservations>& spare,

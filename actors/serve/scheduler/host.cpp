@@ -25,7 +25,7 @@ constexpr auto kCongestionPollInterval = 2ms;
 
 }  // namespace
 
-Host::Host(Group& group, const VersionShare& share, const Deployment& deployment,
+Host::Host(ModelGroup& group, const VersionShare& share, const Deployment& deployment,
            const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call,
            const std::stop_token& unwanted)
     : group_(group),

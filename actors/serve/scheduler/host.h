@@ -34,7 +34,7 @@
 
 namespace troupe::serve {
 
-class Group;
+class ModelGroup;
 class SpareReservations;
 
 // Takes the responses of a decoupled Triton model, on the engine loop.
@@ -49,14 +49,14 @@ class Host {
   using IsUnwanted = std::function<bool()>;
 
   // Loads the first replica, and throws if that fails.
-  Host(Group& group, const VersionShare& share, const Deployment& deployment,
+  Host(ModelGroup& group, const VersionShare& share, const Deployment& deployment,
        const std::shared_ptr<SpareReservations>& spare, const OnPeerCall& on_peer_call,
        const std::stop_token& unwanted);
   ~Host();  // Refuses the requests that are waiting.
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 
-  Group& group() const { return group_; }
+  ModelGroup& group() const { return group_; }
   const ModelVersion& version() const { return version_; }
   // Its numbers of replicas are those at the time of the load.
   const Deployment& deployment() const { return deployment_; }
@@ -170,7 +170,7 @@ class Host {
   void enqueue(const std::shared_ptr<Work>& work, std::chrono::microseconds timeout);
   std::optional<Outcome> refusal_of(const Work& work, std::chrono::microseconds timeout) const;
 
-  Group& group_;
+  ModelGroup& group_;
   Blobs blobs_;
   const ModelVersion version_;
   const Deployment deployment_;

@@ -140,8 +140,8 @@ void call_deployment(const std::shared_ptr<CurrentTable>& table, const Frame& ca
   if (served == nullptr)
     return refuse_peer(*caller,
                        {{}, 404, fmt::format("the deployment {} does not exist", address.deployment)});
-  Group& group = served->any().host->group();
-  const Group::Member* member =
+  ModelGroup& group = served->any().host->group();
+  const ModelGroup::Member* member =
       address.member.empty() ? &group.members().front() : group.find(address.member, address.version);
   if (member == nullptr ||
       (address.member.empty() && !group.models().empty() && group.find_model("") == nullptr)) {

@@ -9,7 +9,7 @@
 //             the response are tensors (protocol/packed_values.h). A decoupled model responds with parts.
 //   describe  The response describes a Triton model as JSON.
 //
-// Owner: a Group, and the links of its replicas. Thread: any. Errors are sent to the caller.
+// Owner: a ModelGroup, and the links of its replicas. Thread: any. Errors are sent to the caller.
 #pragma once
 
 #include <map>

@@ -14,7 +14,7 @@ def ingress(app: Any) -> Callable[..., Any]:
         cls = type("ASGIIngressDeployment", (), {}) if cls is None else cls
         if not inspect.isclass(cls):
             raise ValueError(f"@serve.ingress needs a class, got {type(cls).__name__}")
-        cls._troupe_ingress = (app,)  # type: ignore[attr-defined]  # In a tuple, a function does not become a method.
+        cls._troupe_ingress = (app,)  # In a tuple, a function does not become a method.
         return cls
 
     return decorate
@@ -33,7 +33,7 @@ def _bind_routes(router: Any, instance: object) -> None:
             router.routes.remove(route)
             continue
         route.endpoint = route.endpoint.__get__(instance)
-        kind = type(route)
+        kind: Any = type(route)
         options = inspect.signature(next(base for base in kind.__mro__ if base.__module__.startswith("fastapi.")).__init__).parameters
         kind.__init__(route, **{name: getattr(route, name) for name in options if hasattr(route, name)})
     if hasattr(router, "_mark_routes_changed"):

@@ -60,7 +60,7 @@ def _own_sources() -> dict[str, tuple[str, bytes]]:
     installed = [Path(directory).resolve() for directory in (sys.prefix, sys.base_prefix)]
     sources = {}
     for name, module in list(sys.modules.items()):
-        spec = getattr(module, "__dict__", {}).get("__spec__")
+        spec: Any = getattr(module, "__dict__", {}).get("__spec__")
         if not isinstance(getattr(spec, "loader", None), importlib.machinery.SourceFileLoader) or name != spec.name or name.lstrip("_").startswith("troupe"):
             continue
         path = Path(spec.origin).resolve()
@@ -108,7 +108,7 @@ def write(application: Application, directory: Path, *, has_working_dir: bool) -
     stored = {
         "format": FORMAT, "id": uuid.uuid4().hex,  # As in Ray, each run() starts new replicas.
         "options": application.troupe_members(), "pickles": {name: _pickled(name, member) for name, member in application.flattened().items()},
-        "sources": {} if has_working_dir else _own_sources(), "path": list(map(os.path.abspath, sys.path)), "directory": "" if has_working_dir else os.getcwd(),
+        "sources": {} if has_working_dir else _own_sources(), "path": [os.path.abspath(path) for path in sys.path], "directory": "" if has_working_dir else os.getcwd(),
     }  # fmt: skip
     (directory / "application.pickle").write_bytes(pickle.dumps(stored))
     (directory / "_troupe_application.py").write_text(_ENTRY_MODULE)

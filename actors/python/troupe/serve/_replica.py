@@ -59,7 +59,7 @@ class Replica:
 
     async def construct(self) -> Any:
         definition = self.member.deployment.func_or_class
-        if not inspect.isclass(definition):
+        if inspect.isfunction(self.member.deployment.func_or_class):
             return definition
         if not inspect.iscoroutinefunction(definition.__init__):
             return definition(*self.member.args, **self.member.kwargs)
@@ -109,7 +109,7 @@ class Replica:
         return found  # type: ignore[no-any-return]
 
     async def in_thread(self, function: Callable[..., Any], *args: Any) -> Any:
-        return await to_the_end(asyncio.wrap_future(self.threads.submit(contextvars.copy_context().run, function, *args)))
+        return await to_the_end(asyncio.wrap_future(self.threads.submit(functools.partial(contextvars.copy_context().run, function, *args))))
 
     async def invoke(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):

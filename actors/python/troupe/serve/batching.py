@@ -63,7 +63,8 @@ class _Queue:
                 self.timer = loop.call_later(left, self.start_due)
                 return
             batch = [self.waiting.popleft() for _ in range(count)]
-            task = self.context.copy().run(loop.create_task, self.run(batch))
+            run_in_context: Any = self.context.copy().run
+            task = run_in_context(loop.create_task, self.run(batch))
             self.running[task] = batch
             task.add_done_callback(self.running.pop)
             task.add_done_callback(self.start_due)

@@ -124,7 +124,8 @@ class DeploymentResponseGenerator:
         return self
 
     async def __anext__(self) -> Any:
-        for item in await (self._next() if asyncio.get_running_loop() is self._call._loop else _Pending(self._next())):
+        following: Any = self._next() if asyncio.get_running_loop() is self._call._loop else _Pending(self._next())
+        for item in await following:
             return item
         raise StopAsyncIteration
 

@@ -213,7 +213,7 @@ class Link(asyncio.Protocol):
         elif kind == CREDIT:
             known.add_credit(int(head))
         elif not known.is_answered:
-            known.task.add_done_callback(lambda _: self.finish(known))  # The task may not have started yet.
+            known.task.add_done_callback(lambda _: self.finish(number))  # The task may not have started yet.
             known.cancel()
 
     async def run(self, call: Incoming) -> None:
@@ -227,11 +227,11 @@ class Link(asyncio.Protocol):
             if not call.is_cancelled:
                 message = report(error)
                 call.fail(400 if message["is_input"] else 500, message["error"], is_bug=message["is_bug"])
-        self.finish(call)
+        self.finish(call.number)
 
-    def finish(self, call: Incoming) -> None:
-        if self.incoming.pop(call.number, None) is not None:
-            self.write(DONE, call.number)
+    def finish(self, number: int) -> None:
+        if self.incoming.pop(number, None) is not None:
+            self.write(DONE, number)
 
 
 async def to_the_end(future: asyncio.Future[Any]) -> Any:

@@ -145,7 +145,7 @@ class Replica:
         return self.function("predict")(self.model, inputs, **options)
 
     def describe(self) -> Message:
-        return self.code.describe() if self.is_informational else {}
+        return self.code.describe() if isinstance(self.code, formats.LibraryModel) else {}
 
     def handle(self, request: Message) -> Outputs:
         """A request without a method asks for the description (protocol/plain.h). The handle() of a model.py has the link."""

@@ -65,7 +65,7 @@ def to_data(name: str, output: Array) -> tuple[str, list[int], Any]:
 
 def pack(arrays: Iterable[tuple[str, Array]]) -> bytes:
     """Returns the tensors as the body of a frame (protocol/packed_values.h)."""
-    parts = []
+    parts: list[Any] = []
     for name, array in arrays:
         datatype, shape, data = to_data(name, array)
         label = f"{datatype} {','.join(map(str, shape))} {name}".encode()

@@ -64,14 +64,14 @@ def serve(place: str) -> None:
     link, stopped = member.link, threading.Event()
     member.stopped.add_done_callback(lambda _: stopped.set())
     threading.Thread(target=link.loop.run_forever, daemon=True).start()
-    model = (Python if config["backend"] == "python" else Ensemble)(config, directory, version)
+    model: Python | Ensemble = Python(config, directory, version) if config["backend"] == "python" else Ensemble(config, directory, version)
     try:
         if isinstance(model, Python):
             model.start(link)
         else:
             asyncio.run_coroutine_threadsafe(model.connect(link), link.loop).result()
         warnings = "; ".join(filter(None, [warning, *backend_utils.warnings]))
-        description = {"model": model.describe(), "warning": warnings, **(model.limits() if isinstance(model, Python) else {})}
+        description: dict[str, object] = {"model": model.describe(), "warning": warnings, **(model.limits() if isinstance(model, Python) else {})}
     except (Exception, SystemExit) as error:  # noqa: BLE001  The gateway reports it.
         link.loop.call_soon_threadsafe(link.give_up, describe_failure(error))
     else:

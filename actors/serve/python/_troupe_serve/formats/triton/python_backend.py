@@ -152,7 +152,7 @@ class Python(Model):
     def request_of(self, job: Job) -> InferenceRequest:
         call = job.call
         request = InferenceRequest(call.id, 0, [Tensor(*one) for one in call.inputs.items()], call.outputs, self.name, self.version, parameters=call.parameters)
-        request.sender = ResponseSender(lambda response: job.respond(response and to_response(response)), job.is_cancelled)
+        request.sender = ResponseSender(lambda response: job.respond(None if response is None else to_response(response)), job.is_cancelled)
         return request
 
     def execute(self, jobs: list[Job]) -> None:
