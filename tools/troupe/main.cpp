@@ -28,6 +28,7 @@
 #include "tools/troupe/cli/parse.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/doctor/cluster_checks.h"
+#include "tools/troupe/eval/commands.h"
 #include "tools/troupe/gpu_check/actor_checks.h"
 #include "tools/troupe/observe/commands.h"
 #include "tools/troupe/slurm/commands.h"
@@ -53,6 +54,7 @@ const Command kJobCommands[] = {
 const Command kLearningCommands[] = {
     {"data", "prepare, inspect and export datasets", add_data},
     {"train", "fine-tune or pretrain a language model", add_train},
+    {"eval", "evaluate a language model with lm-evaluation-harness", add_eval},
     {"plan", "estimate the memory, speed and cost of a training", add_plan},
     {"checkpoint", "list and export the checkpoints of a training", add_checkpoint},
     {"sweep", "run and inspect hyperparameter sweeps", add_sweep},

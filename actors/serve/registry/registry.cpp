@@ -46,6 +46,9 @@ std::string version_name(const std::string& model, std::uint32_t number) {
 std::string label_name(const std::string& model, const std::string& label) {
   return model_prefix(model) + "/labels/" + label;
 }
+std::string evaluations_of(const ModelVersion& version) {
+  return fmt::format("evaluations/{}/{}", stored_name(version.model), version.number);
+}
 
 // It exists for the highest number that was deleted.
 std::string deleted_numbers_of(const std::string& model) { return "deleted-models/" + stored_name(model); }
@@ -335,7 +338,20 @@ std::uint64_t Registry::remove(const ModelVersion& version) {
   blobs_.unbind(version_name(version.model, version.number));
   std::vector<std::string> all = version.blobs();
   all.push_back(version.record);
+  for (const auto& [name, record] : blobs_.list(evaluations_of(version))) blobs_.unbind(name);
   return blobs_.collect(all);
+}
+
+void Registry::add_evaluation(const ModelVersion& version, std::string_view record,
+                              const std::string& samples) {
+  std::string blob = blobs_.add(record);
+  blobs_.bind(evaluations_of(version) + "/" + blob, blob, std::nullopt, {samples});
+}
+
+std::vector<std::string> Registry::evaluations(const ModelVersion& version) const {
+  std::vector<std::string> records;
+  for (const auto& [name, record] : blobs_.list(evaluations_of(version))) records.push_back(record);
+  return records;
 }
 
 void Registry::pull(const ModelVersion& version, const std::string& directory) const {

@@ -38,6 +38,9 @@ class Registry {
   void label(const ModelVersion& version, const std::string& label);
   // Also deletes its files, unless other versions or gateways use them. Returns the number of bytes freed.
   std::uint64_t remove(const ModelVersion& version);
+  // Stores the record of an evaluation, and keeps the blob of its samples, until the version is deleted.
+  void add_evaluation(const ModelVersion& version, std::string_view record, const std::string& samples);
+  std::vector<std::string> evaluations(const ModelVersion& version) const;  // The blobs of those records.
   // Creates the directory, and writes the version's files into it.
   void pull(const ModelVersion& version, const std::string& directory) const;
 

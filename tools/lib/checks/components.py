@@ -87,6 +87,7 @@ RULES = {
     "tools/troupe/dashboard/": "dashboard",
     "tools/troupe/data/": "cli data",
     "tools/troupe/doctor/": "cli gpu health",
+    "tools/troupe/eval/": "cli finetune",
     "tools/troupe/gpu_check/": "cli gpu",
     "tools/troupe/job/": "cli jobs",
     "tools/troupe/observe/": "cli dashboard integration",
