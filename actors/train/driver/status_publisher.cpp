@@ -80,7 +80,9 @@ void StatusPublisher::add_checkpoint(std::uint64_t step) {
 
 void StatusPublisher::update(const Progress& progress) {
   bool has_worked = std::ranges::any_of(progress.ranks, [](const RankView& rank) { return rank.busy > 0; });
-  std::vector<RankView> ranks = has_worked ? progress.ranks : progress_.ranks;
+  // The earlier times stay until there are new ones. A loop without collective operations never has any.
+  bool has_other_ranks = !progress.ranks.empty() && progress.ranks.size() != progress_.ranks.size();
+  std::vector<RankView> ranks = has_worked || has_other_ranks ? progress.ranks : progress_.ranks;
   for (RankView& rank : ranks) rank.busy /= has_worked ? static_cast<double>(steps_in_range_) : 1;
   progress_ = progress;
   progress_.ranks = std::move(ranks);

@@ -17,12 +17,38 @@ import unittest.mock
 from pathlib import Path
 
 import torch
-from support.ecosystem import slow, start_s3_server
+from support import TOP
+from support.ecosystem import EcosystemCase, slow, start_s3_server
 from support.waiting import wait_until
 
 from .cases import ComparisonCase, TwoHostsCase
 
 FIRST_SEED, LAST_SEED = map(int, os.environ.get("TROUPE_TEST_SEEDS", "1..2").split(".."))
+REPORT_AND_WAIT = """
+import sys, time
+from troupe import train
+def loop():
+    for loss in (3.5, 2.5, 1.25):
+        train.report({"loss": loss})
+    time.sleep(600)
+train.TorchTrainer(loop, scaling_config=train.ScalingConfig(2), run_config=train.RunConfig("shown", "runs")).fit()
+"""
+# The packages of Selenium stay out of this process.
+VISIT_TRAININGS = """
+import re, sys
+from support.browser import start_chromium
+from support.waiting import wait_until
+with start_chromium() as browser:
+    def shows(pattern):
+        text = lambda: browser.execute_script("return document.body?.innerText ?? ''")
+        wait_until(lambda: re.search(pattern, text()), text, 120)
+    browser.get(sys.argv[1])
+    wait_until(lambda: "/open" not in browser.current_url)
+    browser.execute_script("location.hash = 'trainings'")
+    shows(sys.argv[2])
+    browser.execute_script("document.querySelector('a[href*=\\"training?\\"]').click()")
+    shows(sys.argv[3])
+"""
 
 
 class OneMachine(unittest.TestCase):
@@ -107,6 +133,17 @@ class OneMachine(unittest.TestCase):
             os.dup2(messages.fileno(), 2)
             self.fit(loop)
         self.assertRegex(done.read_text(), "rank 2 on .* is a straggler")
+
+
+@unittest.skipUnless(shutil.which("chromedriver"), "Chromium is not installed")
+class Dashboard(EcosystemCase):
+    @slow
+    def test_the_training_page_shows_a_run(self):
+        self.start_head("--port", "0", "--dashboard-port", "0", "--heartbeat-timeout", "60s")
+        self.start_node("--cpus", "2", "--object-memory", "64MiB")
+        self.start(sys.executable, "-c", REPORT_AND_WAIT, PYTHONPATH=os.environ.get("TROUPE_TEST_PACKAGE") or str(Path(shutil.which("troupe")).parents[1] / "python"))
+        link = self.call("troupe", "dashboard").split()[0]
+        self.call(sys.executable, "-B", "-c", VISIT_TRAININGS, link, r"shown\trunning\t3\t1\.25\t.*\t2\t", r"(?s)shown.*Loss\s+1\.25", cwd=TOP / "tests")
 
 
 class Faults(TwoHostsCase):

@@ -15,11 +15,14 @@ const readRuns = (skipped) =>
 
 const seconds = (value) => (value < 60 ? `${value.toPrecision(2)} s` : duration(value));
 
+// A loop of troupe.train does not announce its length.
+const progress = ({ step, steps }) => (steps ? `${step} of ${steps}` : `${step}`);
+
 export const trainings = {
   title: "Trainings",
   sort: "-job",
   rows: (_, skipped) => readRuns(skipped),
-  columns: [["job", "Job"], ["name", "Directory"], ["phase", "State"], ["step", "Step", (step, row) => `${step} of ${row.steps}`], ["loss", "Loss", (loss) => formatValue(loss)],
+  columns: [["job", "Job"], ["name", "Directory"], ["phase", "State"], ["step", "Step", (_, row) => progress(row)], ["loss", "Loss", (loss) => formatValue(loss)],
     ["rate", "Samples/s", (rate) => formatValue(rate)], ["mfu", "MFU", percent], ["size", "Ranks"], ["seconds", "Run time", duration], ["slow", "Details"]],
   choices: { phase: ["starting", "running", "recovering", "succeeded", "failed", "preempted", "interrupted"] },
   links: (row) => [["Open", "training", { id: row.key }]],
@@ -33,7 +36,7 @@ export const drawTraining = async (query) => {
   const numbers = tiles([
     ["State", state(run.phase)],
     ["Job", run.job && link(run.job, "jobs", { job: run.job })],
-    ["Step", `${run.step} of ${run.steps}`],
+    ["Step", progress(run)],
     ["Loss", run.loss === null ? "" : formatValue(run.loss)],
     ["Samples/s", run.rate === null ? "" : formatValue(run.rate)],
     ["MFU", percent(run.mfu)],
