@@ -39,9 +39,12 @@ def loop(config: dict[str, Any]) -> None:
         if step == 3 and rank == 1 and config["case"] == "recovery" and not is_resumed:
             (directory / "killed").write_text(str(time.time()))
             os.kill(os.getpid(), signal.SIGKILL)
+        if step > 0 or config["case"] == "step":  # The peer of this case, torchrun, saves no checkpoint either.
+            train.report({"loss": loss})
+            return
         with tempfile.TemporaryDirectory() as saved:
             Path(saved, "state").touch()
-            train.report({"loss": loss}, checkpoint=train.Checkpoint(saved) if step == 0 else None)
+            train.report({"loss": loss}, checkpoint=train.Checkpoint(saved))
 
     seconds = step_seconds(STEPS if config["case"] == "step" else 5, after_step)
     if rank == 0:
