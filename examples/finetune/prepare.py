@@ -37,6 +37,16 @@ def main(dictionary: str, output: str) -> None:
             for subject in SUBJECTS * count:
                 turns = {"system": INSTRUCTION, "user": definitions[subject].pop(), "assistant": subject}
                 print(json.dumps({"messages": [{"role": role, "content": text} for role, text in turns.items()]}), file=file)
+    write_pairs(Path(output), generator)
+
+
+def write_pairs(output: Path, generator: random.Random) -> None:
+    """Each training record becomes a preference for its subject over another one."""
+    with open(output / "pairs.jsonl", "w", encoding="utf-8") as file:
+        for line in (output / "train.jsonl").read_text(encoding="utf-8").splitlines():
+            *prompt, chosen = json.loads(line)["messages"]
+            rejected = chosen | {"content": generator.choice([subject for subject in SUBJECTS if subject != chosen["content"]])}
+            print(json.dumps({"prompt": prompt, "chosen": [chosen], "rejected": [rejected]}), file=file)
 
 
 if __name__ == "__main__":

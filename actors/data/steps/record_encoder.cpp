@@ -40,7 +40,11 @@ Record input_of(const Record& record, const Record& settings, StepReport& report
       throw MalformedRecord(
           "the record has no field messages, prompt and completion, text, conversations, or instruction and "
           "output (found: " +
-          field_names(record) + "); name the field to tokenize");
+          field_names(record) + "); name the field to tokenize" +
+          // A columnar file yields only the fields that this function could use.
+          (record.contains("chosen") || record.contains("prompt")
+               ? ", or for preference pairs, see examples/finetune/dpo.py"
+               : ""));
     ++report.notes[layout != nullptr  ? fmt::format("from the {} layout", layout)
                    : input.size() > 1 ? "from prompt and completion"
                                       : "from " + input.begin().key()];

@@ -22,7 +22,8 @@ const Family& read_family(const ConfigKeys& keys) {
   const Json type = keys.object.value("model_type", Json());
   const Family* family = type.is_string() ? find_family(type) : nullptr;
   if (family == nullptr)
-    keys.fail("model_type", "one of " + list_model_types([](const Family&) { return true; }));
+    keys.fail("model_type", "one of " + list_model_types([](const Family&) { return true; }),
+              "; examples/finetune/qlora.py trains other families");
   // Another head would have other weights.
   const Json classes = keys.object.value("architectures", Json());
   auto is_listed = [&](const Family& one) {
@@ -80,7 +81,10 @@ Architecture Architecture::load(const std::string& directory) {
   const Family& family = read_family(keys);
   const Json defaults = Json::parse(family.defaults);
   for (const auto& [key, value] : defaults.items()) object.emplace(key, Json(value));
-  for (const char* key : {"quantization_config", "per_layer_config"}) keys.require_default(key, nullptr);
+  if (keys.has("quantization_config"))
+    keys.fail("quantization_config", "absent",
+              "; examples/finetune/qlora.py trains on a quantized base model");
+  keys.require_default("per_layer_config", nullptr);
   keys.require_default("rope_interleaved", false);
   keys.require_default("is_causal", true);
 

@@ -15,9 +15,9 @@ struct ConfigKeys {
   std::string file;
 
   bool has(const char* key) const { return object.contains(key) && !object[key].is_null(); }
-  [[noreturn]] void fail(const char* key, const std::string& allowed) const {
-    throw_invalid("{}: {} must be {}, got {}", file, key, allowed,
-                  has(key) ? object[key].dump().substr(0, 200) : "nothing");
+  [[noreturn]] void fail(const char* key, const std::string& allowed, const char* advice = "") const {
+    throw_invalid("{}: {} must be {}, got {}{}", file, key, allowed,
+                  has(key) ? object[key].dump().substr(0, 200) : "nothing", advice);
   }
   std::int64_t size(const char* key, std::int64_t otherwise = 0) const {
     constexpr std::int64_t kMax = 1 << 30;

@@ -2,7 +2,10 @@
 
 import json
 import random
+import re
 import shutil
+import sys
+import unittest
 from pathlib import Path
 
 import huggingface_hub
@@ -14,6 +17,7 @@ from safetensors.torch import load_file, save_file
 
 from support import TOP
 from support.ecosystem import TIMEOUT_SECONDS, needs_model, read_lines, slow
+from support.packages import install_requirements
 from support.waiting import wait_until
 
 from .finetune_case import SETTINGS, FineTuningCase, encode
@@ -40,7 +44,7 @@ class Stopping(FineTuningCase):
     def setUp(self):
         super().setUp()
         self.write_chats("train.jsonl", [chat("Hi", "Yes."), chat("Bye", "No.")])
-        (self.work / "chatml.jinja").write_text(CHATML)
+        shutil.copy(TOP / "examples/finetune/chatml.jinja", self.work)
         (self.work / "finetune.yaml").write_text(
             "data: {files: [train.jsonl], chat_template: chatml.jinja}\noptimizer: {lr: 1.0e-2}\nbatch_size: 2\nsteps: 120\noutput: run\n")
 
@@ -60,6 +64,34 @@ class Stopping(FineTuningCase):
         self.assertEqual(answer_of(self.work / "run/model", "Hi"), "Yes.<|im_end|>")
         choice = self.serve("run/model")("Bye")
         self.assertEqual((choice.message.content, choice.finish_reason), ("No.", "stop"))
+
+    def assert_serves_the_samples(self, convert):
+        """The converter of llama.cpp takes only the tokenizers of published models."""
+        self.write_chats("train.jsonl", [chat("Hi", "<team>sales</team> Yes."), chat("Bye", "<team>café</team>\nNo.")])
+        base = self.save_model("llama2", vocab_size=49152, attention_bias=False, mlp_bias=False, bos_token_id=0, eos_token_id=0)
+        (base / "chat_template.jinja").unlink()
+        transformers.AutoTokenizer.from_pretrained(SMOL_BASE).save_pretrained(base)
+        output = self.train(f"model={base}", "add_tokens=['<team>', '</team>']")
+        samples = re.findall(r'^  prompt +(".*")\n  answer +(".*")$', output, re.MULTILINE)
+        self.assertEqual((len(samples), output.count('answer   "<team>')), (2, 2), output)
+        ask = self.serve(convert("run/model"))
+        for prompt, answer in samples:
+            choice = ask(re.search(r"user\n(.*)<", json.loads(prompt))[1])
+            self.assertEqual((choice.message.content + "<|im_end|>", choice.finish_reason), (json.loads(answer), "stop"))
+
+    @needs_model(SMOL_BASE)
+    def test_transformers_serves_the_samples_of_the_run(self):
+        self.assert_serves_the_samples(lambda directory: directory)
+
+    @needs_model(SMOL_BASE)
+    @unittest.skipUnless(shutil.which("llama-server") and shutil.which("convert_hf_to_gguf.py"), "llama-server and convert_hf_to_gguf.py are not installed")
+    def test_llama_cpp_serves_the_samples_of_the_run(self):
+        def convert(directory):
+            self.call(sys.executable, shutil.which("convert_hf_to_gguf.py"), directory, "--outfile", "chat.gguf", "--outtype", "f32",
+                      PYTHONPATH=install_requirements(Path(__file__).with_name("requirements.txt")))
+            return "chat.gguf"
+
+        self.assert_serves_the_samples(convert)
 
     @slow
     def test_the_stop_token_is_found_if_all_tokens_are_in_the_loss(self):

@@ -153,8 +153,9 @@ class LayoutReport {
 
   void print_fitting(std::span<const Candidate> fitting, std::size_t top) const {
     if (fitting.empty())
-      return fmt::print("No layout fits. Add devices, or try {}shorter rows.\n",
-                        config_.lora ? "" : "LoRA or ");
+      return fmt::print("No layout fits. Add devices, or try {}shorter rows.{}\n",
+                        config_.lora ? "" : "LoRA or ",
+                        config_.lora ? " For a base model in 4 bits, see examples/finetune/qlora.py." : "");
     Table table({"DATA", "TENSOR", "PIPELINE", "CONTEXT", "EXPERT", "ZERO", "ACCUM", "RECOMPUTE", "MEMORY",
                  "STEP", "RANGE", "COMM", "BUBBLE", "GPU HOURS", "COST"});
     for (const Candidate& candidate : fitting.first(std::min(top, fitting.size()))) {
