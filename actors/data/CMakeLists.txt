@@ -12,7 +12,7 @@ set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/python_files.cpp PROPERT
 troupe_use_precompiled(troupe_precompiled_json troupe_data)
 troupe_batch(troupe_data read FILES base/* bridge/* read/*)
 troupe_batch(troupe_data blocks FILES blocks/* write/* steps/open_piece.cpp steps/partition.cpp steps/shard_file.cpp steps/table_steps.cpp steps/work.cpp)
-troupe_batch(troupe_data settings LIGHT FILES records/file_sections.cpp records/step_sections.cpp)
+troupe_batch(troupe_data settings LIGHT FILES records/file_sections.cpp records/source_sections.cpp records/step_sections.cpp)
 troupe_batch(troupe_data records FILES records/* run/block_queue.cpp run/source_blocks.cpp run/sources.cpp run/stage_pool.cpp)
 troupe_batch(troupe_data steps FILES steps/conversations.cpp steps/contamination.cpp steps/fields.cpp steps/record_encoder.cpp steps/sort_key.cpp steps/record_work.cpp steps/tokenize_work.cpp)
 troupe_batch(troupe_data run FILES *)

@@ -33,7 +33,7 @@ class ProblemFinder {
 
 void check_data(const DataConfig& data, ProblemFinder& finder) {
   finder.check(data.files.empty() != data.prepared.empty(), "data",
-               "must have either files or prepared, as in {files: [train.jsonl]}");
+               "must have either files or prepared, or a mix, as in {files: [train.jsonl]}");
   finder.at_least("data.max_length", data.max_length, 2);
   finder.at_least("data.max_dropped_fraction", data.max_dropped_fraction, 0);
   finder.fraction("data.validation_fraction", data.validation_fraction.value_or(0));
@@ -137,8 +137,10 @@ void resolve_targets(LoraConfig& lora, const DecoderConfig& decoder) {
   if (lora.targets == std::vector<std::string>{"all-linear"}) lora.targets.clear();
   for (const std::string& target : lora.targets) {
     if (std::ranges::count(known, target) == 0)
-      throw_invalid(fmt::format("lora.targets must be among {} for a {} model, got \"{}\"",
-                                fmt::join(known, ", "), decoder.model_type, target));
+      throw_invalid(
+          fmt::format("lora.targets must be among {} for a {} model, got \"{}\"{}", fmt::join(known, ", "),
+                      decoder.model_type, target,
+                      decoder.experts > 0 ? "; to adapt the experts, see examples/finetune/qlora.py" : ""));
   }
   if (!lora.targets.empty())
     std::erase_if(known,
@@ -190,7 +192,7 @@ const char* name_of(Precision precision) { return name_in(precision, {"f32", "bf
 
 double learning_rate_at(const Config& config, const FurtherSettings& further, std::uint64_t step,
                         std::uint64_t steps) {
-  double peak = peak_learning_rate(config);
+  double peak = peak_learning_rate(config) * further.lr_factor;
   std::uint64_t warmup = config.optimizer.warmup_steps + share_of_steps(further.warmup_ratio, steps);
   if (step < warmup) return peak * static_cast<double>(step) / static_cast<double>(warmup);
   double done = step >= steps ? 1 : static_cast<double>(step - warmup) / static_cast<double>(steps - warmup);

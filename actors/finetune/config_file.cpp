@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "actors/finetune/config.h"
+#include "actors/finetune/file_paths.h"
 #include "actors/finetune/io/files.h"
 #include "actors/finetune/model/adapter.h"
 #include "actors/support/checked.h"
@@ -20,9 +21,6 @@ namespace {
 namespace fs = std::filesystem;
 using settings::Section;
 using settings::YamlNode;
-
-// The values of overrides have this line, by which their paths and their errors are recognized.
-constexpr int kOverrideLine = 0;
 
 void mark_as_override(YamlNode& node) {
   node.line = kOverrideLine;
@@ -52,13 +50,6 @@ void apply_override(YamlNode& tree, const std::string& word) {
   }
   *node = value.empty() || value == "None" ? YamlNode() : settings::parse_yaml(value, "the override " + key);
   mark_as_override(*node);
-}
-
-fs::path resolve_path(const Section& section, const YamlNode& node) {
-  if (node.text.find("://") != std::string::npos) return node.text;
-  fs::path base =
-      node.line == kOverrideLine ? fs::current_path() : fs::absolute(section.file()).parent_path();
-  return (base / settings::expand_home(node.text)).lexically_normal();
 }
 
 std::vector<YamlNode> list_of(const Section& section, const char* key) {
@@ -103,12 +94,23 @@ void read_count(const Section& section, const char* key, Integer& to, std::int64
   to = static_cast<Integer>(section.integer(key, static_cast<std::int64_t>(to), min, max));
 }
 
+std::vector<std::string> files_of_mix(const Section& data) {
+  Section mix = data.section("mix", "mix");
+  std::vector<std::string> files;
+  for (const YamlNode& input : mix.node("inputs").items)
+    std::ranges::copy(paths_of({input, data.file(), "an input of mix"}, "input"), std::back_inserter(files));
+  if (files.empty()) mix.fail("inputs must be a list of mappings with the key input");
+  return files;
+}
+
 DataConfig read_data(const Section& section) {
-  section.expect(with_further_keys(
-      "data", {"files", "format", "field", "max_length", "chat_template", "validation_files",
-               "validation_fraction", "max_dropped_fraction", "prepared"}));
+  section.expect(with_further_keys("data", {"files", "format", "field", "max_length", "chat_template",
+                                            "validation_files", "validation_fraction", "prepared"}));
   DataConfig data{paths_of(section, "files"), paths_of(section, "validation_files"),
                   section.text("prepared")};
+  if (section.has("mix") && section.has("files"))
+    section.fail("set either files or mix", section.node("mix"));
+  if (section.has("mix")) data.files = files_of_mix(section);
   for (const auto& [key, value] : section.all().pairs) {
     if (!data.prepared.empty() && key.text != "prepared" && value.kind != YamlNode::Kind::null)
       section.fail(
@@ -366,35 +368,6 @@ YamlNode read_tree(const std::string& file, const std::vector<std::string>& over
   return tree;
 }
 
-// Returns null unless the node is a mapping with the key.
-YamlNode* member_of(YamlNode* node, const char* key) {
-  return node == nullptr || node->find(key) == nullptr ? nullptr : &node->at(key);
-}
-
-// Makes the paths absolute that read_further_settings() takes as they are.
-void resolve_further_paths(YamlNode& tree, const std::string& file) {
-  Section top(tree, file, "the training file");
-  auto resolve = [&](YamlNode* node) {
-    if (node != nullptr && node->kind == YamlNode::Kind::scalar && !node->text.empty())
-      node->text = resolve_path(top, *node);
-  };
-  YamlNode* checkpoints = member_of(&tree, "checkpoint_dir");
-  // Trials cannot share checkpoints.
-  if (checkpoints != nullptr && checkpoints->line != kOverrideLine &&
-      std::getenv("TROUPE_TRIAL_DIR") != nullptr)
-    *checkpoints = {};
-  resolve(checkpoints);
-  resolve(member_of(member_of(member_of(&tree, "data"), "read"), "bad_records_path"));
-  YamlNode* steps = member_of(member_of(&tree, "data"), "steps");
-  if (steps == nullptr) return;
-  for (YamlNode& step : steps->items) {
-    for (auto& [verb, value] : step.pairs) {
-      YamlNode* function = value.find("python") == nullptr ? &value : &value.at("python");
-      if (function->text.find(".py:") != std::string::npos) resolve(function);
-    }
-  }
-}
-
 void move_output_to_bucket(const Section& top, Config& config, FurtherSettings& further) {
   if (top.has("checkpoint_dir"))
     top.fail("checkpoint_dir cannot be combined with an output in S3, which has the checkpoints",
@@ -406,7 +379,7 @@ void move_output_to_bucket(const Section& top, Config& config, FurtherSettings& 
 }
 
 Config read_without_inputs(YamlNode tree, const std::string& file, bool has_gpus = false) {
-  for (const char* key : {"files", "validation_files", "chat_template", "prepared"}) {
+  for (const char* key : {"files", "mix", "validation_files", "chat_template", "prepared"}) {
     if (tree.at("data").find(key) != nullptr) tree.at("data").at(key) = {};
   }
   tree.at("local_sgd") = {};

@@ -4,6 +4,7 @@
 
 #include <cmath>
 
+#include "actors/data/records/source_sections.h"
 #include "actors/finetune/config.h"
 #include "core/text/strings.h"
 
@@ -104,10 +105,8 @@ void read_checkpoint_dir(const GivenKey& key, FurtherSettings& to) {
               fmt::format("must be a path or s3://BUCKET/PREFIX, got \"{}\"", place));
 }
 
-void read_steps(const GivenKey& key, FurtherSettings& to) {
-  to.apply_steps = [node = key.section.all(), file = key.section.file()](data::Records records) {
-    return data::apply_steps(std::move(records), {node, file, "data"});
-  };
+void read_base_batch_size(const GivenKey& key, FurtherSettings& to) {
+  to.lr_factor = key.config.batch_size / static_cast<double>(key.section.integer(key.name, 0, 1, INT32_MAX));
 }
 
 struct FurtherKey {
@@ -127,13 +126,9 @@ constexpr auto kFurtherKeys = std::to_array<FurtherKey>({
     {"", "replace_straggler_after",
      [](auto& key, auto& to) { to.trainer.replace_straggler_after(key.time()); }},
     {"", "stall_alert_after", [](auto& key, auto& to) { to.trainer.stall_alert_after(key.time()); }},
-    {"data", "read",
-     [](auto& key, auto& to) {
-       to.read = data::read_input_keys(key.section.section(key.name, key.name), {});
-     }},
-    {"data", "config", [](auto& key, auto& to) { to.dataset_config = key.section.text(key.name); }},
-    {"data", "split", [](auto& key, auto& to) { to.split = key.section.text(key.name); }},
-    {"data", "steps", read_steps},
+    {"", "log_every",
+     [](auto& key, auto& to) { to.trainer.log_every(key.section.integer(key.name, 0, 1, INT32_MAX)); }},
+    {"optimizer", "scale_lr_from_batch", read_base_batch_size},
     {"optimizer", "name", read_optimizer_name},
     {"optimizer", "momentum", read_momentum},
     {"optimizer", "warmup_ratio", read_warmup_ratio},
@@ -160,7 +155,20 @@ Json value_as_written(const settings::Section& section, const char* key) {
 
 void read_further_data(const settings::Section& section, const DataConfig& config, FurtherSettings& to) {
   to.tokenize = data::read_tokenize_keys(section);
-  if (section.has("max_dropped_fraction")) to.read.max_dropped_fraction(config.max_dropped_fraction);
+  to.file = section.file();
+  to.source = section.all();
+  to.source.at("input") = section.node("files");
+  for (const char* key : data::kSourceKeys)
+    if (section.has(key) && std::string_view(key) != "max_dropped_fraction")
+      to.written["data"][key] = value_as_written(section, key);
+  if (section.has("read"))
+    (void)data::read_input_keys(section.section("read", "read"), {});  // This checks it.
+  if (section.has("validation")) {
+    if (config.validation_fraction || !config.validation_files.empty())
+      section.fail("validation cannot be combined with validation_fraction or validation_files",
+                   section.node("validation"));
+    to.validation = data::read_validation_keys(section);
+  }
   for (const char* key : data::kTokenizeKeys) {
     bool is_in_config = text::is_one_of(key, {"packing", "loss"});
     if (!section.has(key) || is_in_config) continue;
@@ -175,7 +183,10 @@ void read_further_data(const settings::Section& section, const DataConfig& confi
 }  // namespace
 
 std::vector<const char*> with_further_keys(std::string_view section, std::vector<const char*> keys) {
-  if (section == "data") keys.insert(keys.end(), data::kTokenizeKeys.begin(), data::kTokenizeKeys.end());
+  if (section == "data") {
+    keys.insert(keys.end(), data::kSourceKeys.begin(), data::kSourceKeys.end());
+    keys.insert(keys.end(), data::kTokenizeKeys.begin(), data::kTokenizeKeys.end());
+  }
   for (const FurtherKey& key : kFurtherKeys)
     if (section == key.section) keys.push_back(key.name);
   return keys;

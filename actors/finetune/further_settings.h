@@ -3,7 +3,6 @@
 // Any thread. Errors: InvalidArgument, which names the line.
 #pragma once
 
-#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -19,14 +18,15 @@ struct FurtherSettings {
   Json written = Json::object();  // Their keys and values, as in the file.
   train::Trainer trainer = {};    // It has the options that the run only passes on.
   data::TokenizeSettings tokenize = {};
-  data::ReadOptions read = {};
-  std::string dataset_config = {}, split = {};  // They select a part of data.files.
-  std::function<data::Records(data::Records)> apply_steps = std::identity();
+  // The section `data` as a pipeline file would have it, with absolute paths. It is null without a file.
+  settings::YamlNode source = {};
+  std::string file = {};
+  std::optional<data::SplitOptions> validation = {};
   std::string checkpoint_dir = {};
   std::string output_url = {};  // If the output is in S3, Config::output is a local working directory.
   std::uint32_t max_ranks = 0;
   double fractional_epochs = 0;  // Config::epochs is this number, rounded up.
-  double warmup_ratio = 0, min_lr = 0;
+  double warmup_ratio = 0, min_lr = 0, lr_factor = 1;
   std::optional<double> sgd_momentum = {};  // Without it, the optimizer is AdamW.
   bool drops_last = false, writes_tensorboard = true;
   bool sets_ranks = false;  // Whether the file has parallel.ranks or parallel.max_ranks.

@@ -6,6 +6,7 @@
 
 #include "actors/data/bridge/python_worker.h"
 #include "actors/data/cache/pinned_datasets.h"
+#include "actors/data/records/source_sections.h"
 #include "actors/data/records/tokenize_setup.h"
 #include "actors/support/checked.h"
 #include "actors/train/report/announce.h"
@@ -189,23 +190,32 @@ data::TokenizeOptions tokenize_options(data::TokenizeOptions options, const Data
   return options;
 }
 
-data::Records read_training_records(const DataConfig& config, const FurtherSettings& further,
-                                    data::ReadOptions options) {
-  return further.apply_steps(
-      data::read_records(config.files, options.config(further.dataset_config).split(further.split)));
-}
-
 // Setting the limit also tolerates the exceptions of functions, so its default is not set.
-data::ReadOptions read_options(const DataConfig& config, const FurtherSettings& further) {
-  data::ReadOptions options = further.read;
+data::ReadOptions with_drop_limit(const DataConfig& config, data::ReadOptions options) {
   if (config.max_dropped_fraction != DataConfig().max_dropped_fraction)
     options.max_dropped_fraction(config.max_dropped_fraction);
   return options;
 }
 
 // For the passes besides the one that makes the training rows.
-data::ReadOptions tolerant_options(const FurtherSettings& further) {
-  return data::ReadOptions(further.read).bad_records_path("").max_dropped_fraction(1);
+data::ReadOptions tolerant(data::ReadOptions options) {
+  return options.bad_records_path("").max_dropped_fraction(1);
+}
+
+data::Records read_training_records(const DataConfig& config, const FurtherSettings& further,
+                                    const data::ChangeReadOptions& change) {
+  if (further.file.empty()) return data::read_records(config.files, change({}));
+  return data::read_source({further.source, further.file, "data"}, change);
+}
+
+// They are read and changed like the training files.
+data::Records read_validation_records(const DataConfig& config, const FurtherSettings& further) {
+  if (further.file.empty()) return data::read_records(config.validation_files, with_drop_limit(config, {}));
+  settings::YamlNode source = further.source;
+  for (const char* key : {"mix", "config", "split"}) source.at(key) = {};
+  source.at("input") = settings::YamlNode(source.at("validation_files"));
+  return data::read_source({source, further.file, "data"},
+                           [](data::ReadOptions options) { return options.bad_records_path(""); });
 }
 
 bool has_records(const data::Records& records, std::uint64_t min) {
@@ -216,8 +226,9 @@ bool has_records(const data::Records& records, std::uint64_t min) {
 
 // The split goes by a hash of each record, so a smaller fraction is still a uniform sample.
 double default_fraction(const DataConfig& config, const FurtherSettings& further) {
-  data::Records quiet = read_training_records(
-      config, further, tolerant_options(further).on_progress([](const data::Report&) {}));
+  data::Records quiet = read_training_records(config, further, [](data::ReadOptions options) {
+    return tolerant(std::move(options)).on_progress([](const data::Report&) {});
+  });
   double fraction = kDefaultValidationFraction;
   std::uint64_t count = 0;
   for (bool is_final = !has_records(quiet, kMinRecordsToHoldOut); !is_final;) {
@@ -243,8 +254,25 @@ double default_fraction(const DataConfig& config, const FurtherSettings& further
 HoldOut choose_hold_out(const DataConfig& config, const FurtherSettings& further,
                         const DataHistory& history) {
   if (!config.validation_files.empty()) return {};
+  if (further.validation) return {further.validation->validation_fraction};
   if (config.validation_fraction) return {*config.validation_fraction};
   return history.hold_out ? *history.hold_out : HoldOut{default_fraction(config, further)};
+}
+
+// Returns the training records, and the validation records if there are any.
+std::vector<data::NamedRecords> read_run_splits(const DataConfig& config, const FurtherSettings& further,
+                                                const HoldOut& hold_out) {
+  data::Records records = read_training_records(config, further, std::bind_front(with_drop_limit, config));
+  std::vector<data::NamedRecords> splits = {{"train", records}};
+  if (hold_out.fraction > 0) {
+    data::RecordSplits sides =
+        records.split(further.validation.value_or(data::SplitOptions{hold_out.fraction}));
+    splits = {{"train", sides.train}, {"validation", sides.validation}};
+  } else if (!config.validation_files.empty()) {
+    splits.push_back({"validation", read_validation_records(config, further)});
+  }
+  if (further.file.empty()) return splits;
+  return data::apply_decontaminate(std::move(splits), {further.source, further.file, "data"});
 }
 
 }  // namespace
@@ -259,33 +287,26 @@ Datasets prepare_datasets(const DataConfig& config, const FurtherSettings& furth
   auto tokenize = [&](const data::Records& records, const Json& source) {
     return describe_rows(settings.apply(records).prepare(), source, reader);
   };
-  data::Records records = read_training_records(config, further, read_options(config, further));
-  Json source = describe_files(config.files);
   HoldOut hold_out = choose_hold_out(config, further, history);
-  std::optional<data::RecordSplits> splits;
+  std::vector<data::NamedRecords> splits = read_run_splits(config, further, hold_out);
+  Json source = describe_files(config.files);
+  if (hold_out.fraction > 0) source["validation_fraction"] = hold_out.fraction;
+  Datasets datasets{tokenize(splits[0].records, source), std::nullopt, hold_out};
   if (hold_out.fraction > 0) {
-    splits = records.split({hold_out.fraction});
-    source["validation_fraction"] = hold_out.fraction;
-  }
-  Datasets datasets{tokenize(splits ? splits->train : records, source), std::nullopt, hold_out};
-  if (splits) {
-    if (!has_records(splits->validation, 1))
+    const data::Records& held_out = splits[1].records;
+    if (!has_records(held_out, 1))
       throw_invalid("data.validation_fraction must hold out at least one record, got {}", hold_out.fraction);
-    datasets.validation = tokenize(
-        hold_out.is_truncated ? splits->validation.take(kMaxRecordsByDefault) : splits->validation, source);
-  } else if (!config.validation_files.empty()) {
     datasets.validation =
-        tokenize(further.apply_steps(data::read_records(config.validation_files,
-                                                        read_options(config, further).bad_records_path(""))),
-                 describe_files(config.validation_files));
+        tokenize(hold_out.is_truncated ? held_out.take(kMaxRecordsByDefault) : held_out, source);
+  } else if (splits.size() > 1) {
+    datasets.validation = tokenize(splits[1].records, describe_files(config.validation_files));
   }
   if (!config.loss_on_all_tokens || !options.text.empty()) return datasets;
   // Only the masks show where a turn ends.
   options.loss_on_all_tokens = false;
   options.packing = data::Packing::none;
   try {
-    data::Records first =
-        read_training_records(config, further, tolerant_options(further)).take(kMaxRecordsByDefault);
+    data::Records first = read_training_records(config, further, tolerant).take(kMaxRecordsByDefault);
     datasets.train.stop_tokens = datasets.with_masks.emplace(tokenize(first, source)).stop_tokens;
   } catch (const InvalidArgument& error) {
     train::announce(fmt::format("warning: cannot find the token that ends a turn: {}", error.what()));

@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import shutil
 import urllib.request
 
@@ -18,8 +19,6 @@ from support.waiting import wait_until
 from .finetune_case import SETTINGS, FineTuningCase, encode
 from .language_models import ARCHITECTURES, SIZES, load, make_tokenizer
 from .results_test import CHATML, chat
-
-# The packages of the server must not replace those of this process.
 
 
 class OptionsCase(FineTuningCase):
@@ -148,6 +147,31 @@ class TrainerOptions(OptionsCase):
         self.assertEqual(self.metric("tokens"), [len(make_tokenizer().encode("aa</s>bbbb</s>"))])
         (project / "steps.py").write_text("def double(record):\n    return {'text': {'a': 'x'}[record['word']]}\n")
         self.assertIn("KeyError", self.call("troupe", "train", "project/finetune.yaml", "--overwrite", status=1))
+
+    def test_inputs_are_mixed_and_decontaminated_as_in_a_pipeline(self):
+        project = self.work / "project"
+        project.mkdir()
+        texts = {"long": [f"entry {n} of the {n * n} long texts {n + 7}" for n in range(40)], "short": [f"short {n % 10}" for n in range(20)]}
+        for name, lines in (texts | {"secret": texts["long"][:15]}).items():
+            (project / f"{name}.jsonl").write_text("".join(json.dumps({"text": line}) + "\n" for line in lines))
+        source = {"mix": {"inputs": [{"input": "long.jsonl", "weight": 3}, {"input": "short.jsonl", "steps": ["deduplicate"]}]},
+                  "validation": {"fraction": 0.3, "seed": 5}, "decontaminate": {"against": ["secret.jsonl", "validation"]}}
+        (project / "pipeline.yaml").write_text(json.dumps(source | {"tokenize": {"tokenizer": "../llama3", "length": 64}}))
+        (project / "finetune.yaml").write_text(json.dumps({"model": "../llama3", "output": "../run", "steps": 2, "samples": 0, "data": source | {"max_length": 64}}))
+        self.call("troupe", "data", "prepare", "project/pipeline.yaml")
+        self.train("data={prepared: pipeline}", "steps=2", "output=prepared")
+        self.call("troupe", "train", "project/finetune.yaml")
+        found, expected = ({split: (data["rows"], data["sha256_of_rows"]) for split, data in json.loads((self.work / run / "model/lineage.json").read_text())["data"].items()}
+                           for run in ("run", "prepared"))
+        self.assertEqual(found, expected)
+        self.assertLess(found["train"][0] + found["validation"][0], 35)
+        self.call("troupe", "checkpoint", "export", "run", "again", "--as", "model")
+
+    @slow
+    def test_a_scaled_learning_rate_and_the_log_interval(self):
+        output = self.train("steps=6", "optimizer={lr: 0.001, schedule: constant, scale_lr_from_batch: 3}", "log_every=2")
+        self.assertEqual(re.findall(r"step (\d)\b.*grad", output), ["2", "4", "6"], output)
+        torch.testing.assert_close(self.metric("lr"), [0.002] * 6)
 
 
 class Exports(OptionsCase):

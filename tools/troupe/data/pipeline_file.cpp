@@ -6,6 +6,7 @@
 #include <filesystem>
 
 #include "actors/data/records/file_sections.h"
+#include "actors/data/records/source_sections.h"
 #include "core/os/files.h"
 #include "troupe/text.h"
 
@@ -64,8 +65,9 @@ void select_python(const std::string& python) {
 PipelineFile parse_pipeline_file(const std::string& text, const std::string& file) {
   settings::YamlNode tree = settings::parse_yaml(text::to_utf8(text), file);
   Section top(tree, file, "the pipeline file");
-  top.expect({"name", "input", "config", "split", "read", "mix", "steps", "validation", "decontaminate",
-              "max_dropped_fraction", "tokenize", "output", "python", "depends_on"});
+  std::vector<const char*> keys = {"name", "input", "tokenize", "output", "python"};
+  keys.insert(keys.begin() + 2, data::kSourceKeys.begin(), data::kSourceKeys.end());
+  top.expect(keys);
   if (top.has("tokenize") == top.has("output"))
     top.fail("set either tokenize, for token rows, or output, for files of records");
   PipelineFile pipeline{top.text("name", fs::path(file).stem())};
@@ -74,7 +76,7 @@ PipelineFile parse_pipeline_file(const std::string& text, const std::string& fil
     pipeline.tokenize =
         std::bind_front(&data::TokenizeSettings::apply, read_tokenize(top.section("tokenize", "tokenize")));
   if (top.has("output")) read_output(top.section("output", "output"), pipeline);
-  pipeline.splits = read_splits(top);
+  pipeline.splits = data::read_splits(top);
   return pipeline;
 }
 

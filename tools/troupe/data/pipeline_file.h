@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "actors/support/settings/section.h"
 #include "troupe/records.h"
 
 namespace troupe::tools {
@@ -26,7 +25,5 @@ void select_python(const std::string& python);
 // Paths in the text are relative to the current directory. It selects the file's Python interpreter. Throws
 // InvalidArgument, which names the line, and NotFound.
 PipelineFile parse_pipeline_file(const std::string& text, const std::string& file);
-
-std::vector<data::NamedRecords> read_splits(const settings::Section& top);
 
 }  // namespace troupe::tools

@@ -1,13 +1,14 @@
-// The inputs and splits of a pipeline file.
+// The inputs and splits of a pipeline file or a training file.
+#include "actors/data/records/source_sections.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>
 
 #include "actors/data/records/file_sections.h"
-#include "tools/troupe/data/pipeline_file.h"
 
-namespace troupe::tools {
+namespace troupe::data {
 namespace {
 
 namespace fs = std::filesystem;
@@ -25,17 +26,18 @@ struct Target {
 struct Context {
   Target target;
   std::optional<double> max_dropped_fraction;
+  ChangeReadOptions change = std::identity();
 };
 
-data::ReadOptions read_options_of(const Section& source, const Context& context) {
+ReadOptions read_options_of(const Section& source, const Context& context) {
   const Target& target = context.target;
-  data::ReadOptions options;
+  ReadOptions options;
   options.split(target.input_split.empty() ? source.text("split") : target.input_split);
   options.config(source.text("config"));
   if (context.max_dropped_fraction) options.max_dropped_fraction(*context.max_dropped_fraction);
   if (!source.has("read")) return options;
   Section read = source.section("read", "read");
-  options = data::read_input_keys(read, options);
+  options = read_input_keys(read, options);
   fs::path bad_records = read.path("bad_records_path");
   if (!bad_records.empty() && target.is_one_of_several)
     bad_records.replace_extension(target.name + bad_records.extension().string());
@@ -43,17 +45,17 @@ data::ReadOptions read_options_of(const Section& source, const Context& context)
 }
 
 // Returns the records of the keys input or mix, after the key steps.
-data::Records records_of(const Section& source, const Context& context) {
+Records records_of(const Section& source, const Context& context) {
   if (source.has("input") == source.has("mix")) source.fail("set either input or mix");
   if (source.has("input"))
-    return data::apply_steps(data::read_records(source.paths("input"), read_options_of(source, context)),
-                             source, context.target.is_reference);
+    return apply_steps(read_records(source.paths("input"), context.change(read_options_of(source, context))),
+                       source, context.target.is_reference);
   if (source.has("read") || source.has("split") || source.has("config"))
     source.fail("with mix, set read, config and split in each of its inputs");
   Section mix = source.section("mix", "mix");
   mix.expect({"inputs", "repeat"});
   if (mix.node("inputs").items.empty()) mix.fail("inputs must be a list with at least one item");
-  std::vector<data::MixInput> inputs;
+  std::vector<MixInput> inputs;
   for (const settings::YamlNode& node : mix.node("inputs").items) {
     Section input(node, source.file(), "an input of mix");
     input.expect({"input", "weight", "config", "split", "read", "steps"});
@@ -61,7 +63,7 @@ data::Records records_of(const Section& source, const Context& context) {
     if (!(weight > 0)) input.fail(fmt::format("weight must be > 0, got {}", weight), input.node("weight"));
     inputs.push_back({records_of(input, context), weight});
   }
-  return data::apply_steps(data::Records::mix(inputs, mix.boolean("repeat", false)), source);
+  return apply_steps(Records::mix(inputs, mix.boolean("repeat", false)), source);
 }
 
 class SplitReader {
@@ -73,19 +75,29 @@ class SplitReader {
                top.node("max_dropped_fraction"));
   }
 
-  std::vector<data::NamedRecords> read() const {
+  std::vector<NamedRecords> read() const {
     std::vector<Target> targets;
     if (!top_.has("split"))
       for (const std::string& split : input_splits()) targets.push_back({split, split});
     if (targets.empty())
       targets = {{top_.text("split") == "all" ? "train" : top_.text("split", "train"), ""}};
     if (targets.size() == 1 && top_.has("validation")) targets[0].name = "train";
-    std::vector<data::NamedRecords> splits;
+    std::vector<NamedRecords> splits;
     for (Target& target : targets) {
       target.is_one_of_several = targets.size() > 1 || top_.has("validation");
       splits.push_back({target.name, records_of_split(target)});
     }
     if (top_.has("validation")) hold_out(splits);
+    return cleaned(std::move(splits));
+  }
+
+  Records records_of_split(const Target& target, const ChangeReadOptions& change = std::identity()) const {
+    Records records = records_of(top_, {target, max_dropped_fraction_, change});
+    for (const std::string& path : top_.paths("depends_on")) records = records.depends_on_file(path);
+    return records;
+  }
+
+  std::vector<NamedRecords> cleaned(std::vector<NamedRecords> splits) const {
     if (top_.has("decontaminate")) decontaminate(splits);
     return splits;
   }
@@ -97,37 +109,26 @@ class SplitReader {
     return read_options_of(top_, {{}, max_dropped_fraction_}).splits_of(places[0]);
   }
 
-  data::Records records_of_split(const Target& target) const {
-    data::Records records = records_of(top_, {target, max_dropped_fraction_});
-    for (const std::string& path : top_.paths("depends_on")) records = records.depends_on_file(path);
-    return records;
-  }
-
-  void hold_out(std::vector<data::NamedRecords>& splits) const {
-    auto train = std::ranges::find(splits, "train", &data::NamedRecords::name);
-    if (train == splits.end() || std::ranges::count(splits, "validation", &data::NamedRecords::name) > 0)
+  void hold_out(std::vector<NamedRecords>& splits) const {
+    auto train = std::ranges::find(splits, "train", &NamedRecords::name);
+    if (train == splits.end() || std::ranges::count(splits, "validation", &NamedRecords::name) > 0)
       top_.fail(
           "validation requires an input with a train split and no validation split; select one with split",
           top_.node("validation"));
-    if (top_.node("validation").kind != settings::YamlNode::Kind::map)
-      top_.fail("validation must be a mapping such as {fraction: 0.1}", top_.node("validation"));
-    Section validation = top_.section("validation", "validation");
-    validation.expect({"fraction", "seed", "field"});
-    data::RecordSplits sides = train->records.split(
-        {validation.number("fraction", 0.01), data::seed_of(validation), validation.text("field")});
+    RecordSplits sides = train->records.split(read_validation_keys(top_));
     train->records = sides.train;
     splits.insert(train + 1, {"validation", sides.validation});
   }
 
   // An item of `against` is a split, a path, or a mapping like an input of mix.
-  std::pair<data::Records, std::string> reference_of(const settings::YamlNode& node,
-                                                     const std::vector<data::NamedRecords>& splits) const {
+  std::pair<Records, std::string> reference_of(const settings::YamlNode& node,
+                                               const std::vector<NamedRecords>& splits) const {
     if (node.kind != settings::YamlNode::Kind::scalar) {
       Section input(node, top_.file(), "an item of against");
       input.expect({"input", "field", "config", "split", "read", "steps"});
       return {records_of(input, {{}, max_dropped_fraction_}), input.text("field")};
     }
-    auto split = std::ranges::find(splits, node.text, &data::NamedRecords::name);
+    auto split = std::ranges::find(splits, node.text, &NamedRecords::name);
     std::vector<std::string> names = input_splits();
     bool is_split = split != splits.end() || std::ranges::count(names, node.text) > 0;
     if (is_split &&
@@ -142,16 +143,16 @@ class SplitReader {
       top_.fail(fmt::format("against must name a file or a split ({}), got \"{}\"", fmt::join(names, ", "),
                             node.text),
                 node);
-    return {data::read_records(settings::expand_home(node.text)), ""};
+    return {read_records(settings::expand_home(node.text)), ""};
   }
 
-  static bool is_for_training(const data::NamedRecords& split) { return split.name.starts_with("train"); }
+  static bool is_for_training(const NamedRecords& split) { return split.name.starts_with("train"); }
 
-  void decontaminate(std::vector<data::NamedRecords>& splits) const {
+  void decontaminate(std::vector<NamedRecords>& splits) const {
     Section section = top_.section("decontaminate", "decontaminate");
     section.expect({"against", "field", "similarity", "words"});
     const settings::YamlNode& against = section.node("against");
-    std::vector<std::pair<data::Records, std::string>> references;
+    std::vector<std::pair<Records, std::string>> references;
     for (const settings::YamlNode& node :
          against.kind == settings::YamlNode::Kind::list ? against.items : std::vector{against})
       if (node.kind != settings::YamlNode::Kind::null) references.push_back(reference_of(node, splits));
@@ -161,10 +162,10 @@ class SplitReader {
           "[test]");
     if (splits.size() > 1 && std::ranges::none_of(splits, is_for_training))
       section.fail("decontaminate requires a train split; select another one with split");
-    data::DecontaminateOptions options{section.text("field")};
+    DecontaminateOptions options{section.text("field")};
     options.similarity = section.number("similarity", options.similarity);
     options.words = static_cast<std::uint32_t>(section.integer("words", options.words, 1, 1000));
-    for (data::NamedRecords& split : splits) {
+    for (NamedRecords& split : splits) {
       if (splits.size() > 1 && !is_for_training(split)) continue;
       for (const auto& [reference, field] : references) {
         options.reference_field = field;
@@ -179,6 +180,22 @@ class SplitReader {
 
 }  // namespace
 
-std::vector<data::NamedRecords> read_splits(const Section& top) { return SplitReader(top).read(); }
+std::vector<NamedRecords> read_splits(const Section& top) { return SplitReader(top).read(); }
 
-}  // namespace troupe::tools
+Records read_source(const Section& top, const ChangeReadOptions& change) {
+  return SplitReader(top).records_of_split({}, change);
+}
+
+std::vector<NamedRecords> apply_decontaminate(std::vector<NamedRecords> splits, const Section& top) {
+  return SplitReader(top).cleaned(std::move(splits));
+}
+
+SplitOptions read_validation_keys(const Section& top) {
+  if (top.node("validation").kind != settings::YamlNode::Kind::map)
+    top.fail("validation must be a mapping such as {fraction: 0.1}", top.node("validation"));
+  Section validation = top.section("validation", "validation");
+  validation.expect({"fraction", "seed", "field"});
+  return {validation.number("fraction", 0.01), seed_of(validation), validation.text("field")};
+}
+
+}  // namespace troupe::data
