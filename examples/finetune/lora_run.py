@@ -16,11 +16,16 @@ from troupe import train
 Options = dict[str, Any]
 
 
+def absolute(path: str) -> str:
+    """The ranks may have another working directory."""
+    return os.path.abspath(path)
+
+
 def make_parser(description: str | None, lr: float) -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(description=description, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument("model", help="directory, or name on the Hugging Face Hub", type=lambda name: os.path.abspath(name) if os.path.isdir(name) else name)
-    parser.add_argument("data", help="JSON Lines file", type=os.path.abspath)
-    parser.add_argument("output", help="directory for run/, with the checkpoints, and for model/", type=os.path.abspath)
+    parser.add_argument("model", help="directory, or name on the Hugging Face Hub", type=lambda name: absolute(name) if os.path.isdir(name) else name)
+    parser.add_argument("data", help="JSON Lines file", type=absolute)
+    parser.add_argument("output", help="directory for run/, with the checkpoints, and for model/", type=absolute)
     parser.add_argument("--steps", type=int, default=40, help="training steps")
     parser.add_argument("--lr", type=float, default=lr, help="peak learning rate")
     parser.add_argument("--batch-size", type=int, default=8, help="records of each rank in a step")

@@ -90,8 +90,9 @@ Config plan_launch(Config config, const Architecture& architecture, const Datase
   Candidate best =
       search_layouts(workload_of(config, architecture, rows.longest_row), ranks, *hardware).front();
   if (!best.problem.empty())
-    throw_invalid("\"parallel: auto\" found no layout for {} ranks; the closest is {}: {}", ranks,
-                  describe_strategy(best.strategy), best.problem);
+    throw_invalid("\"parallel: auto\" found no layout for {} ranks; the closest is {}: {}{}", ranks,
+                  describe_strategy(best.strategy), best.problem,
+                  config.lora ? "; for a base model in 4 bits, see examples/finetune/qlora.py" : "");
   train::announce(fmt::format(
       "the planner chose {}, which needs about {:.3g} GB of {:.3g} GB per rank{}",
       describe_strategy(best.strategy), best.estimate.value().memory() / 1e9, hardware->gpu_memory / 1e9,

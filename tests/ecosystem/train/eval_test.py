@@ -10,7 +10,7 @@ from pathlib import Path
 import peft
 import torch
 
-from support.ecosystem import needs_model, read_lines, slow
+from support.ecosystem import needs_model, read_lines, slow, start_s3_server
 from support.packages import install_requirements
 from support.waiting import wait_until
 
@@ -168,6 +168,16 @@ class Models(EvaluationCase, FineTuningCase):
         self.call("troupe", "checkpoint", "export", "run", "earlier", "--as", "model", "--step", "10")
         self.assert_likelihoods_are_those_of(load(self.work / "earlier"))
 
+    def test_a_model_in_s3_on_a_group_of_tasks(self):
+        variables, _ = start_s3_server(self)
+        self.env = {name: value for name, value in self.env.items() if not name.startswith(("AWS_", "TROUPE_S3_")) and not name.lower().endswith("_proxy")} | variables
+        for output in ("s3://runs/a", "run"):
+            self.train(f"model={self.save_model('llama2')}", f"output={output}", "samples=0")
+        (self.work / "group.yaml").write_text("{group: all, task: [choice], aggregate_metric_list: [{metric: acc}]}")
+        scores = self.evaluate("s3://runs/a/model", "group.yaml", "--against", "run")["scores"]
+        self.assertEqual((scores["all"]["acc"]["value"], scores["all"]["acc"]["regressed"]), (scores["choice"]["acc"]["value"], False))
+        self.assert_likelihoods_are_those_of(load(self.work / "run/model"))
+
     def test_deployments(self):
         self.write_chats("train.jsonl", [chat(f"The capital of {country} is", capital) for country, capital in list(CAPITALS.items())[:4]])
         self.train(f"model={self.save_model('llama2')}", "batch_size=4", "steps=150", "optimizer.lr=0.01", "samples=0")
@@ -179,6 +189,8 @@ class Models(EvaluationCase, FineTuningCase):
         self.assertEqual(self.responses(), self.responses("baseline_samples.jsonl"))
         self.assertEqual((result["scores"]["answer"]["exact_match,trimmed"]["value"], result["regressions"]), (4 / 9, 0))
         self.assertIn("deployment:service (chat@1)", self.call("troupe", "eval", "chat", "--show"))
+        self.evaluate("deployment:service", "answer.yaml", "--against", "served:service", "--limit", "2")
+        self.assertEqual(self.responses(), self.responses("baseline_samples.jsonl"))
         self.assertIn("pass served:service", self.call("troupe", "eval", "deployment:service", "choice.yaml", status=1))
         (self.work / "engine.py").write_text(ECHO_ENGINE)
         engine = {"command": [sys.executable, str(self.work / "engine.py"), "${model}", "${port}"], "health": "/ready"}

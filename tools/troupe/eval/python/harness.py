@@ -6,13 +6,14 @@ import importlib.metadata
 import json
 import math
 import os
-import re
 import sys
 from pathlib import Path
 from typing import Any
 
 try:
     import lm_eval
+    import requests  # type: ignore[import]
+    import yaml  # type: ignore[import]
     from lm_eval.tasks import TaskManager
     from lm_eval.utils import handle_non_serializable
 except ImportError as error:
@@ -21,14 +22,23 @@ except ImportError as error:
 Json = dict[str, Any]
 
 
+def name_groups(request: Json) -> None:
+    """The harness loads a task from its file, but a group only by its name."""
+    for index, task in enumerate(request["tasks"]):
+        if os.path.isfile(task):
+            config = yaml.load(Path(task).read_bytes(), yaml.BaseLoader)  # This loader ignores tags such as !function.
+            if isinstance(config, dict) and "group" in config and isinstance(config.get("task"), list):
+                request["tasks"][index] = config["group"]
+                request["include_paths"].append(os.path.dirname(os.path.abspath(task)))
+
+
 def task_manager(request: Json, metadata: Json) -> Any:
-    """Indexing the harness's own tasks takes long, and files without groups cannot refer to them."""
-    files = [task for task in request["tasks"] if os.path.isfile(task)]
-    needs_index = files != request["tasks"] or any(re.search(r"^group *:", Path(file).read_text(), re.MULTILINE) for file in files)
-    manager = TaskManager(include_path=request["include_paths"], include_defaults=needs_index, metadata=metadata)
-    for task in request["tasks"]:
-        if task not in files and task not in manager.all_tasks:
-            sys.exit(f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{task}"')
+    """Indexing the harness's own tasks takes long, and only names need it."""
+    names = [task for task in request["tasks"] if not os.path.isfile(task)]
+    manager = TaskManager(include_path=request["include_paths"], include_defaults=bool(names), metadata=metadata)
+    for name in names:
+        if name not in manager.all_tasks:
+            sys.exit(f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{name}"')
     return manager
 
 
@@ -44,8 +54,6 @@ def local_model(source: Json) -> tuple[str, Json]:
 
 def require_prompt_logprobs(url: str, name: str) -> None:
     """The harness would take the empty sum for a likelihood if the engine ignored `echo`."""
-    import requests
-
     request = {"model": name, "prompt": "One, two, three, four", "max_tokens": 1, "echo": True, "logprobs": 1}
     response = requests.post(url, json=request, headers={"Authorization": f"Bearer {os.environ.get('OPENAI_API_KEY', '')}"}, timeout=300)
     logprobs = response.json()["choices"][0].get("logprobs") if response.ok else None
@@ -106,6 +114,7 @@ def evaluate(source: Json, request: Json, output: Path) -> None:
 
 def main(directory: Path) -> None:
     request = json.loads((directory / "request.json").read_text(encoding="utf-8"))
+    name_groups(request)
     for index, source in enumerate(request["models"]):
         evaluate(source, request, directory / str(index))
         gc.collect()  # The next model needs the memory.
