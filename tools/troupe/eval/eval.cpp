@@ -13,11 +13,11 @@
 #include "tools/troupe/cli/head_client.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/request_options.h"
 #include "tools/troupe/eval/commands.h"
 #include "tools/troupe/eval/harness.h"
 #include "tools/troupe/eval/models.h"
 #include "tools/troupe/eval/scores.h"
-#include "tools/troupe/job/request_options.h"
 
 namespace troupe::tools {
 namespace {
@@ -223,17 +223,16 @@ Run add_eval(App& app) {
   app.add_flag("--json", options->json, "print one JSON object per evaluation");
   add_head_option(app, options->head);
   add_job_options(app, options->job, jobs::JobOption::Scope::allocation);
-  set_help(
-      app,
-      {.notes = {"A MODEL is a directory with a model, an adapter or a training run, NAME[@VERSION] "
-                 "in the registry, or OWNER/NAME on the Hugging Face Hub.",
-                 "deployment:NAME sends requests to a deployment, and served:NAME loads the version "
-                 "that it serves.",
-                 "If a cluster is running, the evaluation is a job, unless it is part of one already.",
-                 "A regression does not change the exit status; result.json counts them for a gate."},
-       .examples = {"troupe eval chat@2 hellaswag --num-fewshot 5 --against base --gpus 1",
-                    "troupe eval runs/assistant tasks/support.yaml --against served:chat --output scores",
-                    "troupe eval chat@2 --show"}});
+  set_help(app,
+           {.notes = {"A MODEL is a directory with a model, an adapter or a training run, NAME[@VERSION] "
+                      "in the registry, or OWNER/NAME on the Hugging Face Hub.",
+                      "deployment:NAME sends requests to a deployment, and served:NAME loads the version "
+                      "that it serves.",
+                      "If a cluster is running, the evaluation is a job, unless it is part of one already.",
+                      "A regression does not change the exit status; result.json counts them for a gate."},
+            .examples = {"troupe eval chat@2 hellaswag --num-fewshot 5 --against base --gpus 1",
+                         "troupe eval runs/chat support.yaml --against served:chat --output scores",
+                         "troupe eval chat@2 --show"}});
   return [options, &app] { return evaluate(app, *options); };
 }
 

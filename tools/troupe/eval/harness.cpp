@@ -15,7 +15,6 @@
 #include "core/text/strings.h"
 #include "tools/client/job_output.h"
 #include "tools/troupe/command.h"
-#include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
 namespace {
@@ -44,7 +43,7 @@ class StopOnSignal {
   std::jthread watcher_;
 };
 
-int run_job(const jobs::JobRequest& request, const std::optional<std::string>& head) {
+void run_job(const jobs::JobRequest& request, const std::optional<std::string>& head) {
   jobs::JobSession session(head);
   jobs::Submitted job = jobs::submit_job(session, jobs::prepare_job(request, head));
   StopOnSignal stopper([&] {
@@ -58,8 +57,11 @@ int run_job(const jobs::JobRequest& request, const std::optional<std::string>& h
   });
   fmt::print(stderr, "job {} {}\n", job.id,
              job.reason.empty() ? "runs the evaluation" : "is waiting: " + text::one_line(job.reason, 1000));
-  return report_job_end(jobs::relay_job_log(
-      session, job.id, [](bool /*is_error*/, std::string_view bytes) { write_output(stderr, bytes); }));
+  jobs::BatchJob ended = jobs::relay_job_log(
+      session, job.id, [](bool /*is_error*/, std::string_view bytes) { write_output(stderr, bytes); });
+  if (ended.state != JobState::succeeded)
+    throw Failed(
+        fmt::format("job {} {}: {}", job.id, name_of(ended.state), text::one_line(ended.reason, 1000)));
 }
 
 }  // namespace
@@ -92,7 +94,7 @@ void run_harness(const std::filesystem::path& directory, std::optional<jobs::Job
   }
   job->command = command;
   if (job->name.empty()) job->name = "eval";
-  if (run_job(*job, head) != kOk) throw Failed("the evaluation has failed");
+  run_job(*job, head);
 }
 
 }  // namespace troupe::tools

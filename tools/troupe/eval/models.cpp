@@ -5,14 +5,16 @@
 #include <algorithm>
 
 #include "actors/serve/controller/controller.h"
+#include "actors/serve/gateway/listening.h"
 #include "actors/serve/registry/registry.h"
 #include "actors/train/loops/checkpoint_index.h"
 #include "actors/train/loops/run_storage.h"
+#include "core/control/address.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
+#include "tools/client/node_location.h"
 #include "tools/troupe/command.h"
 #include "tools/troupe/eval/harness.h"
-#include "tools/troupe/serve/gateway_address.h"
 #include "troupe/errors.h"
 #include "troupe/runtime.h"
 
@@ -61,8 +63,16 @@ class ServedModel {
 std::string reachable_gateway(const serve::ControllerView& view, const std::optional<std::string>& head) {
   HeadClient client(head);
   for (const serve::GatewayStatus& gateway : view.gateways) {
-    GatewayAddress address = address_from_here(client, gateway);
-    if (address.is_reachable && !address.http.empty()) return address.http;
+    const std::string& url = gateway.address;
+    std::optional<NodeLocation> node = url.empty() ? std::nullopt : locate_node(client, gateway.node);
+    if (!node) continue;
+    std::size_t begin = url.find("//") + 2;
+    std::size_t end = url.rfind(':');
+    std::string host = url.substr(begin, end - begin);
+    bool is_wildcard = serve::is_wildcard(host);
+    if (serve::is_loopback(is_wildcard ? node->address : host) && !node->shares_loopback) continue;
+    auto port = static_cast<std::uint16_t>(std::stoi(url.substr(end + 1)));
+    return is_wildcard ? url.substr(0, begin) + Address{node->address, port, ""}.text() : url;
   }
   throw Failed("this machine can reach no gateway; see `troupe serve status`");
 }

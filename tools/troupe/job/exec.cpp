@@ -4,9 +4,9 @@
 #include "runtime/slurm/step_session.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
+#include "tools/troupe/cli/request_options.h"
 #include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/request_options.h"
 
 namespace troupe::tools {
 namespace {

@@ -9,8 +9,8 @@
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
+#include "tools/troupe/cli/request_options.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/request_options.h"
 #include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {

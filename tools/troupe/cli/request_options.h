@@ -1,4 +1,4 @@
-// The options of `troupe job submit` and `troupe job shell`.
+// The options of the commands that submit a job.
 //
 // The RequestOptions must outlive the parser. Thread: main. Errors: UsageError, and Failed for a job file.
 #pragma once

@@ -1,4 +1,4 @@
-#include "tools/troupe/job/request_options.h"
+#include "tools/troupe/cli/request_options.h"
 
 #include <fmt/core.h>
 
