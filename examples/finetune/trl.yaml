@@ -14,7 +14,7 @@ steps:
 
   train:
     command: |
-      if [ "$method" = dpo ]; then data=pairs; else data=train; fi
+      if [ "$method" = dpo ]; then data=pairs options="--sft-weight 1 $options"; else data=train; fi
       python3 "$method.py" "$model" "out/trl/data/$data.jsonl" "out/trl/$method" --gpus "$gpus" $options
     inputs: [out/trl/data]
     outputs: [out/trl/$method]

@@ -68,7 +68,7 @@ class Workflows(ExampleCase):
 
     def test_preference_tuning(self):
         base = self.save_model("llama2", vocab_size=259)
-        accuracy, _ = self.run_workflow("dpo", base, "--steps 100 --lr 5e-3 --beta 0.03")
+        accuracy, _ = self.run_workflow("dpo", base, "--steps 100 --lr 5e-3 --beta 0.03 --sft-weight 0")
         losses = self.logged_losses("out/trl/dpo")
         self.assertAlmostEqual(losses[0], math.log(2), delta=1e-4)
         self.assertGreater(accuracy, 0.5)
