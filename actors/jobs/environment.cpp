@@ -14,6 +14,7 @@
 #include "core/config/host_id.h"
 #include "core/os/ancestors.h"
 #include "core/text/strings.h"
+#include "runtime/slurm/submitted_script.h"
 #include "runtime/supervisor/submitter.h"
 
 namespace troupe::jobs {
@@ -40,6 +41,17 @@ std::string describe_submitter(const Variables& variables) {
   return fmt::format("pids {} {} {}", host_id(), ::getpid(), fmt::join(ancestors_of_this_process(), " "));
 }
 
+// The directory with an enclosing job's Slurm commands ends with that job. Without this, PATH would grow
+// along a chain of jobs.
+void drop_slurm_commands(Variables& variables) {
+  auto directory = variables.find(slurm::kDirectoryVariable);
+  auto path = variables.find("PATH");
+  if (directory == variables.end() || path == variables.end()) return;
+  const std::string entry = directory->second + "/bin:";
+  if (std::size_t at = path->second.find(entry); at != std::string::npos)
+    path->second.erase(at, entry.size());
+}
+
 }  // namespace
 
 std::string current_user() {
@@ -60,6 +72,7 @@ void inherit_environment(JobSpec& spec, const std::vector<std::string>& override
   Variables variables;
   for (char** entry = environ; *entry != nullptr; ++entry) set_variable(variables, *entry);
   variables["TROUPE_PARENT"] = describe_submitter(variables);
+  drop_slurm_commands(variables);
   for (const std::string& name : text::split(variables["TROUPE_JOB_VARIABLES"], ',')) variables.erase(name);
   for (const char* name : kNotInherited) variables.erase(name);
   variables.erase(node_tasks::kScriptVariable);

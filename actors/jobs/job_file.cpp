@@ -26,7 +26,7 @@ std::vector<std::string> read_command(const Section& all) {
       all.fail(
           "command must not contain #SBATCH lines; use the keys of this file, or submit the script itself",
           command);
-    warn_about_slurm_use(command.text, all.file());
+    warn_about_slurm_use({.words = {all.file()}, .script = command.text});
     return shell_command(command.text);
   }
   std::vector<std::string> words;

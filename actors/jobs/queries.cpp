@@ -127,7 +127,10 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name) {
 void check_head_supports(HeadClient& client, const JobSpec& spec) {
   if (spec.needs_recent_head()) {
     auto request = jobs_admin(client).supportsJobOptionsRequest();
-    (void)call_jobs_admin(client, request);
+    if (!call_jobs_admin(client, request).getHasSingleton() && spec.is_singleton)
+      throw HeadFailed(Error(
+          ErrorKind::mismatch,
+          "the head runs an older release, which does not support --dependency=singleton; upgrade the head"));
   }
   if (spec.topology.required.empty()) return;
   try {

@@ -15,14 +15,14 @@
 namespace troupe::jobs {
 namespace {
 
-constexpr std::uint64_t kMaxSlurmScriptBytes = 1 << 20;
-
 bool needs_slurm(const std::string& script) {
   return std::ranges::any_of(text::split(script, '\n'), [](const std::string& line) {
     std::string code = " " + line + " ";
+    std::ranges::replace_if(
+        code, [](char c) { return c == '\t' || c == '(' || c == '`'; }, ' ');
+    auto calls = [&](const char* name) { return code.find(fmt::format(" {} ", name)) != std::string::npos; };
     return !text::trim(line).starts_with('#') &&
-           (code.find("SLURM_") != std::string::npos || code.find(" srun ") != std::string::npos ||
-            code.find("\tsrun ") != std::string::npos);
+           (code.find("SLURM_") != std::string::npos || std::ranges::any_of(slurm::kCommands, calls));
   });
 }
 
@@ -125,8 +125,9 @@ void add_submission_variables(const JobRequest& request, JobSpec& spec) {
   add_array_variables(request.array, environment);
 }
 
-std::string read_slurm_script(const std::string& path) {
-  std::string script = checked(read_file(path, kMaxSlurmScriptBytes));
+std::string read_slurm_script(const ResolvedCommand& command) {
+  std::string script =
+      command.sbatch_options ? command.script : checked(read_file(command.script_path, kMaxSlurmScriptBytes));
   if (script.find('\0') != std::string::npos)
     throw InvalidOption("the script must not contain a NUL character");
   return script;
@@ -137,15 +138,18 @@ void check_plain_script(const JobRequest& request, const SbatchDirectives& direc
   const slurm::SubmittedScript& script = directives.script;
   if (!needs_slurm(script.text) && script.signal.number == 0 && !script.appends_output) return;
   throw InvalidOption(
-      fmt::format("with {}, a script cannot use srun, SLURM_ variables, --signal or "
+      fmt::format("with {}, a script cannot use Slurm's commands, SLURM_ variables, --signal or "
                   "--open-mode; leave out that option",
                   request.image.empty() ? "--launch" : "--image"));
 }
 
 SbatchDirectives apply_directives(JobRequest& request, const ResolvedCommand& command,
                                   const NodeLookup& lookup) {
-  std::string script = read_slurm_script(command.script_path);
-  SbatchDirectives directives = parse_directives(script);
+  std::string script = read_slurm_script(command);
+  SbatchDirectives directives =
+      parse_directives(script, command.sbatch_options.value_or(std::vector<std::string>()));
+  if (directives.waits && !command.sbatch_options)
+    throw InvalidOption("--wait is not supported; pass --wait to `troupe job submit`");
   directives.script.text = std::move(script);
   directives.script.word = command.script_word;
   if (request.node.empty())
@@ -172,12 +176,18 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
     directives = apply_directives(request, command, lookup);
     if (is_plain) check_plain_script(request, directives);
   } catch (const InvalidOption& failure) {
+    if (command.sbatch_options) throw;
     throw_invalid("cannot honor the #SBATCH lines of {}: {}", file, failure.error().message);
   }
-  for (const std::string& note : directives.notes) fmt::print(stderr, "note: {}: {}\n", file, note);
+  // Programs look for the job's ID in all output of sbatch, so its notes omit the file's name.
+  for (const std::string& note : directives.notes)
+    if (!directives.is_quiet)
+      fmt::print(stderr, "note: {}{}\n", command.sbatch_options ? "" : file + ": ", note);
   if (!is_plain) request.launch = request.nodes > 1 ? "node" : "once";
   JobSpec spec = make_job_spec(request, SharedOutput::warn);
   spec.command = command.words;
+  spec.comment = directives.comment;
+  spec.is_singleton = directives.is_singleton;
   drop_inherited_variables(request, directives.exported.has_all, spec.environment);
   if (is_plain) {
     if (request.workdir != workdir) spec.command.at(command.script_word) = command.script_path;
@@ -194,19 +204,21 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   return spec;
 }
 
-void warn_about_slurm_use(const std::string& script, const std::string& file) {
+void warn_about_slurm_use(const ResolvedCommand& command) {
+  const std::string& script = command.script;
+  const std::string& file = command.words.at(command.script_word);
   if (std::optional<std::size_t> line = find_ignored_directive(script))
     fmt::print(stderr,
                "warning: as with sbatch, the #SBATCH in line {} of {} is ignored, because it is indented or "
                "follows a "
                "command\n",
                *line, file);
-  if (!has_directives(script) && needs_slurm(script))
-    fmt::print(
-        stderr,
-        "warning: {} uses srun or SLURM_ variables, which Troupe provides only to a script with a directive, "
-        "such as #SBATCH --ntasks=1\n",
-        file);
+  if (!command.sbatch_options && !has_directives(script) && needs_slurm(script))
+    fmt::print(stderr,
+               "warning: {} uses Slurm's commands or SLURM_ variables, which Troupe provides only to a "
+               "script with a directive, "
+               "such as #SBATCH --ntasks=1\n",
+               file);
 }
 
 }  // namespace troupe::jobs

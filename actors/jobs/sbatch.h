@@ -9,10 +9,12 @@
 
 namespace troupe::jobs {
 
+inline constexpr std::uint64_t kMaxSlurmScriptBytes = 1 << 20;
+
 // Fills in the settings of the request that are not set, and returns its spec with the command.
 JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, const NodeLookup& lookup);
 
 // Prints a warning if the script expects something of Slurm that it will not get.
-void warn_about_slurm_use(const std::string& script, const std::string& file);
+void warn_about_slurm_use(const ResolvedCommand& command);
 
 }  // namespace troupe::jobs

@@ -4,9 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
-#include <csignal>
-#include <cstring>
 #include <span>
 
 #include "actors/jobs/array_spec.h"
@@ -27,6 +24,7 @@ constexpr SlurmOption kSbatchOptions[] = {
     {"--array", 'a'},
     {"--begin", 'b'},
     {"--chdir", 'D'},
+    {"--comment"},
     {"--constraint", 'C'},
     {"--cpus-per-gpu"},
     {"--cpus-per-task", 'c'},
@@ -56,32 +54,39 @@ constexpr SlurmOption kSbatchOptions[] = {
     {"--ntasks-per-node"},
     {"--open-mode"},
     {"--output", 'o'},
+    {"--parsable", 0, none},
     {"--partition", 'p'},
     {"--priority"},
+    {"--quiet", 'Q', none},
     {"--requeue", 0, none},
     {"--signal"},
     {"--switches"},
     {"--tasks-per-node"},
     {"--time", 't'},
+    {"--wait", 'W', none},
     {"--account", 'A', required, noted, "usage is recorded by user and queue"},
-    {"--comment", 0, required, noted, "a job has only a name"},
+    {"--cores-per-socket", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
+    {"--gpu-bind", 0, required, noted, "--gpus-per-task gives each task its own GPUs"},
+    {"--gres-flags", 0, required, noted, "Troupe does not bind CPUs to GPUs"},
     {"--hint", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
     {"--mail-type", 0, required, noted, "Troupe sends no mail"},
     {"--mail-user", 0, required, noted, "Troupe sends no mail"},
+    {"--no-kill", 'k', optional, noted, "a job that loses a node is requeued"},
+    {"--ntasks-per-core", 0, required, noted, "each task gets its own hardware threads"},
     {"--oversubscribe", 's', none, noted, "jobs do not share reserved CPUs"},
-    {"--parsable", 0, none, noted, "`troupe job submit --json` prints the job's ID"},
     {"--qos", 'q', required, noted, "the job's queue sets its limits and its share"},
-    {"--quiet", 'Q', none, noted, "it concerns the messages of sbatch"},
+    {"--threads-per-core", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
     {"--time-min", 0, required, noted, "the job gets its whole time limit"},
-    {"--verbose", 'v', none, noted, "it concerns the messages of sbatch"},
+    {"--tmp", 0, required, noted, "Troupe does not reserve disk space"},
+    {"--verbose", 'v', none, noted, "Troupe has no further messages"},
+    {"--wait-all-nodes", 0, required, noted, "each step waits for its nodes"},
     {"--wckey", 0, required, noted, "usage is recorded by user and queue"},
-    {"--clusters", 'M', required, refused, "select the cluster with --head"},
+    {"--clusters", 'M', required, refused, "select the cluster with TROUPE_HEAD"},
     {"--container", 0, required, refused,
      "start the container in the script, or submit a command with --image"},
     {"--input", 'i', required, refused, "redirect the input in the script"},
     {"--licenses", 'L', required, refused, "request a custom resource with --gres=NAME:COUNT"},
     {"--reservation", 0, required, refused, "select a queue with --partition"},
-    {"--wait", 'W', none, refused, "pass --wait to `troupe job submit`"},
 };
 
 struct DirectiveLine {
@@ -128,31 +133,6 @@ void split_directive(const DirectiveLine& line, std::vector<std::string>& words)
   if (quote != 0) throw InvalidOption(fmt::format("line {} has an unmatched {}", line.number, quote));
 }
 
-// Returns nothing for "no limit".
-std::optional<std::chrono::milliseconds> parse_slurm_time(const GivenOption& option) {
-  if (text::is_one_of(text::lowercase(option.value), {"infinite", "unlimited", "-1"})) return std::nullopt;
-  std::size_t dash = option.value.find('-');
-  bool has_days = dash != std::string::npos;
-  std::vector<std::string> fields = text::split(option.value.substr(has_days ? dash + 1 : 0), ':');
-  std::string days = has_days ? option.value.substr(0, dash) : "0";
-  auto is_number = [](const std::string& field) { return text::is_digits(field) && field.size() <= 8; };
-  if (fields.empty() || fields.size() > 3 || !is_number(days) || !std::ranges::all_of(fields, is_number))
-    option.refuse("MINUTES, MM:SS, HH:MM:SS, DAYS-HH, DAYS-HH:MM or DAYS-HH:MM:SS");
-  std::int64_t seconds = std::stoll(days) * 86'400;
-  std::int64_t unit = has_days || fields.size() == 3 ? 3600 : 60;
-  for (const std::string& field : fields) seconds += std::stoll(field) * std::exchange(unit, unit / 60);
-  if (seconds == 0) return std::nullopt;
-  return std::chrono::seconds(seconds);
-}
-
-std::int32_t parse_slurm_integer(const GivenOption& option) {
-  std::int32_t number = 0;
-  const char* end = option.value.data() + option.value.size();
-  auto parsed = std::from_chars(option.value.data(), end, number);
-  if (parsed.ec != std::errc() || parsed.ptr != end || number == INT32_MIN) option.refuse("an integer");
-  return number;
-}
-
 std::vector<std::string> parse_node_names(const GivenOption& option) {
   auto names = slurm::expand_hostlist(option.value);
   if (!names || option.value.find_first_of("/\r") != std::string::npos)
@@ -162,15 +142,21 @@ std::vector<std::string> parse_node_names(const GivenOption& option) {
   return *names;
 }
 
-void read_dependency_directive(const GivenOption& option, JobRequest& request) {
+void read_dependency_directive(const GivenOption& option, SbatchDirectives& directives) {
+  JobRequest& request = directives.request;
   request.after = request.after_any = request.after_failure = {};
   for (const std::string& item : text::split(option.value, ',')) {
+    if (item == "singleton") {
+      directives.is_singleton = true;
+      continue;
+    }
     std::vector<std::string> jobs = text::split(try_parse_job_name(item) ? "afterany:" + item : item, ':');
     std::string type = jobs.empty() ? "" : jobs.front();
     auto is_job = [](const std::string& job) { return try_parse_job_name(job).has_value(); };
     if (jobs.size() < 2 || !text::is_one_of(type, {"afterok", "afterany", "afternotok"}) ||
         !std::all_of(jobs.begin() + 1, jobs.end(), is_job))
-      option.refuse("afterok, afterany or afternotok with job IDs, such as afterok:7:8,afterany:9");
+      option.refuse(
+          "singleton, or afterok, afterany or afternotok with job IDs, such as afterok:7:8,afterany:9");
     auto& to = type == "afterok"    ? request.after
                : type == "afterany" ? request.after_any
                                     : request.after_failure;
@@ -186,12 +172,7 @@ slurm::LimitSignal parse_limit_signal(const GivenOption& option) {
     signal.lead_ms = std::int64_t{1000} * GivenOption{option.name, value.substr(at + 1)}.count(0);
     value.erase(at);
   }
-  for (int number = 1; number < NSIG; ++number) {
-    const char* abbreviation = ::sigabbrev_np(number);
-    if (abbreviation == nullptr) continue;
-    std::string name = text::lowercase(abbreviation);
-    if (value == std::to_string(number) || value == name || value == "sig" + name) signal.number = number;
-  }
+  signal.number = find_signal(value);
   if (signal.number == 0) option.refuse("[B:]SIGNAL[@SECONDS], such as B:USR1@90");
   return signal;
 }
@@ -294,7 +275,7 @@ class DirectiveReader {
     if (option.is("--hold")) request_.hold = true;
     if (option.is("--priority")) request_.priority = parse_slurm_integer(option);
     if (option.is("--nice")) request_.priority = option.value.empty() ? -100 : -parse_slurm_integer(option);
-    if (option.is("--dependency")) read_dependency_directive(option, request_);
+    if (option.is("--dependency")) read_dependency_directive(option, to_);
     if (option.is("--kill-on-invalid-dep") && option.value != "yes")
       option.refuse("yes, because a job fails when a dependency can no longer be met");
     if (option.is("--partition")) {
@@ -314,6 +295,10 @@ class DirectiveReader {
 
   void read_execution(const GivenOption& option) {
     if (option.is("--job-name")) request_.name = option.value;
+    if (option.is("--comment")) to_.comment = option.value;
+    if (option.is("--parsable")) to_.is_parsable = true;
+    if (option.is("--quiet")) to_.is_quiet = true;
+    if (option.is("--wait")) to_.waits = true;
     if (option.is("--chdir")) request_.workdir = option.value;
     if (option.is("--output")) to_.output = option.value;
     if (option.is("--error")) to_.error = option.value;
@@ -343,7 +328,7 @@ std::optional<std::size_t> find_ignored_directive(std::string_view script) {
   return std::nullopt;
 }
 
-SbatchDirectives parse_directives(std::string_view script) {
+SbatchDirectives parse_directives(std::string_view script, const std::vector<std::string>& overrides) {
   std::vector<std::string> words;
   for (const DirectiveLine& line : find_directive_lines(script))
     if (line.applies) split_directive(line, words);
@@ -353,8 +338,14 @@ SbatchDirectives parse_directives(std::string_view script) {
     throw InvalidOption(
         fmt::format("expected an option, got \"{}\"", text::one_line(word.substr(0, word.find('=', 1)))));
   }
+  SlurmArguments given = parse_slurm_options(overrides, kSbatchOptions);
+  auto is_memory = [](const GivenOption& option) { return option.name.starts_with("--mem"); };
+  if (std::ranges::any_of(given.options, is_memory)) std::erase_if(arguments.options, is_memory);
+  arguments.options.insert(arguments.options.end(), given.options.begin(), given.options.end());
   SbatchDirectives directives;
   directives.notes = std::move(arguments.notes);
+  for (const std::string& note : given.notes)
+    if (std::ranges::count(directives.notes, note) == 0) directives.notes.push_back(note);
   DirectiveReader reader(directives);
   for (auto option = arguments.options.begin(); option != arguments.options.end(); ++option) {
     auto replaces = [&](const GivenOption& later) { return later.is(option->name); };
@@ -365,6 +356,8 @@ SbatchDirectives parse_directives(std::string_view script) {
     throw InvalidOption("expected only one of --mem, --mem-per-cpu and --mem-per-gpu, got several");
   return directives;
 }
+
+std::span<const SlurmOption> sbatch_options() { return kSbatchOptions; }
 
 bool is_sbatch_option(std::string_view name) {
   return std::ranges::any_of(kSbatchOptions, [&](const SlurmOption& option) {

@@ -33,6 +33,9 @@ struct SbatchDirectives {
   slurm::SubmittedScript script;       // Its text and word are not set.
   std::string output, error;           // With Slurm's patterns.
   std::vector<std::string> variables;  // The SLURM_ variables that repeat a directive.
+  std::string comment;
+  bool is_singleton = false;
+  bool is_parsable = false, is_quiet = false, waits = false;  // These concern only the sbatch command.
   std::vector<std::string> notes;
 };
 
@@ -41,7 +44,10 @@ bool has_directives(std::string_view script);
 // Returns the number of the first line that looks like a directive but is none.
 std::optional<std::size_t> find_ignored_directive(std::string_view script);
 
-SbatchDirectives parse_directives(std::string_view script);
+// The overrides are words of a command line, which take precedence over the script.
+SbatchDirectives parse_directives(std::string_view script, const std::vector<std::string>& overrides = {});
+
+std::span<const SlurmOption> sbatch_options();
 
 bool is_sbatch_option(std::string_view name);  // It takes a name with its dashes, or a letter with one.
 

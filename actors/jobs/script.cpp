@@ -145,6 +145,18 @@ ResolvedCommand resolve_script(const JobRequest& request, const std::string& wor
   return {command, file, *script, interpreter.size()};
 }
 
+ResolvedCommand resolve_batch_script(std::string text, std::vector<std::string> command,
+                                     std::vector<std::string> options) {
+  const std::string name = command.front();
+  if (std::string problem = describe_windows_format(text, name); !problem.empty())
+    throw_failure(ErrorKind::invalid_argument, problem);
+  if (!text.starts_with("#!"))
+    throw_invalid("{} is not a batch script: its first line must begin with #!, as in #!/bin/bash", name);
+  std::vector<std::string> interpreter = interpreter_of(text, name);
+  command.insert(command.begin(), interpreter.begin(), interpreter.end());
+  return {std::move(command), name, std::move(text), interpreter.size(), std::move(options)};
+}
+
 void warn_about_script_arguments(const ResolvedCommand& command, const std::string& workdir) {
   for (std::size_t word = 1; word < std::min(command.words.size(), kMaxScriptArguments); ++word) {
     auto text = read_beginning(std::filesystem::path(workdir) / command.words[word]);

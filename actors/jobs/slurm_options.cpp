@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <csignal>
 #include <cstdlib>
+#include <cstring>
 #include <optional>
+#include <utility>
 
 #include "actors/jobs/errors.h"
 #include "core/text/strings.h"
@@ -119,6 +122,41 @@ double GivenOption::megabytes() const {
 SlurmArguments parse_slurm_options(const std::vector<std::string>& words,
                                    std::span<const SlurmOption> known) {
   return OptionReader(words, known).read();
+}
+
+std::optional<std::chrono::milliseconds> parse_slurm_time(const GivenOption& option) {
+  if (text::is_one_of(text::lowercase(option.value), {"infinite", "unlimited", "-1"})) return std::nullopt;
+  std::size_t dash = option.value.find('-');
+  bool has_days = dash != std::string::npos;
+  std::vector<std::string> fields = text::split(option.value.substr(has_days ? dash + 1 : 0), ':');
+  std::string days = has_days ? option.value.substr(0, dash) : "0";
+  auto is_number = [](const std::string& field) { return text::is_digits(field) && field.size() <= 8; };
+  if (fields.empty() || fields.size() > 3 || !is_number(days) || !std::ranges::all_of(fields, is_number))
+    option.refuse("MINUTES, MM:SS, HH:MM:SS, DAYS-HH, DAYS-HH:MM or DAYS-HH:MM:SS");
+  std::int64_t seconds = std::stoll(days) * 86'400;
+  std::int64_t unit = has_days || fields.size() == 3 ? 3600 : 60;
+  for (const std::string& field : fields) seconds += std::stoll(field) * std::exchange(unit, unit / 60);
+  if (seconds == 0) return std::nullopt;
+  return std::chrono::seconds(seconds);
+}
+
+std::int32_t parse_slurm_integer(const GivenOption& option) {
+  std::int32_t number = 0;
+  const char* end = option.value.data() + option.value.size();
+  auto parsed = std::from_chars(option.value.data(), end, number);
+  if (parsed.ec != std::errc() || parsed.ptr != end || number == INT32_MIN) option.refuse("an integer");
+  return number;
+}
+
+int find_signal(std::string_view name) {
+  std::string wanted = text::lowercase(name);
+  for (int number = 1; number < NSIG; ++number) {
+    const char* abbreviation = ::sigabbrev_np(number);
+    std::string known = abbreviation == nullptr ? "" : text::lowercase(abbreviation);
+    if (wanted == std::to_string(number) || (!known.empty() && (wanted == known || wanted == "sig" + known)))
+      return number;
+  }
+  return 0;
 }
 
 GpuCount parse_gpu_count(const GivenOption& option) {

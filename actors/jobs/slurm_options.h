@@ -1,9 +1,11 @@
-// Parses the options of Slurm's sbatch and srun, and the values that they share. Pure; any thread.
+// Parses the options of Slurm's commands, and the values that they share. Pure; any thread.
 //
 // Errors: InvalidOption, which names the option.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -41,6 +43,12 @@ struct SlurmArguments {
 // Follows getopt_long(), so letters can be grouped and names abbreviated. Options outside `known` are
 // refused.
 SlurmArguments parse_slurm_options(const std::vector<std::string>& words, std::span<const SlurmOption> known);
+
+// Returns nothing for "no limit".
+std::optional<std::chrono::milliseconds> parse_slurm_time(const GivenOption& option);
+std::int32_t parse_slurm_integer(const GivenOption& option);
+// Accepts "USR1", "SIGUSR1" and "10", in any case. Returns 0 for anything else.
+int find_signal(std::string_view name);
 
 struct GpuCount {
   std::uint32_t count = 0;

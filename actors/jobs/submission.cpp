@@ -34,11 +34,11 @@ std::vector<ClusterNode> look_up_nodes(const std::optional<std::string>& head) {
   return nodes;
 }
 
-JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>& head) {
-  ResolvedCommand command = resolve_script(request, absolute_workdir(request));
-  warn_about_slurm_use(command.script, command.words.at(command.script_word));
+JobSpec make_command_spec(JobRequest& request, const ResolvedCommand& command,
+                          const std::optional<std::string>& head) {
+  warn_about_slurm_use(command);
   JobSpec spec;
-  if (has_directives(command.script)) {
+  if (command.sbatch_options || has_directives(command.script)) {
     spec = make_sbatch_spec(request, command, [&] { return look_up_nodes(head); });
     if (spec.is_slurm_script) return spec;
   } else {
@@ -104,7 +104,13 @@ PreparedJob prepare_job(JobRequest request, const std::optional<std::string>& he
   auto has_nul = [](const std::string& text) { return text.find('\0') != std::string::npos; };
   if (std::ranges::any_of(request.command, has_nul) || std::ranges::any_of(request.environment, has_nul))
     throw InvalidOption("the command and the environment must not contain a NUL character");
-  PreparedJob job{make_command_spec(request, head),
+  ResolvedCommand command = resolve_script(request, absolute_workdir(request));
+  return prepare_job(std::move(request), command, head);
+}
+
+PreparedJob prepare_job(JobRequest request, const ResolvedCommand& command,
+                        const std::optional<std::string>& head) {
+  PreparedJob job{make_command_spec(request, command, head),
                   request.uploads,
                   request.hold,
                   parse_job_names(request.after, "--after"),

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "actors/jobs/request.h"
+#include "actors/jobs/script.h"
 #include "actors/jobs/session.h"
 
 namespace troupe::jobs {
@@ -24,6 +25,9 @@ struct Submitted {
 // Checks the request, resolves its script and prints notes. It connects to the head only for #SBATCH
 // directives whose meaning depends on the cluster's nodes.
 PreparedJob prepare_job(JobRequest request, const std::optional<std::string>& head);
+// The same for a command that is resolved already, instead of the request's.
+PreparedJob prepare_job(JobRequest request, const ResolvedCommand& command,
+                        const std::optional<std::string>& head);
 
 // This is not repeated after an outage, because the head may have accepted the job. If the head refuses the
 // job, its upload is removed.

@@ -73,7 +73,9 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
                .is_slurm_script = from.getIsSlurmScript(),
                .requirements = bytes_of(from.getRequirements()),
                .image = bytes_of(from.getImage()),
-               .no_requeue = from.getNoRequeue()};
+               .no_requeue = from.getNoRequeue(),
+               .comment = from.getComment().cStr(),
+               .is_singleton = from.getIsSingleton()};
   for (auto word : from.getCommand()) spec.command.push_back(bytes_of(word));
   for (auto entry : from.getEnvironment()) spec.environment.push_back(bytes_of(entry));
   for (std::uint64_t id : from.getAfter()) spec.after.push_back({id});
@@ -116,6 +118,8 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
   if (!from.requirements.empty()) to.setRequirements(data_of(from.requirements));
   if (!from.image.empty()) to.setImage(data_of(from.image));
   to.setNoRequeue(from.no_requeue);
+  if (!from.comment.empty()) to.setComment(from.comment);
+  to.setIsSingleton(from.is_singleton);
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);
   if (!from.topology.empty()) write_topology(to.initTopology(), from.topology);

@@ -20,6 +20,8 @@
 namespace troupe {
 
 inline constexpr std::int32_t kNoStatus = -1;
+// Added to a signal's number, it selects the steps of a Slurm script instead of the script.
+inline constexpr int kSignalForSteps = 256;
 
 struct JobSpec {
   std::string name, user;
@@ -47,12 +49,14 @@ struct JobSpec {
   bool is_slurm_script = false;
   std::string requirements = {}, image = {};
   bool no_requeue = false;
+  std::string comment = {};
+  bool is_singleton = false;
 
   // Releases before 0.4 would ignore these options.
   bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }
   bool needs_recent_head() const {
     return needs_recent_node() || !after_any.empty() || !after_failure.empty() || begin != 0 ||
-           !excluded_nodes.empty() || no_requeue;
+           !excluded_nodes.empty() || no_requeue || is_singleton;
   }
   double total(const std::string& resource) const { return resources.amount(resource) * nodes; }
   // Returns how long an attempt is expected to run, or 0 if that is unknown.

@@ -452,7 +452,7 @@ interface Admin {
   leave @7 () -> ();  # the head alone ends; everybody waits for the next one
   drain @8 (node :Text, on :Bool, noticeMs :Int64, reason :Text) -> (what :Text);
   # Nothing new comes to the node, or does again. noticeMs: so long after, at most, what is there has left; -1: it stays.
-  queues @9 () -> (queues :List(QueueView), gangs :List(GangView));
+  queues @9 () -> (queues :List(QueueView), gangs :List(GangView), defaultQueue :Text);  # The last is the caller's.
   setQueues @10 (queues :List(Queue), halfLifeMs :Int64) -> ();  # all of them; kept in the store
   # The target of the following is the ID or name of a durable actor, which may be stopped.
   exportState @11 (target :Text) -> (source :StateSource);  # cancellable

@@ -49,6 +49,8 @@ struct JobSpec {
   requirements @29 :Data;             # A requirements file of pip: absolute, or relative to an uploaded directory.
   image @30 :Data;                    # The container image in which the command runs.
   noRequeue @31 :Bool;                # An eviction or the loss of a node counts as a failure.
+  comment @32 :Text;
+  isSingleton @33 :Bool;              # The head adds the user's unfinished jobs with the same name to `afterAny`.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
@@ -148,7 +150,7 @@ struct JobChange {
   union {
     stop :group { maxGraceMs @0 :Int64 = -1; }  # With -1, each job gets its own grace period. It also stops programs.
     requeue @1 :Void;
-    signal @2 :Int32;
+    signal @2 :Int32;                           # Adding 256 sends it to the steps of a Slurm script instead.
     update :group { timeLimitMs @3 :Int64 = -1; hasPriority @4 :Bool; priority @5 :Int32; queue @6 :Text; }
     # A negative time limit and an empty queue leave those as they are.
   }
@@ -222,8 +224,8 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   # Returns the unfinished jobs and the programs that it has changed.
   usageReport @10 (sinceUnixMs :Int64, untilUnixMs :Int64) -> (usage :List(JobUsage), exactSinceUnixMs :Int64, omitsUndated :Bool);
   # Mirrors gcs::UsageReport (gcs/jobs/usage_ledger.h).
-  supportsJobOptions @11 () -> ();
-  # It does nothing. A head without it ignores the fields of JobSpec from `afterAny` on.
+  supportsJobOptions @11 () -> (hasSingleton :Bool);
+  # A head without it ignores the fields of JobSpec from `afterAny` on, and one that returns false those from `comment` on.
 }
 
 struct Task {

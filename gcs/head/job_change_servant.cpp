@@ -90,7 +90,7 @@ kj::Promise<void> AdminServant::releaseJobs(ReleaseJobsContext context) {
 // Either all selected jobs can be reached, or none gets the signal.
 kj::Promise<JobsChanged> AdminServant::signal_jobs(const JobFilter& filter, int signal) {
   auto refuse = [](ErrorKind kind, std::string why) { return kj_exception(Error(kind, std::move(why))); };
-  if (signal < 1 || signal > SIGRTMAX)
+  if (int number = signal & ~kSignalForSteps; number < 1 || number > SIGRTMAX)
     return refuse(ErrorKind::invalid_argument,
                   fmt::format("the signal must be between 1 and {}, got {}", SIGRTMAX, signal));
   auto selected = head().core().select_batch_jobs(filter);
@@ -123,7 +123,7 @@ kj::Promise<JobsChanged> AdminServant::signal_jobs(const JobFilter& filter, int 
     sent.add(request.send().ignoreResult());
   }
   for (const std::string& target : describe_job_ranges(changed.jobs))
-    audit("signal", target, std::to_string(signal));
+    audit("signal", target, std::to_string(signal & ~kSignalForSteps));
   return head().timer().timeoutAfter(kSignalTimeout, kj::joinPromises(sent.releaseAsArray())).then([changed] {
     return changed;
   });

@@ -110,6 +110,9 @@ kj::Promise<void> AdminServant::queues(QueuesContext context) {
     write_amounts([&](unsigned n) { return queues[i].initUsed(n); }, views[i].used);
     queues[i].setShare(views[i].share);
   }
+  auto own =
+      core.queues() ? gcs::admit_to_queue(*core.queues(), caller(), "", 0) : std::string(kDefaultQueue);
+  if (own) context.getResults().setDefaultQueue(text(*own));
   auto gangs = context.getResults().initGangs(static_cast<unsigned>(shown.size()));
   unsigned at = 0;
   for (const GangRecord* one : shown) {

@@ -160,7 +160,10 @@ class AdminServant final : public Guarded<wire::BackupAdmin::Server> {
   kj::Promise<void> listJobs(ListJobsContext context) override;
   kj::Promise<void> awaitJobs(AwaitJobsContext context) override;
   kj::Promise<void> jobUsage(JobUsageContext context) override;
-  kj::Promise<void> supportsJobOptions(SupportsJobOptionsContext) override { return kj::READY_NOW; }
+  kj::Promise<void> supportsJobOptions(SupportsJobOptionsContext context) override {
+    context.getResults().setHasSingleton(true);
+    return kj::READY_NOW;
+  }
   kj::Promise<void> usageReport(UsageReportContext context) override;
   kj::Promise<void> readJobLog(ReadJobLogContext context) override;
   kj::Promise<void> execInJob(ExecInJobContext context) override;

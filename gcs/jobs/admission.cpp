@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::uint32_t kMaxJobNodes = 20'000;
 constexpr std::size_t kMaxJobNameBytes = 256;
+constexpr std::size_t kMaxJobCommentBytes = 4096;
 constexpr std::size_t kMaxSpecBytes = std::size_t{2} << 20;  // This is also the usual limit of execve.
 constexpr std::size_t kMaxArrayBundles = 1'000'000;
 constexpr Time kMaxJobDuration = Time{100} * 365 * 24 * 3'600'000;
@@ -25,6 +26,9 @@ Result<void> check_submission(const JobSpec& spec, const std::vector<std::uint32
   if (spec.name.size() > kMaxJobNameBytes)
     return invalid_job(
         fmt::format("name must be at most {} bytes, got {}", kMaxJobNameBytes, spec.name.size()));
+  if (spec.comment.size() > kMaxJobCommentBytes)
+    return invalid_job(
+        fmt::format("comment must be at most {} bytes, got {}", kMaxJobCommentBytes, spec.comment.size()));
   if (spec.nodes == 0 || spec.nodes > kMaxJobNodes)
     return invalid_job(fmt::format("nodes must be between 1 and {}, got {}", kMaxJobNodes, spec.nodes));
   if (array_indexes.size() > kMaxArraySize)

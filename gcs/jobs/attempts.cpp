@@ -247,8 +247,10 @@ void JobTable::conclude_if_over(BatchJob& job, Time ended, Time now) {
                    [](const TaskPlace& place) { return place.is_over(); }))
     return;
   JobAttempt& attempt = job.history.back();
-  // The command may have finished just before it was asked to stop.
-  if (std::all_of(job.places.begin(), job.places.end(),
+  // The command may have finished just before it was asked to stop. One that has requeued itself and then
+  // exits with status 0 expects another attempt.
+  if (attempt.cause != AttemptCause::requeued &&
+      std::all_of(job.places.begin(), job.places.end(),
                   [](const TaskPlace& place) { return place.state == TaskState::succeeded; })) {
     attempt.cause = AttemptCause::exited;
     attempt.status = 0;

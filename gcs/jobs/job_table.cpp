@@ -100,8 +100,21 @@ Result<void> JobTable::check_capacity(const JobSpec& spec, std::size_t count) co
                            options_.max_unfinished, unfinished));
 }
 
+// A singleton waits for all earlier jobs, because the latest of them may be stopped while it is waiting.
+void JobTable::follow_namesakes(JobSpec& spec) const {
+  auto without_host = [](const std::string& user) { return user.substr(0, user.find('@')); };
+  for (const auto& [id, group] : submissions_) {
+    const JobSpec& other = group.record.spec;
+    if (group.unfinished > 0 && other.name == spec.name &&
+        without_host(other.user) == without_host(spec.user))
+      spec.after_any.push_back(id);
+  }
+  spec.array_limit = 1;
+}
+
 void JobTable::submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held,
                       Time now) {
+  if (spec.is_singleton) follow_namesakes(spec);
   submissions_[id].record = {id, std::move(spec), static_cast<std::uint32_t>(array_indexes.size())};
   save(JobRecordKind::submission, id);
   BatchJob job;

@@ -160,6 +160,7 @@ class JobTable {
   };
 
   Group& add(BatchJob job);
+  void follow_namesakes(JobSpec& spec) const;
   void activate(const std::vector<JobId>& groups, Time now);
   void make_ready(BatchJob& job, Time now);
   void admit(Group& group);

@@ -12,6 +12,18 @@ namespace troupe::slurm {
 
 // Names the directory with the script's copy, its Slurm commands and the state of its steps.
 inline constexpr const char* kDirectoryVariable = "TROUPE_SLURM_DIRECTORY";
+// The file in it that has the NUL-terminated entries for which describes_allocation() holds.
+inline constexpr const char* kAllocationFile = "/allocation";
+
+// The `troupe` executable acts as these commands when it is called through a link with their name.
+inline constexpr const char* kCommands[] = {"sacct", "sbatch", "scancel", "scontrol",
+                                            "sinfo", "squeue", "srun"};
+
+// Returns whether srun needs this NAME=VALUE entry of the job's environment, or sets it for its tasks.
+inline bool describes_allocation(const std::string& entry) {
+  return entry.starts_with("SLURM_JOB") || entry.starts_with("SLURM_GPUS_ON_NODE=") ||
+         entry.starts_with("SLURM_CONF=") || entry.starts_with("SLURM_LAUNCH_NODE_IPADDR=");
+}
 
 // The directive --signal.
 struct LimitSignal {

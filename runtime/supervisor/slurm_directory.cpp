@@ -13,6 +13,9 @@
 namespace troupe::node_tasks {
 namespace {
 
+constexpr std::string_view kRestorePath =
+    R"([[ -z ${TROUPE_SLURM_DIRECTORY-} || :$PATH: == *:"$TROUPE_SLURM_DIRECTORY"/bin:* ]] || PATH=$TROUPE_SLURM_DIRECTORY/bin:$PATH)";
+
 // After an upgrade, this is the path of the new executable.
 std::string installed_executable() {
   constexpr std::string_view kReplaced = " (deleted)";
@@ -31,7 +34,7 @@ Result<void> prepare_slurm_directory(Launch& launch) {
   std::filesystem::create_directories(directory + "/bin", error);
   if (error) return system_error(error.value(), "cannot create the directory " + directory);
   std::string own_variables = find_variable(launch.environment, "TROUPE_JOB_VARIABLES").value_or("");
-  for (const char* name : {"srun", "scontrol"}) {
+  for (const char* name : slurm::kCommands) {
     std::string link = fmt::format("{}/bin/{}", directory, name);
     if (::symlink(executable.c_str(), link.c_str()) != 0 && errno != EEXIST)
       return system_error(errno, "cannot create the link " + link);
@@ -41,6 +44,20 @@ Result<void> prepare_slurm_directory(Launch& launch) {
                      fmt::format("() {{ \"${}/bin/{}\" \"$@\"; }}", slurm::kDirectoryVariable, name));
     own_variables += "," + function;
   }
+  // For the programs of a login shell, Bash restores PATH by reading this file after its profile.
+  if (!find_variable(launch.environment, "BASH_ENV")) {
+    if (auto written = replace_file(directory + "/restore_path", kRestorePath, {.syncs = false}); !written)
+      return written;
+    replace_variable(launch.environment, "BASH_ENV", directory + "/restore_path");
+    own_variables += ",BASH_ENV";
+  }
+  // Snakemake removes most SLURM_ variables before it calls srun, which finds the job's in this file.
+  std::string description;
+  for (const std::string& entry : launch.environment)
+    if (slurm::describes_allocation(entry)) description += entry + '\0';
+  if (auto written = replace_file(directory + slurm::kAllocationFile, description, {.syncs = false});
+      !written)
+    return written;
   replace_variable(launch.environment, slurm::kDirectoryVariable, directory);
   replace_variable(launch.environment, "TROUPE_JOB_VARIABLES",
                    own_variables + "," + slurm::kDirectoryVariable);
@@ -56,14 +73,17 @@ Result<void> prepare_slurm_directory(Launch& launch) {
 }
 
 void send_limit_signal(const slurm::LimitSignal& signal, pid_t script) {
-  if (signal.is_for_script) {
+  if (signal.is_for_script)
     ::kill(script, signal.number);
-    return;
-  }
+  else
+    signal_steps(signal.number);
+}
+
+void signal_steps(int signal) {
   // Each srun passes on the signal that is the value of this one.
   for (pid_t pid : list_descendants({::getpid()})) {
     if (auto name = read_file(fmt::format("/proc/{}/comm", pid)); name && *name == "srun\n")
-      ::sigqueue(pid, SIGURG, {.sival_int = signal.number});
+      ::sigqueue(pid, SIGURG, {.sival_int = signal});
   }
 }
 

@@ -1,5 +1,5 @@
-// The files that a task of a Slurm script has on its node: the copy of the script, and the commands `srun`
-// and `scontrol`, which are links to this executable.
+// The files that a task of a Slurm script has on its node: the copy of the script, and Slurm's commands,
+// which are links to this executable.
 //
 // Thread: a supervisor's only thread. The functions block on the file system.
 #pragma once
@@ -14,5 +14,7 @@ Result<void> prepare_slurm_directory(Launch& launch);
 
 // Sends the signal of the directive --signal. `script` is the script's process.
 void send_limit_signal(const slurm::LimitSignal& signal, pid_t script);
+// Sends the signal to the tasks of the steps that this supervisor's descendants have started.
+void signal_steps(int signal);
 
 }  // namespace troupe::node_tasks

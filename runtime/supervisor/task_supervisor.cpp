@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "core/base/clock.h"
+#include "core/cluster/job_spec.h"
 #include "core/os/process.h"
 #include "core/text/units.h"
 #include "runtime/supervisor/job_command.h"
@@ -145,9 +146,14 @@ void TaskSupervisor::handle_requests() {
   }
   launch_.time_limit_ms = peers_.take_time_limit().value_or(launch_.time_limit_ms);
   for (int signal : peers_.take_signals()) {
+    if (launch_.only_holds_node) continue;  // The script's node gets the signal too.
     if (running_.empty())
-      output_.note(fmt::format("signal {} was dropped, because no command is running", signal));
-    for (const auto& process : running_) ::kill(process.first, signal);
+      output_.note(
+          fmt::format("signal {} was dropped, because no command is running", signal & ~kSignalForSteps));
+    if ((signal & kSignalForSteps) != 0)
+      signal_steps(signal & ~kSignalForSteps);
+    else
+      for (const auto& process : running_) ::kill(process.first, signal);
   }
 }
 

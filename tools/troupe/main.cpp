@@ -31,7 +31,7 @@
 #include "tools/troupe/eval/commands.h"
 #include "tools/troupe/gpu_check/actor_checks.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm_commands/commands.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {
@@ -50,6 +50,7 @@ const Command kJobCommands[] = {
     {"job", "submit and manage batch jobs", add_job},
     {"queue", "list and configure scheduling queues", add_queue},
     {"workflow", "run jobs that depend on each other's files", add_workflow},
+    {"slurm", "provide sbatch, squeue and Slurm's other commands on this machine", add_slurm},
 };
 const Command kLearningCommands[] = {
     {"data", "prepare, inspect and export datasets", add_data},

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <memory>
 
+#include "actors/jobs/slurm_options.h"
 #include "actors/support/settings/section.h"
 #include "tools/client/job_views.h"
 #include "tools/troupe/cli/help.h"
@@ -15,15 +16,8 @@
 namespace troupe::tools {
 namespace {
 
-// Accepts "USR1", "SIGUSR1" and "10".
-int parse_signal(std::string name) {
-  const std::string given = name;
-  std::ranges::transform(name, name.begin(), [](unsigned char c) { return std::toupper(c); });
-  if (name.starts_with("SIG")) name.erase(0, 3);
-  for (int number = 1; number <= SIGRTMAX; ++number) {
-    const char* known = ::sigabbrev_np(number);
-    if (name == std::to_string(number) || (known != nullptr && name == known)) return number;
-  }
+int parse_signal(const std::string& given) {
+  if (int number = jobs::find_signal(given); number != 0) return number;
   throw UsageError(fmt::format("--signal: expected a name such as USR1, or a number from 1 to {}, got \"{}\"",
                                SIGRTMAX, given));
 }

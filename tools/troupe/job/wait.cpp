@@ -23,10 +23,6 @@ struct WaitOptions {
   std::vector<std::string> jobs;
 };
 
-int exit_status_of(const jobs::BatchJob& job) {
-  return job.state == JobState::succeeded ? kOk : std::max(job.status, 1);
-}
-
 // Sorts the jobs by the first position in `ids` of the job or its array.
 void sort_as_listed(std::vector<jobs::BatchJob>& jobs, const jobs::JobIds& ids) {
   std::unordered_map<std::uint64_t, std::size_t> positions;

@@ -10,7 +10,9 @@
 #include <deque>
 
 #include "actors/support/checked.h"
+#include "core/os/files.h"
 #include "core/os/process_tree.h"
+#include "core/text/strings.h"
 #include "runtime/slurm/submitted_script.h"
 #include "tools/troupe/slurm/step_channel.h"
 #include "tools/troupe/slurm/step_orders.h"
@@ -137,11 +139,20 @@ class RunningStep {
   std::optional<Clock::time_point> stop_time_, kill_time_;
 };
 
+// A job that an earlier release has started has no such file.
+void restore_allocation_variables(const std::string& directory) {
+  Result<std::string> entries = read_file(directory + slurm::kAllocationFile);
+  for (const std::string& entry : text::split(entries ? *entries : "", '\0')) {
+    std::size_t equals = entry.find('=');
+    ::setenv(entry.substr(0, equals).c_str(), entry.substr(equals + 1).c_str(), /*overwrite=*/0);
+  }
+}
+
 }  // namespace
 
 int run_srun(const std::vector<std::string>& words) {
   std::string directory = environment_value(slurm::kDirectoryVariable);
-  if (directory.empty()) throw_invalid("Troupe's srun works only in a script that has #SBATCH directives");
+  restore_allocation_variables(directory);
   std::vector<std::string> environment = overlay_environment({}, {});
   Allocation allocation = read_allocation(environment);
   StepRequest request = read_step_request(words, environment);

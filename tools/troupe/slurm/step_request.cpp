@@ -50,6 +50,10 @@ constexpr jobs::SlurmOption kSrunOptions[] = {
     {"--unbuffered", 'u', none},
     {"--wait", 'W'},
     {"--account", 'A', required, noted, "the step is part of the job"},
+    {"--cpus-per-gpu", 0, required, noted, "the step can use all CPUs of the job"},
+    {"--gres-flags", 0, required, noted, "Troupe does not bind CPUs to GPUs"},
+    {"--mem-per-gpu", 0, required, noted, "only the job's memory limit applies"},
+    {"--threads-per-core", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
     {"--hint", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
     {"--mem", 0, required, noted, "only the job's memory limit applies"},
     {"--mem-per-cpu", 0, required, noted, "only the job's memory limit applies"},
@@ -95,8 +99,9 @@ void read_step_gpus(const GivenOption& option, StepRequest& to) {
     to.gpus_per_node = 0;
   }
   if (option.is("--gpu-bind")) {
-    if (option.value != "none") option.refuse("none; --gpus-per-task gives each task its own GPUs");
-    to.binds_gpus = false;
+    to.binds_gpus = option.value != "none";
+    if (to.binds_gpus)
+      to.notes.emplace_back("--gpu-bind has no effect; --gpus-per-task gives each task its own GPUs");
   }
   if (!option.is("--gres")) return;
   to.gpus_per_node = 0;
@@ -158,6 +163,8 @@ std::uint32_t count_in(const std::vector<std::string>& environment, const char* 
 }
 
 }  // namespace
+
+std::span<const jobs::SlurmOption> step_options() { return kSrunOptions; }
 
 Allocation read_allocation(const std::vector<std::string>& environment) {
   Allocation allocation{

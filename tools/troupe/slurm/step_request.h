@@ -47,6 +47,8 @@ struct StepRequest {
   std::vector<std::string> notes;
 };
 
+std::span<const jobs::SlurmOption> step_options();
+
 Allocation read_allocation(const std::vector<std::string>& environment);
 // The SLURM_ variables of the environment provide the defaults.
 StepRequest read_step_request(const std::vector<std::string>& words,
