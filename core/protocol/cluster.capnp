@@ -430,11 +430,20 @@ struct Queue {
   members @9 :List(Text);    # If it is null, the queue does not restrict who may use it.
   maxPriority @10 :Int32;    # For users who are not administrators.
   maxGracePeriodMs @11 :Int64; defaultMemoryPerCpu @12 :Float64;  # With 0, the parent's value applies.
+  nodeNames @13 :List(Text); nodeLabels @14 :List(Text);  # It uses the named nodes, and those with all these labels.
+  userLimit @15 :List(Common.Amount); userJobs @16 :UInt32;  # For each user. With 0, running jobs are not limited.
+  reclaimsAll @17 :Bool;     # It also preempts borrowers that are not preemptible.
 }
 struct QueueView {
   queue @0 :Queue; waiting @1 :UInt32; running @2 :UInt32;  # gangs in it and below it
   used @3 :List(Common.Amount); share @4 :Float64;          # of the cluster, by the resource of which it has most
+  nodes @5 :List(Text);  # The known nodes that it may use, also those that are down. Heads up to 0.4 leave it null.
 }
+struct NodeQuery {       # Describes a batch job that is about to be submitted.
+  queue @0 :Text; environment @1 :List(Text);  # Without a queue, the environment decides, as in a submission.
+  durationMs @2 :Int64;  # How long a new node must last, or 0.
+}
+struct LaunchableNodes { total @0 :List(Common.Amount); count @1 :UInt32; }
 struct GangView {
   # The gang of batch job N is named "job N". Admin.queues returns at most 100 such gangs that are waiting.
   spec @0 :Gang; state @1 :GangState; job @2 :UInt64; submittedUnix @3 :Int64; removed @4 :Bool;
@@ -442,7 +451,10 @@ struct GangView {
 
 interface Admin {
   status @0 () -> (cluster :ClusterView);
-  nodes @1 () -> (nodes :List(NodeView));
+  nodes @1 (forJob :NodeQuery) -> (nodes :List(NodeView), launchable :List(LaunchableNodes), isBound :Bool,
+                                   defaultMemoryPerCpu :Float64);
+  # With forJob, it returns only the nodes of the job's queue, those that the autoscaler could add to them, and
+  # the queue's settings.
   jobs @2 () -> (jobs :List(JobView));
   actors @3 (limit :UInt32, job :UInt64, onlyDurable :Bool) -> (actors :List(ActorView), total :UInt32);
   kill @4 (target :Text, noRestart :Bool) -> (what :Text);   # an actor's id or name, "job:ID", "node:NAME"

@@ -49,6 +49,8 @@ struct JobSpec {
   requirements @29 :Data;             # A requirements file of pip: absolute, or relative to an uploaded directory.
   image @30 :Data;                    # The container image in which the command runs.
   noRequeue @31 :Bool;                # An eviction or the loss of a node counts as a failure.
+  allowedNodes @32 :List(Text);       # Unless it is empty, the job runs only on nodes with these names.
+  takesWholeNodes @33 :Bool;          # It runs only on nodes that have no more CPUs than a bundle.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }
