@@ -164,6 +164,8 @@ troupe_test(Examples.Queue LABELS jobs NEEDS troupe digits sweep_digits PROPERTI
 # Autoscaling.
 troupe_script_tests(Autoscaler autoscaler LABELS autoscaler TESTS Local Slurm)
 troupe_test_needs(Autoscaler.Local probe)
+troupe_gtest_program(test_fleet_simulation FILES autoscaler/*_test.cpp DEPENDS troupe_gcs troupe_jobs)
+troupe_gtests(test_fleet_simulation autoscaler)
 troupe_test(Examples.Autoscale LABELS autoscaler NEEDS troupe
             COMMAND ${python_with_programs} ${troupe_SOURCE_DIR}/examples/autoscale/grow.py)
 

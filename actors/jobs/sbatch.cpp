@@ -143,7 +143,7 @@ void check_plain_script(const JobRequest& request, const SbatchDirectives& direc
 }
 
 SbatchDirectives apply_directives(JobRequest& request, const ResolvedCommand& command,
-                                  const NodeLookup& lookup) {
+                                  const NodeLookup& lookup, Layout& layout) {
   std::string script = read_slurm_script(command.script_path);
   SbatchDirectives directives = parse_directives(script);
   directives.script.text = std::move(script);
@@ -153,8 +153,9 @@ SbatchDirectives apply_directives(JobRequest& request, const ResolvedCommand& co
   merge_directives(directives.request, request);
   request.excluded_nodes = expand_excluded_nodes(request.excluded_nodes);
   if (request.name.empty()) request.name = std::filesystem::path(command.script_path).filename().string();
-  for (std::string& entry : lay_out_tasks(directives.resources, lookup, request))
-    directives.variables.push_back(std::move(entry));
+  layout = lay_out_tasks(directives.resources, lookup, request);
+  directives.variables.insert(directives.variables.end(), layout.variables.begin(), layout.variables.end());
+  directives.notes.insert(directives.notes.end(), layout.notes.begin(), layout.notes.end());
   choose_output_files(directives, request);
   const std::vector<std::string>& exported = directives.exported.entries;
   request.environment.insert(request.environment.begin(), exported.begin(), exported.end());
@@ -168,8 +169,9 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   bool is_plain = !request.image.empty() || text::is_one_of(request.launch, {"node", "gpu"});
   const std::string workdir = request.workdir;
   SbatchDirectives directives;
+  Layout layout;
   try {
-    directives = apply_directives(request, command, lookup);
+    directives = apply_directives(request, command, lookup, layout);
     if (is_plain) check_plain_script(request, directives);
   } catch (const InvalidOption& failure) {
     throw_invalid("cannot honor the #SBATCH lines of {}: {}", file, failure.error().message);
@@ -178,6 +180,8 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   if (!is_plain) request.launch = request.nodes > 1 ? "node" : "once";
   JobSpec spec = make_job_spec(request, SharedOutput::warn);
   spec.command = command.words;
+  spec.allowed_nodes = layout.allowed_nodes;
+  spec.takes_whole_nodes = layout.takes_whole_nodes;
   drop_inherited_variables(request, directives.exported.has_all, spec.environment);
   if (is_plain) {
     if (request.workdir != workdir) spec.command.at(command.script_word) = command.script_path;

@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <cctype>
 #include <cmath>
+#include <map>
 #include <set>
 
 #include "core/base/labels.h"
+#include "core/config/amounts.h"
 #include "core/text/strings.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -32,12 +34,19 @@ bool names_label(const std::string& feature, const std::string& label) {
   return value == feature || label == feature + "=true";
 }
 
+std::uint32_t count_of(const std::vector<const ClusterNode*>& nodes) {
+  std::uint32_t count = 0;
+  for (const ClusterNode* node : nodes) count += node->count;
+  return count;
+}
+
 class TaskLayout {
  public:
   TaskLayout(SlurmResources wanted, const NodeLookup& lookup, JobRequest& request)
       : wanted_(std::move(wanted)), lookup_(lookup), request_(request) {}
 
-  void apply() {
+  Layout apply() {
+    select_partition();
     for (const GivenOption& feature : wanted_.features) request_.labels.push_back(find_label(feature));
     if (!request_.node.empty()) wanted_.node_names = {request_.node};
     choose_node_count();
@@ -56,8 +65,11 @@ class TaskLayout {
       throw InvalidOption(
           "--cpus-per-gpu, --mem-per-gpu and --ntasks-per-gpu need GPUs, but the job requests none");
     restrict_to_named_nodes();
+    layout_.variables = variables();
+    return std::move(layout_);
   }
 
+ private:
   std::vector<std::string> variables() const {
     std::vector<std::string> out;
     auto add = [&out](const char* name, const auto& value) {
@@ -92,12 +104,21 @@ class TaskLayout {
     return out;
   }
 
- private:
   bool is_explicit(const char* key) const { return std::ranges::count(request_.explicit_numbers, key) > 0; }
 
-  const std::vector<ClusterNode>& cluster() {
-    if (!cluster_) cluster_ = lookup_();
-    return *cluster_;
+  const QueueNodes& queue() {
+    if (!queue_) queue_ = lookup_();
+    return *queue_;
+  }
+
+  // Nodes with such a label leave no doubt about what --partition means.
+  void select_partition() {
+    std::string label = "partition=" + request_.queue;
+    auto has_label = [&](const ClusterNode& node) { return node.total.units(label) > 0; };
+    if (request_.queue.empty() || queue().is_bound || std::ranges::none_of(queue().nodes, has_label)) return;
+    request_.labels.push_back(label);
+    layout_.notes.push_back(fmt::format(
+        "queue {} is not bound to nodes, so the job uses those with the label {}", request_.queue, label));
   }
 
   double tasks() const {
@@ -136,7 +157,7 @@ class TaskLayout {
     if (is_label(feature.value)) return feature.value;
     std::set<std::string> labels;
     std::set<std::string> matches;
-    for (const ClusterNode& node : cluster()) {
+    for (const ClusterNode& node : queue().nodes) {
       for (const auto& [name, units] : node.total.all()) {
         if (!is_label(name) || is_name_label(name)) continue;
         labels.insert(name);
@@ -149,18 +170,44 @@ class TaskLayout {
                                choices.empty() ? "they have none" : text::one_line(choices, 400)));
   }
 
-  // Returns the nodes that could hold a bundle if they were idle.
-  std::vector<const ClusterNode*> suitable_nodes() {
+  std::vector<const ClusterNode*> all_nodes() {
     std::vector<const ClusterNode*> nodes;
-    for (const ClusterNode& node : cluster()) {
-      auto has = [&](const std::string& label) { return node.total.units(label) > 0; };
-      if (node.total.amount("cpu") >= cpus_on(0) && node.total.amount("gpu") >= gpus() &&
-          node.total.amount("memory") >= memory() && std::ranges::all_of(request_.labels, has) &&
-          std::ranges::count(request_.excluded_nodes, node.name) == 0 &&
-          (wanted_.node_names.empty() || std::ranges::count(wanted_.node_names, node.name) > 0))
-        nodes.push_back(&node);
-    }
+    for (const ClusterNode& node : queue().nodes) nodes.push_back(&node);
     return nodes;
+  }
+
+  // Returns whether the node could hold a bundle if it were idle.
+  bool suits(const ClusterNode& node) {
+    auto has_label = [&](const std::string& label) { return node.total.units(label) > 0; };
+    auto has_resource = [&](const std::string& entry) {
+      auto wanted = parse_resource(entry);  // An invalid one is refused later.
+      return !wanted || node.total.amount(wanted->first) >= wanted->second;
+    };
+    double cpus = wanted_.is_exclusive && !is_explicit("cpus") ? node.total.amount("cpu") : cpus_on(0);
+    double bytes = is_explicit("memory") ? memory() : memory() + wanted_.memory_per_cpu * (cpus - cpus_on(0));
+    if (bytes <= 0) bytes = cpus * queue().default_memory_per_cpu;
+    return node.total.amount("cpu") >= cpus_on(0) && node.total.amount("gpu") >= gpus() &&
+           node.total.amount("memory") >= bytes && std::ranges::all_of(request_.labels, has_label) &&
+           std::ranges::all_of(request_.resources, has_resource) &&
+           std::ranges::count(request_.excluded_nodes, node.name) == 0 &&
+           (wanted_.node_names.empty() || std::ranges::count(wanted_.node_names, node.name) > 0);
+  }
+
+  std::vector<const ClusterNode*> suitable_nodes(bool counts_all) {
+    std::vector<const ClusterNode*> nodes = all_nodes();
+    std::erase_if(
+        nodes, [&](const ClusterNode* node) { return !(counts_all || node->takes_work) || !suits(*node); });
+    return nodes;
+  }
+
+  // Returns the nodes with the most CPUs among the sizes of which there are enough for the job, or none.
+  std::vector<const ClusterNode*> largest_sufficient_size(
+      const std::vector<const ClusterNode*>& nodes) const {
+    std::map<std::int64_t, std::vector<const ClusterNode*>, std::greater<>> by_size;
+    for (const ClusterNode* node : nodes) by_size[node->total.units("cpu")].push_back(node);
+    for (const auto& [size, alike] : by_size)
+      if (count_of(alike) >= request_.nodes) return alike;
+    return {};
   }
 
   // Like Slurm, this uses as few nodes as possible, and no more nodes than tasks.
@@ -181,30 +228,26 @@ class TaskLayout {
       throw InvalidOption(fmt::format("--nodes must be at most {}, got {}", kMaxTasksAndCpus, min));
     // Nodes that are down or drained count only if the others do not suffice.
     for (bool counts_all : {false, true}) {
-      auto counts = [&](const ClusterNode* node) { return counts_all || node->takes_work; };
-      for (request_.nodes = min; min < max && request_.nodes <= std::min<std::size_t>(max, cluster().size());
+      for (request_.nodes = min; min < max && request_.nodes <= std::min(max, count_of(all_nodes()));
            ++request_.nodes) {
-        if (std::ranges::count_if(suitable_nodes(), counts) >= request_.nodes) return;
+        std::vector<const ClusterNode*> nodes = suitable_nodes(counts_all);
+        if (count_of(wanted_.is_exclusive ? largest_sufficient_size(nodes) : nodes) >= request_.nodes) return;
       }
     }
     request_.nodes = min;
   }
 
-  // A bundle with all CPUs of the largest suitable nodes leaves no CPU on any node that it fits on.
+  // The job's bundles are equal, so its nodes must be of one size.
   void take_whole_nodes() {
-    std::vector<const ClusterNode*> nodes = suitable_nodes();
-    if (std::ranges::count_if(nodes, &ClusterNode::takes_work) >= request_.nodes)
-      std::erase_if(nodes, [](const ClusterNode* node) { return !node->takes_work; });
-    double largest = 0;
-    for (const ClusterNode* node : nodes) largest = std::max(largest, node->total.amount("cpu"));
-    std::erase_if(nodes, [&](const ClusterNode* node) { return node->total.amount("cpu") < largest; });
-    if (nodes.size() < request_.nodes)
+    std::vector<const ClusterNode*> nodes = largest_sufficient_size(suitable_nodes(false));
+    if (nodes.empty()) nodes = largest_sufficient_size(suitable_nodes(true));
+    if (nodes.empty())
       throw InvalidOption(
-          fmt::format("--exclusive needs {} of the largest size that suits the job, but the cluster has {}; "
-                      "select a size with "
-                      "--constraint, or request the CPUs instead",
-                      text::count_of(request_.nodes, "node", "nodes"), nodes.size()));
-    whole_node_cpus_ = largest;
+          fmt::format("--exclusive needs {} of one size that can hold the job, but its queue has fewer; "
+                      "request less, or request CPUs instead of whole nodes",
+                      text::count_of(request_.nodes, "node", "nodes")));
+    layout_.takes_whole_nodes = !is_explicit("cpus");
+    whole_node_cpus_ = nodes.front()->total.amount("cpu");
     whole_node_gpus_ = nodes.front()->total.amount("gpu");
     for (const ClusterNode* node : nodes)
       whole_node_gpus_ = std::min(whole_node_gpus_, node->total.amount("gpu"));
@@ -221,27 +264,31 @@ class TaskLayout {
       return;
     }
     for (const std::string& name : names) {
-      if (std::ranges::count(cluster(), name, &ClusterNode::name) == 0)
-        GivenOption{"--nodelist", name}.refuse("the name of a node in `troupe list nodes`");
+      if (std::ranges::count(queue().nodes, name, &ClusterNode::name) == 0)
+        GivenOption{"--nodelist", name}.refuse(queue().is_bound
+                                                   ? "a node of the job's queue in `troupe queue list`"
+                                                   : "the name of a node in `troupe list nodes`");
     }
-    for (const ClusterNode& node : cluster())
-      if (std::ranges::count(names, node.name) == 0) request_.excluded_nodes.push_back(node.name);
+    layout_.allowed_nodes = names;
+    for (const ClusterNode& node : queue().nodes) {  // A head of release 0.4 knows only exclusions.
+      if (!node.name.empty() && std::ranges::count(names, node.name) == 0)
+        request_.excluded_nodes.push_back(node.name);
+    }
   }
 
   SlurmResources wanted_;
   const NodeLookup& lookup_;
   JobRequest& request_;
-  std::optional<std::vector<ClusterNode>> cluster_;
+  std::optional<QueueNodes> queue_;
+  Layout layout_;
   double whole_node_cpus_ = 0;
   double whole_node_gpus_ = 0;
 };
 
 }  // namespace
 
-std::vector<std::string> lay_out_tasks(SlurmResources wanted, const NodeLookup& lookup, JobRequest& request) {
-  TaskLayout layout(std::move(wanted), lookup, request);
-  layout.apply();
-  return layout.variables();
+Layout lay_out_tasks(SlurmResources wanted, const NodeLookup& lookup, JobRequest& request) {
+  return TaskLayout(std::move(wanted), lookup, request).apply();
 }
 
 }  // namespace troupe::jobs

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "actors/jobs/array_spec.h"
+#include "actors/jobs/environment.h"
 #include "actors/jobs/launcher_hints.h"
 #include "actors/jobs/sbatch.h"
 #include "actors/support/directories/tree.h"
@@ -20,18 +21,32 @@
 namespace troupe::jobs {
 namespace {
 
-std::vector<ClusterNode> look_up_nodes(const std::optional<std::string>& head) {
-  std::vector<ClusterNode> nodes;
+QueueNodes look_up_nodes(const JobRequest& job, const std::optional<std::string>& head) {
+  JobSpec spec;
+  inherit_environment(spec, job.environment);
+  std::erase_if(spec.environment, [](const std::string& entry) {
+    return !entry.starts_with("TROUPE_PARENT=") && !entry.starts_with("TROUPE_QUEUE=");
+  });
+  if (job.estimate) spec.estimate = job.estimate->count();
+  if (job.time_limit) spec.time_limit = job.time_limit->count();
   try {
     HeadClient client(head);
-    auto response = client.wait(client.admin().nodesRequest().send());
+    auto request = client.admin().nodesRequest();
+    auto query = request.initForJob();
+    query.setQueue(job.queue);
+    write_texts(query.initEnvironment(spec.environment.size()), spec.environment);
+    query.setDurationMs(job.preemptible ? 0 : spec.duration());
+    auto response = client.wait(request.send());
+    QueueNodes queue{{}, response.getIsBound(), response.getDefaultMemoryPerCpu()};
     for (auto node : response.getNodes())
-      nodes.push_back(
+      queue.nodes.push_back(
           {node.getName().cStr(), read_resources(node.getTotal()), node.getAlive() && !node.getClosed()});
+    for (auto type : response.getLaunchable())
+      queue.nodes.push_back({"", read_resources(type.getTotal()), true, type.getCount()});
+    return queue;
   } catch (const HeadFailed& failure) {
     throw_failure(failure.error());
   }
-  return nodes;
 }
 
 JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>& head) {
@@ -39,7 +54,7 @@ JobSpec make_command_spec(JobRequest& request, const std::optional<std::string>&
   warn_about_slurm_use(command.script, command.words.at(command.script_word));
   JobSpec spec;
   if (has_directives(command.script)) {
-    spec = make_sbatch_spec(request, command, [&] { return look_up_nodes(head); });
+    spec = make_sbatch_spec(request, command, [&] { return look_up_nodes(request, head); });
     if (spec.is_slurm_script) return spec;
   } else {
     if (request.name.empty())

@@ -80,6 +80,8 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
   for (std::uint64_t id : from.getAfterAny()) spec.after_any.push_back({id});
   for (std::uint64_t id : from.getAfterFailure()) spec.after_failure.push_back({id});
   for (auto name : from.getExcludedNodes()) spec.excluded_nodes.push_back(string_from(name));
+  for (auto name : from.getAllowedNodes()) spec.allowed_nodes.push_back(string_from(name));
+  spec.takes_whole_nodes = from.getTakesWholeNodes();
   return spec;
 }
 
@@ -108,10 +110,11 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
   if (!from.after_failure.empty())
     write_job_ids(to.initAfterFailure(from.after_failure.size()), from.after_failure);
   to.setBeginUnixMs(from.begin);
-  if (!from.excluded_nodes.empty()) {
-    auto names = to.initExcludedNodes(from.excluded_nodes.size());
-    for (unsigned i = 0; i < names.size(); ++i) names.set(i, from.excluded_nodes[i]);
-  }
+  if (!from.excluded_nodes.empty())
+    write_texts(to.initExcludedNodes(from.excluded_nodes.size()), from.excluded_nodes);
+  if (!from.allowed_nodes.empty())
+    write_texts(to.initAllowedNodes(from.allowed_nodes.size()), from.allowed_nodes);
+  to.setTakesWholeNodes(from.takes_whole_nodes);
   to.setIsSlurmScript(from.is_slurm_script);
   if (!from.requirements.empty()) to.setRequirements(data_of(from.requirements));
   if (!from.image.empty()) to.setImage(data_of(from.image));

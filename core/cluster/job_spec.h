@@ -47,6 +47,8 @@ struct JobSpec {
   bool is_slurm_script = false;
   std::string requirements = {}, image = {};
   bool no_requeue = false;
+  std::vector<std::string> allowed_nodes = {};  // If it is empty, all nodes are allowed.
+  bool takes_whole_nodes = false;               // It avoids the nodes that have more CPUs than a bundle.
 
   // Releases before 0.4 would ignore these options.
   bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }

@@ -88,6 +88,16 @@ TopologyRequest read_topology(wire::TopologyRequest::Reader from) {
   return {from.getRequired().cStr(), from.getPreferred().cStr(), from.getWaitMs()};
 }
 
+std::vector<std::string> read_texts(capnp::List<capnp::Text>::Reader from) {
+  std::vector<std::string> texts;
+  for (auto one : from) texts.emplace_back(one.cStr(), one.size());
+  return texts;
+}
+
+void write_texts(capnp::List<capnp::Text>::Builder to, const std::vector<std::string>& from) {
+  for (unsigned i = 0; i < to.size(); ++i) to.set(i, {from[i].c_str(), from[i].size()});
+}
+
 Resources read_resources(capnp::List<wire::Amount>::Reader from) {
   Resources out;
   for (auto amount : from) out.set_units(amount.getName().cStr(), amount.getUnits());

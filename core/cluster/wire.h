@@ -23,6 +23,10 @@ void write_topology(wire::TopologyRequest::Builder to, const TopologyRequest& fr
 TopologyRequest read_topology(wire::TopologyRequest::Reader from);
 Resources read_resources(capnp::List<wire::Amount>::Reader from);
 
+std::vector<std::string> read_texts(capnp::List<capnp::Text>::Reader from);
+// The list must have the size of `from`.
+void write_texts(capnp::List<capnp::Text>::Builder to, const std::vector<std::string>& from);
+
 // `init(size)` creates the list.
 template <class Init>
 void write_amounts(Init&& init, const Resources& from) {

@@ -2,7 +2,8 @@
 // uses no I/O, clock or randomness.
 //
 // Pending work is assigned to existing nodes, then to starting nodes, then to new nodes of the cheapest
-// types. A node is removed if it was idle, or fewer nodes would have sufficed, for the whole idle timeout. It
+// types. If a launch stays pending beyond its type's timeout, other types are preferred for a while.
+// A node is removed if it was idle, or fewer nodes would have sufficed, for the whole idle timeout. It
 // is first closed to new work, and the provider terminates it once it has no actors and no referenced
 // objects. Failures are retried with exponential backoff.
 //
@@ -32,12 +33,14 @@ struct SeenNode {
   std::optional<std::uint64_t> held;  // Its referenced objects, if counted since it was closed.
   Time time_left = NodePlan::kUnlimited;
   std::string fault = {};  // The reason why it is out of service, if it is.
+  NodeId id = {};
 };
 
 struct FleetSnapshot {
   std::vector<SeenNode> nodes;
   std::vector<Wish> wishes;            // The rarest resources are first.
   std::set<std::string> missing = {};  // Lost nodes whose jobs may still be running.
+  LimitBudget limits = {};             // Work beyond them needs no node.
 };
 
 struct FleetRules {
@@ -109,16 +112,21 @@ class Autoscaler {
   using Nodes = std::map<std::string, const SeenNode*>;
 
   bool advance(Known& one, InstanceTrigger trigger, Time now, Orders& out, std::string why = {});
-  void launch(const NodeType& type, std::string why, Time now, Orders& out);
+  void launch(const NodeType& type, const NodeFilter& filter, std::string why, Time now, Orders& out);
 
   // instance_lifecycle.cpp
   void back_off(const Known& one, const std::string& why, Time now);
+  bool is_overdue(const Known& one, Time now) const;
+  bool is_late(const std::string& type, Time now) const;
   void follow(Known& one, const SeenNode* node, Time now, Orders& out);
   void follow_starting(Known& one, Time now, Orders& out);
   void follow_leaving(Known& one, const SeenNode& node, Time now, Orders& out);
 
   // growth.cpp
   void grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time now, Orders& out);
+  void serve(const FleetSnapshot& snapshot, NodePlan& plan, std::uint32_t max_launches, Time now,
+             Orders& out);
+  std::set<std::string> wanted_overdue(const FleetSnapshot& snapshot, Time now) const;
   void shrink(const Nodes& nodes, Time now, Orders& out);
   void close_surplus(const NodeType& type, const Nodes& nodes, Time now, Orders& out);
   void explain(const Wish& wish, std::uint64_t left);
@@ -127,8 +135,9 @@ class Autoscaler {
   std::vector<NodeType> types_;
   FleetRules rules_;
   std::map<std::uint64_t, Known> known_;
-  std::map<std::string, Pause> pauses_;  // by type
-  std::map<std::string, Peaks> peaks_;   // The number of nodes that each type's load required.
+  std::map<std::string, Pause> pauses_;     // by type
+  std::map<std::string, Time> late_until_;  // By type. Until then, other types are preferred.
+  std::map<std::string, Peaks> peaks_;      // The number of nodes that each type's load required.
   std::vector<std::string> unserved_;
   Time began_ = 0;
   bool ends_ = false;

@@ -23,6 +23,10 @@ double load_of(const NodeType& type, const SeenNode& node) {
   return load;
 }
 
+NodeSlots slots_of(const NodeType& type, const Instance& starting) {
+  return NodeSlots(with_label(type.resources, name_label(starting.name)));
+}
+
 }  // namespace
 
 std::uint32_t Autoscaler::count(const NodeType& type, bool only_staying) const {
@@ -36,13 +40,15 @@ std::uint32_t Autoscaler::count(const NodeType& type, bool only_staying) const {
 }
 
 void Autoscaler::explain(const Wish& wish, std::uint64_t left) {
-  if (unserved_.size() >= kMaxNotes) return;
+  if (unserved_.size() >= kMaxNotes || !wish.filter.allowed_names.empty()) return;
   std::string what = wish.who;
   if (left > 1) what += " and " + std::to_string(left - 1) + " more";
   if (const Resources* never = find_impossible(types_, wish)) {
-    what += fmt::format(": no node type can fit {}", never->describe());
+    what += fmt::format(": no node type can fit {}{}", never->describe(), wish.filter.describe());
     if (!wish.level.empty()) what += fmt::format(" and has the label {}", wish.level);
-    if (wish.duration > 0 && find_impossible(types_, {wish.bundles, wish.strategy, 1, {}}) == nullptr)
+    Wish brief = wish;
+    brief.duration = 0;
+    if (find_impossible(types_, brief) == nullptr)
       what += fmt::format(" for {} s within its time limit", wish.duration / 1000);
     if (wish.strategy == Strategy::strict_pack && wish.bundles.size() > 1)
       what += ", " + std::to_string(wish.bundles.size()) + " times on one node";
@@ -80,12 +86,12 @@ void Autoscaler::grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time no
     std::uint32_t launches_left = waits || there >= type.max ? 0 : type.max - there;
     for (std::uint32_t stay = count(type, true); stay < type.min && launches_left > 0 && batch > 0;
          ++stay, --launches_left, --batch)
-      launch(type, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
-    plan.offer(type, launches_left);
+      launch(type, {}, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
+    plan.offer(type, launches_left, is_late(type.name, now));
   }
   std::map<std::string, std::size_t> places;
   for (const SeenNode& node : snapshot.nodes) {
-    if (node.is_open) places[node.name] = plan.add(*node.slots, node.time_left) + 1;
+    if (node.is_open) places[node.name] = plan.add(*node.slots, node.time_left, node.id) + 1;
   }
   // Starting nodes are used before nodes that are draining.
   for (InstancePhase last : {InstancePhase::launched, InstancePhase::leaving}) {
@@ -97,33 +103,74 @@ void Autoscaler::grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time no
       const NodeType* type = this->type(one.record.type);
       auto node = nodes.find(one.record.name);
       if (node != nodes.end())
-        places[one.record.name] = plan.add(*node->second->slots, node->second->time_left) + 1;
+        places[one.record.name] =
+            plan.add(*node->second->slots, node->second->time_left, node->second->id) + 1;
       else if (is_starting && type != nullptr)
         places[one.record.name] =
-            plan.add(NodeSlots(type->resources), type->lifetime > 0 ? type->lifetime : NodePlan::kUnlimited) +
-            1;
+            plan.add(slots_of(*type, one.record), type->time_left(), {}, is_overdue(one, now)) + 1;
     }
   }
-  for (const Wish& wish : snapshot.wishes) {
-    std::uint64_t served = plan.serve(wish);
-    for (const NodeType* type : plan.take_launches()) {
-      if (batch == 0) break;
-      --batch;
-      launch(*type, "for " + wish.who, now, out);
-    }
-    if (served < wish.count) explain(wish, wish.count - served);
-  }
+  serve(snapshot, plan, batch, now, out);
+  std::set<std::string> kept = wanted_overdue(snapshot, now);
   for (auto& [number, one] : known_) {
     auto place = places.find(one.record.name);
     auto node = nodes.find(one.record.name);
     if (place == places.end() && node == nodes.end()) continue;
-    bool is_needed = place != places.end() && plan.is_used(place->second - 1);
+    bool is_needed =
+        kept.contains(one.record.name) || (place != places.end() && plan.is_used(place->second - 1));
     if (is_needed || (node != nodes.end() && node->second->works))
       one.idle_since = 0;
     else if (one.idle_since == 0)
       one.idle_since = now;
     if (is_needed) advance(one, InstanceTrigger::needed, now, out);
   }
+}
+
+// Late nodes get only the work that all others cannot hold. Work counts toward its limits once it has a node,
+// so that work which cannot get one does not hold up the rest.
+void Autoscaler::serve(const FleetSnapshot& snapshot, NodePlan& plan, std::uint32_t max_launches, Time now,
+                       Orders& out) {
+  LimitBudget limits = snapshot.limits;
+  auto serve_up_to = [&](const Wish& wish, std::uint64_t max) {
+    std::uint64_t served = plan.serve(wish, limits.room(wish.claim, max));
+    limits.charge(wish.claim, served);
+    for (const NodeType* type : plan.take_launches()) {
+      if (max_launches == 0) break;
+      --max_launches;
+      launch(*type, wish.filter, "for " + wish.who, now, out);
+    }
+    return served;
+  };
+  std::vector<std::uint64_t> left;
+  left.reserve(snapshot.wishes.size());
+  for (const Wish& wish : snapshot.wishes) left.push_back(wish.count - serve_up_to(wish, wish.count));
+  bool has_late = std::ranges::any_of(types_, [&](const NodeType& type) { return is_late(type.name, now); });
+  plan.use_late_nodes();
+  for (std::size_t i = 0; i < left.size(); ++i) {
+    const Wish& wish = snapshot.wishes[i];
+    if (has_late) left[i] -= serve_up_to(wish, left[i]);
+    if (std::uint64_t unserved = limits.room(wish.claim, left[i])) explain(wish, unserved);
+  }
+}
+
+// An overdue launch keeps its place in its provider's queue while waiting work could use it, because its
+// substitute may take even longer.
+std::set<std::string> Autoscaler::wanted_overdue(const FleetSnapshot& snapshot, Time now) const {
+  std::set<std::string> wanted;
+  for (const NodeType& type : types_) {
+    NodePlan plan;
+    std::vector<std::string> names;
+    for (const auto& [number, one] : known_) {
+      if (one.record.type != type.name || !is_overdue(one, now)) continue;
+      plan.add(slots_of(type, one.record), type.time_left());
+      names.push_back(one.record.name);
+    }
+    if (names.empty()) continue;
+    for (const Wish& wish : snapshot.wishes) plan.serve(wish, snapshot.limits.room(wish.claim, wish.count));
+    for (std::size_t i = 0; i < names.size(); ++i)
+      if (plan.is_used(i)) wanted.insert(names[i]);
+  }
+  return wanted;
 }
 
 void Autoscaler::shrink(const Nodes& nodes, Time now, Orders& out) {

@@ -19,16 +19,17 @@ struct NodeType {
   double cost = 1;        // Relative to the other types.
   std::uint32_t min = 0;  // These nodes run regardless of demand.
   std::uint32_t max = 0;
-  Time join = 120'000;                          // The timeout from a node's start until it joins.
+  Time join = 120'000;  // A node may be pending for this long, and must then join within it.
   std::map<std::string, std::string> settings;  // For the provider.
   std::vector<std::string> options;             // Arguments for the provider's own command.
   Time lifetime = 0;  // From a node's start until it is told to shut down, or 0 if it has no time limit.
 
-  // Returns whether a new node still has this much time left once work can be placed on it.
-  bool lasts(Time duration) const {
+  // Work on a new node must end before this time has passed.
+  Time time_left() const {
     constexpr Time kStartup = 10'000;
-    return lifetime == 0 || duration == 0 || duration + kStartup <= lifetime;
+    return lifetime == 0 ? INT64_MAX : lifetime - kStartup + 1;
   }
+  bool lasts(Time duration) const { return duration == 0 || duration < time_left(); }
 };
 
 // The record is stored before the provider is called, so a restarted head knows every instance that may

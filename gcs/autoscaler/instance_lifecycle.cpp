@@ -24,7 +24,24 @@ void Autoscaler::back_off(const Known& one, const std::string& why, Time now) {
   pause.until = now + Backoff(rules_.first_pause, rules_.max_pause).delay_after(++pause.failures);
 }
 
+// It covers every way of not arriving: a queued machine, a slow request, and a provider that does not
+// respond.
+bool Autoscaler::is_overdue(const Known& one, Time now) const {
+  const NodeType* type = this->type(one.record.type);
+  return type != nullptr && one.record.phase <= InstancePhase::launched &&
+         now - std::max({one.record.since, one.started, began_}) >= type->join;
+}
+
+bool Autoscaler::is_late(const std::string& type, Time now) const {
+  auto until = late_until_.find(type);
+  return until != late_until_.end() && now < until->second;
+}
+
 void Autoscaler::follow_starting(Known& one, Time now, Orders& out) {
+  if (is_overdue(one, now)) {  // Each type gets its turn before this one is tried again.
+    Time& until = late_until_[one.record.type] = now;
+    for (const NodeType& other : types_) until += other.join;
+  }
   const NodeType* type = this->type(one.record.type);
   Time timeout = type == nullptr ? 0 : type->join;
   // Giving up lets another type be tried. If the launch did succeed, the machine is terminated as unknown.
@@ -123,6 +140,11 @@ std::vector<std::string> Autoscaler::notes(Time now) const {
     note.append(type).append(": ").append(pause.why);
     if (pause.until > now) note.append("; retrying in ").append(seconds(pause.until - now));
     all.push_back(std::move(note));
+  }
+  for (const NodeType& type : types_) {
+    if (types_.size() > 1 && is_late(type.name, now))
+      all.push_back(fmt::format("a node of type {} did not start within {}, so other types are preferred",
+                                type.name, seconds(type.join)));
   }
   return all;
 }

@@ -20,7 +20,8 @@ const Resources* find_impossible(const std::vector<NodeType>& types, const Wish&
   std::vector<NodeSlots> all;
   for (const NodeType& type : types) {
     bool has_level = wish.level.empty() || !label_value(type.resources, wish.level).empty();
-    if (type.max > 0 && type.lasts(wish.duration) && has_level) all.emplace_back(type.resources);
+    if (type.max > 0 && type.lasts(wish.duration) && has_level && wish.filter.admits(type.resources))
+      all.emplace_back(type.resources);
   }
   auto some = [&](auto&& holds) { return std::any_of(all.begin(), all.end(), holds); };
   if (wish.strategy == Strategy::strict_pack) {
@@ -33,51 +34,56 @@ const Resources* find_impossible(const std::vector<NodeType>& types, const Wish&
   return nullptr;
 }
 
-void NodePlan::offer(const NodeType& type, std::uint32_t launches_left) {
-  offers_.push_back({&type, NodeSlots(type.resources), launches_left});
+void NodePlan::offer(const NodeType& type, std::uint32_t launches_left, bool is_late) {
+  offers_.push_back({&type, {NodeSlots(type.resources), type.time_left(), {}, is_late}, launches_left});
 }
 
-std::size_t NodePlan::add(const NodeSlots& free, Time time_left) {
-  nodes_.push_back({free, kNoOffer, 0, 0, time_left});
+std::size_t NodePlan::add(const NodeSlots& free, Time time_left, NodeId id, bool is_late) {
+  nodes_.push_back({free, time_left, id, is_late});
   return nodes_.size() - 1;
 }
 
-std::uint64_t NodePlan::serve(const Wish& wish) {
-  std::uint64_t served = 0;
+std::uint64_t NodePlan::serve(const Wish& wish, std::uint64_t max) {
+  std::uint64_t served = 0, count = std::min(wish.count, max);
   std::size_t from = 0;  // Nodes that did not fit one request do not fit the next.
-  while (served < wish.count) {
+  while (served < count) {
     ++turn_;
     bool is_placed =
-        wish.level.empty() ? place_anywhere(wish, wish.count - served, from) : place_in_one_domain(wish);
+        wish.level.empty() ? place_anywhere(wish, count - served, from) : place_in_one_domain(wish);
     if (!is_placed) break;
     ++served;
   }
   return served;
 }
 
+// First fit is exact for equal bundles. Others may take the only nodes that fit their companions.
 bool NodePlan::place_anywhere(const Wish& wish, std::uint64_t alike, std::size_t& from) {
-  return wish.strategy == Strategy::strict_pack ? place_together(wish, from) : place(wish, alike, from);
+  if (wish.strategy == Strategy::strict_pack) return place_together(wish, from);
+  if (std::ranges::count(wish.bundles, wish.bundles.front()) == std::ssize(wish.bundles))
+    return place(wish, alike, from);
+  return place_like_scheduler(wish, false) || place(wish, alike, from) || place_like_scheduler(wish, true);
 }
 
-bool NodePlan::is_in_domain(const NodeSlots& node) const {
-  return confined_ == nullptr || domain_of(node.total(), confined_->levels, confined_->level) == domain_;
+bool NodePlan::may_use(const Node& node, const Wish& wish) const {
+  return (uses_late_ || !node.is_late) && (wish.duration == 0 || wish.duration < node.time_left) &&
+         wish.filter.admits(node.free.total(), node.id) &&
+         (domain_.empty() || domain_of(node.free.total(), wish.levels, wish.level) == domain_);
 }
 
 // Takes the domain in which the nodes that must be launched cost least.
 bool NodePlan::place_in_one_domain(const Wish& wish) {
   std::map<std::string, NodePlan> trials;
-  auto trial_of = [&](const NodeSlots& node) -> NodePlan& {
-    return trials[domain_of(node.total(), wish.levels, wish.level)];
+  auto trial_of = [&](const Node& node) -> NodePlan& {
+    return trials[may_use(node, wish) ? domain_of(node.free.total(), wish.levels, wish.level) : ""];
   };
   for (const Offer& offer : offers_) trial_of(offer.empty).offers_.push_back(offer);
-  for (const Node& node : nodes_) {
-    if (lasts(node, wish.duration)) trial_of(node.free).add(node.free);
-  }
+  for (const Node& node : nodes_) trial_of(node).add(node.free);
   trials.erase("");
   std::optional<double> lowest_cost;
   for (auto& [domain, trial] : trials) {
     std::size_t from = 0;
     ++trial.turn_;
+    trial.uses_late_ = uses_late_;
     if (!trial.place_anywhere(wish, 1, from)) continue;
     double cost = 0;
     for (const NodeType* type : trial.take_launches()) cost += type->cost;
@@ -85,11 +91,9 @@ bool NodePlan::place_in_one_domain(const Wish& wish) {
     lowest_cost = cost;
     domain_ = domain;
   }
-  if (!lowest_cost) return false;
-  confined_ = &wish;
   std::size_t from = 0;
-  bool is_placed = place_anywhere(wish, 1, from);
-  confined_ = nullptr;
+  bool is_placed = lowest_cost && place_anywhere(wish, 1, from);
+  domain_.clear();
   return is_placed;
 }
 
@@ -101,10 +105,10 @@ bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
     const Resources& bundle = wish.bundles[i];
     if (i > 0 && !(bundle == wish.bundles[i - 1])) at = 0;
     while (at < nodes_.size() && ((apart && nodes_[at].last == turn_) || !nodes_[at].free.fits(bundle) ||
-                                  !lasts(nodes_[at], wish.duration) || !is_in_domain(nodes_[at].free)))
+                                  !may_use(nodes_[at], wish)))
       ++at;
     std::uint64_t left = apart ? 1 : std::max<std::uint64_t>(alike, wish.bundles.size() - i);
-    if (at == nodes_.size() && !launch({bundle}, left, wish.duration)) {
+    if (at == nodes_.size() && !launch_cheapest(wish, {bundle}, left)) {
       undo(taken, before);
       return false;
     }
@@ -115,10 +119,9 @@ bool NodePlan::place(const Wish& wish, std::uint64_t alike, std::size_t& from) {
 }
 
 bool NodePlan::place_together(const Wish& wish, std::size_t& from) {
-  while (from < nodes_.size() &&
-         !(is_in_domain(nodes_[from].free) && holds_all(nodes_[from].free, wish.bundles)))
+  while (from < nodes_.size() && !(may_use(nodes_[from], wish) && holds_all(nodes_[from].free, wish.bundles)))
     ++from;
-  if (from == nodes_.size() && !launch(wish.bundles, 1)) return false;
+  if (from == nodes_.size() && !launch_cheapest(wish, wish.bundles, 1)) return false;
   std::vector<Taken> taken;
   for (const Resources& bundle : wish.bundles) {
     if (nodes_[from].free.fits(bundle)) take(from, bundle, taken);
@@ -126,31 +129,62 @@ bool NodePlan::place_together(const Wish& wish, std::size_t& from) {
   return true;
 }
 
-bool NodePlan::lasts(const Node& node, Time duration) const {
-  return node.offer != kNoOffer ? offers_[node.offer].type->lasts(duration)
-                                : duration == 0 || duration < node.time_left;
+// It ignores the costs.
+bool NodePlan::place_like_scheduler(const Wish& wish, bool may_launch) {
+  struct Candidate {
+    std::optional<std::size_t> node;
+    std::size_t offer = kNoOffer;
+  };
+  std::vector<Candidate> candidates;
+  std::vector<Host> hosts;  // An ID is the position in `candidates`, counted from 1.
+  auto consider = [&](const Node& node, Candidate candidate) {
+    if (!may_use(node, wish)) return;
+    candidates.push_back(candidate);
+    hosts.push_back({{candidates.size()}, &node.free, 0});
+  };
+  for (std::size_t i = 0; i < nodes_.size(); ++i) consider(nodes_[i], {i});
+  for (std::size_t i = 0; may_launch && i < offers_.size(); ++i) {
+    for (auto left = std::min<std::size_t>(offers_[i].launches_left, wish.bundles.size()); left > 0; --left)
+      consider(offers_[i].empty, {std::nullopt, i});
+  }
+  auto chosen =
+      plan_gang(hosts, wish.bundles, wish.strategy == Strategy::spread ? Strategy::pack : wish.strategy);
+  if (!chosen) return false;
+  std::vector<Taken> taken;
+  for (std::size_t i = 0; i < wish.bundles.size(); ++i) {
+    Candidate& candidate = candidates[(*chosen)[i].value - 1];
+    std::size_t node = candidate.node ? *candidate.node : launch(candidate.offer);
+    candidate.node = node;
+    if (nodes_[node].free.fits(wish.bundles[i])) take(node, wish.bundles[i], taken);
+  }
+  return true;
 }
 
 // Chooses the type with the lowest cost per request. `alike` is the number of identical requests.
-bool NodePlan::launch(const std::vector<Resources>& bundles, std::uint64_t alike, Time duration) {
+bool NodePlan::launch_cheapest(const Wish& wish, const std::vector<Resources>& bundles, std::uint64_t alike) {
   std::size_t best = kNoOffer;
-  double lowest = 0;
+  std::pair<bool, double> lowest;
   for (std::size_t i = 0; i < offers_.size(); ++i) {
     const Offer& offer = offers_[i];
-    if (offer.launches_left == 0 || !offer.type->lasts(duration) || !is_in_domain(offer.empty)) continue;
+    if (offer.launches_left == 0 || !may_use(offer.empty, wish)) continue;
+    const NodeSlots& slots = offer.empty.free;
     std::int64_t max = static_cast<std::int64_t>(std::min<std::uint64_t>(alike, 1'000'000));
     std::int64_t fit =
-        bundles.size() == 1 ? count_fitting(offer.empty, bundles[0], max) : holds_all(offer.empty, bundles);
+        bundles.size() == 1 ? count_fitting(slots, bundles[0], max) : holds_all(slots, bundles);
     if (fit == 0) continue;
-    double price = offer.type->cost / static_cast<double>(fit);
+    std::pair price(offer.empty.is_late, offer.type->cost / static_cast<double>(fit));
     if (best != kNoOffer && price >= lowest) continue;
     best = i;
     lowest = price;
   }
-  if (best == kNoOffer) return false;
-  --offers_[best].launches_left;
-  nodes_.push_back({offers_[best].empty, best});
-  return true;
+  if (best != kNoOffer) launch(best);
+  return best != kNoOffer;
+}
+
+std::size_t NodePlan::launch(std::size_t offer) {
+  --offers_[offer].launches_left;
+  nodes_.emplace_back(offers_[offer].empty).offer = offer;
+  return nodes_.size() - 1;
 }
 
 void NodePlan::take(std::size_t node, const Resources& bundle, std::vector<Taken>& taken) {

@@ -227,8 +227,7 @@ void ControlStore::enqueue(ActorRecord& record) {
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
   seat.queued |= record.queued || waits_in_queue(*record.spec);
   if (!record.spec->resources.empty()) jobs_.at(record.job).queue = queue_of(*record.spec);
-  placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat,
-                  excluded_nodes(record));
+  placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat, filter_of(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
   offer_parent_reservation(record);
 }

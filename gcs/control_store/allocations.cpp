@@ -11,7 +11,6 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr Time kActorGracePeriod = 10'000;
 constexpr Time kRenewalInterval = 2'000;  // Workers report their boundaries at most this often.
 constexpr std::size_t kMaxUserBytes = 1000;
 

@@ -32,6 +32,8 @@ GangPtr gang_spec_of(GangId id, const JobSpec& spec, bool overran) {
   gang->name = "job " + to_string(job_of_gang(id));
   gang->detached = true;
   gang->excluded_nodes = spec.excluded_nodes;
+  gang->allowed_nodes = spec.allowed_nodes;
+  gang->takes_whole_nodes = spec.takes_whole_nodes;
   return gang;
 }
 
@@ -70,9 +72,7 @@ void ControlStore::refresh_job_gang(const BatchJob& job, Actions& out) {
     return carry_out(again, out);
   }
   record.spec = gang_spec_of(job.gang, batch_.spec(job), job.overran);
-  Demand demand = record.spec->demand;
-  demand.submitted = record.submitted;
-  scheduler_.submit(std::move(demand), now_);
+  scheduler_.submit(demand_of(record), now_);
   update_lineage(record);
   scheduler_.started(job.gang, *placement_.bundles().parts(job.gang), job.history.back().started,
                      job.backfilled);

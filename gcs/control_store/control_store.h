@@ -101,6 +101,18 @@ class ControlStore {
   std::string user_of(JobId id) const;  // Returns a name such as "ada@login1", or "" for an unknown job.
   QueueBounds bounds_of(const std::string& queue) const;
   std::string queue_of(const ActorSpec& spec) const;
+  // What the scheduler is asked for. An actor is a gang of one bundle.
+  Demand demand_of(const GangRecord& record) const;
+  Demand demand_of(const ActorRecord& record) const;
+  // usable_nodes.cpp. The filters of records also exclude the nodes that cannot run the work for now.
+  NodeFilter filter_of_queue(const std::string& queue) const;
+  NodeFilter filter_of(const GangSpec& spec) const;
+  NodeFilter filter_of(const GangRecord& record) const;
+  NodeFilter filter_of(const ActorRecord& record) const;
+  std::vector<NodeId> nodes_of_queue(const std::string& queue) const;  // It includes those that are down.
+  // Returns how many more nodes of each type may join.
+  std::vector<std::pair<const NodeType*, std::uint32_t>> launchable(const NodeFilter& filter = {},
+                                                                    Time duration = 0) const;
   const ActorRecord* lender_for(
       const ActorRecord& record) const;                    // See nested_reservations.h. It may be null.
   std::string inherited_queue(const JobSpec& spec) const;  // That of its submitter, or an empty string.
@@ -203,7 +215,6 @@ class ControlStore {
   std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
   // The records of nodes (node_records.cpp).
-  std::vector<NodeId> nodes_named(const std::vector<std::string>& names) const;
   bool is_autoscaled(const NodeRecord& node) const;
   void add_node_record(NodeId id, NodeRecord node);
   void update_openness(NodeId id);
@@ -401,6 +412,7 @@ class ControlStore {
   void submit(ActorRecord& record, Time waited = 0);
   void count_in_queue(ActorRecord& record);  // It holds its resources already.
   void move_actors_into_queues();
+  void apply_new_bindings();
   void submit_beyond(Actions& out);
   void withdraw(ActorRecord& record);
   void place_alone(const Start& start, Actions& out);

@@ -8,17 +8,10 @@
 
 namespace troupe::gcs {
 
-EmptyCluster::EmptyCluster(const ControlStore& core)
-    : levels_(core.topology_levels()), slots_(core.placement().empty_hosts()) {
+EmptyCluster::EmptyCluster(const ControlStore& core) : core_(core), slots_(core.placement().empty_hosts()) {
   hosts_.reserve(slots_.size());
   for (const auto& [id, slots] : slots_) hosts_.push_back({id, &slots, 0});
-  if (core.node_types().empty()) return;
-  std::set<std::string> names;
-  for (const auto& [id, slots] : slots_) names.insert(core.node(id)->info.name);
-  std::map<std::string, std::uint32_t> launched;
-  for (const auto& [number, one] : core.instances()) launched[one.type] += names.contains(one.name) ? 1 : 0;
-  for (const NodeType& type : core.node_types())
-    types_.emplace_back(type.resources, type.max - std::min(type.max, launched[type.name]));
+  for (auto [type, count] : core.launchable()) types_.emplace_back(type->resources, count);
 }
 
 void EmptyCluster::expect(const NodeInfo& node) {
@@ -34,14 +27,13 @@ NodeSlots* EmptyCluster::slots_of(NodeId node) {
 
 Chance EmptyCluster::judge(const GangSpec& spec) const {
   const Demand& demand = spec.demand;
-  if (spec.excluded_nodes.empty() && fits(demand, hosts_)) return Chance::now;
-  std::vector<Host> all = hosts_;
-  for (const std::string& name : spec.excluded_nodes)
-    std::erase_if(all, [&](const Host& host) { return host.slots->total().units(name_label(name)) > 0; });
-  if (!spec.excluded_nodes.empty() && fits(demand, all)) return Chance::now;
+  NodeFilter filter = core_.filter_of(spec);
+  std::vector<Host> all = filter.admitted(hosts_);
+  if (fits(demand, all)) return Chance::now;
   if (types_.empty()) return Chance::never;
   std::uint64_t number = ~std::uint64_t{0};  // It is not the ID of any node.
   for (const auto& [slots, max] : types_) {
+    if (!filter.admits(slots.total())) continue;
     for (std::size_t i = std::min<std::size_t>(max, demand.bundles.size()); i > 0; --i)
       all.push_back({{number--}, &slots, 0});
   }
@@ -50,7 +42,8 @@ Chance EmptyCluster::judge(const GangSpec& spec) const {
 
 bool EmptyCluster::fits(const Demand& demand, const std::vector<Host>& hosts) const {
   if (demand.topology.required.empty()) return plan_gang(hosts, demand.bundles, demand.strategy).has_value();
-  return plan_in_topology(hosts, demand.bundles, demand.strategy, levels_, demand.topology).has_value();
+  return plan_in_topology(hosts, demand.bundles, demand.strategy, core_.topology_levels(), demand.topology)
+      .has_value();
 }
 
 }  // namespace troupe::gcs

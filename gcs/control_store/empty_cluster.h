@@ -33,7 +33,7 @@ class EmptyCluster {
  private:
   bool fits(const Demand& demand, const std::vector<Host>& hosts) const;
 
-  const TopologyLevels& levels_;
+  const ControlStore& core_;
   std::vector<std::pair<NodeId, NodeSlots>> slots_;
   std::vector<Host> hosts_;
   std::vector<std::pair<NodeSlots, std::uint32_t>> types_;  // The launchable node types and their counts.

@@ -23,7 +23,7 @@ std::int32_t ControlStore::priority_of(const ActorSpec& spec) const {
   return of != nullptr ? of->spec->demand.priority : 0;
 }
 
-void ControlStore::submit(ActorRecord& record, Time waited) {
+Demand ControlStore::demand_of(const ActorRecord& record) const {
   Demand demand;
   demand.id = {record.spec->actor.value};  // It is unique, as actors and gangs share one ID space.
   demand.bundles = {record.spec->resources};
@@ -32,6 +32,8 @@ void ControlStore::submit(ActorRecord& record, Time waited) {
   demand.queue = queue_of(*record.spec);
   demand.priority = priority_of(*record.spec);
   demand.user = record.spec->user;
+  demand.login = login_of(user_of(record.job));
+  demand.notice = bounds_of(demand.queue).bounded_grace(kActorGracePeriod);
   // As without queues, actors are spread over the nodes. GPUs are packed, to keep whole nodes free.
   if (record.spec->resources.units(kGpuName) == 0) demand.strategy = Strategy::spread;
   if (const GangRecord* of = gang(record.spec->seat.gang)) {
@@ -39,18 +41,23 @@ void ControlStore::submit(ActorRecord& record, Time waited) {
     demand.preemptible = of->spec->demand.preemptible;
     demand.notice = of->spec->demand.notice;
   }
+  return demand;
+}
+
+void ControlStore::submit(ActorRecord& record, Time waited) {
+  Demand demand = demand_of(record);
   demand.submitted = now_ - waited;
   const Resources wanted = demand.bundles.front();
   scheduler_.submit(std::move(demand), now_);
   update_lineage(record);
-  std::vector<NodeId> excluded = excluded_nodes(record);
+  NodeFilter filter = filter_of(record);
   auto is_alternative = [&](const Host& host) {
-    return host.slots->fits(wanted) &&
-           std::ranges::count(record.avoided, host.id) + std::ranges::count(excluded, host.id) == 0;
+    return host.slots->fits(wanted) && filter.admits(host) &&
+           std::ranges::count(record.avoided, host.id) == 0;
   };
   if (!record.avoided.empty() && std::ranges::any_of(placement_.hosts(), is_alternative))
-    excluded.insert(excluded.end(), record.avoided.begin(), record.avoided.end());
-  scheduler_.exclude({record.spec->actor.value}, std::move(excluded));
+    filter.excluded_ids.insert(filter.excluded_ids.end(), record.avoided.begin(), record.avoided.end());
+  scheduler_.set_filter({record.spec->actor.value}, std::move(filter));
   record.queued = true;
   ++alone_;
   settled_changes_ = ~std::uint64_t{0};

@@ -72,13 +72,17 @@ std::optional<EvictionPlan> plan_node_eviction(const ControlStore& core, NodeId 
   EvictionPlan plan;
   for (const auto& [id, gang] : core.gangs()) {
     bool is_there = std::ranges::count(*core.placement().bundles().parts(id), node, &Part::node) > 0;
-    if (is_there && can_restart_elsewhere(gang) && could_hold_demand(core, others, gang.spec->demand))
+    if (is_there && can_restart_elsewhere(gang) &&
+        could_hold_demand(core, core.filter_of(*gang.spec).admitted(others), gang.spec->demand))
       plan.gangs.push_back(id);
   }
   for (ProcessId process : core.node(node)->processes) {
     bool stays = false;
     core.process(process)->hosted.each([&](const ActorRecord& actor) {
-      auto could_hold = [&](const Host& host) { return host.slots->fits(actor.spec->resources); };
+      NodeFilter filter = core.filter_of(actor);
+      auto could_hold = [&](const Host& host) {
+        return host.slots->fits(actor.spec->resources) && filter.admits(host);
+      };
       if (actor.bundle == kAnyBundle && can_restart_elsewhere(actor) &&
           std::ranges::any_of(others, could_hold))
         plan.actors.insert(actor.spec->actor);
@@ -90,9 +94,8 @@ std::optional<EvictionPlan> plan_node_eviction(const ControlStore& core, NodeId 
   return plan;
 }
 
-bool fits_without(const ControlStore& core, const Demand& demand, const std::vector<NodeId>& unusable) {
-  std::vector<Host> others = core.placement().hosts();
-  std::erase_if(others, [&](const Host& host) { return std::ranges::count(unusable, host.id) > 0; });
+bool fits_when_idle(const ControlStore& core, const Demand& demand, const NodeFilter& filter) {
+  std::vector<Host> others = filter.admitted(core.placement().hosts());
   auto fits_on = [&](std::vector<Host> hosts) {
     std::deque<NodeSlots> idle = make_hosts_idle(hosts);
     return could_hold_demand(core, hosts, demand);

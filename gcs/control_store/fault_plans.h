@@ -20,7 +20,7 @@ EvictionPlan plan_gpu_eviction(const ControlStore& core, NodeId node, std::int32
 // Returns nothing if so many nodes have this fault that the work is no safer elsewhere.
 std::optional<EvictionPlan> plan_node_eviction(const ControlStore& core, NodeId node, const NodeFault& fault);
 
-// Returns whether the open nodes other than these could hold the demand, if nothing else ran on them.
-bool fits_without(const ControlStore& core, const Demand& demand, const std::vector<NodeId>& unusable);
+// Returns whether the open nodes that the filter admits could hold the demand, if nothing else ran on them.
+bool fits_when_idle(const ControlStore& core, const Demand& demand, const NodeFilter& filter);
 
 }  // namespace troupe::gcs

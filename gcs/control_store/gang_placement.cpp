@@ -12,7 +12,9 @@ namespace {
 
 bool alike(const GangSpec& a, const GangSpec& b) {
   return a.demand.strategy == b.demand.strategy && a.demand.bundles == b.demand.bundles &&
-         a.demand.topology == b.demand.topology && a.excluded_nodes == b.excluded_nodes;
+         a.demand.topology == b.demand.topology && a.demand.queue == b.demand.queue &&
+         a.excluded_nodes == b.excluded_nodes && a.allowed_nodes == b.allowed_nodes &&
+         a.takes_whole_nodes == b.takes_whole_nodes;
 }
 
 }  // namespace
@@ -27,7 +29,7 @@ void ControlStore::judge_gangs(Actions& out) {
     if (judged_ == nullptr || !alike(*judged_, *record.spec)) judged_chance_ = cluster.judge(*record.spec);
     judged_ = record.spec;
     apply_judgement(record, out);
-    scheduler_.exclude(id, excluded_nodes(record));
+    scheduler_.set_filter(id, filter_of(record));
   }
 }
 
@@ -37,7 +39,7 @@ void ControlStore::judge_new(GangRecord& record, Actions& out) {
     judged_chance_ = EmptyCluster(*this).judge(*record.spec);
   judged_ = record.spec;
   apply_judgement(record, out);
-  scheduler_.exclude(record.spec->demand.id, excluded_nodes(record));
+  scheduler_.set_filter(record.spec->demand.id, filter_of(record));
 }
 
 void ControlStore::apply_judgement(GangRecord& record, Actions& out) {
@@ -49,9 +51,7 @@ void ControlStore::apply_judgement(GangRecord& record, Actions& out) {
   }
   record.infeasible = !is_possible;
   if (is_possible) {
-    Demand asked = record.spec->demand;
-    asked.submitted = record.submitted;
-    scheduler_.submit(std::move(asked), now_);
+    scheduler_.submit(demand_of(record), now_);
     update_lineage(record);
     settled_changes_ = ~std::uint64_t{0};
   } else {

@@ -44,8 +44,16 @@ GangId ControlStore::named_gang(const std::string& name) const {
 }
 
 std::string ControlStore::queue_reason(GangId id) const {
-  const GangRecord* first = gang(scheduler_.first());
-  return scheduler_.reason(id, first == nullptr ? "" : first->spec->name);
+  const GangRecord* ahead = gang(scheduler_.ahead_of(id));
+  return scheduler_.reason(id, ahead == nullptr ? "" : ahead->spec->name);
+}
+
+Demand ControlStore::demand_of(const GangRecord& record) const {
+  Demand demand = record.spec->demand;
+  demand.submitted = record.submitted;
+  demand.login = login_of(user_of(record.job));
+  demand.is_job = static_cast<bool>(job_of_gang(demand.id));
+  return demand;
 }
 
 GangState ControlStore::state_of(const GangRecord& record) const {
@@ -65,6 +73,7 @@ GangState ControlStore::state_of(const GangRecord& record) const {
   std::size_t count = record.spec->demand.bundles.size();
   const std::string& level = record.spec->demand.topology.required;
   std::string within = level.empty() ? "" : ", within one " + level;
+  within += filter_of(*record.spec).describe();
   state.reason = record.may_be ? WaitReason::new_nodes : WaitReason::infeasible;
   if (record.may_be) {
     state.waiting = "waiting for new nodes with capacity for ";
@@ -181,10 +190,10 @@ void ControlStore::on(SetQueues& e, Actions& out) {
   if (auto ok = check_queues(e.tree); !ok) return reply(e.request, ok.error(), 0, out);
   queues_ = std::move(e.tree);
   scheduler_.configure(*queues_, now_);
+  apply_new_bindings();
   move_actors_into_queues();
   apply_new_time_limits();
   bound_waiting_jobs(out);
-  settled_changes_ = ~std::uint64_t{0};
   persist(Table::gangs, 0, out);
   reply(e.request, Done{"queues"}, turn_, out);
 }

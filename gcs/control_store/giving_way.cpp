@@ -16,8 +16,9 @@ struct ControlStore::Contender {
   bool needs_separate_nodes = false;
   bool is_next = false;  // The scheduler keeps what becomes free for it.
   std::string node = {};
-  std::vector<NodeId> excluded = {};
+  const NodeFilter* filter = nullptr;
   Seat seat = {};
+  GangId id = {};
 };
 
 namespace {
@@ -63,10 +64,11 @@ std::vector<ControlStore::Contender> ControlStore::contenders_of(JobId holder) c
                      .holders = jobs_.at(record.job).holders,
                      .total = line.wanted,
                      .bundles = {line.wanted},
-                     .is_next = scheduler_.first().value == at->second.value,
+                     .is_next = scheduler_.has_reservation({at->second.value}),
                      .node = line.affinity,
-                     .excluded = excluded_nodes(record),
-                     .seat = line.seat});
+                     .filter = &line.filter,
+                     .seat = line.seat,
+                     .id = {at->second.value}});
     }
   }
   auto is_other_gang = [&](GangId id) { return gangs_.contains(id) && gangs_.at(id).job != holder; };
@@ -84,8 +86,9 @@ std::vector<ControlStore::Contender> ControlStore::contenders_of(JobId holder) c
       if (one.bundles.empty() || one.bundles.back() != bundle) one.bundles.push_back(bundle);
     }
     one.needs_separate_nodes = demand.strategy == Strategy::strict_spread;
-    one.is_next = scheduler_.first() == head.gang;
-    one.excluded = *head.excluded;
+    one.is_next = scheduler_.has_reservation(head.gang);
+    one.filter = head.filter;
+    one.id = head.gang;
   }
   return all;
 }
@@ -116,11 +119,14 @@ bool ControlStore::is_wanted(const std::vector<Contender>& contenders, const Act
   if (!accepts_work(node)) return true;
   return std::ranges::any_of(contenders, [&](const Contender& one) {
     if ((one.seat.gang && !one.seat.elsewhere) || !has_common_resource(one.total, held)) return false;
+    GangId own = holder.bundle == kAnyBundle ? GangId{holder.spec->actor.value} : holder.spec->seat.gang;
+    if (std::optional<bool> holds = scheduler_.holds_user_limit(own, one.id))
+      return *holds && has_better_claim(one, holder, held);
     auto is_supplied = [&](const Resources& bundle) {
       return supplies(*slots, held, bundle, one.needs_separate_nodes ? bundle : one.total, one.is_next);
     };
     bool may_use_node =
-        (one.node.empty() || one.node == node.info.name) && !std::ranges::count(one.excluded, id);
+        (one.node.empty() || one.node == node.info.name) && one.filter->admits(slots->total(), id);
     bool is_blocked = scheduler_.is_at_limit({one.queue, one.total}) ||
                       (may_use_node && std::ranges::any_of(one.bundles, is_supplied));
     return is_blocked && has_better_claim(one, holder, held);

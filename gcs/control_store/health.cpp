@@ -135,10 +135,10 @@ std::vector<NodeId> ControlStore::suspects_to_avoid(const BatchJob& job) const {
   }
   const GangRecord* record = gang(job.gang);
   if (suspects.empty() || record == nullptr) return {};
-  std::vector<NodeId> unusable = excluded_for_job(job.gang);
-  for (NodeId id : nodes_named(record->spec->excluded_nodes)) unusable.push_back(id);
-  unusable.insert(unusable.end(), suspects.begin(), suspects.end());
-  return fits_without(*this, record->spec->demand, unusable) ? suspects : std::vector<NodeId>();
+  NodeFilter others = filter_of(*record->spec);
+  others.excluded_ids = excluded_for_job(job.gang);
+  others.excluded_ids.insert(others.excluded_ids.end(), suspects.begin(), suspects.end());
+  return fits_when_idle(*this, record->spec->demand, others) ? suspects : std::vector<NodeId>();
 }
 
 }  // namespace troupe::gcs

@@ -182,9 +182,12 @@ std::string ControlStore::explain_exclusions(const BatchJob& job) const {
   Time needed = required_lifetime(job.gang);
   std::vector<NodeId> excluded = excluded_for_job(job.gang);
   if (excluded.empty() && (needed == 0 || options_.types.empty())) return {};
+  NodeFilter filter = filter_of(*gangs_.at(job.gang).spec);
   std::string reason;
   for (const NodeType& type : options_.types) {
-    if (type.max == 0 || !NodeSlots(type.resources).could_hold(spec.resources)) continue;
+    if (type.max == 0 || !filter.admits(type.resources) ||
+        !NodeSlots(type.resources).could_hold(spec.resources))
+      continue;
     if (type.lasts(needed)) return {};
     reason = fmt::format(
         "it needs {}, but the time limit of node type {} leaves {}; shorten it or use --preemptible",
@@ -193,7 +196,7 @@ std::string ControlStore::explain_exclusions(const BatchJob& job) const {
   std::uint32_t usable = 0;
   for (const auto& [id, node] : nodes_) {
     const NodeSlots* slots = placement_.node(id);
-    if (slots == nullptr || !slots->could_hold(spec.resources)) continue;
+    if (slots == nullptr || !slots->could_hold(spec.resources) || !filter.admits(slots->total())) continue;
     if (std::find(excluded.begin(), excluded.end(), id) == excluded.end()) {
       if (++usable >= spec.nodes || spec.launch == JobLaunch::once) return {};
     } else if (!node.info.runs_jobs || (spec.needs_recent_node() && !node.info.changes_tasks)) {

@@ -50,13 +50,15 @@ Result<std::vector<NodeId>> ControlStore::journal_destinations(const ActorRecord
     return Error(ErrorKind::infeasible, fmt::format("the actor has the option node(\"{}\")", spec.node));
   const NodeRecord* home = node(node_named(record.home));
   if (home == nullptr) return Error(ErrorKind::infeasible, "the node is not running");
+  NodeFilter filter = filter_of_queue(queue_of(spec));
   std::vector<NodeId> found;
   for (const auto& [id, node] : nodes_) {
     bool is_lasting = !is_autoscaled(node) && node.info.expires == 0;
     if (node.phase != NodePhase::alive || !accepts_work(node) || !is_lasting) continue;
     bool runs_program =
         !jobs_.at(record.job).refusing_nodes.contains(id) && (spec.user.empty() || node.info.supports_users);
-    if (runs_program && placement_.node(id)->could_hold(spec.resources)) found.push_back(id);
+    const NodeSlots& slots = *placement_.node(id);
+    if (runs_program && slots.could_hold(spec.resources) && filter.admits(slots.total())) found.push_back(id);
   }
   if (found.empty()) return Error(ErrorKind::infeasible, "no other permanent node can hold the actor");
   std::ranges::sort(found, {}, [&](NodeId id) {

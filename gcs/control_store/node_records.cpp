@@ -21,14 +21,6 @@ NodeId ControlStore::node_named(const std::string& name) const {
   return id && nodes_.at(id).phase != NodePhase::dead ? id : NodeId{};
 }
 
-std::vector<NodeId> ControlStore::nodes_named(const std::vector<std::string>& names) const {
-  std::vector<NodeId> ids;
-  for (const std::string& name : names) {
-    if (NodeId id = node_named(name)) ids.push_back(id);
-  }
-  return ids;
-}
-
 bool ControlStore::is_autoscaled(const NodeRecord& node) const {
   return std::ranges::any_of(instances_, [&](const auto& entry) {
     return entry.second.name == node.info.name && entry.second.phase != InstancePhase::gone;

@@ -18,9 +18,11 @@ std::vector<NodeId> ControlStore::excluded_nodes(const ActorRecord& record) cons
   const Seat& seat = record.spec->seat;
   bool is_bound = (seat.gang && !seat.elsewhere) || !record.spec->node.empty() || !record.home.empty();
   if (refusing.empty() || is_bound) return {};
+  NodeFilter filter = filter_of_queue(queue_of(*record.spec));
   auto could_hold = [&](const auto& entry) {
     const NodeSlots* slots = placement_.node(entry.first);
-    return slots != nullptr && !refusing.contains(entry.first) && slots->could_hold(record.spec->resources);
+    return slots != nullptr && !refusing.contains(entry.first) && slots->could_hold(record.spec->resources) &&
+           filter.admits(slots->total());
   };
   if (std::none_of(nodes_.begin(), nodes_.end(), could_hold)) return {};
   return {refusing.begin(), refusing.end()};
@@ -28,25 +30,24 @@ std::vector<NodeId> ControlStore::excluded_nodes(const ActorRecord& record) cons
 
 std::vector<NodeId> ControlStore::excluded_nodes(const GangRecord& record) const {
   const Demand& demand = record.spec->demand;
-  std::vector<NodeId> excluded = nodes_named(record.spec->excluded_nodes);
   if (job_of_gang(demand.id)) {
-    for (NodeId id : excluded_for_job(demand.id)) excluded.push_back(id);
+    std::vector<NodeId> excluded = excluded_for_job(demand.id);
     if (const BatchJob* job = batch_job_of(demand.id)) {
       for (NodeId id : suspects_to_avoid(*job)) excluded.push_back(id);
     }
     return excluded;
   }
   const JobRecord* job = this->job(record.job);
-  if (job == nullptr || job->refusing_nodes.empty()) return excluded;
+  if (job == nullptr || job->refusing_nodes.empty()) return {};
+  NodeFilter filter = filter_of(*record.spec);
+  filter.excluded_ids.assign(job->refusing_nodes.begin(), job->refusing_nodes.end());
   auto empty_nodes = placement_.empty_hosts();
   std::vector<Host> others;
-  for (const auto& [id, slots] : empty_nodes) {
-    if (!job->refusing_nodes.contains(id) && std::count(excluded.begin(), excluded.end(), id) == 0)
-      others.push_back({id, &slots, 0});
-  }
-  if (plan_in_topology(others, demand.bundles, demand.strategy, topology_levels(), demand.topology))
-    excluded.insert(excluded.end(), job->refusing_nodes.begin(), job->refusing_nodes.end());
-  return excluded;
+  for (const auto& [id, slots] : empty_nodes)
+    if (filter.admits(slots.total(), id)) others.push_back({id, &slots, 0});
+  if (!plan_in_topology(others, demand.bundles, demand.strategy, topology_levels(), demand.topology))
+    return {};
+  return filter.excluded_ids;
 }
 
 bool ControlStore::can_move(const ActorRecord& record) const {

@@ -199,9 +199,7 @@ void ControlStore::restore_gang(StoredGang& stored) {
   // The allocation of a batch job ends with its attempt, even if actors still hold the gang.
   if (!job_of_gang(demand.id) || !record.removed) open_allocation(record, std::move(stored.terms));
   if (record.removed) return placement_.close_gang(demand.id);
-  Demand asked = demand;
-  asked.submitted = stored.submitted;
-  scheduler_.submit(std::move(asked), now_);
+  scheduler_.submit(demand_of(record), now_);
   const BatchJob* job = batch_job_of(demand.id);
   scheduler_.started(demand.id, stored.parts,
                      job != nullptr ? std::min(job->history.back().started, now_) : now_,

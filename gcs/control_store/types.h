@@ -160,6 +160,9 @@ struct GangSpec {
   bool get_or_create = false;
   bool ends_with_actors = false;  // when the last one that belongs to it has ended
   std::vector<std::string> excluded_nodes = {};
+  // These are those of a batch job, from which they are restored.
+  std::vector<std::string> allowed_nodes = {};
+  bool takes_whole_nodes = false;
 
   std::string full_name() const { return qualified_name(demand.user, name); }
 };

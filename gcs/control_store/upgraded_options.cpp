@@ -77,13 +77,16 @@ std::string ControlStore::why_options_cannot_apply(const ActorRecord& record, co
   }
   // The old build must not be stopped for a trial that no node can hold.
   const std::string& required = record.served && !record.home.empty() ? record.home : to.node;
+  NodeFilter filter = filter_of_queue(queue_of(to));
   auto could_hold = [&](const auto& entry) {
     const NodeSlots* slots = placement_.node(entry.first);
     bool is_allowed = required.empty() || entry.second.info.name == required;
-    return slots != nullptr && is_allowed && accepts_work(entry.second) && slots->could_hold(to.resources);
+    return slots != nullptr && is_allowed && accepts_work(entry.second) && slots->could_hold(to.resources) &&
+           filter.admits(slots->total());
   };
   auto may_come = [&](const NodeType& type) {
-    return required.empty() && type.max > 0 && type.resources.covers(to.resources);
+    return required.empty() && type.max > 0 && type.resources.covers(to.resources) &&
+           filter.admits(type.resources);
   };
   if (std::ranges::any_of(nodes_, could_hold) || std::ranges::any_of(options_.types, may_come)) return "";
   return fmt::format(

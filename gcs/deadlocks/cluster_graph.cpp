@@ -335,8 +335,7 @@ bool ClusterGraph::grant_what_fits() {
     const GangRecord* gang = core_.gang({id});
     std::optional<Shortage> shortage;
     if (is_anything_held)
-      shortage =
-          gang != nullptr ? leftovers.shortage_of(*gang->spec) : leftovers.shortage_of(*core_.actor({id}));
+      shortage = gang != nullptr ? leftovers.shortage_of(*gang) : leftovers.shortage_of(*core_.actor({id}));
     if (shortage)
       shortages_.emplace(grant, std::move(*shortage));
     else

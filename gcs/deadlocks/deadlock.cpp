@@ -148,8 +148,8 @@ class KnotReader {
     const Shortage& shortage = cluster_.shortage(grant);
     if (shortage.limited_queue.empty())
       return fmt::format("needs {} but is blocked by", shortage.lacking.describe());
-    return fmt::format("needs {} within the limit of queue {} but is blocked by", shortage.lacking.describe(),
-                       shortage.limited_queue);
+    return fmt::format("needs {} within the {} of queue {} but is blocked by", shortage.lacking.describe(),
+                       shortage.is_of_user ? "user_limit" : "limit", shortage.limited_queue);
   }
 
   std::optional<Deadlock::Step> step_of(Vertex vertex) const {

@@ -7,7 +7,8 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr Time kNodeReturnTime = 600'000;  // A node that has left may only be rebooting.
+constexpr Time kNodeReturnTime = 600'000;             // A node that has left may only be rebooting.
+constexpr const char* kRunningJobs = "running jobs";  // It counts like a resource.
 
 bool takes_from_nodes(const Holder& holder) {
   return holder.gang != nullptr || (holder.actor->bundle == kAnyBundle && !holder.actor->lender);
@@ -80,24 +81,38 @@ Leftovers::Leftovers(const ControlStore& core, std::vector<const Holder*> stayin
   }
 }
 
+std::optional<Shortage> Leftovers::shortage_in(const Queue& queue, const std::string* login,
+                                               const Resources& wanted, std::int64_t limit) const {
+  if (limit == 0) return std::nullopt;
+  const auto& [resource, units] = wanted.all().front();
+  Shortage shortage{wanted, queue.name, {}, login != nullptr};
+  std::int64_t used = 0;
+  for (const Holder* holder : staying_) {
+    const Allocation* allocation = core_.allocation(holder->id);
+    bool counts_as_job = resource == kRunningJobs && job_of_gang({holder->id});
+    std::int64_t held = counts_as_job ? Resources::kOne : holder->held.units(resource);
+    if (allocation == nullptr || held == 0 ||
+        (login != nullptr && login_of(allocation->terms.user) != *login) ||
+        std::ranges::count(queue_and_ancestors(*core_.queues(), allocation->queue), &queue) == 0)
+      continue;
+    used += held;
+    shortage.holders.push_back(holder->id);
+  }
+  return used > 0 && used + units > limit ? std::optional(shortage) : std::nullopt;
+}
+
 std::optional<Shortage> Leftovers::shortage_at_limit(const Demand& demand) const {
   if (!core_.queues()) return std::nullopt;
-  const Resources wanted = total_of(demand);
+  Resources total = total_of(demand);
+  if (demand.is_job) total.set_units(kRunningJobs, Resources::kOne);
   for (const Queue* queue : queue_and_ancestors(*core_.queues(), demand.queue)) {
-    for (const auto& [resource, units] : wanted.all()) {
-      std::int64_t limit = limit_in(*queue, resource), used = 0;
-      if (limit == 0) continue;
-      Shortage shortage{{}, queue->name, {}};
-      shortage.lacking.set_units(resource, units);
-      for (const Holder* holder : staying_) {
-        const Allocation* allocation = core_.allocation(holder->id);
-        if (allocation == nullptr || holder->held.units(resource) == 0 ||
-            std::ranges::count(queue_and_ancestors(*core_.queues(), allocation->queue), queue) == 0)
-          continue;
-        used += holder->held.units(resource);
-        shortage.holders.push_back(holder->id);
-      }
-      if (used > 0 && used + units > limit) return shortage;
+    Resources user_limit = queue->user_limit;
+    user_limit.set_units(kRunningJobs, queue->user_jobs * Resources::kOne);
+    for (const auto& [resource, units] : total.all()) {
+      Resources wanted;
+      wanted.set_units(resource, units);
+      if (auto found = shortage_in(*queue, nullptr, wanted, limit_in(*queue, resource))) return found;
+      if (auto found = shortage_in(*queue, &demand.login, wanted, user_limit.units(resource))) return found;
     }
   }
   return std::nullopt;
@@ -123,9 +138,9 @@ std::optional<Shortage> Leftovers::shortage_on_nodes(const GangSpec& gang) const
   return shortage.holders.empty() ? std::nullopt : std::optional(shortage);
 }
 
-std::optional<Shortage> Leftovers::shortage_of(const GangSpec& gang) const {
-  std::optional<Shortage> shortage = shortage_at_limit(gang.demand);
-  return shortage ? shortage : shortage_on_nodes(gang);
+std::optional<Shortage> Leftovers::shortage_of(const GangRecord& gang) const {
+  std::optional<Shortage> shortage = shortage_at_limit(core_.demand_of(gang));
+  return shortage ? shortage : shortage_on_nodes(*gang.spec);
 }
 
 template <class IsInside>
@@ -167,11 +182,10 @@ std::optional<Shortage> Leftovers::shortage_of(const ActorRecord& actor) const {
   if (spec.seat.gang && !spec.seat.elsewhere)
     return inside.holders.empty() ? std::nullopt : std::optional(inside);
   GangSpec alone;
-  alone.demand.bundles = {spec.resources};
-  alone.demand.queue = core_.queue_of(spec);
+  alone.demand = core_.demand_of(actor);
   const std::string& node = actor.home.empty() ? spec.node : actor.home;
-  if (!node.empty()) alone.demand.bundles.front().set_units(name_label(node), 1);
-  std::optional<Shortage> shortage = shortage_of(alone);
+  std::optional<Shortage> shortage = shortage_at_limit(alone.demand);
+  if (!shortage) shortage = shortage_on_nodes(alone);
   if (!shortage) return std::nullopt;
   shortage->lacking.set_units(name_label(node), 0);
   std::ranges::copy(inside.holders, std::back_inserter(shortage->holders));

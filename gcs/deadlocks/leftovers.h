@@ -27,6 +27,7 @@ struct Shortage {
   Resources lacking;
   std::string limited_queue;  // It is empty if the nodes or the bundles lack the resources.
   std::vector<std::uint64_t> holders;
+  bool is_of_user = false;  // The limit is the one for each user.
 };
 
 class Leftovers {
@@ -34,11 +35,14 @@ class Leftovers {
   Leftovers(const ControlStore& core, std::vector<const Holder*> staying, Time now);
 
   // Both return nothing if these holders do not stand in the way of the waiting request.
-  std::optional<Shortage> shortage_of(const GangSpec& gang) const;
+  std::optional<Shortage> shortage_of(const GangRecord& gang) const;
   std::optional<Shortage> shortage_of(const ActorRecord& actor) const;
 
  private:
   std::optional<Shortage> shortage_at_limit(const Demand& demand) const;
+  // `wanted` is one resource, whose limit it checks for the whole queue, or for the user with this login.
+  std::optional<Shortage> shortage_in(const Queue& queue, const std::string* login, const Resources& wanted,
+                                      std::int64_t limit) const;
   std::optional<Shortage> shortage_on_nodes(const GangSpec& gang) const;
   // Returns whether the actor fits into a bundle or a lender, beside the holders that `is_inside` accepts.
   template <class IsInside>

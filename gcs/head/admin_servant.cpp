@@ -76,12 +76,6 @@ kj::Promise<void> AdminServant::status(StatusContext context) {
   return kj::READY_NOW;
 }
 
-kj::Promise<void> AdminServant::nodes(NodesContext context) {
-  view_nodes(
-      head().core(), [&](unsigned n) { return context.getResults().initNodes(n); }, NodeRecords::latest);
-  return kj::READY_NOW;
-}
-
 kj::Promise<void> AdminServant::jobs(JobsContext context) {
   std::vector<JobId> jobs = listed_jobs(head().core());
   auto list = context.getResults().initJobs(static_cast<unsigned>(jobs.size()));

@@ -10,51 +10,6 @@ namespace {
 constexpr std::size_t kMaxWishes = 10'000;  // In one snapshot.
 constexpr Time kPlacementMargin = 1'000;    // The scheduler stops using a node this long before it must.
 
-// The remaining limits of the queues. Work beyond a limit needs no node.
-class QueueCapacity {
- public:
-  explicit QueueCapacity(const ControlStore& core) {
-    if (!core.queues()) return;
-    for (const Queue& queue : core.queues()->queues) queues_[queue.name] = {&queue, {}};
-    for (const QueueView& view : core.scheduler().queues()) {
-      if (auto at = queues_.find(view.name); at != queues_.end()) at->second.used = view.used;
-    }
-  }
-
-  // Returns how many of `count` requests fit within the queue's limit, and charges them to it.
-  std::uint64_t take(const std::string& name, const Resources& each, std::uint64_t count) {
-    for (auto at = queues_.find(name); at != queues_.end(); at = queues_.find(at->second.queue->parent)) {
-      for (const auto& [resource, units] : each.all()) {
-        const std::vector<std::string>& forbidden = at->second.queue->forbidden;
-        if (std::find(forbidden.begin(), forbidden.end(), resource) != forbidden.end()) return 0;
-        std::int64_t max = limit(*at->second.queue, resource);
-        if (max == 0) continue;
-        std::int64_t left = std::max<std::int64_t>(0, max - at->second.used.units(resource));
-        count = std::min(count, static_cast<std::uint64_t>(left / units));
-      }
-    }
-    for (auto at = queues_.find(name); at != queues_.end(); at = queues_.find(at->second.queue->parent)) {
-      for (const auto& [resource, units] : each.all()) {
-        std::int64_t used = at->second.used.units(resource);
-        at->second.used.set_units(resource, used + units * static_cast<std::int64_t>(count));
-      }
-    }
-    return count;
-  }
-
- private:
-  struct Known {
-    const Queue* queue;
-    Resources used;
-  };
-  static std::int64_t limit(const Queue& queue, const std::string& resource) {  // 0 means no limit.
-    std::int64_t max = queue.limit.units(resource), quota = queue.quota.units(resource);
-    if (queue.borrows || quota == 0) return max;
-    return max == 0 ? quota : std::min(max, quota);
-  }
-  std::map<std::string, Known> queues_;
-};
-
 // The head sees no calls, so it assumes that a running program calls the sleeping actors of its executable.
 bool has_active_actors(const ControlStore& core, const NodeRecord& node,
                        const std::set<std::string>& running) {
@@ -71,41 +26,67 @@ std::string name_of(const GangRecord& gang) {
   return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
-void add_gangs(const ControlStore& core, QueueCapacity& capacity, std::vector<Wish>& out) {
+// The members of an array form one wish, so that a large array cannot crowd out all other work.
+void add_gangs(const ControlStore& core, FleetSnapshot& out) {
+  JobId last_submission;
+  std::vector<Wish>& wishes = out.wishes;
   for (const auto& [id, record] : core.gangs()) {
-    if (record.phase != GangPhase::waiting || record.removed || out.size() >= kMaxWishes) continue;
+    if (record.phase != GangPhase::waiting || record.removed || wishes.size() >= kMaxWishes) continue;
+    const BatchJob* job = core.batch().job(job_of_gang(id));
+    if (job != nullptr && job->submission == last_submission && job->history.empty()) {
+      ++wishes.back().count;
+      continue;
+    }
     const Demand& demand = record.spec->demand;
-    Resources all;
-    for (const Resources& bundle : demand.bundles) all.add(bundle);
-    if (capacity.take(demand.queue, all, 1) == 0) continue;
-    out.push_back({demand.bundles, demand.strategy, 1, name_of(record), core.required_lifetime(id)});
-    out.back().level = demand.topology.required;
-    if (!out.back().level.empty()) out.back().levels = core.topology_levels();
+    LimitBudget::Claim claim =
+        core.queues() ? out.limits.claim_of(core.demand_of(record)) : LimitBudget::Claim();
+    if (out.limits.room(claim, 1) == 0) continue;
+    last_submission = job != nullptr && job->history.empty() ? job->submission : JobId();
+    wishes.push_back({demand.bundles,
+                      demand.strategy,
+                      1,
+                      name_of(record),
+                      core.required_lifetime(id),
+                      demand.topology.required,
+                      {},
+                      core.filter_of(record),
+                      std::move(claim)});
+    if (!wishes.back().level.empty()) wishes.back().levels = core.topology_levels();
   }
 }
 
-void add_actors(const ControlStore& core, bool wakes, QueueCapacity& capacity, std::vector<Wish>& out) {
+// Returns the first and the number of the line's actors that count toward the same limits.
+std::vector<std::pair<const ActorRecord*, std::uint64_t>> groups_of(const ControlStore& core,
+                                                                    const Placement::Line& line, bool wakes) {
+  if (line.wanted.empty()) {  // Any one node can host all of them.
+    for (const auto& [order, id] : line.actors)
+      if (wakes || !core.can_sleep(*core.actor(id))) return {{core.actor(id), 1}};
+    return {};
+  }
+  if (!core.queues()) return {{core.actor(line.actors.begin()->second), line.actors.size()}};
+  std::vector<std::pair<const ActorRecord*, std::uint64_t>> groups;
+  for (const auto& [order, id] : line.actors) {
+    const ActorRecord* actor = core.actor(id);
+    if (groups.empty() || groups.back().first->job != actor->job) groups.emplace_back(actor, 0);
+    ++groups.back().second;
+  }
+  return groups;
+}
+
+void add_actors(const ControlStore& core, bool wakes, FleetSnapshot& out) {
   for (const Placement::Line& line : core.placement().lines()) {
     // Adding nodes does not help an actor that needs a specific node or a bundle of a gang.
     if (!line.affinity.empty() || (line.seat.gang && !line.seat.elsewhere)) continue;
-    if (out.size() >= kMaxWishes) return;
-    std::uint64_t count = line.actors.size();
-    const ActorRecord* first = core.actor(line.actors.begin()->second);
-    if (line.wanted.empty()) {  // Any one node can host all of them.
-      auto awake = std::find_if(line.actors.begin(), line.actors.end(), [&](const auto& one) {
-        return wakes || !core.can_sleep(*core.actor(one.second));
-      });
-      if (awake == line.actors.end()) continue;
-      first = core.actor(awake->second);
-      count = 1;
+    for (auto [first, count] : groups_of(core, line, wakes)) {
+      if (out.wishes.size() >= kMaxWishes) return;
+      std::string who = "actor " + to_string(first->spec->actor);
+      if (first->spec->user.empty()) who += " (" + first->spec->class_name + ")";  // Everybody can read this.
+      out.wishes.push_back({.bundles = {line.wanted},
+                            .count = count,
+                            .who = std::move(who),
+                            .filter = line.filter,
+                            .claim = out.limits.claim_of(core.demand_of(*first))});
     }
-    const GangRecord* of = core.gang(line.seat.gang);
-    const std::string& queue = of != nullptr ? of->spec->demand.queue : first->spec->queue;
-    if (!queue.empty()) count = capacity.take(queue, line.wanted, count);
-    if (count == 0) continue;
-    std::string who = "actor " + to_string(first->spec->actor);
-    if (first->spec->user.empty()) who += " (" + first->spec->class_name + ")";  // Everybody can read this.
-    out.push_back({{line.wanted}, Strategy::pack, count, std::move(who)});
   }
 }
 
@@ -132,6 +113,7 @@ FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::
     const NodeSlots* slots = core.placement().node(id);
     if (node.phase == NodePhase::dead || slots == nullptr) continue;
     SeenNode seen{node.info.name, slots};
+    seen.id = id;
     // A node that has not yet reconnected after a restart of the head will still accept pending work.
     seen.is_open = core.accepts_work(node);
     if (node.health.has_faults()) seen.fault = node.health.faults().front().describe(node.info.name);
@@ -142,9 +124,9 @@ FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::
     if (node.info.expires != 0) seen.time_left = node.info.expires - now - kPlacementMargin;
     snapshot.nodes.push_back(std::move(seen));
   }
-  QueueCapacity capacity(core);
-  add_gangs(core, capacity, snapshot.wishes);
-  add_actors(core, wakes, capacity, snapshot.wishes);
+  snapshot.limits = core.scheduler().limit_budget();
+  add_gangs(core, snapshot);
+  add_actors(core, wakes, snapshot);
   std::stable_sort(snapshot.wishes.begin(), snapshot.wishes.end(),
                    [](const Wish& a, const Wish& b) { return size_of(a) > size_of(b); });
   return snapshot;

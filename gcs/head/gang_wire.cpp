@@ -1,4 +1,6 @@
 // Converts gangs between wire types and the control store's types. Identical bundles are sent only once.
+#include <algorithm>
+
 #include "core/control/kj_error.h"
 #include "gcs/head/wire.h"
 #include "gcs/queue/bundle_bytes.h"
@@ -10,6 +12,14 @@ static_assert(static_cast<int>(wire::Strategy::STRICT_SPREAD) == static_cast<int
 static_assert(static_cast<int>(wire::GangPhase::LEAVING) == static_cast<int>(GangPhase::leaving));
 
 constexpr std::size_t kMaxBundles = 100'000;  // Reading stops here, and larger gangs are rejected later.
+
+std::shared_ptr<const NodeSet> read_node_set(wire::Queue::Reader queue) {
+  if (!queue.hasNodeNames() && !queue.hasNodeLabels()) return nullptr;
+  auto nodes =
+      std::make_shared<NodeSet>(NodeSet{read_texts(queue.getNodeNames()), read_texts(queue.getNodeLabels())});
+  std::ranges::sort(nodes->names);
+  return nodes;
+}
 
 }  // namespace
 
@@ -68,8 +78,7 @@ void write(wire::Gang::Builder to, const GangSpec& from) {
   to.setGetOrCreate(from.get_or_create);
   to.setEndsWithActors(from.ends_with_actors);
   if (!demand.topology.empty()) write_topology(to.initTopology(), demand.topology);
-  auto excluded = to.initExcludedNodes(static_cast<unsigned>(from.excluded_nodes.size()));
-  for (unsigned i = 0; i < excluded.size(); ++i) excluded.set(i, text(from.excluded_nodes[i]));
+  write_texts(to.initExcludedNodes(from.excluded_nodes.size()), from.excluded_nodes);
 }
 
 QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
@@ -89,6 +98,10 @@ QueueTree read_queues(capnp::List<wire::Queue>::Reader from, Time half_life) {
     tree.queues.back().max_priority = queue.getMaxPriority();
     tree.queues.back().max_grace_period = queue.getMaxGracePeriodMs();
     tree.queues.back().default_memory_per_cpu = queue.getDefaultMemoryPerCpu();
+    tree.queues.back().nodes = read_node_set(queue);
+    tree.queues.back().user_limit = read(queue.getUserLimit());
+    tree.queues.back().user_jobs = queue.getUserJobs();
+    tree.queues.back().reclaims_all = queue.getReclaimsAll();
     if (!queue.hasMembers()) continue;
     std::vector<std::string>& members = tree.queues.back().members.emplace();
     for (auto name : queue.getMembers()) members.push_back(text(name));
@@ -103,16 +116,19 @@ void write(wire::Queue::Builder to, const Queue& from) {
   write_amounts([&](unsigned n) { return to.initQuota(n); }, from.quota);
   write_amounts([&](unsigned n) { return to.initLimit(n); }, from.limit);
   to.setBorrows(from.borrows);
-  auto forbidden = to.initForbidden(static_cast<unsigned>(from.forbidden.size()));
-  for (unsigned i = 0; i < forbidden.size(); ++i) forbidden.set(i, text(from.forbidden[i]));
+  write_texts(to.initForbidden(from.forbidden.size()), from.forbidden);
   to.setDefaultTimeLimitMs(from.default_time_limit);
   to.setMaxTimeLimitMs(from.max_time_limit);
   to.setMaxPriority(from.max_priority);
   to.setMaxGracePeriodMs(from.max_grace_period);
   to.setDefaultMemoryPerCpu(from.default_memory_per_cpu);
-  if (!from.members) return;
-  auto members = to.initMembers(static_cast<unsigned>(from.members->size()));
-  for (unsigned i = 0; i < members.size(); ++i) members.set(i, text((*from.members)[i]));
+  if (from.members) write_texts(to.initMembers(from.members->size()), *from.members);
+  write_amounts([&](unsigned n) { return to.initUserLimit(n); }, from.user_limit);
+  to.setUserJobs(from.user_jobs);
+  to.setReclaimsAll(from.reclaims_all);
+  if (!from.nodes) return;
+  write_texts(to.initNodeNames(from.nodes->names.size()), from.nodes->names);
+  write_texts(to.initNodeLabels(from.nodes->labels.size()), from.nodes->labels);
 }
 
 void write(wire::GangState::Builder to, const GangState& from) {

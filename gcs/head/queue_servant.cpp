@@ -1,10 +1,11 @@
-// The operators' calls for queues and for draining nodes.
+// The operators' calls for queues and their nodes, and for draining nodes.
 #include <fmt/format.h>
 
 #include "core/control/kj_error.h"
 #include "gcs/access/queue_access.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/servants.h"
+#include "gcs/head/views.h"
 #include "gcs/head/wire.h"
 
 namespace troupe::gcs {
@@ -80,6 +81,34 @@ kj::Promise<void> MembershipServant::reportFaults(ReportFaultsContext context) {
   return head().ask(make).ignoreResult();
 }
 
+kj::Promise<void> AdminServant::nodes(NodesContext context) {
+  const ControlStore& core = head().core();
+  auto results = context.getResults();
+  if (!context.getParams().hasForJob()) {
+    view_nodes(
+        core, [&](unsigned n) { return results.initNodes(n); }, NodeRecords::latest);
+    return kj::READY_NOW;
+  }
+  auto query = context.getParams().getForJob();
+  JobSpec job{.environment = read_texts(query.getEnvironment()),
+              .queue = text(query.getQueue()),
+              .owner = caller().user};
+  std::string queue = admit_to_queue(job.queue.empty() ? core.inherited_queue(job) : job.queue, INT32_MIN);
+  std::vector<NodeId> ids = core.nodes_of_queue(queue);
+  auto nodes = results.initNodes(ids.size());
+  for (unsigned i = 0; i < nodes.size(); ++i) view_node(core, ids[i], nodes[i]);
+  NodeFilter filter = core.filter_of_queue(queue);
+  auto types = core.launchable(filter, query.getDurationMs());
+  auto launchable = results.initLaunchable(types.size());
+  for (unsigned i = 0; i < launchable.size(); ++i) {
+    write_amounts([&](unsigned n) { return launchable[i].initTotal(n); }, types[i].first->resources);
+    launchable[i].setCount(types[i].second);
+  }
+  results.setIsBound(!filter.admits_all());
+  results.setDefaultMemoryPerCpu(core.bounds_of(queue).default_memory_per_cpu);
+  return kj::READY_NOW;
+}
+
 kj::Promise<void> AdminServant::queues(QueuesContext context) {
   const ControlStore& core = head().core();
   auto views = core.scheduler().queues();
@@ -109,6 +138,9 @@ kj::Promise<void> AdminServant::queues(QueuesContext context) {
     queues[i].setRunning(static_cast<std::uint32_t>(views[i].running));
     write_amounts([&](unsigned n) { return queues[i].initUsed(n); }, views[i].used);
     queues[i].setShare(views[i].share);
+    std::vector<std::string> names;
+    for (NodeId id : core.nodes_of_queue(views[i].name)) names.push_back(core.node(id)->info.name);
+    write_texts(queues[i].initNodes(names.size()), names);
   }
   auto gangs = context.getResults().initGangs(static_cast<unsigned>(shown.size()));
   unsigned at = 0;

@@ -71,17 +71,16 @@ bool Placement::is_open(NodeId id) const {
 }
 
 void Placement::wait(ActorId actor, const Resources& wanted, const std::string& affinity,
-                     const std::vector<NodeId>& avoid, const Seat& seat,
-                     const std::vector<NodeId>& excluded) {
+                     const std::vector<NodeId>& avoid, const Seat& seat, const NodeFilter& filter) {
   cancel(actor);
-  Shape& shape = shapes_[Key{wanted.all(), affinity, avoid, seat, excluded}];
+  Shape& shape = shapes_[Key{wanted.all(), affinity, avoid, seat, filter}];
   bool fresh = shape.queue.empty();
   if (fresh) {
     shape.wanted = wanted;
     shape.affinity = affinity;
     shape.avoid = avoid;
     shape.seat = seat;
-    shape.excluded = excluded;
+    shape.filter = filter;
     ready_.insert({next_order_, &shape});
   }
   shape.queue.emplace(next_order_, actor);
@@ -117,7 +116,7 @@ void Placement::cancel(ActorId actor) {
 
 void Placement::drop_shape_if_empty(Shape& shape) {
   if (shape.queue.empty())
-    shapes_.erase(Key{shape.wanted.all(), shape.affinity, shape.avoid, shape.seat, shape.excluded});
+    shapes_.erase(Key{shape.wanted.all(), shape.affinity, shape.avoid, shape.seat, shape.filter});
 }
 
 void Placement::give_back(NodeId id, const Resources& wanted, const GpuSlots& gpus) {
@@ -164,7 +163,8 @@ bool Placement::claim(NodeId id, const Resources& wanted, const GpuSlots& gpus) 
 
 bool Placement::could_hold(const Node& node, const Shape& shape) const {
   if (shape.seat.gang && !shape.seat.elsewhere) return false;
-  return (shape.affinity.empty() || shape.affinity == node.name) && node.slots.could_hold(shape.wanted);
+  return (shape.affinity.empty() || shape.affinity == node.name) && node.slots.could_hold(shape.wanted) &&
+         shape.filter.admits(node.slots.total());
 }
 
 void Placement::expect(const std::vector<Resources>& nodes) {
@@ -173,8 +173,9 @@ void Placement::expect(const std::vector<Resources>& nodes) {
 
 bool Placement::may_come_for(const Shape& shape) const {
   if (!shape.affinity.empty() || (shape.seat.gang && !shape.seat.elsewhere)) return false;
-  return std::any_of(expected_.begin(), expected_.end(),
-                     [&](const NodeSlots& node) { return node.could_hold(shape.wanted); });
+  return std::any_of(expected_.begin(), expected_.end(), [&](const NodeSlots& node) {
+    return node.could_hold(shape.wanted) && shape.filter.admits(node.total());
+  });
 }
 
 bool Placement::reserved_against(NodeId node, const Shape& shape) const {
@@ -189,7 +190,8 @@ bool Placement::reserved_against(NodeId node, const Shape& shape) const {
 }
 
 bool Placement::is_usable(NodeId id, const Shape& shape) const {
-  return nodes_.at(id).slots.fits(shape.wanted) && !reserved_against(id, shape) && !shape.excludes(id);
+  const NodeSlots& slots = nodes_.at(id).slots;
+  return slots.fits(shape.wanted) && !reserved_against(id, shape) && shape.filter.admits(slots.total(), id);
 }
 
 // Within that rack, the usual order applies.
@@ -349,7 +351,7 @@ std::vector<Placement::Line> Placement::lines() const {
   std::vector<Line> all;
   all.reserve(shapes_.size());
   for (const auto& [key, shape] : shapes_)
-    all.push_back({shape.wanted, shape.affinity, shape.seat, shape.queue});
+    all.push_back({shape.wanted, shape.affinity, shape.seat, shape.filter, shape.queue});
   return all;
 }
 
@@ -366,10 +368,16 @@ std::string Placement::reason(ActorId actor) const {
     return fmt::format("waiting for {} to become free in its {}", what, gang);
   }
   if (!shape.affinity.empty()) what += " on node " + shape.affinity;
+  what += shape.filter.describe();
   if (shape.may_be && shape.wanted.empty())
     return "waiting for a new node to start; `troupe status` shows its progress";
   if (shape.may_be) return fmt::format("waiting for a new node with capacity for {}", what);
   if (nodes_.empty() && expected_.empty()) return "no node has joined yet";
+  auto named = by_name_.find(shape.affinity);
+  if (named != by_name_.end() && !shape.filter.admits(nodes_.at(named->second).slots.total()))
+    return fmt::format("node {} is not one of the nodes of queue {}", shape.affinity, shape.filter.queue);
+  if (shape.infeasible && shape.wanted.empty() && shape.affinity.empty() && !shape.filter.queue.empty())
+    return fmt::format("queue {} has no nodes; see `troupe queue list`", shape.filter.queue);
   if (shape.infeasible && shape.wanted.empty() && !shape.affinity.empty())
     return fmt::format("no node in the cluster is named {}; `troupe status` lists the nodes", shape.affinity);
   if (shape.infeasible) return fmt::format("no node in the cluster can ever fit {}", what);

@@ -25,6 +25,7 @@
 #include "gcs/placement/bundles.h"
 #include "gcs/placement/gang_plan.h"
 #include "gcs/placement/gpu_links.h"
+#include "gcs/placement/node_filter.h"
 #include "gcs/placement/node_slots.h"
 #include "gcs/placement/topology.h"
 
@@ -56,10 +57,9 @@ class Placement {
   bool is_open(NodeId id) const;
 
   // `avoid` is a wish: another node is taken when one fits now, else the first of these that does. A node
-  // in `excluded` is never taken.
+  // that `filter` does not admit is never taken.
   void wait(ActorId actor, const Resources& wanted, const std::string& affinity,
-            const std::vector<NodeId>& avoid, const Seat& seat = {},
-            const std::vector<NodeId>& excluded = {});
+            const std::vector<NodeId>& avoid, const Seat& seat = {}, const NodeFilter& filter = {});
   void cancel(ActorId actor);  // no effect if it does not wait
   void give_back(NodeId node, const Resources& wanted, const GpuSlots& gpus);
   bool claim(NodeId node, const Resources& wanted, const GpuSlots& gpus);
@@ -102,6 +102,7 @@ class Placement {
     const Resources& wanted;
     const std::string& affinity;
     const Seat& seat;
+    const NodeFilter& filter;
     const std::map<std::uint64_t, ActorId>& actors;  // in order
   };
   std::vector<Line> lines() const;          // until the next change
@@ -119,7 +120,7 @@ class Placement {
     std::string affinity;
     std::vector<NodeId> avoid;
     Seat seat;
-    std::vector<NodeId> excluded;
+    NodeFilter filter;
     auto operator<=>(const Key&) const = default;
   };
   struct Shape {
@@ -127,13 +128,13 @@ class Placement {
     std::string affinity;
     std::vector<NodeId> avoid;
     Seat seat;
-    std::vector<NodeId> excluded;
+    NodeFilter filter;
     std::map<std::uint64_t, ActorId> queue;  // by order of arrival
     bool blocked = false;                    // did not fit when it was last tried
     bool infeasible = false;
     bool may_be = false;       // infeasible, but nodes may come that hold it
     std::uint32_t passes = 0;  // grants to younger ones while its head was blocked
-    bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
+    bool excludes(NodeId node) const { return std::ranges::count(filter.excluded_ids, node) > 0; }
   };
   using Shapes = std::map<Key, Shape>;
   struct Node {

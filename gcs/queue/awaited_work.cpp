@@ -130,7 +130,7 @@ std::vector<Shares::Excess> excesses_of(Scheduler::State& state, const Gang& gan
     if (parent != nullptr && parent->end.lends && parent->queue == gang.queue)
       lent.set_units("cpu", lent.units("cpu") + parent->shape->bundles.front().units("cpu"));
   }
-  return state.shares.excesses(gang.queue, gang.shape->need, state.shares.amounts(lent));
+  return state.shares.excesses(gang.claimant(), gang.shape->need, state.shares.amounts(lent));
 }
 
 }  // namespace troupe::gcs::queue

@@ -34,7 +34,8 @@ QueueBounds bounds_of(const QueueTree& tree, const std::string& queue) {
     if (bounds.default_memory_per_cpu == 0) bounds.default_memory_per_cpu = at->default_memory_per_cpu;
     if (tighten(bounds.max_time_limit, at->max_time_limit)) bounds.time_queue = at->name;
     if (tighten(bounds.max_grace_period, at->max_grace_period)) bounds.grace_queue = at->name;
-    if (at->limit.units("memory") > 0 || (!at->borrows && at->quota.units("memory") > 0))
+    if (at->limit.units("memory") > 0 || at->user_limit.units("memory") > 0 ||
+        (!at->borrows && at->quota.units("memory") > 0))
       bounds.memory_queue = at->name;
   }
   tighten(bounds.default_time_limit, bounds.max_time_limit);
@@ -43,6 +44,18 @@ QueueBounds bounds_of(const QueueTree& tree, const std::string& queue) {
     bounds.grace_queue = bounds.time_queue;
   }
   return bounds;
+}
+
+NodeFilter filter_of_queue(const QueueTree& tree, const std::string& queue) {
+  const Queue* leaf = find_queue(tree, queue);
+  if (leaf == nullptr) leaf = find_queue(tree, kDefaultQueue);
+  NodeFilter filter;
+  for (const Queue* at = leaf; at != nullptr; at = find_queue(tree, at->parent)) {
+    if (!at->nodes) continue;
+    filter.queue = leaf->name;
+    filter.sets.push_back(at->nodes);
+  }
+  return filter;
 }
 
 Result<void> QueueBounds::complete(Resources& request) const {

@@ -7,6 +7,8 @@
 
 namespace troupe::gcs {
 
+inline constexpr Time kActorGracePeriod = 10'000;  // For an actor outside of any gang.
+
 // With 0, a value is not set.
 struct QueueBounds {
   Time default_time_limit = 0;
@@ -25,6 +27,9 @@ struct QueueBounds {
 
 // A queue that the tree lacks has the bounds of the default queue.
 QueueBounds bounds_of(const QueueTree& tree, const std::string& queue);
+
+// Admits the nodes to which the queue and its ancestors are bound. The same fallback applies.
+NodeFilter filter_of_queue(const QueueTree& tree, const std::string& queue);
 
 const Queue* find_queue(const QueueTree& tree, const std::string& name);  // Returns null if there is none.
 

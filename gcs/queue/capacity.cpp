@@ -46,8 +46,7 @@ void Capacity::changed(std::size_t host) {
 }
 
 std::optional<std::vector<NodeId>> Capacity::plan_often(const Shape& shape) {
-  if (shape.bundles.size() != 1 || !shape.excluded.empty() || !shape.topology.required.empty() ||
-      shape.strategy == Strategy::spread)
+  if (shape.bundles.size() != 1 || !shape.topology.required.empty() || shape.strategy == Strategy::spread)
     return plan(shape);
   if (keys_.empty()) {
     for (std::size_t i = 0; i < hosts_.size(); ++i) keys_.push_back(tight(i));
@@ -58,7 +57,7 @@ std::optional<std::vector<NodeId>> Capacity::plan_often(const Shape& shape) {
   auto at = std::lower_bound(tightest_.begin(), tightest_.end(), Tight{wanted.units("gpu"), 0, 0});
   for (; at != tightest_.end(); ++at) {
     const Host& host = hosts_[at->host];
-    if (!host.slots->fits(wanted)) continue;
+    if (!host.slots->fits(wanted) || !shape.filter.admits(host)) continue;
     // All idle nodes look alike in the index, but not in the topology.
     // A plan looks at all nodes, so the rest of a large array takes them in the order of their IDs.
     constexpr int kMaxTopologyPlans = 32;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -10,6 +11,7 @@
 #include "core/base/ids.h"
 #include "core/base/resources.h"
 #include "gcs/placement/gang_plan.h"
+#include "gcs/placement/node_filter.h"
 #include "gcs/placement/topology.h"
 
 namespace troupe::gcs {
@@ -33,7 +35,13 @@ struct Demand {
   bool gives_way = false;
   TopologyRequest topology = {};
   std::string user = {};  // Its owner. The users of a queue share it fairly.
+  // It replaces `user` in a queue that limits its users, and also tells apart those who share a token.
+  std::string login = {};
+  bool is_job = false;  // It counts toward its user's limit of running jobs.
 };
+
+// Returns "ada" for "ada@login1".
+inline std::string login_of(const std::string& user) { return user.substr(0, user.find('@')); }
 
 struct Queue {
   std::string name;                         // It is unique in the tree.
@@ -52,6 +60,13 @@ struct Queue {
   // With 0, the parent's value applies.
   Time max_grace_period = 0;
   double default_memory_per_cpu = 0;
+  std::shared_ptr<const NodeSet> nodes = {};  // It also binds the descendants. Null allows all nodes.
+  // For each user, in this queue and its descendants together. Omitted resources and 0 jobs are unlimited.
+  Resources user_limit = {};
+  std::uint32_t user_jobs = 0;
+  bool reclaims_all = false;  // It also reclaims its quota from work that is not preemptible.
+
+  bool limits_users() const { return !user_limit.empty() || user_jobs > 0; }
 };
 
 struct QueueTree {

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <iterator>
 #include <limits>
 #include <memory>
 #include <tuple>
@@ -20,7 +19,7 @@ inline constexpr Time kNever = std::numeric_limits<Time>::max();
 struct Shape {
   std::vector<Resources> bundles;
   Strategy strategy = Strategy::pack;
-  std::vector<NodeId> excluded;            // No bundle is placed on these nodes.
+  NodeFilter filter;
   std::vector<double> need;                // The total resources; see Shares::amounts().
   double width = 0;                        // Its GPUs, or its CPUs if it has no GPUs.
   std::uint64_t full = 0;                  // The last round in which it did not fit.
@@ -31,24 +30,33 @@ struct Shape {
   const TopologyLevels* levels = nullptr;  // It is null or empty if all nodes are alike.
   std::size_t max_domains = 0;             // The limit at the preferred level while the gang waits, or 0.
   std::uint64_t measured = 0;              // The cluster for which `max_domains` was computed.
+  bool is_job = false;
+  Time fits_until = 0;  // If it was too long: the start of the reservation that it would have delayed.
+  GangId behind = {};   // The gang that has this reservation.
 
-  bool excludes(NodeId node) const { return std::count(excluded.begin(), excluded.end(), node) > 0; }
   bool has_levels() const { return levels != nullptr && !levels->empty(); }
   // Returns whether the nodes on which it fits depend on each other.
   bool is_confined() const { return !topology.required.empty() || max_domains > 0; }
   // The hosts must be sorted by ID.
   std::optional<std::vector<NodeId>> plan_on(const std::vector<Host>& hosts) const {
-    std::vector<Host> allowed;
-    if (!excluded.empty())
-      std::copy_if(hosts.begin(), hosts.end(), std::back_inserter(allowed),
-                   [this](const Host& host) { return !excludes(host.id); });
+    std::vector<Host> admitted;
+    if (!filter.admits_all()) admitted = filter.admitted(hosts);
     static const TopologyLevels kNoLevels;
     const TopologyLevels& known = levels != nullptr ? *levels : kNoLevels;
-    auto nodes = plan_in_topology(excluded.empty() ? hosts : allowed, bundles, strategy, known, topology);
+    auto nodes = plan_in_topology(filter.admits_all() ? hosts : admitted, bundles, strategy, known, topology);
     if (nodes && max_domains > 0 && count_domains(hosts, *nodes, known, topology.preferred) > max_domains)
       return std::nullopt;
     return nodes;
   }
+};
+
+// The queue and the user to whose limits a request counts.
+struct Claimant {
+  static constexpr std::size_t kAnyUser = ~std::size_t{0};  // Only the limits of queues apply.
+
+  std::size_t queue = 0;
+  std::size_t user = kAnyUser;
+  auto operator<=>(const Claimant&) const = default;
 };
 
 struct Rank {  // The smallest rank starts first.
@@ -63,9 +71,9 @@ struct Rank {  // The smallest rank starts first.
 // The reason why a gang waits, as of the last round.
 enum class Why : std::uint8_t {
   turn,     // Other gangs are ahead of it.
-  limit,    // Its queue is at its limit.
+  limit,    // Its queue or its user is at a limit.
   places,   // It is next, but the resources are not free.
-  behind,   // It would delay `other`.
+  behind,   // It would delay a reservation.
   leaving,  // Gangs that it has preempted are saving their work.
 };
 
@@ -85,7 +93,7 @@ struct Gang {
   Demand demand;  // Its bundles are stored in the shape.
   std::shared_ptr<Shape> shape;
   std::size_t queue = 0;
-  std::size_t user = 0;  // Shares::number_of()
+  std::size_t user = 0;  // Shares::claimant_of()
   Rank rank;
   int length = 0;  // Its remaining time is 2^(length - 1) to 2^length ms. 0 means unknown.
   State state = State::waiting;
@@ -107,6 +115,8 @@ struct Gang {
   HolderTimeout timeout;       // It applies to this wait.
 
   Time ran_by(Time now) const { return ran + (state == State::waiting ? 0 : std::max<Time>(0, now - since)); }
+  bool is_next(std::uint64_t round) const { return why_round == round && why == Why::places; }
+  Claimant claimant() const { return {queue, user}; }
   bool may_be_overdue() const { return backfilled && demand.gives_way && state == State::running; }
   // Returns when it is expected to release its resources. Past its estimate, it may finish at any moment.
   Time ends(Time start) const {

@@ -1,6 +1,7 @@
 // The policies `fifo`, `backfill` and `fair`. They consider gangs in queue order, and make a reservation for
 // the first gang that does not fit. Work on which that gang depends then gets what is left.
 #include "gcs/queue/awaited_work.h"
+#include "gcs/queue/candidates.h"
 #include "gcs/queue/scheduler_state.h"
 #include "gcs/queue/victims.h"
 
@@ -10,9 +11,11 @@ namespace {
 using queue::Amounts;
 using queue::AwaitedWork;
 using queue::Capacity;
+using queue::Claimant;
 using queue::Gang;
 using queue::kNever;
 using queue::Reservation;
+using queue::Reservations;
 using queue::Shape;
 using queue::Why;
 
@@ -44,14 +47,13 @@ class InOrder {
     }
     start_awaited_work();
     for (const Gang* gang : started_) state_.shares.remove(*gang);
-    if (reservation_) {
-      const auto& more = reservation_->held();
-      state_.held.insert(state_.held.end(), more.begin(), more.end());
-    }
+    for (const Reservations::Entry& entry : reservations_.all())
+      std::ranges::copy(entry.plan->held(), std::back_inserter(state_.held));
   }
 
  private:
-  // The part of a queue's limit that is kept for gangs that wait at it, and the work on which they depend.
+  // The part of a queue's or a user's limit that is kept for gangs that wait at it, and the work on which
+  // they depend.
   struct KeptLimit {
     Amounts amounts;
     AwaitedWork awaited;
@@ -71,36 +73,33 @@ class InOrder {
     return nullptr;
   }
 
-  // Returns whether the gang would still be running when the reservation starts.
-  bool outlasts(const Gang& gang) const {
-    if (!reservation_) return false;
-    Time ends = gang.ends(now_);
-    return ends == kNever || ends > reservation_->at();
-  }
-
-  // Returns whether that holds for every gang in this gang's line.
+  // These apply to a shape that has just been too long. The second covers every gang in this gang's line.
+  bool outlasts(const Gang& gang) const { return queue::outlasts(gang.ends(now_), gang.shape->fits_until); }
   bool all_outlast(const Gang& gang) const {
-    return reservation_ && (gang.length == 0 || (Time{1} << (gang.length - 1)) > reservation_->at() - now_);
+    return gang.length == 0 || (Time{1} << (gang.length - 1)) > gang.shape->fits_until - now_;
   }
 
   void consider(Gang& gang) {
     Shape& shape = *gang.shape;
-    if (is_behind_limit(gang)) return skip_at_limit(gang);
+    if (is_behind_limit(gang, {gang.queue}) || is_behind_limit(gang, gang.claimant()))
+      return skip_at_limit(gang);
     if (is_at_limit(gang)) {
       set_reason(gang, Why::limit);
-      if (!state_.shares.beyond_limit(gang.queue, shape.need, true)) keep_limit_for(gang);
+      if (!state_.shares.beyond_limit(gang.claimant(), shape.need, true)) keep_limit_for(gang);
       return skip_at_limit(gang);
     }
-    bool beyond = outlasts(gang);
-    Capacity& capacity = beyond ? reservation_->beyond() : capacity_;
+    const Reservations::Entry* outlasted = reservations_.last_outlasted(shape, gang.ends(now_));
+    Capacity& capacity = reservations_.capacity_for(shape, gang.ends(now_));
     if (auto nodes = may_fit(shape) ? capacity.plan_often(shape) : std::nullopt) {
-      start(gang, *nodes, beyond);
+      start(gang, *nodes, outlasted == nullptr && reservations_.competes(shape));
       return state_.lines.pass(gang.queue);
     }
     if (preempt_for(gang, capacity)) return state_.lines.pass(gang.queue);
-    if (!reservation_) reserve(gang);
-    if (beyond) {
+    if (reservations_.may_add(shape)) reserve(gang);
+    if (outlasted != nullptr) {
       shape.too_long = state_.round;
+      shape.fits_until = outlasted->plan->at();
+      shape.behind = outlasted->gang;
       set_reason(gang, Why::behind);
       return state_.lines.pass(gang.queue);
     }
@@ -112,23 +111,27 @@ class InOrder {
 
   bool is_at_limit(const Gang& gang) const {
     const Amounts& need = gang.shape->need;
-    if (!state_.shares.beyond_limit(gang.queue, need)) return false;
-    return gang.lineage.parents.empty() || state_.shares.beyond_limit(gang.queue, need, true) ||
+    if (!state_.shares.beyond_limit(gang.claimant(), need)) return false;
+    return gang.lineage.parents.empty() || state_.shares.beyond_limit(gang.claimant(), need, true) ||
            !queue::excesses_of(state_, gang).empty();
   }
 
   // Returns whether the gang needs a part of the limit that is kept for an earlier gang.
-  bool is_behind_limit(const Gang& gang) const {
-    auto kept = kept_limits_.find(gang.queue);
+  bool is_behind_limit(const Gang& gang, Claimant claimant) const {
+    auto kept = kept_limits_.find(claimant);
     if (kept == kept_limits_.end() || kept->second.awaited.contains(gang)) return false;
     Amounts need = gang.shape->need;
     for (std::size_t i = 0; i < std::min(need.size(), kept->second.amounts.size()); ++i)
       if (need[i] > 0) need[i] += kept->second.amounts[i];
-    return state_.shares.beyond_limit(gang.queue, need);
+    return state_.shares.beyond_limit(claimant, need);
   }
 
+  // A gang that waits for its own user keeps nothing from other users.
   void keep_limit_for(Gang& gang) {
-    KeptLimit& kept = kept_limits_.try_emplace(gang.queue, KeptLimit{{}, {state_, now_}}).first->second;
+    bool waits_for_user =
+        std::ranges::any_of(queue::excesses_of(state_, gang), &queue::Shares::Excess::is_of_user);
+    Claimant claimant = waits_for_user ? gang.claimant() : Claimant{gang.queue};
+    KeptLimit& kept = kept_limits_.try_emplace(claimant, KeptLimit{{}, {state_, now_}}).first->second;
     if (kept.awaited.contains(gang)) return;  // The gang that awaits it has followed it already.
     queue::add_to(kept.amounts, gang.shape->need);
     if (state_.started_units.empty()) return;
@@ -167,15 +170,15 @@ class InOrder {
   }
 
   bool may_fit(const Shape& shape) const {
-    for (std::size_t i = 0; i < shape.need.size(); ++i) {
+    for (std::size_t i = queue::kJobsEntry + 1; i < shape.need.size(); ++i) {
       if (shape.need[i] > (i < free_.size() ? free_[i] : 0) + 1e-6) return false;
     }
     return true;
   }
 
-  void start(Gang& gang, const std::vector<NodeId>& nodes, bool beyond) {
-    record_start(gang, nodes, capacity_, reservation_.has_value() && !beyond);
-    if (reservation_) reservation_->took(*gang.shape, nodes, beyond);
+  void start(Gang& gang, const std::vector<NodeId>& nodes, bool is_backfilled) {
+    record_start(gang, nodes, capacity_, is_backfilled);
+    reservations_.took(*gang.shape, nodes, gang.ends(now_));
   }
 
   void record_start(Gang& gang, const std::vector<NodeId>& nodes, Capacity& capacity, bool is_backfilled) {
@@ -208,7 +211,7 @@ class InOrder {
       if (slots == nullptr) continue;
       Resources before = slots->free();
       capacity_.hold(wanted.node, wanted.wanted);
-      if (reservation_) reservation_->refresh(wanted.node);
+      reservations_.refresh(wanted.node);
       before.subtract(capacity_.slots(wanted.node)->free());
       state_.held.push_back(wanted);
       Held missing{wanted.node, {}};
@@ -218,48 +221,14 @@ class InOrder {
     }
   }
 
-  // A gang can preempt lower priorities. Within its quota, it can also preempt queues that exceed theirs. No
-  // queue is pushed below its quota by another queue.
-  std::vector<Gang*> possible_victims(const Gang& gang) const {
-    bool within_quota = state_.shares.within_quota(gang.queue, gang.shape->need);
-    std::vector<Gang*> found;
-    for (const queue::Victim& victim : state_.victims) {
-      bool lower = victim.priority < gang.demand.priority;
-      if (!lower && !within_quota) break;
-      if (!lower && victim.gang->queue == gang.queue) continue;
-      const auto& places = victim.gang->places;
-      bool in_the_way =
-          reservation_ && std::any_of(places.begin(), places.end(), [&](const BundlePlace& place) {
-            return reservation_->wants(place.node);
-          });
-      if (!in_the_way) found.push_back(victim.gang);
-    }
-    std::map<std::size_t, Amounts> less;
-    std::erase_if(found, [&](const Gang* victim) {
-      if (victim->queue == gang.queue) return false;
-      Amounts& gone = less[victim->queue];
-      if (!state_.shares.borrows(victim->queue, gone)) return true;
-      queue::add_to(gone, victim->shape->need);
-      return false;
-    });
-    // The first in line gets back what was lent to gangs that overtook it and have exceeded their estimates.
-    for (auto [due, id] : state_.estimates) {
-      if (reservation_ || due > now_) break;
-      Gang* overdue = state_.find(id);
-      if (overdue->since >= gang.demand.submitted &&
-          std::find(found.begin(), found.end(), overdue) == found.end())
-        found.push_back(overdue);
-    }
-    return found;
-  }
-
   bool preempt_for(Gang& gang, const Capacity& capacity) {
     if (state_.policy != Policy::fair || !state_.may_preempt || searches_ == kMaxSearches) return false;
-    auto candidates = possible_victims(gang);
-    if (candidates.empty() || (!state_.leaving.empty() && capacity_after_preemptions().plan(*gang.shape)))
+    auto [willing, all] = queue::find_candidates(state_, gang, capacity_, reservations_);
+    if (all.empty() || (!state_.leaving.empty() && capacity_after_preemptions().plan(*gang.shape)))
       return false;
     ++searches_;
-    auto victims = choose_victims(capacity, *gang.shape, candidates, now_);
+    auto victims = choose_victims(capacity, *gang.shape, willing, now_);
+    if (!victims && all.size() > willing.size()) victims = choose_victims(capacity, *gang.shape, all, now_);
     if (!victims) return false;
     for (Gang* victim : victims->gangs) state_.preempt(*victim, gang.demand.id, now_, out_);
     gang.promised = std::move(victims->nodes);
@@ -302,7 +271,7 @@ class InOrder {
     std::vector<Held> held;
     for (std::size_t next = 0; next < awaited_.requests().size(); ++next) {
       Gang& gang = *awaited_.requests()[next];
-      if (!may_start_as_awaited(gang) || gang.demand.id == state_.first) continue;
+      if (!may_start_as_awaited(gang) || gang.is_next(state_.round)) continue;
       if (!awaited_.is_first_of_its_kind(gang) || awaited_.is_extra_worker(gang)) continue;
       if (is_at_limit(gang)) {
         await_at_limit(gang, awaited_);
@@ -321,7 +290,7 @@ class InOrder {
     }
     for (const Held& wanted : held) {
       capacity_.hold(wanted.node, wanted.wanted);
-      if (reservation_) reservation_->refresh(wanted.node);
+      reservations_.refresh(wanted.node);
       state_.held.push_back(wanted);
     }
   }
@@ -356,20 +325,21 @@ class InOrder {
   void reserve(Gang& gang) {
     Shape& shape = *gang.shape;
     if (shape.impossible == state_.cluster) return;
-    plan_reservation(gang, reservation_);
-    if (reservation_->impossible()) {
-      reservation_.reset();
+    std::optional<Reservation>& reservation = reservations_.add(gang.demand.id).plan;
+    plan_reservation(gang, reservation);
+    if (reservation->impossible()) {
+      reservations_.remove_last();
       shape.impossible = state_.cluster;
       return;
     }
-    state_.first = gang.demand.id;
     state_.begin_topology_wait(gang);
     set_reason(gang, Why::places);
-    const queue::Holders& holders = reservation_->holders();
+    const queue::Holders& holders = reservation->holders();
     auto waiting = std::ranges::find_if(holders, [](const Gang* holder) { return holder->end.is_waiting; });
     gang.other = waiting != holders.end() ? (*waiting)->demand.id : GangId();
-    gang.expected = reservation_->at();
-    if (gang.expected != kNever) state_.next_start = Expected{state_.first, gang.expected};
+    gang.expected = reservation->at();
+    if (!state_.first && gang.expected != kNever) state_.next_start = Expected{gang.demand.id, gang.expected};
+    if (!state_.first) state_.first = gang.demand.id;
     over_ = state_.policy == Policy::fifo;
     follow_awaited_work();
   }
@@ -380,14 +350,14 @@ class InOrder {
   Decisions& out_;
   Capacity capacity_;
   Amounts free_;
-  AwaitedWork awaited_;                                            // By the gang that has the reservation.
-  std::map<std::size_t, KeptLimit> kept_limits_;                   // By queue.
+  AwaitedWork awaited_;  // By the gangs that have reservations.
+  std::map<Claimant, KeptLimit> kept_limits_;
   std::optional<std::set<std::size_t>> queues_with_started_work_;  // It is computed on first use.
   std::vector<const Gang*> started_;
   std::deque<std::vector<BundlePlace>> places_;
   std::vector<queue::Ending> endings_;
   std::vector<Held> missing_;  // The promised resources that preempted gangs still hold.
-  std::optional<Reservation> reservation_;
+  Reservations reservations_{capacity_};
   int searches_ = 0;
   bool over_ = false;
 };

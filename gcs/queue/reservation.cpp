@@ -74,7 +74,7 @@ class Search {
       std::int64_t max = shape_.strategy == Strategy::strict_spread ? 1 : all;
       std::int64_t count = count_fitting(*capacity.hosts()[host].slots, shape_.bundles[0], max);
       if (shape_.strategy == Strategy::strict_pack && count < all) count = 0;
-      if (shape_.excludes(capacity.hosts()[host].id)) count = 0;
+      if (!shape_.filter.admits(capacity.hosts()[host])) count = 0;
       sum += count - std::exchange(fitting[host], count);
     };
     for (std::size_t host = 0; host < fitting.size(); ++host) judge(host);
@@ -207,6 +207,11 @@ Reservation::Reservation(const Capacity& now, const Capacity& soon, Time soon_at
   }
   for (const Gang* gang : search.released())
     if (holds_any(*gang, missing)) holders_.push_back(gang);
+}
+
+bool Reservation::has_node_for(const Shape& shape) const {
+  return std::ranges::any_of(
+      then_, [&](const auto& node) { return shape.filter.admits(node.second.total(), node.first); });
 }
 
 void Reservation::refresh(NodeId node) {

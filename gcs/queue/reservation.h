@@ -54,6 +54,7 @@ class Reservation {
   void took(const Shape& shape, const std::vector<NodeId>& nodes, bool beyond);
   void refresh(NodeId node);  // Call it after `now` has changed on this node.
   bool wants(NodeId node) const { return then_.count(node) > 0; }
+  bool has_node_for(const Shape& shape) const;  // Returns whether the shape's filter admits a reserved node.
 
  private:
   const Capacity& now_;

@@ -31,14 +31,14 @@ Gang* Scheduler::State::find(GangId id) {
   return found == gangs.end() ? nullptr : &found->second;
 }
 
-std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bundles, Strategy strategy,
-                                                     const TopologyRequest& topology,
-                                                     std::vector<NodeId> excluded) {
-  std::size_t hash = hash_of(bundles, strategy);
+std::shared_ptr<Shape> Scheduler::State::share_shape(const Demand& demand, std::vector<Resources> bundles,
+                                                     const TopologyRequest& topology, NodeFilter filter) {
+  std::size_t hash = hash_of(bundles, demand.strategy);
   auto [at, end] = shapes.equal_range(hash);
   for (; at != end; ++at) {
-    if (at->second->strategy == strategy && at->second->bundles == bundles &&
-        at->second->excluded == excluded && at->second->topology == topology)
+    const Shape& known = *at->second;
+    if (known.strategy == demand.strategy && known.is_job == demand.is_job && known.bundles == bundles &&
+        known.filter == filter && known.topology == topology)
       return at->second;
   }
   if (shapes.size() >= max_shapes) {
@@ -48,20 +48,25 @@ std::shared_ptr<Shape> Scheduler::State::share_shape(std::vector<Resources> bund
   auto shape = std::make_shared<Shape>();
   double gpus = 0, cpus = 0;
   for (const Resources& bundle : bundles) {
-    queue::Amounts need = shares.amounts(bundle);
-    shape->need.resize(std::max(shape->need.size(), need.size()));
-    for (std::size_t i = 0; i < need.size(); ++i) shape->need[i] += need[i];
     gpus += bundle.amount("gpu");
     cpus += bundle.amount("cpu");
   }
   shape->width = gpus > 0 ? gpus : cpus;
+  shape->need = shares.need_of(bundles, demand.is_job);
   shape->bundles = std::move(bundles);
-  shape->strategy = strategy;
-  shape->excluded = std::move(excluded);
+  shape->strategy = demand.strategy;
+  shape->is_job = demand.is_job;
+  shape->filter = std::move(filter);
   shape->topology = topology;
   shape->levels = &levels_in_use;
   shapes.emplace(hash, shape);
   return shape;
+}
+
+void Scheduler::State::assign(Gang& gang) {
+  queue::Claimant claimant = shares.claimant_of(gang.demand);
+  gang.queue = claimant.queue;
+  gang.user = claimant.user;
 }
 
 void Scheduler::State::update_unit(Gang& gang, bool enters) {
@@ -143,7 +148,7 @@ void Scheduler::configure(QueueTree tree, Time now) {
   state_->running.clear();
   state_->victims.clear();
   for (auto& [id, gang] : state_->gangs) {
-    gang.queue = state_->shares.find(gang.demand.queue);
+    state_->assign(gang);
     state_->enter(gang);
   }
 }
@@ -156,21 +161,20 @@ void Scheduler::set_levels(TopologyLevels levels) {
 void Scheduler::submit(Demand demand, Time now) {
   ended(demand.id, now);
   Gang& gang = state_->gangs[demand.id];
-  gang.shape = state_->share_shape(std::move(demand.bundles), demand.strategy, demand.topology);
-  gang.queue = state_->shares.find(demand.queue);
-  gang.user = state_->shares.number_of(demand.user);
+  gang.shape = state_->share_shape(demand, std::exchange(demand.bundles, {}), demand.topology);
   std::int64_t turn = state_->policy == Policy::fair ? -std::int64_t{demand.priority} : 0;
   gang.rank = {turn, demand.submitted, demand.id};
   gang.demand = std::move(demand);
+  state_->assign(gang);
   state_->enter(gang);
 }
 
-void Scheduler::exclude(GangId id, std::vector<NodeId> nodes) {
+void Scheduler::set_filter(GangId id, NodeFilter filter) {
   Gang* gang = state_->find(id);
-  if (gang == nullptr || gang->shape->excluded == nodes) return;
+  if (gang == nullptr || gang->shape->filter == filter) return;
   state_->leave(*gang);
-  gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, gang->shape->topology,
-                                    std::move(nodes));
+  gang->shape =
+      state_->share_shape(gang->demand, gang->shape->bundles, gang->shape->topology, std::move(filter));
   state_->enter(*gang);
 }
 
@@ -238,8 +242,8 @@ void Scheduler::yielded(GangId id, Time now) {
   gang->why = queue::Why::turn;
   gang->topology_deadline = 0;
   if (gang->shape->topology != gang->demand.topology)
-    gang->shape = state_->share_shape(gang->shape->bundles, gang->shape->strategy, gang->demand.topology,
-                                      gang->shape->excluded);
+    gang->shape =
+        state_->share_shape(gang->demand, gang->shape->bundles, gang->demand.topology, gang->shape->filter);
   state_->enter(*gang);
 }
 

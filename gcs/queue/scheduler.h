@@ -1,9 +1,9 @@
 // Decides which waiting gang starts next, on which nodes, and which gangs are preempted for it. It is pure
 // and deterministic: it uses no clock or randomness.
 //
-// A gang starts with all its bundles or not at all. The first gang that does not fit holds a reservation, and
-// later gangs run only if they do not delay it, or if the work that it waits for needs them. The life cycle
-// of a gang is:
+// A gang starts with all its bundles or not at all. The first gang that does not fit its nodes holds a
+// reservation, and later gangs run only if they do not delay it, or if the work that it waits for needs them.
+// The life cycle of a gang is:
 //
 //   submit ─ decide says start ─ started ─ ended
 //                                   └─ decide says preempt ─ ended, or yielded: it waits again
@@ -100,6 +100,8 @@ enum class Precedence : std::uint8_t {
   same_queue
 };
 
+class LimitBudget;
+
 class Scheduler {
  public:
   explicit Scheduler(Policy policy = Policy::fair);
@@ -116,8 +118,8 @@ class Scheduler {
 
   // Queues the gang. A restarted head submits every gang, and then calls started() for the running ones.
   void submit(Demand demand, Time now);
-  // Keeps the gang's next placements off these nodes. It has no effect on an unknown gang.
-  void exclude(GangId gang, std::vector<NodeId> nodes);
+  // Restricts the gang's next placements. It has no effect on an unknown gang.
+  void set_filter(GangId gang, NodeFilter filter);
   // Reports the allocation of each bundle. After a restart of the head, `now` may be in the past.
   void started(GangId gang, std::vector<BundlePlace> places, Time now, bool backfilled = false);
   // Reports work that was placed without the scheduler, so that reservations can wait for it. It counts in no
@@ -143,9 +145,11 @@ class Scheduler {
   const std::vector<Held>& held() const;  // As of the last decide().
   // Returns the latest start of the gang with the reservation if all estimates hold, or nothing if unknown.
   std::optional<Expected> next_start() const;
-  GangId first() const;  // Returns the gang that has the reservation, if any.
-  // Returns why the gang waits, or an empty string. `first_name` is the name of first(), if it has one.
-  std::string reason(GangId gang, const std::string& first_name = {}) const;
+  GangId first() const;  // Returns the gang that has the first reservation, if any.
+  bool has_reservation(GangId gang) const;
+  GangId ahead_of(GangId gang) const;  // Returns the gang whose reservation it would delay, if any.
+  // Returns why the gang waits, or an empty string. `name_ahead` is the name of ahead_of(), if it has one.
+  std::string reason(GangId gang, const std::string& name_ahead = {}) const;
   WaitReason wait_reason(GangId gang) const;
   bool has_work(JobId unit) const;
   bool has_running_work(JobId unit) const;
@@ -158,13 +162,17 @@ class Scheduler {
   // claims.cpp
   struct LineHead {
     GangId gang;
-    const std::vector<NodeId>* excluded;  // It is valid until the next change.
+    const NodeFilter* filter;  // It is valid until the next change.
   };
   // Returns, of each set of waiting gangs that are alike, the first that `counts` accepts. It omits those
   // that the open nodes could never hold.
   std::vector<LineHead> line_heads(const std::function<bool(GangId)>& counts) const;
   Precedence precedence(const QueueShare& waiting, const QueueShare& running) const;
   bool is_at_limit(const QueueShare& waiting) const;
+  // Returns whether `running` holds something for which `waiting` waits at its user's limit, or nothing if
+  // it is not at that limit.
+  std::optional<bool> holds_user_limit(GangId running, GangId waiting) const;
+  LimitBudget limit_budget() const;
 
   struct State;  // Internal to gcs/queue.
 

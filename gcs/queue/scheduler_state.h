@@ -27,9 +27,9 @@ struct Scheduler::State {
 
   bool by_work() const { return policy == Policy::shortest || policy == Policy::attained; }
   Gang* find(GangId id);
-  std::shared_ptr<queue::Shape> share_shape(std::vector<Resources> bundles, Strategy strategy,
-                                            const TopologyRequest& topology,
-                                            std::vector<NodeId> excluded = {});
+  std::shared_ptr<queue::Shape> share_shape(const Demand& demand, std::vector<Resources> bundles,
+                                            const TopologyRequest& topology, NodeFilter filter = {});
+  void assign(Gang& gang);  // Finds the numbers of its queue and its user.
   // topology_waits.cpp
   void prepare_topology(const std::vector<Host>& hosts);  // At the start of a round.
   void begin_topology_wait(Gang& gang);                   // The gang is next in line and does not fit.
@@ -65,7 +65,7 @@ struct Scheduler::State {
   std::set<std::pair<GangId, JobId>> awaited_units;  // See Scheduler::is_overtaken_by().
   std::vector<Held> held;
   std::optional<Expected> next_start;
-  GangId first;  // The gang that has the reservation.
+  GangId first;  // The gang that has the first reservation.
   std::optional<Time> wake_at;
   std::uint64_t round = 0;
   Time now = 0;               // The time of the last round.

@@ -28,6 +28,8 @@ void Shares::configure(QueueTree tree) {
     Resources forbidden;
     for (const std::string& name : settings.forbidden) forbidden.set_units(name, Resources::kOne);
     nodes_.back().forbidden = amounts(forbidden);
+    nodes_.back().user_limit = amounts(settings.user_limit);
+    queue::add_to(nodes_.back().user_limit, Amounts(1, settings.user_jobs));
   };
   for (const Queue& settings : tree_.queues) add(settings);
   if (by_name_.count(kDefaultQueue) == 0) add({.name = kDefaultQueue});
@@ -44,7 +46,7 @@ std::size_t Shares::find(const std::string& name) const {
 }
 
 void Shares::add_to(Amounts& sum, const Resources& more) {
-  std::size_t guess = 0;  // Most nodes and gangs have the same resources.
+  std::size_t guess = kJobsEntry + 1;  // Most nodes and gangs have the same resources.
   for (const auto& [name, units] : more.all()) {
     if (guess >= resources_.size() || resources_[guess] != name) {
       if (is_label(name)) continue;  // Labels do not count toward shares.
@@ -61,6 +63,12 @@ Amounts Shares::amounts(const Resources& resources) {
   Amounts all;
   add_to(all, resources);
   return all;
+}
+
+Amounts Shares::need_of(const std::vector<Resources>& bundles, bool is_job) {
+  Amounts need(1, is_job ? 1 : 0);
+  for (const Resources& bundle : bundles) add_to(need, bundle);
+  return need;
 }
 
 void Shares::begin(const std::vector<Host>& hosts, Time now) {
@@ -106,18 +114,21 @@ void Shares::weigh(Node& node) {
   node.weighed = dominant_with_past(node.used, node.past) / node.settings.weight;
 }
 
-void Shares::change_use(const Gang& gang, double sign) {
-  std::vector<UserUse>& users = nodes_[gang.queue].users;
-  if (users.size() <= gang.user) users.resize(gang.user + 1);
-  queue::add_to(users[gang.user].used, gang.shape->need, sign);
-  for (std::size_t queue = gang.queue; queue != 0; queue = nodes_[queue].parent) {
-    queue::add_to(nodes_[queue].used, gang.shape->need, sign);
-    weigh(nodes_[queue]);
+void Shares::change_use(Claimant claimant, const Amounts& need, double factor) {
+  for (std::size_t queue = claimant.queue; queue != 0; queue = parent(queue)) {
+    Node& node = nodes_[queue];
+    if (node.users.size() <= claimant.user) node.users.resize(claimant.user + 1);
+    queue::add_to(node.users[claimant.user].used, need, factor);
+    queue::add_to(node.used, need, factor);
+    weigh(node);
   }
 }
 
-std::size_t Shares::number_of(const std::string& user) {
-  return users_.try_emplace(user, users_.size()).first->second;
+Claimant Shares::claimant_of(const Demand& demand) {
+  std::size_t queue = find(demand.queue), limiting = queue;
+  while (limiting != 0 && !nodes_[limiting].settings.limits_users()) limiting = parent(limiting);
+  const std::string& user = limiting != 0 && demand.user.empty() ? demand.login : demand.user;
+  return {queue, users_.try_emplace(user, users_.size()).first->second};
 }
 
 double Shares::share_of_user(std::size_t queue, std::size_t user) const {
@@ -131,16 +142,27 @@ double Shares::limit_of(const Node& node, std::size_t resource) {
   return max > 0 ? std::min(max, quota) : quota;
 }
 
-std::vector<Shares::Excess> Shares::excesses(std::size_t queue, const Amounts& need,
-                                             const Amounts& lent) const {
-  std::vector<Excess> found;
+template <class Visit>
+void Shares::visit_limits(Claimant claimant, const Amounts& need, const Visit& visit) const {
+  auto [queue, user] = claimant;
   for (; queue != 0; queue = parent(queue)) {
+    const Node& node = nodes_[queue];
     for (std::size_t i = 0; i < need.size(); ++i) {
-      double max = limit_of(nodes_[queue], i),
-             excess = at(nodes_[queue].used, i) - at(lent, i) + need[i] - max;
-      if (need[i] > 0 && max > 0 && excess > kShareEpsilon) found.push_back({queue, i, excess});
+      if (need[i] <= 0) continue;
+      if (double max = limit_of(node, i); max > 0) visit(Claimant{queue}, i, max, at(node.used, i));
+      if (double max = at(node.user_limit, i); max > 0 && user != Claimant::kAnyUser)
+        visit(Claimant{queue, user}, i, max, user < node.users.size() ? at(node.users[user].used, i) : 0);
     }
   }
+}
+
+std::vector<Shares::Excess> Shares::excesses(Claimant claimant, const Amounts& need,
+                                             const Amounts& lent) const {
+  std::vector<Excess> found;
+  visit_limits(claimant, need, [&](Claimant of, std::size_t resource, double max, double used) {
+    double excess = used - at(lent, resource) + need[resource] - max;
+    if (excess > kShareEpsilon) found.push_back({of, resource, excess});
+  });
   return found;
 }
 
@@ -148,7 +170,8 @@ bool Shares::reduce(std::vector<Excess>& excesses, const Gang& gang) const {
   bool has_changed = false;
   for (Excess& excess : excesses) {
     double held = at(gang.shape->need, excess.resource);
-    if (held <= 0 || common_ancestor(excess.queue, gang.queue) != excess.queue) continue;
+    if (held <= 0 || common_ancestor(excess.of.queue, gang.queue) != excess.of.queue) continue;
+    if (excess.is_of_user() && excess.of.user != gang.user) continue;
     excess.amount -= held;
     has_changed = true;
   }
@@ -156,26 +179,26 @@ bool Shares::reduce(std::vector<Excess>& excesses, const Gang& gang) const {
   return has_changed;
 }
 
-bool Shares::beyond_limit(std::size_t queue, const Amounts& need, bool alone) const {
-  for (; queue != 0; queue = nodes_[queue].parent) {
-    const Node& node = nodes_[queue];
-    for (std::size_t i = 0; i < need.size(); ++i) {
-      if (need[i] <= 0) continue;
-      if (at(node.forbidden, i) > 0) return true;
-      double max = limit_of(node, i);
-      if (max > 0 && (alone ? 0 : at(node.used, i)) + need[i] > max + kShareEpsilon) return true;
-    }
+std::uint64_t Shares::room(Claimant claimant, const Amounts& need, std::uint64_t max, bool alone) const {
+  for (std::size_t queue = claimant.queue; queue != 0; queue = parent(queue)) {
+    for (std::size_t i = 0; i < nodes_[queue].forbidden.size(); ++i)
+      if (nodes_[queue].forbidden[i] > 0 && at(need, i) > 0) return 0;
   }
-  return false;
+  visit_limits(claimant, need, [&](Claimant, std::size_t resource, double limit, double used) {
+    double fitting = std::max(0.0, limit + kShareEpsilon - (alone ? 0 : used)) / need[resource];
+    if (fitting < static_cast<double>(max)) max = static_cast<std::uint64_t>(fitting);
+  });
+  return max;
 }
 
-bool Shares::fits_quota(std::size_t queue, const Amounts& amounts, bool is_added) const {
+bool Shares::fits_quota(std::size_t queue, const Amounts& amounts, bool is_added,
+                        const Amounts& change) const {
   const Node& node = nodes_[queue];
   bool named = false;
   for (std::size_t i = 0; i < amounts.size(); ++i) {
     double quota = at(node.quota, i);
     if (amounts[i] <= 0 || quota <= 0) continue;
-    if (at(node.used, i) + (is_added ? amounts[i] : 0) > quota + kShareEpsilon) return false;
+    if (at(node.used, i) + at(change, i) + (is_added ? amounts[i] : 0) > quota + kShareEpsilon) return false;
     named = true;
   }
   return named;
@@ -187,6 +210,34 @@ bool Shares::within_quota(std::size_t queue, const Amounts& need) const {
 
 bool Shares::is_guaranteed(std::size_t queue, const Amounts& held) const {
   return fits_quota(queue, held, false);
+}
+
+void Shares::add_to_forecast(Forecast& forecast, const Gang& gang, double sign) const {
+  for (std::size_t queue = gang.queue; queue != 0; queue = parent(queue))
+    queue::add_to(forecast[queue], gang.shape->need, sign);
+}
+
+bool Shares::reclaims_all(std::size_t queue) const {
+  return queue != 0 && (nodes_[queue].settings.reclaims_all || reclaims_all(parent(queue)));
+}
+
+// The quotas that count are those below the common ancestor. The rule that entitles the owner then protects
+// it, so two queues cannot take resources from each other in turns.
+bool Shares::may_revoke(const Gang& owner, const Gang& holder, Forecast& forecast) const {
+  const Amounts &need = owner.shape->need, &held = holder.shape->need;
+  std::size_t top = common_ancestor(owner.queue, holder.queue);
+  for (std::size_t queue = holder.queue; queue != top; queue = parent(queue))
+    if (fits_quota(queue, held, false, forecast[queue])) return false;
+  const Node& borrower = nodes_[holder.queue];
+  for (std::size_t queue = owner.queue; queue != top; queue = parent(queue)) {
+    if (!nodes_[queue].settings.reclaims_all || !fits_quota(queue, need, true, forecast[queue])) continue;
+    for (std::size_t i = 0; i < need.size(); ++i) {
+      double borrowed = at(borrower.used, i) + at(forecast[holder.queue], i) - at(borrower.quota, i);
+      if (need[i] > 0 && at(nodes_[queue].quota, i) > 0 && at(held, i) > 0 && borrowed > kShareEpsilon)
+        return true;
+    }
+  }
+  return false;
 }
 
 std::size_t Shares::common_ancestor(std::size_t one, std::size_t other) const {
@@ -229,7 +280,7 @@ std::size_t Shares::next(const std::vector<const Gang*>& candidates) const {
 Resources Shares::used(std::size_t queue) const {
   Resources all;
   const Amounts& used = nodes_[queue].used;
-  for (std::size_t i = 0; i < used.size(); ++i) {
+  for (std::size_t i = kJobsEntry + 1; i < used.size(); ++i) {
     all.set_units(resources_[i], static_cast<std::int64_t>(std::llround(std::min(used[i], 9e14) * kOne)));
   }
   return all;

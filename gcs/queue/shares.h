@@ -4,6 +4,7 @@
 // and decays. Siblings are compared by share divided by weight, and queues within their quota are first.
 #pragma once
 
+#include <map>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -13,6 +14,8 @@
 namespace troupe::gcs::queue {
 
 using Amounts = std::vector<double>;  // Indexed by resource number. Missing entries are 0.
+// This entry counts batch jobs, so that they are limited like a resource. No node has any of it.
+inline constexpr std::size_t kJobsEntry = 0;
 
 inline void add_to(Amounts& sum, const Amounts& more, double sign = 1) {
   if (sum.size() < more.size()) sum.resize(more.size());
@@ -33,27 +36,41 @@ class Shares {
   bool takes_gangs(std::size_t queue) const { return nodes_[queue].children.empty(); }
 
   Amounts amounts(const Resources& resources);
+  Amounts need_of(const std::vector<Resources>& bundles, bool is_job);
   void begin(const std::vector<Host>& hosts, Time now);  // Starts a round.
-  void add(const Gang& gang) { change_use(gang, 1); }
-  void remove(const Gang& gang) { change_use(gang, -1); }
+  void add(const Gang& gang) { change_use(gang.claimant(), gang.shape->need, 1); }
+  void remove(const Gang& gang) { change_use(gang.claimant(), gang.shape->need, -1); }
+  void change_use(Claimant claimant, const Amounts& need, double factor);
 
-  std::size_t number_of(const std::string& user);
+  Claimant claimant_of(const Demand& demand);
   // Returns the user's dominant share of the cluster in this queue, including the past.
   double share_of_user(std::size_t queue, std::size_t user) const;
 
-  // Checks the limits of the queue and its ancestors. With `alone`, it ignores the current usage.
-  bool beyond_limit(std::size_t queue, const Amounts& need, bool alone = false) const;
-  // The amount of a resource by which a queue would exceed its limit.
+  // Returns how many such requests, up to `max`, are within the limits of the queue, its ancestors and the
+  // user. With `alone`, it ignores the current usage.
+  std::uint64_t room(Claimant claimant, const Amounts& need, std::uint64_t max, bool alone = false) const;
+  bool beyond_limit(Claimant claimant, const Amounts& need, bool alone = false) const {
+    return room(claimant, need, 1, alone) == 0;
+  }
+  // The amount of a resource by which a queue, or a user in it, would exceed a limit.
   struct Excess {
-    std::size_t queue = 0, resource = 0;
+    Claimant of;
+    std::size_t resource = 0;
     double amount = 0;
+    bool is_of_user() const { return of.user != Claimant::kAnyUser; }
   };
-  std::vector<Excess> excesses(std::size_t queue, const Amounts& need, const Amounts& lent) const;
+  std::vector<Excess> excesses(Claimant claimant, const Amounts& need, const Amounts& lent) const;
   // Subtracts what the gang holds, and drops the excesses that are gone. Returns whether any has changed.
   bool reduce(std::vector<Excess>& excesses, const Gang& gang) const;
   bool within_quota(std::size_t queue, const Amounts& need) const;   // After adding `need`.
   bool borrows(std::size_t queue, const Amounts& less) const;        // It exceeds its quota without `less`.
   bool is_guaranteed(std::size_t queue, const Amounts& held) const;  // Its quota covers what it now holds.
+  // Changes of the queues' usage that have been decided, but have not happened yet.
+  using Forecast = std::map<std::size_t, Amounts>;
+  void add_to_forecast(Forecast& forecast, const Gang& gang, double sign) const;
+  bool reclaims_all(std::size_t queue) const;  // It or an ancestor does.
+  // Returns whether `holder` has borrowed what a quota with `reclaims_all` guarantees to `owner`.
+  bool may_revoke(const Gang& owner, const Gang& holder, Forecast& forecast) const;
   std::size_t common_ancestor(std::size_t one, std::size_t other) const;  // It may be either, or the root.
   double dominant(const Amounts& used) const;
   // Returns the queue whose candidate is next, or size(). A queue without a candidate has a null entry.
@@ -76,23 +93,26 @@ class Shares {
     Amounts forbidden = {};  // It is 1 for each resource whose limit is 0.
     double weighed = 0;      // The share, including past usage, divided by the weight.
     std::vector<UserUse> users = {};
+    Amounts user_limit = {};
   };
   struct Choice {
     std::size_t queue;
     const Gang* gang;
   };
   void add_to(Amounts& sum, const Resources& more);
-  bool fits_quota(std::size_t queue, const Amounts& amounts, bool is_added) const;
+  bool fits_quota(std::size_t queue, const Amounts& amounts, bool is_added, const Amounts& change = {}) const;
+  // Calls visit(claimant, resource, limit, used) for each limit on a resource that is needed.
+  template <class Visit>
+  void visit_limits(Claimant claimant, const Amounts& need, const Visit& visit) const;
   static double limit_of(const Node& node, std::size_t resource);  // It is 0 without a limit.
   void weigh(Node& node);
   double dominant_with_past(const Amounts& used, const Amounts& past) const;
-  void change_use(const Gang& gang, double sign);
   Choice choose(std::size_t top, const std::vector<const Gang*>& candidates) const;
 
   QueueTree tree_;
   std::vector<Node> nodes_;  // The first node is the root.
   std::unordered_map<std::string, std::size_t> by_name_;
-  std::vector<std::string> resources_;
+  std::vector<std::string> resources_ = {""};  // The first is kJobsEntry.
   std::unordered_map<std::string, std::size_t> users_;
   Amounts cluster_, free_;
   Time faded_ = 0;

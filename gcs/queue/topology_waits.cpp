@@ -19,7 +19,7 @@ void Scheduler::State::prepare_topology(const std::vector<Host>& hosts) {
     TopologyRequest relaxed = gang.shape->topology;
     relaxed.wait_ms = 0;
     gang.topology_deadline = 0;
-    gang.shape = share_shape(gang.shape->bundles, gang.shape->strategy, relaxed, gang.shape->excluded);
+    gang.shape = share_shape(gang.demand, gang.shape->bundles, relaxed, gang.shape->filter);
     enter(gang);
   }
   if (levels.empty()) return;

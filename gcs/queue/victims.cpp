@@ -82,7 +82,7 @@ class Choice {
     if (option.cost) order_.erase({*option.cost, at});
     option = {};
     const Host& host = capacity_.hosts()[at];
-    if ((on_new_nodes && used_.count(host.id) > 0) || shape.excludes(host.id)) return;
+    if ((on_new_nodes && used_.count(host.id) > 0) || !shape.filter.admits(host)) return;
     auto gangs = needed_on(host, shape);
     if (!gangs) return;
     option = {cost_of(*gangs, now_), std::move(*gangs)};
@@ -139,7 +139,7 @@ std::optional<Victims> choose_anywhere(const Capacity& free, const Shape& shape,
   } else {
     for (std::size_t i = 0, next = 0; enough && i < shape.bundles.size(); i = next) {
       while (next < shape.bundles.size() && shape.bundles[next] == shape.bundles[i]) ++next;
-      enough = choice.preempt_for({{shape.bundles[i]}, shape.strategy, shape.excluded}, next - i,
+      enough = choice.preempt_for({{shape.bundles[i]}, shape.strategy, shape.filter}, next - i,
                                   shape.strategy == Strategy::strict_spread);
     }
   }

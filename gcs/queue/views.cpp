@@ -3,6 +3,8 @@
 
 #include <fmt/core.h>
 
+#include "gcs/queue/awaited_work.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -30,7 +32,22 @@ std::string describe(const queue::Shape& shape) {
     text += fmt::format(" within {} of level {} (preferred)",
                         shape.max_domains == 1 ? "one domain" : fmt::format("{} domains", shape.max_domains),
                         shape.topology.preferred);
-  return text;
+  return text + shape.filter.describe();
+}
+
+std::string describe_limit(Scheduler::State& state, const Gang& gang) {
+  const queue::Shares& shares = state.shares;
+  const std::string& name = shares.queue(gang.queue).name;
+  if (shares.beyond_limit(gang.claimant(), gang.shape->need, true))
+    return fmt::format("{} exceeds the {} of queue {}", describe(*gang.shape),
+                       shares.beyond_limit({gang.queue}, gang.shape->need, true) ? "limit" : "user_limit",
+                       name);
+  for (const queue::Shares::Excess& excess : queue::excesses_of(state, gang)) {
+    if (excess.is_of_user())
+      return fmt::format("its user has reached the user_limit of queue {}",
+                         shares.queue(excess.of.queue).name);
+  }
+  return fmt::format("queue {} has reached its limit", name);
 }
 
 }  // namespace
@@ -55,18 +72,28 @@ Result<void> Scheduler::check_demand(const Demand& demand) const {
   }
   if (!shares.takes_gangs(queue))
     return wrong(fmt::format("queue {} has child queues; specify one of them", demand.queue));
-  queue::Amounts need;
-  for (const Resources& bundle : demand.bundles) queue::add_to(need, state_->shares.amounts(bundle));
-  if (shares.beyond_limit(queue, need, true)) {
+  queue::Amounts need = state_->shares.need_of(demand.bundles, false);
+  if (shares.beyond_limit(state_->shares.claimant_of(demand), need, true)) {
     Resources total;
     for (const Resources& bundle : demand.bundles) total.add(bundle);
-    return wrong(fmt::format("the request for {} exceeds the limit of queue {}; see `troupe queue list`",
-                             total.describe(), demand.queue));
+    return wrong(fmt::format(
+        "the request for {} exceeds the {} of queue {}; see `troupe queue list`", total.describe(),
+        shares.beyond_limit({queue}, need, true) ? "limit" : "user_limit", demand.queue));
   }
   return {};
 }
 
 GangId Scheduler::first() const { return state_->first; }
+
+bool Scheduler::has_reservation(GangId id) const {
+  const Gang* gang = state_->find(id);
+  return gang != nullptr && gang->is_next(state_->round);
+}
+
+GangId Scheduler::ahead_of(GangId id) const {
+  const Gang* gang = state_->find(id);
+  return gang != nullptr && gang->shape->too_long == state_->round ? gang->shape->behind : GangId();
+}
 
 bool Scheduler::has_own_reason(GangId id) const {
   const Gang* gang = state_->find(id);
@@ -92,7 +119,7 @@ bool Scheduler::is_overtaken_by(GangId id, JobId unit) const {
   return state_->awaited_units.contains({id, unit});
 }
 
-std::string Scheduler::reason(GangId id, const std::string& first_name) const {
+std::string Scheduler::reason(GangId id, const std::string& name_ahead) const {
   const Gang* gang = state_->find(id);
   if (gang == nullptr || gang->state != Gang::State::waiting) return {};
   std::string what = describe(*gang->shape), queue = state_->shares.queue(gang->queue).name;
@@ -102,9 +129,7 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
   if (why == Why::turn && gang->shape->too_long == state_->round) why = Why::behind;
   switch (why) {
     case Why::limit:
-      if (state_->shares.beyond_limit(gang->queue, gang->shape->need, true))
-        return fmt::format("{} exceeds the limit of queue {}", what, queue);
-      return fmt::format("queue {} has reached its limit", queue);
+      return describe_limit(*state_, *gang);
     case Why::places:
       if (gang->other)
         return fmt::format(
@@ -117,7 +142,7 @@ std::string Scheduler::reason(GangId id, const std::string& first_name) const {
                              : ", expected in " + in_words(gang->expected - state_->now));
     case Why::behind:
       return fmt::format("would delay {}, which is ahead of it",
-                         first_name.empty() ? "gang " + to_string(state_->first) : first_name);
+                         name_ahead.empty() ? "gang " + to_string(ahead_of(id)) : name_ahead);
     case Why::leaving:
       return "next in line; waiting for preempted work to save its state and exit";
     case Why::turn:

@@ -58,6 +58,18 @@ class Local(unittest.TestCase):
                 cluster.troupe("job", "stop", too_large)
                 self.assertEqual(cluster.launched(), ["small-1"])
 
+    def test_slurm_scripts_start_the_nodes_of_their_partition(self) -> None:
+        types = "  gpu: {cpus: 4, gpus: 1, cost: 1, max: 2, labels: {gpu_model: A100}, options: [--object-memory, 64MiB]}\n"
+        with AutoscalingCluster(FLEET.replace("max: 3", "max: 3, labels: {pool: cpu}") + types) as cluster:
+            queues, script = cluster.directory / "queues.yaml", cluster.directory / "job.sh"
+            queues.write_text("queues: {cpu: {labels: {pool: cpu}}}")
+            cluster.troupe("queue", "set", str(queues))
+            for directives, expected in (("--gres=gpu:a100:1", ["gpu"]), ("-p cpu --exclusive", ["small"]), ("-p cpu -n 4", ["small"] * 2)):
+                script.write_text(f"#!/bin/sh\n#SBATCH {directives} --output=/dev/null\ntrue\n")
+                job = cluster.submit(str(script))
+                cluster.troupe("job", "wait", job)
+                self.assertEqual([name.split("-")[0] for name in cluster.job(job)["nodes"]], expected, directives)
+
     def test_a_killed_head_adopts_its_nodes(self) -> None:
         with AutoscalingCluster(FLEET) as cluster:
             job = cluster.submit("--workdir", str(cluster.directory), "--nodes", "3", "--cpus", "2", "--", *WAIT)

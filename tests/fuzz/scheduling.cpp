@@ -36,7 +36,7 @@ void read_script(const std::string&, const std::string& content) {
   jobs::SbatchDirectives directives = jobs::parse_directives(content);
   for (const jobs::FilePatternPart& part : jobs::split_file_pattern(directives.output))
     require(part.text.empty() != (part.letter == 0), "a part of a file name is text or a pattern");
-  auto no_nodes = [] { return std::vector<jobs::ClusterNode>(); };
+  auto no_nodes = [] { return jobs::QueueNodes(); };
   jobs::lay_out_tasks(directives.resources, no_nodes, directives.request);
   require(directives.request.nodes >= 1 && directives.request.cpus >= 1, "a script has a node and a CPU");
 }
@@ -167,6 +167,7 @@ srun train
 queues:
   vision: {weight: 2, quota: {gpus: 8}, limit: {gpus: 16, memory: 1TB}, members: [alice], max_priority: 5}
   teaching: {limit: {gpus: 0}, default_time_limit: 1h, max_time_limit: 8h}
+  cpu: {nodes: [a, "n[01-04]"], labels: {pool: cpu}, user_limit: {cpus: 8, jobs: 2}, reclaim: all}
   speech: {borrows: false, quota: {gpus: 4, cpus: 64}, queues: {training: {weight: 3}, tests: {}}}
 )"),
       file_input('c', R"(queues: {a: {weight: 1}}

@@ -37,9 +37,9 @@ ClusterNode node_with(const std::string& name, double cpus, double gpus, const s
 JobRequest laid_out(const std::string& options) {
   JobRequest request;
   auto lookup = [] {
-    return std::vector{node_with("c1", 8, 0, "cpu=old"), node_with("c2", 8, 0, "cpu=old"),
+    return QueueNodes{{node_with("c1", 8, 0, "cpu=old"), node_with("c2", 8, 0, "cpu=old"),
                        node_with("g1", 16, 4, "gpu_model=NVIDIA-A100-80GB"),
-                       node_with("g2", 16, 4, "gpu_model=NVIDIA-A100-80GB")};
+                       node_with("g2", 16, 4, "gpu_model=NVIDIA-A100-80GB")}};
   };
   lay_out_tasks(directives(options).resources, lookup, request);
   return request;
@@ -89,6 +89,7 @@ TEST(Sbatch, UsesAsFewNodesAsFit) {
       {"--gpus=a100:8 --cpus-per-gpu=2", {2, 8, 4}},
       {"-N 2 --ntasks-per-node=4 --gpus-per-task=1 -c 3", {2, 12, 4}},
       {"-N 2 --exclusive -C old", {2, 8, 0}},
+      {"--exclusive", {1, 16, 4}},
       {"-n 1000", {1, 1000, 0}}};
   for (const auto& [options, expected] : layouts) {
     JobRequest request = laid_out(options);

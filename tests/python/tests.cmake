@@ -9,6 +9,7 @@ troupe_script_tests(Python python LABELS python NEEDS troupe_python TESTS Calls 
 if(NOT TROUPE_SANITIZE)  # Its pip and its sweeps would inherit the preloaded sanitizer.
   troupe_script_tests(Python python LABELS python jobs shipping sweep NEEDS troupe_python TIMEOUT ${chaos_limit} TESTS Inheritance Templates)
   troupe_script_tests(Python python LABELS python sweep NEEDS troupe_python TESTS Tune)
+  troupe_script_tests(Python python LABELS python jobs sweep NEEDS troupe_python TESTS QueueRules)
 endif()
 troupe_script_tests(Python python LABELS python data NEEDS troupe_python TESTS Data)
 troupe_test_needs(Python.Cpp python_peer)

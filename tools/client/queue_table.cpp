@@ -1,13 +1,15 @@
 #include "tools/client/queue_table.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdio>
 #include <map>
 
 #include "core/base/ids.h"
+#include "core/cluster/wire.h"
 #include "core/text/units.h"
+#include "runtime/slurm/hostlist.h"
 #include "tools/client/table.h"
 
 namespace troupe::tools {
@@ -47,6 +49,28 @@ std::string show_queue_access(wire::Admin::QueuesResults::Reader from) {
   return has_rules ? "\n" + table.text() : "";
 }
 
+std::string binding_cell(wire::Queue::Reader queue) {
+  std::string names = slurm::compress_hostlist(read_texts(queue.getNodeNames()));
+  std::string labels = fmt::to_string(fmt::join(read_texts(queue.getNodeLabels()), " and "));
+  return amounts_cell(names + (names.empty() || labels.empty() ? "" : " or ") + labels);
+}
+
+// Returns an empty string if no queue is bound to nodes, limits its users or reclaims from all work.
+std::string show_queue_rules(wire::Admin::QueuesResults::Reader from) {
+  Table table({"QUEUE", "USER LIMIT", "RECLAIM", "BOUND TO", "NODES"});
+  bool has_rules = false;
+  for (auto view : from.getQueues()) {
+    auto queue = view.getQueue();
+    std::string limit = show_amounts(queue.getUserLimit());
+    if (queue.getUserJobs() > 0)
+      limit += fmt::format("{}jobs {}", limit.empty() ? "" : ", ", queue.getUserJobs());
+    has_rules = has_rules || !limit.empty() || queue.getReclaimsAll() || queue.hasNodeNames();
+    table.add({queue.getName().cStr(), amounts_cell(limit), queue.getReclaimsAll() ? "all" : "preemptible",
+               binding_cell(queue), amounts_cell(slurm::compress_hostlist(read_texts(view.getNodes())))});
+  }
+  return has_rules ? "\n" + table.text() : "";
+}
+
 }  // namespace
 
 std::string show_queues(wire::Admin::QueuesResults::Reader from, std::size_t waiting_jobs,
@@ -77,7 +101,8 @@ std::string show_queues(wire::Admin::QueuesResults::Reader from, std::size_t wai
                  std::to_string(spec.getPriority()), show_age(gang.getSubmittedUnix()),
                  gang.getState().getWaiting().cStr()});
   }
-  std::string out = queues.text() + show_queue_access(from) + (gangs > 0 ? "\n" + waiting.text() : "");
+  std::string out = queues.text() + show_queue_rules(from) + show_queue_access(from) +
+                    (gangs > 0 ? "\n" + waiting.text() : "");
   std::size_t shown = std::min(gangs, max_rows);
   std::size_t total = gangs - gangs_of_jobs + std::max(gangs_of_jobs, waiting_jobs);
   if (total > shown)

@@ -40,7 +40,11 @@ json queue_bounds(wire::Queue::Reader queue) {
   for (auto name : queue.getForbidden()) limit[name.cStr()] = 0;
   json members = queue.hasMembers() ? json::array() : json();
   for (auto name : queue.getMembers()) members.push_back(name.cStr());
+  json user_limit = to_json(queue.getUserLimit());
+  if (queue.getUserJobs() > 0) user_limit["jobs"] = queue.getUserJobs();
   return {{"quota", to_json(queue.getQuota())},
+          {"reclaim", queue.getReclaimsAll() ? "all" : "preemptible"},
+          {"user_limit", std::move(user_limit)},
           {"members", std::move(members)},
           {"max_priority", queue.getMaxPriority()},
           {"limit", std::move(limit)},

@@ -5,6 +5,7 @@
 #include "actors/jobs/request.h"
 #include "core/auth/claim.h"
 #include "core/base/labels.h"
+#include "runtime/slurm/hostlist.h"
 
 namespace troupe::tools {
 namespace {
@@ -48,9 +49,9 @@ Resources read_bounds(const Section& queue, const char* key) {
 }
 
 // Returns the resources that the queue's limit names with an amount of 0.
-std::vector<std::string> read_forbidden(const Section& queue, const Resources& limit) {
-  if (!queue.has("limit")) return {};
-  Section amounts = queue.section("limit", "the limit");
+std::vector<std::string> read_forbidden(const Section& queue, const char* key, const Resources& limit) {
+  if (!queue.has(key)) return {};
+  Section amounts = queue.section(key, std::string("the ") + key);
   std::vector<std::string> names;
   if (amounts.has("cpus")) names.emplace_back("cpu");
   if (amounts.has("gpus")) names.emplace_back("gpu");
@@ -104,20 +105,51 @@ void read_access(const Section& section, gcs::Queue& queue, const gcs::QueueTree
   }
 }
 
+// An empty value is refused, because it could mean no nodes as well as all of them.
+std::shared_ptr<const gcs::NodeSet> read_node_set(const Section& section) {
+  auto nodes = std::make_shared<gcs::NodeSet>(gcs::NodeSet{{}, section.labels()});
+  for (const std::string& list : section.texts("nodes")) {
+    auto names = slurm::expand_hostlist(list);
+    if (!names) section.fail("nodes: " + names.error().message, section.node("nodes"));
+    nodes->names.insert(nodes->names.end(), names->begin(), names->end());
+  }
+  std::ranges::sort(nodes->names);
+  for (const auto& [key, value] : section.all().pairs) {
+    if ((key.text == "nodes" && nodes->names.empty()) || (key.text == "labels" && nodes->labels.empty()))
+      section.fail(fmt::format("{} must not be empty; omit the key to allow all nodes", key.text), key);
+  }
+  return nodes->names.empty() && nodes->labels.empty() ? nullptr : nodes;
+}
+
+void read_user_limit(const Section& section, gcs::Queue& queue) {
+  if (!section.has("user_limit")) return;
+  Section amounts = section.section("user_limit", "the user_limit");
+  amounts.expect({"cpus", "gpus", "memory", "resources", "jobs"});
+  queue.user_limit = read_amounts(amounts);
+  queue.user_jobs = static_cast<std::uint32_t>(amounts.integer("jobs", 0, 1, INT32_MAX));
+  if (auto zeros = read_forbidden(section, "user_limit", queue.user_limit); !zeros.empty())
+    amounts.fail(fmt::format(
+        "the user_limit of {} must be > 0, got 0; to forbid a resource, set its limit to 0", zeros.front()));
+}
+
 void add_queues(const Section& above, const std::string& parent, gcs::QueueTree& tree) {
   if (!above.has("queues")) return;
   Section queues = above.section("queues", "queues");
   for (const auto& [name, settings] : queues.all().pairs) {
     gcs::Queue& queue = tree.queues.emplace_back(gcs::Queue{.name = name.text, .parent = parent});
-    if (const gcs::Queue* inherited = parent_of(queue, tree)) queue.max_priority = inherited->max_priority;
+    if (const gcs::Queue* inherited = parent_of(queue, tree)) {
+      queue.max_priority = inherited->max_priority;
+      queue.reclaims_all = inherited->reclaims_all;
+    }
     if (settings.kind == settings::YamlNode::Kind::null) continue;
     Section section(settings, above.file(), "queue " + name.text);
     section.expect({"weight", "quota", "limit", "borrows", "default_time_limit", "max_time_limit", "members",
-                    "max_priority", "max_grace_period", "default_memory_per_cpu", "queues"});
+                    "max_priority", "max_grace_period", "default_memory_per_cpu", "nodes", "labels",
+                    "user_limit", "reclaim", "queues"});
     queue.weight = section.number("weight", 1);
     queue.quota = read_bounds(section, "quota");
     queue.limit = read_bounds(section, "limit");
-    queue.forbidden = read_forbidden(section, queue.limit);
+    queue.forbidden = read_forbidden(section, "limit", queue.limit);
     read_time_limits(section, queue);
     queue.default_memory_per_cpu = section.bytes("default_memory_per_cpu");
     if (jobs::memory_lacks_unit(queue.default_memory_per_cpu))
@@ -125,6 +157,10 @@ void add_queues(const Section& above, const std::string& parent, gcs::QueueTree&
                    section.node("default_memory_per_cpu"));
     read_access(section, queue, tree);
     queue.borrows = section.boolean("borrows", true);
+    queue.nodes = read_node_set(section);
+    read_user_limit(section, queue);
+    if (section.has("reclaim"))
+      queue.reclaims_all = section.choice("reclaim", {"preemptible", "all"}) == "all";
     add_queues(section, name.text, tree);
   }
 }
@@ -173,7 +209,14 @@ gcs::QueueTree read_queues(const std::string& path) {
 
 ClusterPlan read_cluster(const std::string& path) {
   return read_keys(path, {"half_life", "queues", "nodes"}, [](const Section& all) {
-    return ClusterPlan{read_nodes(all), read_tree(all)};
+    ClusterPlan plan{read_nodes(all), read_tree(all)};
+    for (const gcs::Queue& queue : plan.queues.queues) {
+      if (queue.nodes || queue.limits_users())
+        all.fail(
+            fmt::format("queue {}: nodes, labels and user_limit cannot be simulated; omit them", queue.name),
+            all.node("queues"));
+    }
+    return plan;
   });
 }
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/queries.h"
+#include "actors/support/checked.h"
 #include "core/text/strings.h"
 #include "gcs/head/wire.h"
 #include "gcs/jobs/records.h"
@@ -38,6 +39,9 @@ int list(const QueueOptions& options) {
                            {"waiting", view.getWaiting()},
                            {"running", view.getRunning()},
                            {"share", view.getShare()}};
+      line["nodes"] = read_texts(view.getNodes());
+      line["node_names"] = read_texts(view.getQueue().getNodeNames());
+      line["labels"] = read_texts(view.getQueue().getNodeLabels());
       line.update(ordered_json(queue_bounds(view.getQueue())));
       std::printf("%s\n", text::dump_json(line).c_str());
     }
@@ -55,9 +59,20 @@ void send(HeadClient& client, const gcs::QueueTree& tree) {
   client.wait(request.send());
 }
 
-std::vector<std::string> find_removed_queues(HeadClient& client, const gcs::QueueTree& tree) {
+void check_head_supports(wire::Admin::QueuesResults::Reader current, const gcs::QueueTree& tree) {
+  if (current.getQueues()[0].hasNodes()) return;
+  for (const gcs::Queue& queue : tree.queues) {
+    if (queue.nodes || queue.limits_users() || queue.reclaims_all)
+      throw_failure(ErrorKind::invalid_argument,
+                    fmt::format("queue {}: the head would ignore nodes, labels, user_limit and reclaim, "
+                                "because it runs an earlier release; upgrade the head first",
+                                queue.name));
+  }
+}
+
+std::vector<std::string> find_removed_queues(wire::Admin::QueuesResults::Reader current,
+                                             const gcs::QueueTree& tree) {
   std::vector<std::string> removed;
-  auto current = client.wait(client.admin().queuesRequest().send());
   for (auto view : current.getQueues()) {
     std::string name = view.getQueue().getName();
     if (name != gcs::kDefaultQueue && std::ranges::count(tree.queues, name, &gcs::Queue::name) == 0)
@@ -91,10 +106,11 @@ void warn_about_remaining_gangs(wire::Admin::QueuesResults::Reader current, cons
 
 void replace_queues(const QueueOptions& options, const gcs::QueueTree& tree) {
   HeadClient client(options.head);
-  std::vector<std::string> removed = find_removed_queues(client, tree);
+  auto before = client.wait(client.admin().queuesRequest().send());
+  check_head_supports(before, tree);
   send(client, tree);
   auto current = client.wait(client.admin().queuesRequest().send());
-  for (const std::string& queue : removed) {
+  for (const std::string& queue : find_removed_queues(before, tree)) {
     warn_about_remaining_jobs(client, queue);
     warn_about_remaining_gangs(current, queue);
   }
@@ -110,8 +126,9 @@ Run add_one(App& app) {
   auto options = std::make_shared<QueueOptions>();
   add_head_option(app, options->head);
   if (F == set_queues) {
-    app.add_option("FILE", options->file,
-                   "YAML file that defines all queues, with their weights, quotas, limits and time limits")
+    app.add_option(
+           "FILE", options->file,
+           "YAML file that defines all queues, with their nodes, weights, quotas, limits and time limits")
         ->required();
     set_help(app, {.examples = {"troupe queue set queues.yaml"}});
   } else {

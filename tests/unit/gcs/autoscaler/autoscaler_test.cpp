@@ -147,6 +147,34 @@ TEST(Autoscaler, AlwaysKeepsTheMinimumNumberOfNodes) {
 }
 
 // Reconciles the records of a killed head with the provider's list.
+TEST(Autoscaler, APendingLaunchKeepsItsPlaceWhileAnotherTypeIsTried) {
+  Autoscaler scaler({type_of("spot", amounts(4), 5, 1), type_of("steady", amounts(4), 5, 3)}, rules());
+  FleetSnapshot snapshot{.wishes = {{{amounts(4)}, Strategy::pack, 1, "work"}}};
+  std::vector<Machine> queued;
+  Time now = 10;
+  auto pass = [&](Time time) {
+    for (Time until = now + time; now < until; now += kMinute) {
+      Orders out;
+      scaler.listed("imagined", queued, now, out);
+      scaler.decide(snapshot, now, out);
+      for (std::uint64_t number : std::vector(out.launch)) {
+        queued.push_back({scaler.instance(number)->name, Machine::State::queued, ""});
+        scaler.launched(number, now, out);
+      }
+      for (const Orders::End& end : out.end)
+        std::erase_if(queued, [&](const Machine& machine) { return machine.name == end.name; });
+    }
+  };
+  pass(2 * kMinute);
+  EXPECT_EQ(queued.size(), 1U);
+  pass(600 * kMinute);
+  ASSERT_EQ(queued.size(), 2U);
+  EXPECT_EQ(queued[0].name + " " + queued[1].name, "spot-1 steady-2");
+  snapshot.wishes.clear();
+  pass(rules().idle + 2 * kMinute);
+  EXPECT_THAT(queued, IsEmpty());
+}
+
 TEST(Autoscaler, ResumesAfterARestart) {
   auto instance = [](std::uint64_t number, InstancePhase phase) {
     return Instance{number, "small", "imagined", "small-" + std::to_string(number), phase, 10, "for work"};

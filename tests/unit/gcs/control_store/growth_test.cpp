@@ -58,7 +58,9 @@ TEST(ControlStoreAutoscaling, DemandAboveAQueuesLimitRequestsNoNode) {
   Actions out;
   core.apply(SetQueues{0, tree}, 1, out);
   script::run(core, "> gang 1 1.3 cpu=4\n> gang 1 1.4 cpu=4\n> gang 1 1.5 cpu=4\n");
-  EXPECT_EQ(take_fleet_snapshot(core, {}).wishes.size(), 2u);
+  Orders orders;
+  Autoscaler(core.node_types(), {}).decide(take_fleet_snapshot(core, {}), 1, orders);
+  EXPECT_EQ(orders.launch.size(), 2u);
 }
 
 TEST(ControlStoreAutoscaling, AnInstanceRecordRoundTrips) {
