@@ -87,6 +87,7 @@ class ControlStore {
   const Placement& placement() const { return placement_; }
   const TopologyLevels& topology_levels() const { return options_.topology_levels; }
   bool accepts_work(const NodeRecord& node) const;  // It is neither draining nor out of service.
+  bool is_autoscaled(const NodeRecord& node) const;
   ActorId named(const std::string& name) const;
   NodeId node_named(const std::string& name) const;   // of a node that is not dead
   NodeId latest_node(const std::string& name) const;  // It may be dead.
@@ -109,8 +110,9 @@ class ControlStore {
   NodeFilter filter_of(const GangSpec& spec) const;
   NodeFilter filter_of(const GangRecord& record) const;
   NodeFilter filter_of(const ActorRecord& record) const;
-  std::vector<NodeId> nodes_of_queue(const std::string& queue) const;  // It includes those that are down.
-  // Returns how many more nodes of each type may join.
+  // These two count only nodes that last for the duration. The first includes those that are down, and the
+  // second returns how many more of each type may join.
+  std::vector<NodeId> nodes_of_queue(const std::string& queue, Time duration = 0) const;
   std::vector<std::pair<const NodeType*, std::uint32_t>> launchable(const NodeFilter& filter = {},
                                                                     Time duration = 0) const;
   const ActorRecord* lender_for(
@@ -215,7 +217,6 @@ class ControlStore {
   std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
   // The records of nodes (node_records.cpp).
-  bool is_autoscaled(const NodeRecord& node) const;
   void add_node_record(NodeId id, NodeRecord node);
   void update_openness(NodeId id);
   void erase_dead_node(NodeId id, Actions& out);

@@ -5,6 +5,13 @@
 #include "gcs/control_store/control_store.h"
 
 namespace troupe::gcs {
+namespace {
+
+bool lasts(const NodeRecord& node, Time now, Time duration) {
+  return duration == 0 || node.info.expires == 0 || now + duration < node.info.expires;
+}
+
+}  // namespace
 
 NodeFilter ControlStore::filter_of_queue(const std::string& queue) const {
   return queues_ ? gcs::filter_of_queue(*queues_, queue) : NodeFilter();
@@ -39,14 +46,14 @@ NodeFilter ControlStore::filter_of(const ActorRecord& record) const {
 }
 
 // An autoscaled node that has left never returns under its name.
-std::vector<NodeId> ControlStore::nodes_of_queue(const std::string& queue) const {
+std::vector<NodeId> ControlStore::nodes_of_queue(const std::string& queue, Time duration) const {
   NodeFilter filter = filter_of_queue(queue);
   std::vector<NodeId> ids;
   for (const auto& [id, node] : nodes_) {
     const std::string& name = node.info.name;
     auto is_its_type = [&](const NodeType& type) { return name.substr(0, name.rfind('-')) == type.name; };
     bool is_gone = node.phase == NodePhase::dead && std::ranges::any_of(options_.types, is_its_type);
-    if (is_gone || latest_node(name) != id) continue;
+    if (is_gone || latest_node(name) != id || !lasts(node, now_, duration)) continue;
     if (filter.admits_all() || filter.admits(with_label(node.info.resources, name_label(name))))
       ids.push_back(id);
   }
@@ -56,8 +63,10 @@ std::vector<NodeId> ControlStore::nodes_of_queue(const std::string& queue) const
 std::vector<std::pair<const NodeType*, std::uint32_t>> ControlStore::launchable(const NodeFilter& filter,
                                                                                 Time duration) const {
   std::map<std::string, std::uint32_t> joined;
-  for (const auto& [number, instance] : instances_)
-    joined[instance.type] += node_named(instance.name) ? 1 : 0;
+  for (const auto& [number, instance] : instances_) {
+    const NodeRecord* there = node(node_named(instance.name));
+    if (there != nullptr && lasts(*there, now_, duration)) ++joined[instance.type];
+  }
   std::vector<std::pair<const NodeType*, std::uint32_t>> all;
   for (const NodeType& type : options_.types) {
     if (type.max > joined[type.name] && type.lasts(duration) && filter.admits(type.resources))

@@ -26,6 +26,15 @@ std::string name_of(const GangRecord& gang) {
   return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
+// Once an autoscaled node has refused a program, launching substitutes for it would never end.
+NodeFilter filter_for_program(const ControlStore& core, NodeFilter filter) {
+  auto is_autoscaled = [&](NodeId id) {
+    return core.node(id) != nullptr && core.is_autoscaled(*core.node(id));
+  };
+  if (std::ranges::any_of(filter.excluded_ids, is_autoscaled)) filter.excluded_ids.clear();
+  return filter;
+}
+
 // The members of an array form one wish, so that a large array cannot crowd out all other work.
 void add_gangs(const ControlStore& core, FleetSnapshot& out) {
   JobId last_submission;
@@ -42,15 +51,16 @@ void add_gangs(const ControlStore& core, FleetSnapshot& out) {
         core.queues() ? out.limits.claim_of(core.demand_of(record)) : LimitBudget::Claim();
     if (out.limits.room(claim, 1) == 0) continue;
     last_submission = job != nullptr && job->history.empty() ? job->submission : JobId();
-    wishes.push_back({demand.bundles,
-                      demand.strategy,
-                      1,
-                      name_of(record),
-                      core.required_lifetime(id),
-                      demand.topology.required,
-                      {},
-                      core.filter_of(record),
-                      std::move(claim)});
+    wishes.push_back(
+        {demand.bundles,
+         demand.strategy,
+         1,
+         name_of(record),
+         core.required_lifetime(id),
+         demand.topology.required,
+         {},
+         job != nullptr ? core.filter_of(record) : filter_for_program(core, core.filter_of(record)),
+         std::move(claim)});
     if (!wishes.back().level.empty()) wishes.back().levels = core.topology_levels();
   }
 }
@@ -84,7 +94,7 @@ void add_actors(const ControlStore& core, bool wakes, FleetSnapshot& out) {
       out.wishes.push_back({.bundles = {line.wanted},
                             .count = count,
                             .who = std::move(who),
-                            .filter = line.filter,
+                            .filter = filter_for_program(core, line.filter),
                             .claim = out.limits.claim_of(core.demand_of(*first))});
     }
   }

@@ -94,7 +94,7 @@ kj::Promise<void> AdminServant::nodes(NodesContext context) {
               .queue = text(query.getQueue()),
               .owner = caller().user};
   std::string queue = admit_to_queue(job.queue.empty() ? core.inherited_queue(job) : job.queue, INT32_MIN);
-  std::vector<NodeId> ids = core.nodes_of_queue(queue);
+  std::vector<NodeId> ids = core.nodes_of_queue(queue, query.getDurationMs());
   auto nodes = results.initNodes(ids.size());
   for (unsigned i = 0; i < nodes.size(); ++i) view_node(core, ids[i], nodes[i]);
   NodeFilter filter = core.filter_of_queue(queue);

@@ -124,7 +124,7 @@ class History {
   jobs::QueueNodes look_up_nodes(const Need& need) const {
     NodeFilter filter = core().filter_of_queue(need.queue);
     jobs::QueueNodes queue{{}, !filter.admits_all()};
-    for (NodeId id : core().nodes_of_queue(need.queue)) {
+    for (NodeId id : core().nodes_of_queue(need.queue, need.duration)) {
       const NodeRecord& node = *core().node(id);
       queue.nodes.push_back({node.info.name, node.info.resources, core().accepts_work(node)});
     }
