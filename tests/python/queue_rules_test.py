@@ -53,8 +53,7 @@ class QueueRules(JobsCase):
                 print("nodes:", set(troupe.get(calls)))
             """, TROUPE_QUEUE=queue)
             self.assertIn(f"nodes: {{'{queue}1'}}", output)
-            self.cluster.run("sweep", "run", "./trial.sh", "x=range(0,6,1)", "--metric", "loss", "--goal", "minimize",
-                             "--set", f"troupe.name={queue}-sweep", TROUPE_QUEUE=queue)
+            self.cluster.run("sweep", "run", "./trial.sh", "x=range(0,6,1)", f"queue={queue}", "--metric", "loss", "--goal", "minimize", TROUPE_QUEUE=queue)
             self.assertEqual(self.cluster.lines(queue), [f"{queue}1"] * 6)
         refused = self.start_program("troupe.get(where.options(num_gpus=1).remote())", TROUPE_QUEUE="cpu")
         self.assertNotEqual(refused.wait(TIMEOUT), 0)
@@ -75,6 +74,15 @@ class QueueRules(JobsCase):
         self.assertIn("user_limit of queue default", self.cluster.job(own)["note"])
         self.cluster.go()
         self.cluster.wait_for_state(own, "succeeded")
+
+    def test_a_sweep_at_its_users_limit_gives_way_to_that_users_job(self) -> None:
+        self.cluster.set_queues("{default: {user_limit: {gpus: 1}}}")
+        (self.cluster.work / "trial.sh").write_text(f"#!/bin/sh\necho >> {self.cluster.work}/trials\necho loss=1\n")
+        (self.cluster.work / "trial.sh").chmod(0o755)
+        options = ("--metric", "loss", "--goal", "minimize", "--set", "troupe.gpus=1")
+        self.cluster.start("troupe", "sweep", "run", "./trial.sh", "x=range(0,100000,1)", *options, TROUPE_USER="ada")
+        self.cluster.wait_for_lines("trials")
+        self.cluster.run("job", "submit", "--wait", "--gpus", "1", "--", "true", TROUPE_USER="ada")
 
     def test_a_quota_is_reclaimed_from_a_function_which_then_runs_again(self) -> None:
         self.cluster.set_queues("{owner: {quota: {gpus: 2}, reclaim: all}, default: {max_grace_period: 1s}}")
@@ -98,7 +106,7 @@ class QueueRules(JobsCase):
         for settings, message in (("nodes: []", "nodes must not be empty"), ('nodes: ["a[2-1]"]', "nodes: "), ("labels: {}", "labels must not be empty"),
                                   ("user_limit: {gpus: 0}", "user_limit of gpu must be > 0"), ("user_limit: {jobs: 0}", "jobs"), ("reclaim: yes", "preemptible")):
             (self.cluster.work / "queues.yaml").write_text(f"queues: {{one: {{{settings}}}}}")
-            self.assertIn(message, self.cluster.run("queue", "set", "queues.yaml", status=2).stderr.decode())
+            self.assertIn(message, self.cluster.run("queue", "set", "queues.yaml", status=1).stderr.decode())
 
 
 if __name__ == "__main__":

@@ -22,10 +22,11 @@ JobId submit_to(JobCluster& cluster, const std::string& queue, JobSpec spec,
 
 bool is_running(const JobCluster& cluster, JobId id) { return cluster.job(id).state == JobState::running; }
 
-std::size_t count_preempted(const JobCluster& cluster) {
-  return std::ranges::count_if(cluster.core().batch().jobs(), [](const auto& entry) {
-    return std::ranges::count(entry.second.history, AttemptCause::preempted, &JobAttempt::cause) > 0;
-  });
+std::vector<JobId> preempted_jobs(const JobCluster& cluster) {
+  std::vector<JobId> ids;
+  for (const auto& [id, job] : cluster.core().batch().jobs())
+    if (std::ranges::count(job.history, AttemptCause::preempted, &JobAttempt::cause) > 0) ids.push_back(id);
+  return ids;
 }
 
 TEST(QueueRules, ABindingOutlastsTheHeadAndAppliesToWaitingJobsWhenItChanges) {
@@ -100,11 +101,12 @@ TEST(QueueRules, AQueueReclaimsExactlyItsQuotaFromWorkThatIsNotPreemptible) {
     }
     JobId owed = submit_to(cluster, "lender", spec_of(1, 1));
     submit_to(cluster, "lender", spec_of(1, 1));
-    ASSERT_EQ(count_preempted(cluster), reclaims_all ? 1U : 0U);
+    const std::vector<JobId> expected(reclaims_all ? 1 : 0, last);
+    ASSERT_EQ(preempted_jobs(cluster), expected);
     cluster.exit("a", last, 143);
     EXPECT_TRUE(is_running(cluster, owed));
     EXPECT_EQ(cluster.job(last).state, reclaims_all ? JobState::waiting : JobState::failed);
-    EXPECT_EQ(count_preempted(cluster), reclaims_all ? 1U : 0U);
+    EXPECT_EQ(preempted_jobs(cluster), expected);
   }
 }
 
@@ -118,14 +120,12 @@ TEST(QueueRules, ReclaimingSparesGuaranteedWorkAndPrefersPreemptibleWork) {
   willing.preemptible = true;
   JobId preemptible = submit_to(cluster, "default", willing);
   cluster.advance(1'000);
-  JobId borrower = submit_to(cluster, "default", spec_of(1, 1)),
-        guaranteed = submit_to(cluster, "team", spec_of(1, 1));
+  JobId borrower = submit_to(cluster, "default", spec_of(1, 1));
+  submit_to(cluster, "team", spec_of(1, 1));
   submit_to(cluster, "lender", spec_of(1, 1));
-  EXPECT_FALSE(is_running(cluster, preemptible));
-  EXPECT_TRUE(is_running(cluster, borrower));
+  EXPECT_THAT(preempted_jobs(cluster), ElementsAre(preemptible));
   for (int i = 0; i < 2; ++i) submit_to(cluster, "lender", spec_of(1, 1));
-  EXPECT_FALSE(is_running(cluster, borrower));
-  EXPECT_TRUE(is_running(cluster, guaranteed));
+  EXPECT_THAT(preempted_jobs(cluster), ElementsAre(preemptible, borrower));
 }
 
 }  // namespace
