@@ -327,7 +327,7 @@ class History {
 
 TEST(FleetSimulation, WorkThatFitsRunsAndNoNodeIsLaunchedInVain) {
   const char* count = std::getenv("TROUPE_SEEDS");
-  for (unsigned seed = 1; seed <= (count != nullptr ? std::stoul(count) : 500) && !HasFailure(); ++seed) {
+  for (unsigned seed = 1; seed <= (count != nullptr ? std::stoul(count) : 2000) && !HasFailure(); ++seed) {
     SCOPED_TRACE(fmt::format("seed {}", seed));
     History(seed).run();
   }
