@@ -49,8 +49,10 @@ struct JobSpec {
   requirements @29 :Data;             # A requirements file of pip: absolute, or relative to an uploaded directory.
   image @30 :Data;                    # The container image in which the command runs.
   noRequeue @31 :Bool;                # An eviction or the loss of a node counts as a failure.
-  comment @32 :Text;
-  isSingleton @33 :Bool;              # The head adds the user's unfinished jobs with the same name to `afterAny`.
+  allowedNodes @32 :List(Text);       # Unless it is empty, the job runs only on nodes with these names.
+  takesWholeNodes @33 :Bool;          # It runs only on nodes that have no more CPUs than a bundle.
+  comment @34 :Text;
+  isSingleton @35 :Bool;              # The head adds the user's unfinished jobs with the same name to `afterAny`.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }

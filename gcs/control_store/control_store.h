@@ -87,6 +87,7 @@ class ControlStore {
   const Placement& placement() const { return placement_; }
   const TopologyLevels& topology_levels() const { return options_.topology_levels; }
   bool accepts_work(const NodeRecord& node) const;  // It is neither draining nor out of service.
+  bool is_autoscaled(const NodeRecord& node) const;
   ActorId named(const std::string& name) const;
   NodeId node_named(const std::string& name) const;   // of a node that is not dead
   NodeId latest_node(const std::string& name) const;  // It may be dead.
@@ -101,6 +102,19 @@ class ControlStore {
   std::string user_of(JobId id) const;  // Returns a name such as "ada@login1", or "" for an unknown job.
   QueueBounds bounds_of(const std::string& queue) const;
   std::string queue_of(const ActorSpec& spec) const;
+  // What the scheduler is asked for. An actor is a gang of one bundle.
+  Demand demand_of(const GangRecord& record) const;
+  Demand demand_of(const ActorRecord& record) const;
+  // usable_nodes.cpp. The filters of records also exclude the nodes that cannot run the work for now.
+  NodeFilter filter_of_queue(const std::string& queue) const;
+  NodeFilter filter_of(const GangSpec& spec) const;
+  NodeFilter filter_of(const GangRecord& record) const;
+  NodeFilter filter_of(const ActorRecord& record) const;
+  // These two count only nodes that last for the duration. The first includes those that are down, and the
+  // second returns how many more of each type may join.
+  std::vector<NodeId> nodes_of_queue(const std::string& queue, Time duration = 0) const;
+  std::vector<std::pair<const NodeType*, std::uint32_t>> launchable(const NodeFilter& filter = {},
+                                                                    Time duration = 0) const;
   const ActorRecord* lender_for(
       const ActorRecord& record) const;                    // See nested_reservations.h. It may be null.
   std::string inherited_queue(const JobSpec& spec) const;  // That of its submitter, or an empty string.
@@ -203,8 +217,6 @@ class ControlStore {
   std::vector<NodeId> suspects_to_avoid(const BatchJob& job) const;
 
   // The records of nodes (node_records.cpp).
-  std::vector<NodeId> nodes_named(const std::vector<std::string>& names) const;
-  bool is_autoscaled(const NodeRecord& node) const;
   void add_node_record(NodeId id, NodeRecord node);
   void update_openness(NodeId id);
   void erase_dead_node(NodeId id, Actions& out);
@@ -401,6 +413,7 @@ class ControlStore {
   void submit(ActorRecord& record, Time waited = 0);
   void count_in_queue(ActorRecord& record);  // It holds its resources already.
   void move_actors_into_queues();
+  void apply_new_bindings();
   void submit_beyond(Actions& out);
   void withdraw(ActorRecord& record);
   void place_alone(const Start& start, Actions& out);

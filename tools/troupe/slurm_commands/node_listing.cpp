@@ -80,7 +80,11 @@ SlurmCluster read_slurm_cluster(HeadClient& client) {
         partition.max_time = max_time;
       if (partition.default_time == 0) partition.default_time = queue->second.getDefaultTimeLimitMs();
     }
-    partition.nodes = cluster.nodes;
+    std::set<std::string> usable;
+    for (auto name : view.getNodes()) usable.insert(name.cStr());
+    // The queues of release 0.4 use all nodes.
+    for (const SlurmNode& node : cluster.nodes)
+      if (!view.hasNodes() || usable.contains(node.name)) partition.nodes.push_back(node);
     cluster.partitions.push_back(std::move(partition));
   }
   return cluster;
