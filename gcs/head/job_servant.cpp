@@ -5,6 +5,7 @@
 #include <set>
 #include <span>
 
+#include "core/cluster/step_session.h"
 #include "core/control/kj_error.h"
 #include "gcs/head/cancellation.h"
 #include "gcs/head/job_wire.h"
@@ -68,6 +69,16 @@ void write_usage_rows(Results results, const UsageReport& report) {
   for (unsigned i = 0; i < list.size(); ++i) write(list[i], report.rows[i]);
 }
 
+// The tasks of an srun step end with the agent that has started them. The job is requeued before its script
+// learns of that, because the script would fail, or would continue without the step's results.
+void requeue_after_lost_step(HeadState& head, NodeId node, const TaskKey& task) {
+  if (!head.core().batch().expects(task)) return;
+  send_order(head, StopTask{node, task});
+  TaskStatus status{task, AttemptCause::drained, kNoStatus,
+                    "lost its srun step when the agent was restarted"};
+  head.apply_later(TasksReported{0, node, {std::move(status)}});
+}
+
 // The node keeps the last output and the exit status of a command, even after its job has ended.
 template <class Context>
 kj::Promise<void> resume_session(HeadState& head, const BatchJob& job, Context context) {
@@ -83,8 +94,14 @@ kj::Promise<void> resume_session(HeadState& head, const BatchJob& job, Context c
   auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
   write(request.initTask().initKey(), job.key(rank));
   request.setRequest(context.getParams().getRequest());
+  bool is_step = text(context.getParams().getRequest().getSession()).starts_with(slurm::kStepSessionPrefix);
   return request.send().then(
-      [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); });
+      [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); },
+      [&head, id, is_step, task = job.key(rank)](kj::Exception&& failure) {
+        if (is_step && error_of(failure).kind == ErrorKind::not_found)
+          requeue_after_lost_step(head, id, task);
+        kj::throwFatalException(kj::mv(failure));
+      });
 }
 
 }  // namespace

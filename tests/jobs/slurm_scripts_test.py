@@ -2,6 +2,7 @@
 
 import json
 import os
+import signal
 import unittest
 
 from support.job_cluster import UNTIL_GO, JobsCase, SharedClusterCase
@@ -186,6 +187,31 @@ class Outage(JobsCase):
         cluster.start_head()
         cluster.wait_for_state(number, "succeeded")
         self.assertEqual((cluster.lines("count"), cluster.lines("second")), (["1000000"], ["done", "done"]))
+
+    def start_step_and_restart_its_agent(self, directives, restarts):
+        cluster = self.new_cluster()
+        for name in ("n1", "n2"):
+            cluster.start_node(name, "--cpus", "1")
+        step = f"srun bash -c '[ $SLURM_PROCID = 0 ] || echo $SLURMD_NODENAME >> started; {UNTIL_GO}; echo >> finished'"
+        (cluster.work / "job.sh").write_text(f"#!/bin/bash\n#SBATCH -N 2 {directives}\n{step}\ntrue\n")
+        number = cluster.submit("job.sh")
+        for attempt in range(1, restarts + 1):
+            name = cluster.wait_for_lines("started", attempt)[-1]
+            cluster.signal_agent(name, signal.SIGUSR1)
+            cluster.start_node(name, "--cpus", "1")
+        return cluster, number
+
+    def test_restarts_of_an_agent_requeue_the_job_more_often_than_losses_of_a_node_would(self):
+        cluster, number = self.start_step_and_restart_its_agent("", restarts=6)
+        cluster.wait_for_lines("started", 7)
+        cluster.go()
+        cluster.wait_for_state(number, "succeeded")
+        self.assertEqual((cluster.causes(number), len(cluster.lines("finished"))), (["drained"] * 6 + ["exited"], 2))
+
+    def test_a_job_that_must_not_be_requeued_fails_with_its_step_although_its_script_would_succeed(self):
+        cluster, number = self.start_step_and_restart_its_agent("--no-requeue", restarts=1)
+        cluster.wait_for_state(number, "failed")
+        self.assertIn("lost its srun step when the agent was restarted on node n", cluster.text("job", "status", number))
 
 
 if __name__ == "__main__":

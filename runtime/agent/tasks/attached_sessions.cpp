@@ -6,7 +6,7 @@
 #include "core/control/kj_error.h"
 #include "runtime/agent/tasks/cancellation.h"
 
-#include "runtime/slurm/step_session.h"
+#include "core/cluster/step_session.h"
 
 namespace troupe::node_tasks {
 

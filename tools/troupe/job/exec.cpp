@@ -1,7 +1,7 @@
 // troupe job exec
 #include <memory>
 
-#include "runtime/slurm/step_session.h"
+#include "core/cluster/step_session.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/request_options.h"

@@ -5,7 +5,7 @@
 // Slurm.
 #pragma once
 
-#include "runtime/slurm/step_session.h"
+#include "core/cluster/step_session.h"
 
 namespace troupe::tools {
 
