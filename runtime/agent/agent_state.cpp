@@ -72,7 +72,7 @@ Result<void> AgentState::prepare() {
   users_sockets_ = "@troupe-" + random->hex().substr(0, 16);
   sockets_ = std::move(sockets);
   if (name_.empty()) {
-    name_ = journal_home_.reclaim();
+    name_ = journal_home_.choose_name(options_.default_name);
     chose_name_ = !name_.empty();
   }
   memory_.start();

@@ -134,7 +134,7 @@ class AgentState : public std::enable_shared_from_this<AgentState> {
   std::string host_id_, sockets_, users_sockets_, logs_;
   std::uint64_t node_ = 0;
   std::string name_;
-  bool chose_name_ = false;  // for journals that an earlier node has left
+  bool chose_name_ = false;  // The node has no --name, and the head may still refuse its choice.
   bool stopping_ = false;
   bool is_named_ = false;
   std::uint64_t heads_lost_ = 0;

@@ -11,6 +11,7 @@
 
 #include "core/base/log.h"
 #include "core/config/home.h"
+#include "core/text/strings.h"
 
 namespace troupe {
 namespace {
@@ -23,6 +24,11 @@ bool has_journals(const fs::path& directory) {
     if (std::isdigit(static_cast<unsigned char>(at->path().filename().string()[0])) != 0) return true;
   }
   return false;
+}
+
+// Other names belong to other machines, which may share the directory.
+bool is_chosen_by_head(const std::string& name) {
+  return name.starts_with("node-") && text::is_digits(name.substr(5, name.find('x') - 5));
 }
 
 }  // namespace
@@ -39,13 +45,16 @@ bool JournalHome::take(const std::string& name) {
   return true;
 }
 
-std::string JournalHome::reclaim() {
+std::string JournalHome::choose_name(const std::string& host) {
+  if (root_.empty() || (has_journals(fs::path(root_) / host) && take(host))) return host;
   std::vector<std::string> names;
   std::error_code bad;
   for (fs::directory_iterator at(root_, bad), end; !bad && at != end; at.increment(bad)) {
-    if (has_journals(at->path())) names.push_back(at->path().filename().string());
+    std::string name = at->path().filename();
+    if (is_chosen_by_head(name) && has_journals(at->path())) names.push_back(name);
   }
   std::sort(names.begin(), names.end());
+  names.push_back(host);
   auto taken =
       std::find_if(names.begin(), names.end(), [this](const std::string& name) { return take(name); });
   return taken == names.end() ? "" : *taken;

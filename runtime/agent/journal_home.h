@@ -1,5 +1,5 @@
 // Locates the journals of a node's durable actors in ROOT/NAME. Actors return to a node by its name, so the
-// files outlive the directory of one run. An unnamed node adopts the name of an earlier node with journals.
+// files outlive the directory of one run. It also chooses the name of a node that has been given none.
 //
 // Owner: AgentState. Thread: the control thread. The object locks the directory during its lifetime. Machines
 // that share a home directory see each other's locks.
@@ -17,7 +17,9 @@ class JournalHome {
   JournalHome(std::string root, std::string otherwise)
       : root_(std::move(root)), otherwise_(std::move(otherwise)) {}
 
-  std::string reclaim();  // Returns an unused name whose directory is not empty, or an empty string.
+  // Returns the host's name, or an empty string if another node has it. If a name that a head has chosen has
+  // unused journals and the host's has none, it returns that name instead.
+  std::string choose_name(const std::string& host);
   void release();
   const std::string& directory_of(const std::string& name);
 

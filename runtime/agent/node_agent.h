@@ -42,6 +42,7 @@ class NodeAgent {
     Options(Token t) : token(std::move(t)) {}
     Token token;
     std::string name;                    // empty: the head chooses
+    std::string default_name;            // It replaces an empty name, unless another node has it.
     std::string tcp_host = "127.0.0.1";  // where workers take links from other hosts
     Resources resources;
     std::string state;     // a private folder for logs and sockets

@@ -4,11 +4,12 @@ import http.server
 import json
 import shutil
 import signal
+import socket
 import threading
 import unittest
 
 from support.job_cluster import UNTIL_GO, JobsCase
-from support.processes import prints
+from support.processes import prints, wait_for_output
 from support.waiting import TIMEOUT_SECONDS, wait_until
 
 
@@ -35,6 +36,27 @@ def stop_head(cluster):
 
 
 class Maintenance(JobsCase):
+    def test_a_node_has_the_name_of_its_host_and_so_keeps_its_drain(self):
+        cluster = self.new_cluster()
+
+        def start_unnamed(**variables):
+            node = cluster.start("troupe", "node", "--object-memory", "0", **variables)
+            return node, wait_for_output(node, r"node: joined \S+ as (\S+)\n")[1]
+
+        node, name = start_unnamed()
+        self.assertEqual(name, socket.gethostname())
+        cluster.run("drain", name)
+        node.terminate()
+        wait_until(lambda: node.poll() is not None and not any(one["alive"] for one in nodes(cluster)))
+        self.assertEqual(start_unnamed()[1], name)
+        number = cluster.submit("--", "true")
+        self.assertIn("drain", cluster.text("job", "status", number))
+        token = (cluster.directory / "home/token").read_text().strip()
+        other_home = {"TROUPE_HOME": str(cluster.directory / "other"), "TROUPE_HEAD": cluster.head.address, "TROUPE_TOKEN": token}
+        for variables in ({}, other_home):
+            self.assertRegex(start_unnamed(**variables)[1], r"^node-\d+$")
+        self.assertNotEqual(cluster.wait_for_state(number, "succeeded")["node"], name)
+
     def test_a_drain_survives_reboots_and_the_head(self):
         cluster = self.new_cluster()
         cluster.start_node("a", "--cpus", "1")

@@ -87,7 +87,7 @@ TEST_F(Start, AForkThatAlwaysFailsEndsItsActorsWithTheCause) {
   start_cluster("zygote.fork.fail=1");
   spawn("a", "0");
   ask("pid a", "caused by resource exhausted");
-  EXPECT_NE(driver_.seen.find("on node node-1: cannot fork a worker"), std::string::npos) << driver_.seen;
+  EXPECT_NE(driver_.seen.find(": cannot fork a worker"), std::string::npos) << driver_.seen;
   EXPECT_NE(driver_.seen.find("the process limit was reached"), std::string::npos) << driver_.seen;
   EXPECT_NE(driver_.seen.find("gave up after retrying for 5 s"), std::string::npos) << driver_.seen;
   auto list = scene_.run({bin("troupe"), "list", "nodes"});

@@ -238,6 +238,7 @@ int node(Options options) {
   require_cluster_token(cluster->token, "node");
   NodeAgent::Options agent_options(cluster->token);
   agent_options.name = options.name;
+  agent_options.default_name = own_host_name();
   agent_options.tcp_host = options.host == "auto" ? host_towards(cluster->addresses.front()) : options.host;
   agent_options.resources = std::move(resources);
   if (agent_options.resources.units("gpu") > 0) set_gpu_variables(options.lifeline >= 0);
@@ -341,7 +342,8 @@ int node(Options options) {
 Run add_node(App& app) {
   auto options = std::make_shared<Options>();
   add_head_option(app, options->head);
-  add_value(app, options->name, {"--name", "NAME", "name of the node", "chosen by the head"});
+  add_value(app, options->name,
+            {"--name", "NAME", "name of the node", "the host name, or node-N if another node has it"});
   options->resources.add_to(app);
   add_repeated(app, options->labels, {"--label", "KEY=VALUE", "node label that jobs and actors can require"});
   add_value(app, options->host,

@@ -46,10 +46,17 @@ TEST_F(JournalHomeTest, AnUnnamedNodeAdoptsTheNameOfLeftoverJournals) {
   JournalHome empty(top + "/all", top + "/a"), first(top + "/all", top + "/b"),
       second(top + "/all", top + "/c"), third(top + "/all", top + "/d");
   EXPECT_EQ(empty.directory_of("node-0"), top + "/all/node-0");
-  EXPECT_EQ(first.reclaim(), "node-1");
-  EXPECT_EQ(second.reclaim(), "node-2");
-  EXPECT_EQ(third.reclaim(), "");
+  EXPECT_EQ(first.choose_name("gpu1"), "node-1");
+  EXPECT_EQ(second.choose_name("gpu1"), "node-2");
+  EXPECT_EQ(third.choose_name("gpu1"), "gpu1");
   EXPECT_EQ(second.directory_of("node-2"), top + "/all/node-2");
+}
+
+TEST_F(JournalHomeTest, OnlyOneNodeOfAHostHasItsNameAndNoneHasThatOfAnotherHost) {
+  leave_journal("gpu2");
+  JournalHome first(top + "/all", top + "/a"), second(top + "/all", top + "/b");
+  EXPECT_EQ(first.choose_name("gpu1"), "gpu1");
+  EXPECT_EQ(second.choose_name("gpu1"), "");
 }
 
 }  // namespace
