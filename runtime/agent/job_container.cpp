@@ -47,10 +47,10 @@ Result<void> Job::move_into_container(SpawnOptions& zygote) const {
   if (!has_program_in_image()) container.mounts.insert(program_.executable);
   for (const std::string& directory : text::split(program_.library_path, ':'))
     container.mounts.insert(directory);
-  // The agent watches and kills workers by their process IDs. Launcher adds the socket and its variables.
+  // The agent watches and kills workers by their process IDs, and Podman refuses --cgroups=disabled with
+  // that. Launcher adds the socket and its variables.
   container.podman_options = {"--pid=host", "--preserve-fds=1", fmt::format("--env={}", kRoleVariable),
                               fmt::format("--env={}", kZygoteVariable)};
-  if (cgroup_) container.podman_options.emplace_back("--cgroups=disabled");
   return enter_container(zygote, std::move(container));
 }
 

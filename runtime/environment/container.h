@@ -1,9 +1,10 @@
 // Runs a command in a job's image, through Podman or Apptainer (docs/guides/job-environments.md).
 //
-// Thread: any. The functions read only the file system.
+// Thread: any. Only check_container_runtime() blocks; the other functions just read the file system.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -22,16 +23,25 @@ struct Container {
   std::set<std::string> mounts;  // Each has the same path inside.
   Gpus gpus = Gpus::none;
   std::vector<std::string> podman_options = {};
+  bool is_rootless = false;  // The runtime does not run as root.
 };
 
 // Returns whether the variable refers to the files of one machine, so that an image keeps its own value.
 bool describes_host(std::string_view name);
 
 // Returns the words that precede the command. The runtime is searched in `path`, and passes on its own values
-// of the `variables`. Fails with not_found if no runtime there suits the image.
+// of the `variables`, and the resource limits of this process. Fails with not_found if no runtime there suits
+// the image.
 Result<std::vector<std::string>> container_command(const Container& container,
                                                    const std::vector<std::string>& variables,
                                                    const std::string& path);
+
+// Returns the environment that a runtime needs to give these variables to a container.
+std::vector<std::string> runtime_environment(std::vector<std::string> variables);
+bool is_rootless_podman(const std::string& runtime, const std::optional<Account>& account);
+// Fails with mismatch if the runtime that these options start would take the container out of their cgroups.
+// It waits for at most a minute.
+Result<void> check_container_runtime(SpawnOptions runtime);
 
 // Adds what enter_container() needs to the variables of a job, which are still those of its node.
 void describe_container(std::vector<std::string>& variables, const std::string& image,

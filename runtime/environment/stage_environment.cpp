@@ -9,6 +9,7 @@
 #include <filesystem>
 
 #include "core/os/process.h"
+#include "runtime/environment/container.h"
 #include "runtime/environment/description.h"
 #include "runtime/environment/packages.h"
 #include "runtime/environment/spare_copies.h"
@@ -55,12 +56,18 @@ Result<std::string> stage_upload(const std::vector<std::string>& variables, cons
 }  // namespace
 
 bool describes_environment(const std::vector<std::string>& variables) {
-  return find_variable(variables, kUploadVariable) || find_variable(variables, kRequirementsVariable);
+  return find_variable(variables, kUploadVariable) || find_variable(variables, kRequirementsVariable) ||
+         describes_container(variables);
 }
 
 Result<StagedEnvironment> stage_environment(std::vector<std::string> variables, const std::string& scratch,
                                             const std::optional<std::string>& head,
                                             const std::function<bool()>& is_canceled) {
+  // The agent reports a missing runtime itself, so that the workers move to other nodes.
+  SpawnOptions runtime{"true", {"true"}, variables};
+  if (describes_container(variables) && enter_container(runtime, {})) {
+    if (auto suitable = check_container_runtime(runtime); !suitable) return suitable.error();
+  }
   // A worker's getcwd() must return the path that its variables have.
   std::error_code ignored;
   std::string canonical = std::filesystem::weakly_canonical(scratch, ignored);

@@ -13,6 +13,7 @@
 #include "core/text/strings.h"
 #include "runtime/agent/tasks/task_environment.h"
 #include "runtime/agent/tasks/task_files.h"
+#include "runtime/environment/container.h"
 #include "runtime/group/nccl_settings.h"
 #include "runtime/supervisor/job_environment.h"
 
@@ -124,6 +125,10 @@ Result<pid_t> start_job_process(const Launch& launch, const std::string& program
   options.death_signal = SIGKILL;
   options.account = launch.account;
   if (!launch.cgroup.empty()) options.cgroups = JobCgroup(launch.cgroup).process_files();
+  if (!launch.image.empty()) {
+    options.environment = runtime_environment(std::move(options.environment));
+    if (auto suitable = check_container_runtime(options); !suitable) return suitable.error();
+  }
   for (auto [from, to] : options.fds) {
     if (launch.account) give_stream_to(*launch.account, from);
   }

@@ -8,6 +8,7 @@
 #include "core/base/clock.h"
 #include "core/os/process.h"
 #include "core/text/units.h"
+#include "runtime/environment/container.h"
 #include "runtime/supervisor/job_command.h"
 #include "runtime/supervisor/job_environment.h"
 #include "runtime/supervisor/slurm_directory.h"
@@ -127,11 +128,13 @@ void TaskSupervisor::handle_exit(const ChildExit& exit) {
   check_cgroup_memory();
   if (is_decided() || (!has_failed && !running_.empty())) return;
   decide(Cause::EXITED);
-  if (running_.empty())
+  if (!running_.empty())
+    stop_processes(launch_.grace_ms);
+  else if (!launch_.image.empty() && is_rootless_podman(launch_.command.front(), launch_.account))
+    stop_processes(0);  // Only the process that keeps Podman's namespaces alive can remain.
+  else
     leftover_deadline_ =
         Clock::now() + std::clamp(bounded_ms(launch_.grace_ms), kCheckInterval, kMaxLeftoverDelay);
-  else
-    stop_processes(launch_.grace_ms);
 }
 
 void TaskSupervisor::handle_requests() {

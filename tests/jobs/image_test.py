@@ -17,7 +17,7 @@ class StandIns(SharedClusterCase):
     def arguments(self, runtime, *options, status=0):
         programs = self.cluster.work / runtime
         programs.mkdir(exist_ok=True)
-        (programs / runtime).write_text('#!/bin/sh\n[ "$1" = rm ] || echo "$@" "CUDA=$CUDA_VISIBLE_DEVICES"\n')
+        (programs / runtime).write_text('#!/bin/sh\ncase $1 in --version) echo podman version 5.2.0 ;; rm) ;; *) echo "$@" "CUDA=$CUDA_VISIBLE_DEVICES" ;; esac\n')
         (programs / runtime).chmod(0o755)
         variables = ("--env", f"PATH={programs}", "--env", "KEY=made-up")
         return self.cluster.text("job", "submit", "--wait", *variables, *options, "--", "train", "--fast", status=status)

@@ -78,12 +78,29 @@ class Services(unittest.TestCase):
 
 class WithoutTheServices(unittest.TestCase):
     def assert_passes(self, *command):
-        self.assertNotRegex(run(*command, timeout=900).output, "(?i)skipped")
+        self.assertNotRegex(run(*command, timeout=2400).output, "(?i)skipped")
 
     def test_in_a_delegated_unit(self):
         unit = ("systemd-run", "--quiet", "--scope", "--property=Delegate=yes")
         self.assert_passes(*unit, *python_command(TOP / "tests/security/accounts_test.py", "-k", "cgroups_confine"))
         self.assertFalse((CGROUPS / "troupe").exists())
+
+    def test_containers_stay_in_their_cgroups_while_their_user_has_a_systemd(self):
+        uid = 61401  # This is Alice in containers_test.py.
+        run("useradd", "--system", "messagebus")
+        run("useradd", "--uid", uid, "lingering")
+        run("systemctl", "unmask", "dbus.socket", "dbus.service")
+        run("systemctl", "start", "dbus.socket", "dbus.service")
+        run("install", "-d", "-m", "700", "-o", uid, f"/run/user/{uid}")
+        session = f"XDG_RUNTIME_DIR=/run/user/{uid}"
+        manager = ("--unit=lingering", f"--uid={uid}", "--property=Delegate=yes", "--property=Type=notify", f"--setenv={session}")
+        run("systemd-run", *manager, "/lib/systemd/systemd", "--user")
+        self.addCleanup(run, "systemctl", "stop", "lingering")
+        # A runtime that asks this systemd for a scope does leave its cgroup.
+        as_user = ("setpriv", f"--reuid={uid}", "--regid=lingering", "--clear-groups", "env", session)
+        self.assertIn("/lingering.service/", run(*as_user, "systemd-run", "--user", "--scope", "cat", "/proc/self/cgroup").stdout)
+        unit = ("systemd-run", "--quiet", "--scope", "--property=Delegate=yes")
+        self.assert_passes(*unit, *python_command(TOP / "tests/security/containers_test.py", "-k", "test_as_", "-k", "without_root"))
 
     def test_in_a_container(self):
         # It has a cgroup namespace, and does not see systemd.

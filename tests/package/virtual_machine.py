@@ -1,7 +1,8 @@
 """Usage: virtual_machine.py BUILD [TEST...]
 
 Boots Debian's kernel and this machine's systemd in QEMU, with cgroups version 2 and the package of BUILD, and runs systemd_test.py
-there. The guest has no network. It reads /usr, the sources and the build from this machine, and cannot write to them."""
+there. The guest has no network. It reads /usr, the sources, the build and the container runtimes from this machine,
+and cannot write to them."""
 
 import lzma
 import os
@@ -14,9 +15,11 @@ import tempfile
 from pathlib import Path
 
 from support import TOP
+from support.packages import require_programs
 from support.processes import run
 
-TIMEOUT_SECONDS = 1800
+TIMEOUT_SECONDS = 3600
+RUNTIMES = require_programs("containers").parent
 MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay")
 ETC = ("alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "login.defs", "os-release")
 
@@ -32,6 +35,7 @@ share usr /usr_of_host
 /busybox mount -t overlay -o lowerdir=/new/usr:/usr_of_host overlay /new/usr
 share top /new{top}
 share build /new{build}
+share runtimes /new{runtimes}
 exec /busybox switch_root /new /lib/systemd/systemd --unit=test.service
 """
 
@@ -41,7 +45,7 @@ SuccessAction=poweroff-immediate
 FailureAction=poweroff-immediate
 [Service]
 Type=oneshot
-Environment=HOME=/root LANG=C.UTF-8
+Environment=HOME=/root LANG=C.UTF-8 XDG_CACHE_HOME={cache}
 ExecStart=/bin/sh -c {script}
 StandardOutput=tty
 TTYPath=/dev/ttyS0
@@ -78,7 +82,7 @@ def write_root(root, build, tests):
     run("dpkg-deb", "--extract", package, root)
     run("dpkg-deb", "--control", package, root / "control")
     shutil.rmtree(root.parent / "packages")
-    for name in ("dev", "proc", "sys", "run", "root", "tmp", "var/lib", "var/tmp", "etc/systemd/system", TOP.relative_to("/"), build.relative_to("/")):
+    for name in ("dev", "proc", "sys", "run", "root", "tmp", "var/lib", "var/tmp", "etc/systemd/system", *(one.relative_to("/") for one in (TOP, build, RUNTIMES))):
         (root / name).mkdir(parents=True, exist_ok=True)
     for name in ("tmp", "var/tmp"):
         (root / name).chmod(0o1777)
@@ -89,10 +93,12 @@ def write_root(root, build, tests):
     files = {
         "passwd": "root:x:0:0::/root:/bin/sh\n",
         "group": "root:x:0:\n",
+        "subuid": "",
+        "subgid": "",
         "hostname": "guest\n",
         "hosts": "127.0.0.1 localhost guest\n",
         "machine-id": "1" * 32 + "\n",
-        "systemd/system/test.service": SERVICE.format(script=shlex.quote(script + " && echo the tests have passed")),
+        "systemd/system/test.service": SERVICE.format(cache=RUNTIMES.parents[1], script=shlex.quote(script + " && echo the tests have passed")),
         "systemd/system/sysinit.target": "[Unit]\nDefaultDependencies=no\n",  # The services of the shared /usr must not start.
     }
     for name, text in files.items():
@@ -116,13 +122,13 @@ def main():
         for index, code in enumerate(modules.values()):
             (image / f"modules/{index:02}.ko").write_bytes(code)
         shutil.copy("/bin/busybox", image)
-        (image / "init").write_text(INIT.format(top=shlex.quote(str(TOP)), build=shlex.quote(str(build))))
+        (image / "init").write_text(INIT.format(top=shlex.quote(str(TOP)), build=shlex.quote(str(build)), runtimes=shlex.quote(str(RUNTIMES))))
         (image / "init").chmod(0o755)
         run("sh", "-c", "find . | cpio --quiet --create --format=newc --owner=0:0 >../initrd", cwd=image)
         command = ["timeout", str(TIMEOUT_SECONDS), "qemu-system-x86_64", "-accel", "tcg", "-cpu", "Nehalem", "-smp", "2", "-m", "3G", "-nic", "none"]
         command += ["-nographic", "-no-reboot", "-kernel", next(kernel.rglob("vmlinuz-*")), "-initrd", f"{work}/initrd"]
         command += ["-append", "console=ttyS0 quiet panic=-1 mitigations=off systemd.show_status=0"]
-        for tag, path in {"usr": "/usr", "top": TOP, "build": build}.items():
+        for tag, path in {"usr": "/usr", "top": TOP, "build": build, "runtimes": RUNTIMES}.items():
             command += ["-virtfs", f"local,path={path},mount_tag={tag},security_model=none,readonly=on,multidevs=remap"]
         has_passed = False
         with subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, errors="replace") as guest:

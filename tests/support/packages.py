@@ -1,4 +1,4 @@
-"""Imports from outside the tests: packages of PyPI, and Python files of the repository."""
+"""Imports from outside the tests: packages of PyPI, programs of conda-forge, and Python files of the repository."""
 
 import contextlib
 import hashlib
@@ -39,6 +39,14 @@ def require_packages(*packages, dependencies=True):
     directory = install("_".join(packages).replace("[", "-").replace("]", ""), [*([] if dependencies else ["--no-deps"]), *packages])
     sys.path.insert(0, directory)
     return directory
+
+
+def require_programs(name):
+    """Installs a set of tools/lib/conda_programs, and returns the directory of its programs."""
+    done = subprocess.run([TOP / "tools/lib/conda_programs", name], stdout=subprocess.PIPE, text=True, check=False)
+    if done.returncode != 0:
+        skip_script(f"cannot install the {name} programs from conda-forge")
+    return Path(done.stdout.strip())
 
 
 def import_file(path):

@@ -78,7 +78,9 @@ Result<NodeSettings> TaskHost::settings_for(wire::Task::Reader task, std::uint16
   node.token = owner->token;
   if (owner->account) {
     GpuAccess gpus = plan_gpu_access(node.devices.value_or(""));
-    if (node.devices && !gpus.numbers.empty() && JobCgroup::can_deny_devices()) node.devices = gpus.numbers;
+    // The numbers would name the GPUs of other jobs if a runtime took the container out of the cgroup.
+    if (node.devices && !gpus.numbers.empty() && JobCgroup::can_deny_devices())
+      node.devices = task.getSpec().getImage().size() > 0 ? gpus.visible : gpus.numbers;
     node.denied_devices = gpus.denied;
   }
   node.owner = std::move(*owner);

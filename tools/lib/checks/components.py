@@ -73,6 +73,7 @@ RULES = {
     "tools/kubernetes/": "autoscaler",
     "tools/lib/chaos/": "chaos",
     "tools/lib/checks/": "scripts",
+    "tools/lib/conda_programs": "security train",
     "tools/lib/lint_": "scripts",
     "tools/lib/manual/": "cli manual package",
     "tools/lib/mypy.ini": "",
