@@ -74,6 +74,7 @@ troupe_test(Train.Crashes LABELS train NEEDS crashes TIMEOUT ${short_limit} COMM
 troupe_test_program(trainee SOURCES train/trainee.cpp DEPENDS troupe_sweep troupe_train)
 troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee TESTS Checkpoints Digits ModelFaults NodeLoss)
 troupe_script_tests(Train train ON_CLUSTER LABELS train NEEDS digits trainee health_probe TIMEOUT ${chaos_limit} TESTS S3)
+troupe_script_tests(Train train ON_CLUSTER LABELS train data slow NEEDS digits TIMEOUT ${chaos_limit} TESTS Rclone)
 if(TROUPE_HAS_TORCH)
   troupe_gtest_program(test_torch FILES torch/*.cpp DEPENDS troupe_torch troupe_train)
   troupe_batch(test_torch all FILES *)
@@ -190,6 +191,8 @@ troupe_test_program(rpc_request SOURCES security/request.cpp DEPENDS troupe_core
 troupe_script_tests(Security security LABELS security NEEDS hello rpc_request security_probe
                     TESTS Accounts Encryption Permissions Users)
 troupe_test_needs(Security.Accounts compatibility_accounts)
+troupe_script_tests(Security security LABELS security jobs slow NEEDS security_probe worker_variables TIMEOUT ${chaos_limit}
+                    TESTS Containers)
 
 # Topology, hardware faults and stalls.
 troupe_test_program(health_probe SOURCES health/probe.cpp DEPENDS troupe_train)

@@ -6,6 +6,7 @@
 #include <ctime>
 
 #include "core/base/concurrently.h"
+#include "core/base/log.h"
 #include "core/blobs/hash.h"
 #include "core/os/files.h"
 
@@ -38,7 +39,19 @@ Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
   if (!written) return written.error();
   if (written->status == 404)
     return Error(ErrorKind::not_found, fmt::format("bucket {} not found", (*client)->address().bucket));
+  if (out->ignores_conditions())
+    log(Level::warning, fmt::format("the store of {} ignores conditional writes, so two programs that write "
+                                    "there at the same moment can overwrite each other",
+                                    address));
   return out;
+}
+
+bool Bucket::ignores_conditions() const {
+  std::call_once(probed_, [this] {
+    auto again = client_->ask({"PUT", "format", {}, kBucketFormat, {}, "If-None-Match: *"});
+    ignores_conditions_ = again && again->status == 200;
+  });
+  return ignores_conditions_;
 }
 
 Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) const {
@@ -51,7 +64,9 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
   return std::move(answer->body);
 }
 
-// An existing blob is not uploaded again if it is too recent to be collected before it gets a name.
+// An existing blob is not uploaded again if it is too recent to be collected before it gets a name. A
+// gateway that ignores conditions, as rclone's does, may also delete a blob if its second upload is cut
+// short.
 Result<std::string> Bucket::add(std::string_view bytes) const {
   if (bytes.size() > kMaxBytes)
     return Error(ErrorKind::invalid_argument,
@@ -59,7 +74,8 @@ Result<std::string> Bucket::add(std::string_view bytes) const {
   std::string blob = hash_of(bytes);
   auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
   if (!there) return there.error();
-  if (there->status == 200 && there->modified > std::time(nullptr) - kMinAgeToCollect / 2) return blob;
+  bool is_recent = there->modified > std::time(nullptr) - kMinAgeToCollect / 2;
+  if (there->status == 200 && (is_recent || ignores_conditions())) return blob;
   auto written = client_->ask({"PUT", key_of(blob), {}, bytes, blob, {}});
   if (!written) return written.error();
   if (written->status != 200) return Error(ErrorKind::not_found, "the bucket no longer exists");

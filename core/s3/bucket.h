@@ -5,6 +5,7 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <set>
 #include <string>
 #include <utility>
@@ -36,11 +37,14 @@ class Bucket : public BlobStore {
 
  private:
   explicit Bucket(std::shared_ptr<Client> client) : client_(std::move(client)) {}
+  bool ignores_conditions() const;  // The first call asks the store.
   Result<std::vector<Object>> objects(const std::string& directory) const;
   Result<std::string> text_of(const std::string& key, std::string* etag = nullptr) const;
   Result<void> expect(const std::vector<std::string>& blobs) const;
 
   std::shared_ptr<Client> client_;
+  mutable std::once_flag probed_;
+  mutable bool ignores_conditions_ = false;
 };
 
 }  // namespace troupe::s3
