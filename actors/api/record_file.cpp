@@ -38,6 +38,13 @@ Head head_of(const std::string& kind) {
   throw_failure(system_error(errno, what + " " + path));
 }
 
+// A writer may rename a shorter file over its own, and then releases the lock of the old one.
+bool was_replaced(int fd, const std::string& path) {
+  struct stat opened {};
+  struct stat named {};
+  return ::fstat(fd, &opened) == 0 && ::stat(path.c_str(), &named) == 0 && opened.st_ino != named.st_ino;
+}
+
 // Returns the bytes after the offset `from`.
 Bytes read_rest(int fd, std::uint64_t from, const std::string& path) {
   struct stat file {};
@@ -113,10 +120,10 @@ RecordFile::RecordFile(const std::string& path, const std::string& kind, const O
   state_->fd = UniqueFd(::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (!state_->fd) fail("cannot open", path);
   int fd = state_->fd.get();
-  if (::flock(fd, LOCK_EX | LOCK_NB) != 0) {
-    if (errno != EWOULDBLOCK) fail("cannot lock", path);
+  bool is_locked = ::flock(fd, LOCK_EX | LOCK_NB) == 0;
+  if (!is_locked && errno != EWOULDBLOCK) fail("cannot lock", path);
+  if (!is_locked || was_replaced(fd, path))
     throw_failure(Error(ErrorKind::already_exists, path + " is being written by another process"));
-  }
   if (!check_head(fd, kind, path)) {
     Head head = head_of(kind);
     if (::pwrite(fd, &head, sizeof head, 0) != sizeof head) fail("cannot write", path);

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <cstdlib>
 #include <random>
+#include <set>
 #include <thread>
 
 #include "actors/jobs/request.h"
@@ -40,6 +41,17 @@ std::filesystem::path definition_path(const Workflow& workflow, const std::strin
 
 std::filesystem::path request_path(const Workflow& workflow, const std::string& digest) {
   return definition_path(workflow, digest + ".request");
+}
+
+// Only a controller that has not finished needs its definition, and that is among the latest.
+void remove_old_definitions(const Workflow& workflow) {
+  constexpr std::size_t kKeptFiles = 20;
+  std::set<std::pair<std::filesystem::file_time_type, std::filesystem::path>> by_age;
+  std::error_code ignored;
+  for (const auto& file : std::filesystem::directory_iterator(definition_path(workflow, ""), ignored))
+    by_age.emplace(file.last_write_time(ignored), file.path());
+  for (; by_age.size() > kKeptFiles; by_age.erase(by_age.begin()))
+    std::filesystem::remove(by_age.begin()->second, ignored);
 }
 
 // It starts in a directory that every node has, so that it can report a node without the workflow's.
@@ -190,6 +202,7 @@ Controller submit_controller(jobs::JobSession& session, const Workflow& workflow
   std::random_device random;
   Controller controller{0, fmt::format("{:06x}{:06x}", random() & 0xffffff, random() & 0xffffff),
                         definition_digest(workflow)};
+  remove_old_definitions(workflow);
   if (std::string request = format_request(workflow.request); !request.empty())
     write_definition(request_path(workflow, controller.definition), request);
   write_definition(definition_path(workflow, controller.definition), workflow.text);

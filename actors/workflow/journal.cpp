@@ -7,9 +7,12 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "actors/support/checked.h"
+#include "actors/workflow/compaction.h"
 #include "actors/workflow/digests.h"
 #include "actors/workflow/file_view.h"
 #include "actors/workflow/report.h"
+#include "core/os/files.h"
 #include "core/text/strings.h"
 #include "troupe/errors.h"
 
@@ -56,6 +59,23 @@ void claim_output(History& history, const std::string& output, const Writer& wri
   history.writers.set(output, writer);
 }
 
+// A journal that was written all at once is a copy, whose time says nothing about the files beside it.
+std::int64_t time_of_journal(const std::string& path) {
+  std::int64_t modified = modification_time(path);
+  struct statx status {};
+  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &status) != 0 || (status.stx_mask & STATX_BTIME) == 0)
+    return modified;
+  std::int64_t age = modified - (status.stx_btime.tv_sec * 1'000'000'000 + status.stx_btime.tv_nsec);
+  return age >= 0 && age < resolution_of(modified) ? INT64_MAX : modified;
+}
+
+std::string create_journal_directory(const Workflow& workflow) {
+  std::filesystem::create_directories(workflow.state_directory() / "logs");
+  return workflow.state_directory() / "journal";
+}
+
+}  // namespace
+
 void replay(History& history, std::string_view text) {
   if (!history.has_stored_time && text.find(kTimeKey) != text.npos) {
     auto entry = nlohmann::json::parse(text);
@@ -87,23 +107,6 @@ void replay(History& history, std::string_view text) {
   history.written.insert(record.written.begin(), record.written.end());
   history.steps[name] = std::move(record);
 }
-
-// A journal that was written all at once is a copy, whose time says nothing about the files beside it.
-std::int64_t time_of_journal(const std::string& path) {
-  std::int64_t modified = modification_time(path);
-  struct statx status {};
-  if (::statx(AT_FDCWD, path.c_str(), 0, STATX_BTIME, &status) != 0 || (status.stx_mask & STATX_BTIME) == 0)
-    return modified;
-  std::int64_t age = modified - (status.stx_btime.tv_sec * 1'000'000'000 + status.stx_btime.tv_nsec);
-  return age >= 0 && age < resolution_of(modified) ? INT64_MAX : modified;
-}
-
-std::string create_journal_directory(const Workflow& workflow) {
-  std::filesystem::create_directories(workflow.state_directory() / "logs");
-  return workflow.state_directory() / "journal";
-}
-
-}  // namespace
 
 const StepRecord* History::find(const std::string& step) const {
   auto found = steps.find(step);
@@ -169,11 +172,41 @@ bool has_controller(const Workflow& workflow) {
 Journal::Journal(const Workflow& workflow)
     : history_{.modified = time_of_journal(workflow.state_directory() / "journal")},
       file_(create_journal_directory(workflow), kJournalKind,
-            [this](std::string_view record) { replay(history_, record); }),
+            [this](std::string_view record) {
+              replay(history_, record);
+              ++records_;
+            }),
       must_store_time_(!history_.has_stored_time &&
                        std::ranges::any_of(history_.steps, [](const auto& entry) {
                          return entry.second.origin == Origin::earlier_release;
-                       })) {}
+                       })) {
+  if (!must_store_time_ && is_due_for_compaction(history_, records_, workflow.keep_versions))
+    compact(workflow);
+}
+
+// The new file is locked before it gets the journal's name, so no second controller can start meanwhile.
+void Journal::compact(const Workflow& workflow) {
+  std::string path = workflow.state_directory() / "journal";
+  std::vector<std::string> records;
+  RecordFollower(path, kJournalKind).poll([&](std::string_view record) { records.emplace_back(record); });
+  records = essential_records(std::move(records), workflow.keep_versions);
+  if (records.size() == records_) return;
+  std::string new_path = path + ".new";
+  std::filesystem::remove(new_path);
+  RecordFile file(new_path, kJournalKind, {});
+  History history{.modified = history_.modified};
+  for (const std::string& record : records) {
+    file.add(record);
+    file.write();
+    replay(history, record);
+  }
+  file.sync();
+  std::filesystem::permissions(new_path, std::filesystem::status(path).permissions());
+  std::filesystem::rename(new_path, path);
+  file_ = std::move(file);
+  history_ = std::move(history);
+  checked(sync_path(workflow.state_directory()));
+}
 
 // The time is a key of the first new record, because release 0.3 knows no other kinds of records.
 void Journal::append(std::string record) {

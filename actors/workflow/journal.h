@@ -46,6 +46,10 @@ void find_renamed_state(Workflow& workflow);
 // Returns whether any process has the journal open. It takes the journal's lock for a moment.
 bool has_controller(const Workflow& workflow);
 
+// Applies a record of the journal. Throws nlohmann::json::exception if it is malformed.
+void replay(History& history, std::string_view text);
+
+// When it is opened, it drops the records that no longer matter if there are many (compaction.h).
 class Journal {
  public:
   explicit Journal(const Workflow& workflow);
@@ -58,8 +62,10 @@ class Journal {
 
  private:
   void append(std::string record);
+  void compact(const Workflow& workflow);
 
   History history_;
+  std::size_t records_ = 0;  // The number at the time of opening.
   RecordFile file_;
   bool must_store_time_;
 };

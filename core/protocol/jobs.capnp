@@ -202,10 +202,15 @@ interface JobsAdmin extends(Telemetry.ObserverAdmin) {
   submitJob @0 (spec :JobSpec, arrayIndexes :List(UInt32), held :Bool) -> (id :UInt64, reason :Text);
   # The jobs of an array have the IDs that follow `id`, in the order of their indexes. `reason` says why the first job
   # has to wait, if it does.
-  listJobs @1 (filter :JobFilter, skip :UInt32, limit :UInt32, newestFirst :Bool, details :Bool, afterId :UInt64, withPrograms :Bool)
-    -> (jobs :List(BatchJob), submissions :List(Submission), total :UInt32, programs :List(BatchJob), programSpecs :List(Submission));
+  listJobs @1 (filter :JobFilter, skip :UInt32, limit :UInt32, newestFirst :Bool, details :Bool, afterId :UInt64, withPrograms :Bool,
+               withEndedPrograms :Bool, foldsArrays :Bool, sinceUnixMs :Int64, untilUnixMs :Int64 = 0x7fffffffffffffff)
+    -> (jobs :List(BatchJob), submissions :List(Submission), total :UInt32, programs :List(BatchJob), programSpecs :List(Submission),
+        stateCounts :List(List(UInt32)));
   # Returns at most 20,000 jobs in the order of their IDs, and their submissions. `total` counts all matches whose ID is
   # greater than `afterId`. `withPrograms` adds the programs that reserve resources, which `total` does not count.
+  # Programs that have ended have the state `stopped`. The times select the batch jobs that waited or ran between them.
+  # With `foldsArrays`, one job stands for all matches in its array, and has their number for each BatchState at its position
+  # in `stateCounts`. Releases before 0.5 ignore the last four parameters.
   awaitJobs @2 (ids :List(UInt64), timeoutMs :UInt32, blockedJob :UInt64, blockedWorker :UInt64)
     -> (finished :Bool, deadlock :Text);  # cancellable
   # Returns when all these jobs and arrays have finished, or after the timeout. The caller may name the batch job or the worker

@@ -16,7 +16,10 @@ struct AllocationTerms {
   # Mirrors gcs::AllocationTerms. Releases before 0.4 do not store it.
   user @0 :Text; sinceUnixMs @1 :Int64; price @2 :Float64; isRenewed @3 :Bool;
 }
-struct JobRecord { info @0 :Cluster.JobInfo; ended @1 :Bool; startedUnix @2 :Int64; endedUnix @3 :Int64; reason @4 :Text; process @5 :UInt64; }
+struct JobRecord {
+  info @0 :Cluster.JobInfo; ended @1 :Bool; startedUnix @2 :Int64; endedUnix @3 :Int64; reason @4 :Text; process @5 :UInt64;
+  queue @6 :Text;  # Of a job that has requested resources, and has ended.
+}
 struct ActorRecord {
   spec @0 :Cluster.ActorSpec; job @1 :UInt64; incarnation @2 :UInt32; phase @3 :Common.ActorPhase;
   node @4 :UInt64; process @5 :UInt64; gpus @6 :List(UInt16); restarts @7 :UInt32; failure @8 :Common.Failure;

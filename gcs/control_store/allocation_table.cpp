@@ -31,7 +31,9 @@ std::vector<std::uint64_t> AllocationTable::close(Holder holder, Time ended) {
   if (!entry) return {};
   const Allocation& allocation = entry.mapped();
   deadlines_.erase({allocation.deadline, holder});
-  if (job_of_gang({holder})) --running_batch_jobs_[{allocation.terms.user, allocation.queue}];
+  auto running = running_batch_jobs_.find({allocation.terms.user, allocation.queue});
+  if (job_of_gang({holder}) && running != running_batch_jobs_.end() && --running->second == 0)
+    running_batch_jobs_.erase(running);
   if (!is_charged(allocation)) return {};
   return ledger_.add(usage_until(allocation, ended));
 }

@@ -44,7 +44,8 @@ class ControlStore {
     std::vector<NodeType> types = {};  // of nodes that may come by themselves
     JobTable::Options jobs = {};
     TopologyLevels topology_levels = default_topology_levels();
-    std::uint32_t max_job_failures = 3;  // See FailureLedger.
+    std::uint32_t max_job_failures = 3;                    // See FailureLedger.
+    std::size_t usage_pages = UsageLedger::kDefaultPages;  // restore() applies it.
   };
 
   explicit ControlStore(Options options);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gcs/control_store/control_store.h"
+#include "gcs/control_store/program_text.h"
 
 namespace troupe::gcs {
 
@@ -82,10 +83,7 @@ void ControlStore::settle_gangs(Actions& out) {
       continue;
     }
     GangRecord& victim = gangs_.at(preempt.victim);
-    JobId job = job_of_gang(preempt.in_favor_of);
-    std::string why =
-        job ? fmt::format("preempted by job {}", job.value)
-            : fmt::format("preempted by gang {}", to_string(ActorId{preempt.in_favor_of.value}));
+    std::string why = "preempted by " + describe_requester(*this, preempt.in_favor_of);
     if (preempt.is_overdue) why.insert(0, "exceeded the estimate on which it was backfilled, and was ");
     evict_batch_job(preempt.victim, preempt.is_overdue ? AttemptCause::overran : AttemptCause::preempted, why,
                     0);

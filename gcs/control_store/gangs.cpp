@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
+#include "gcs/control_store/program_text.h"
 
 namespace troupe::gcs {
 namespace {
@@ -44,8 +45,7 @@ GangId ControlStore::named_gang(const std::string& name) const {
 }
 
 std::string ControlStore::queue_reason(GangId id) const {
-  const GangRecord* first = gang(scheduler_.first());
-  return scheduler_.reason(id, first == nullptr ? "" : first->spec->name);
+  return scheduler_.reason(id, describe_requester(*this, scheduler_.first()));
 }
 
 GangState ControlStore::state_of(const GangRecord& record) const {

@@ -5,8 +5,39 @@
 #include <algorithm>
 
 #include "gcs/control_store/control_store.h"
+#include "gcs/control_store/program_text.h"
 
 namespace troupe::gcs {
+namespace {
+
+ProgramView describe_program(const ControlStore& core, const JobRecord& record) {
+  ProgramView view;
+  view.job.id = view.job.submission = record.info.job;
+  view.job.submitted = record.started_at;
+  view.spec.name = program_name(record.info);
+  view.spec.user = core.user_of(record.info.job);
+  view.spec.owner = record.info.owner;
+  view.spec.command = program_command(record.info);
+  view.spec.workdir = record.info.directory;
+  view.spec.queue = record.queue;
+  return view;
+}
+
+// Adds those that have requested resources outside a batch job.
+void add_ended_programs(const ControlStore& core, std::map<JobId, ProgramView>& views) {
+  for (const auto& [id, record] : core.jobs()) {
+    if (!record.ended || record.queue.empty() || core.batch().knows(record.info.batch_job)) continue;
+    ProgramView view = describe_program(core, record);
+    view.job.state = JobState::stopped;
+    view.job.began = record.started_at;
+    view.job.ended = record.ended_at;
+    view.job.ran = record.ended_at - record.started_at;
+    view.reason.text = record.reason;
+    views.try_emplace(id, std::move(view));
+  }
+}
+
+}  // namespace
 
 // A program that runs in a batch job is represented by that job.
 std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
@@ -23,17 +54,10 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
     view.job.id = view.job.submission = id;
     view.job.submitted = now;
     if (record == nullptr) return &view;  // Only a detached gang is left of it.
-    view.spec.name = record->info.name;
-    view.spec.user = user_of(id);
-    view.spec.owner = record->info.owner;
-    view.spec.command = record->info.arguments;
-    view.spec.command.insert(view.spec.command.begin(), record->info.name);
-    view.spec.workdir = record->info.directory;
-    view.spec.queue = record->queue;
+    view = describe_program(*this, *record);
     if (const ActorRecord* any = record->actors.first(); any != nullptr && record->queue.empty())
       view.spec.queue = queue_of(*any->spec);
     if (view.spec.queue.empty()) view.spec.queue = inherited_queue(record->info);
-    view.job.submitted = record->started_at;
     return &view;
   };
   auto run = [](BatchJob& shown) {
@@ -97,6 +121,7 @@ std::map<JobId, ProgramView> ControlStore::listed_programs(Time now) const {
 Result<std::vector<ProgramView>> ControlStore::select_programs(JobFilter& filter, Time now) const {
   std::vector<ProgramView> selected;
   std::map<JobId, ProgramView> all = listed_programs(now);
+  if (filter.with_ended_programs) add_ended_programs(*this, all);
   for (auto& [id, view] : all) {
     bool is_named = filter.ids.empty() || std::ranges::count(filter.ids, id) > 0;
     if (is_named && matches_filter(view.job, view.spec, filter)) selected.push_back(std::move(view));

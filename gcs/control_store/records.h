@@ -278,8 +278,9 @@ struct JobRecord {
   std::uint32_t live = 0;     // actors that are not dead
   Time last_held = 0;         // When one of its actors last returned resources. It is not stored.
   std::uint32_t holders = 0;  // The actors that hold resources.
-  std::string queue;          // That of its latest request for resources, if any. It is not stored.
-  std::uint32_t heirs = 0;    // Claims of actors that may need its program: heirs, upgrades and stopped ones.
+  std::string
+      queue;  // That of its latest request for resources, if any. It is stored once the job has ended.
+  std::uint32_t heirs = 0;  // Claims of actors that may need its program: heirs, upgrades and stopped ones.
   std::set<HolderKind> worker_kinds;  // Those that have reported a boundary. The next head learns this again.
 };
 
@@ -301,6 +302,7 @@ struct StoredJob {
   Time started_at = 0;
   Time ended_at = 0;
   std::string reason;
+  std::string queue = {};
 };
 struct StoredActor {
   SpecPtr spec;

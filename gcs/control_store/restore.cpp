@@ -26,6 +26,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     oldest_record_ = oldest_record_ == 0 ? time : std::min(oldest_record_, time);
   };
   has_new_dead_nodes_ = true;
+  snapshot.ledger.set_max_pages(options_.usage_pages);
   allocations_.restore_ledger(std::move(snapshot.ledger));
   auto by_id = [](const auto& a, const auto& b) { return a.id < b.id; };
   std::sort(snapshot.nodes.begin(), snapshot.nodes.end(), by_id);
@@ -59,6 +60,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     job.started_at = stored.started_at;
     job.ended_at = stored.ended_at;
     job.reason = std::move(stored.reason);
+    job.queue = std::move(stored.queue);
     if (!job.ended) {
       job.awaited = true;
       job.deadline = now + options_.grace;

@@ -26,7 +26,8 @@ JobId enclosing_batch_job(const ControlStore& core, JobId program) {
 
 }  // namespace
 
-AccessControl::AccessControl(HeadState& head) : head_(head), audit_log_(head.options().audit_log) {}
+AccessControl::AccessControl(HeadState& head)
+    : head_(head), audit_log_(head.options().audit_log, head.options().audit_bytes) {}
 
 void AccessControl::restore(const std::vector<Entry>& records, Batch& repairs) {
   for (const Entry& record : records) {

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "gcs/control_store/program_text.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -65,12 +67,6 @@ bool has_active_actors(const ControlStore& core, const NodeRecord& node,
   });
 }
 
-std::string name_of(const GangRecord& gang) {
-  const std::string& name = gang.spec->name;
-  if (job_of_gang(gang.spec->demand.id)) return name;
-  return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
-}
-
 void add_gangs(const ControlStore& core, QueueCapacity& capacity, std::vector<Wish>& out) {
   for (const auto& [id, record] : core.gangs()) {
     if (record.phase != GangPhase::waiting || record.removed || out.size() >= kMaxWishes) continue;
@@ -78,7 +74,8 @@ void add_gangs(const ControlStore& core, QueueCapacity& capacity, std::vector<Wi
     Resources all;
     for (const Resources& bundle : demand.bundles) all.add(bundle);
     if (capacity.take(demand.queue, all, 1) == 0) continue;
-    out.push_back({demand.bundles, demand.strategy, 1, name_of(record), core.required_lifetime(id)});
+    out.push_back(
+        {demand.bundles, demand.strategy, 1, describe_requester(core, id), core.required_lifetime(id)});
     out.back().level = demand.topology.required;
     if (!out.back().level.empty()) out.back().levels = core.topology_levels();
   }

@@ -21,8 +21,10 @@
 #include "core/auth/handshake.h"
 #include "core/cluster/vacancy.h"
 #include "core/protocol/cluster.capnp.h"
+#include "gcs/access/audit_log.h"
 #include "gcs/backup/restore_record.h"
 #include "gcs/control_store/control_store.h"
+#include "gcs/observer/event_log.h"
 #include "gcs/store/store.h"
 
 namespace troupe::gcs {
@@ -68,6 +70,8 @@ class HeadServer {
     std::shared_ptr<Webhook> webhook = {};  // It may be null.
     // See DeadlockTracker. Without it, the head does not look for deadlocks.
     std::optional<Time> deadlock_timeout = {};
+    std::uint64_t audit_bytes = AuditLog::kDefaultBytes;
+    std::size_t kept_events = EventLog::kKept;
   };
 
   HeadServer(kj::Timer& timer, Store& store, Options options);

@@ -57,7 +57,8 @@ void HeadState::restore(Result<Tables> loaded, kj::PromiseFulfiller<void>& done)
   // If this fails, the next head finds the same.
   if (!repairs.empty()) store_.write(std::move(repairs), [](Result<void>) {});
   if (!options_.events.empty()) {
-    observer_ = std::make_shared<Observer>(core_, options_.events, now(), options_.webhook);
+    observer_ =
+        std::make_shared<Observer>(core_, options_.events, now(), options_.webhook, options_.kept_events);
     tasks_.add(tick_observer());
   }
   take(out);

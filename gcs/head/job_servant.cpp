@@ -12,6 +12,7 @@
 #include "gcs/head/task_orders.h"
 #include "gcs/head/views.h"
 #include "gcs/head/wire.h"
+#include "gcs/jobs/array_rows.h"
 #include "gcs/jobs/command_text.h"
 
 namespace troupe::gcs {
@@ -60,6 +61,16 @@ void write_tail(wire::LogChunk::Builder to, const LogTail& tail, std::uint64_t p
   to.setIsFromHead(true);
   if (start < tail.size)
     to.initPieces(1)[0].setBytes(data_of(std::string_view(tail.bytes).substr(start - first)));
+}
+
+void write_state_counts(capnp::List<capnp::List<std::uint32_t>>::Builder to, std::span<const BatchJob*> jobs,
+                        const std::map<JobId, StateCounts>& arrays) {
+  for (unsigned i = 0; i < to.size(); ++i) {
+    auto array = arrays.find(jobs[i]->submission);
+    if (array == arrays.end()) continue;
+    auto counts = to.init(i, array->second.size());
+    for (unsigned state = 0; state < counts.size(); ++state) counts.set(state, array->second[state]);
+  }
 }
 
 template <class Results>
@@ -134,6 +145,7 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   auto params = context.getParams();
   const ControlStore& core = head().core();
   JobFilter filter = read(params.getFilter());
+  filter.with_ended_programs = params.getWithEndedPrograms();
   if (params.getWithPrograms()) {
     auto programs = core.select_programs(filter, head().now());
     if (!programs) return kj_exception(programs.error());
@@ -142,6 +154,12 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   filter.after_id = {params.getAfterId()};
   auto selected = core.select_batch_jobs(filter);
   if (!selected) return kj_exception(selected.error());
+  Time since = params.getSinceUnixMs(), until = params.getUntilUnixMs();
+  std::erase_if(*selected, [&](const BatchJob* job) {
+    return job->submitted >= until || (job->is_finished() && job->ended < since);
+  });
+  std::map<JobId, StateCounts> arrays;
+  if (params.getFoldsArrays()) arrays = fold_arrays(*selected, filter.after_id);
   if (params.getNewestFirst()) std::reverse(selected->begin(), selected->end());
   auto page = std::span(*selected).subspan(std::min<std::size_t>(params.getSkip(), selected->size()));
   std::size_t limit = std::min(page.size(), kMaxListedJobs);
@@ -157,7 +175,8 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   results.setTotal(selected->size());
   Time now = head().now();
   auto jobs = results.initJobs(count);
-  std::set<const Submission*> readable;  // A share may name one job of an array.
+  if (!arrays.empty()) write_state_counts(results.initStateCounts(count), page, arrays);
+  std::set<JobId> readable;  // A share may name one job of an array.
   JobReason reason;
   JobId alike;  // `reason` holds for the jobs of this array that merely wait in line.
   for (unsigned i = 0; i < count; ++i) {
@@ -170,13 +189,13 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
     jobs[i].setReason(text(reason.text));
     jobs[i].setWaitReason(static_cast<wire::WaitReason>(reason.wait));
     if (may(Access::read, page[i]->id))
-      readable.insert(core.batch().submission(page[i]->submission));
+      readable.insert(job.submission);
     else
       hide_details(jobs[i]);
   }
   auto specs = results.initSubmissions(submissions.size());
   for (unsigned i = 0; i < specs.size(); ++i) {
-    if (readable.contains(submissions[i]))
+    if (readable.contains(submissions[i]->id))
       write(specs[i], *submissions[i], Secrets::hidden);
     else
       write_summary(specs[i], *submissions[i]);

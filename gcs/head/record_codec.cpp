@@ -68,6 +68,7 @@ std::string encode_job(const JobRecord& from) {
     to.setEndedUnix(from.ended_at / 1000);
     to.setReason(text(from.reason));
     to.setProcess(from.driver.value);
+    if (from.ended) to.setQueue(text(from.queue));
   });
 }
 
@@ -192,6 +193,7 @@ StoredNode read_node(std::uint64_t id, wire::NodeRecord::Reader from) {
 StoredJob read_job(std::uint64_t id, wire::JobRecord::Reader from) {
   StoredJob job{read(from.getInfo()),         {from.getProcess()},        from.getEnded(),
                 from.getStartedUnix() * 1000, from.getEndedUnix() * 1000, text(from.getReason())};
+  job.queue = text(from.getQueue());
   require(job.info.job.value == id && job.driver);
   return job;
 }

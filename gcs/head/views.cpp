@@ -7,6 +7,7 @@
 #include "core/auth/tls_settings.h"
 #include "core/base/labels.h"
 #include "core/control/kj_error.h"
+#include "gcs/control_store/program_text.h"
 #include "gcs/head/wire.h"
 #include "gcs/observer/observer.h"
 
@@ -182,7 +183,7 @@ void view_job(const ControlStore& core, JobId id, wire::JobView::Builder to, Tim
   }
   const JobRecord& job = *core.job(id);
   to.setJob(id.value);
-  to.setName(text(job.info.name));
+  to.setName(text(program_name(job.info)));
   to.setPhase(!job.ended ? "running" : job.live != 0 ? "detached" : "ended");
   to.setPid(job.info.pid);
   to.setHostId(text(job.info.host_id));

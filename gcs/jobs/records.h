@@ -119,6 +119,7 @@ struct JobFilter {
   std::optional<std::string> owner = {};  // Only the head sets it.
   JobId after_id = {};                    // Only batch jobs with greater IDs match.
   bool selects_nothing = false;           // Its IDs were all those of programs.
+  bool with_ended_programs = false;       // They have the state `stopped`, as their exit status is unknown.
 };
 
 bool matches_filter(const BatchJob& job, const JobSpec& spec,

@@ -5,7 +5,6 @@
 namespace troupe::gcs {
 namespace {
 
-constexpr std::size_t kPageEntries = 64;  // The last page is written again with each entry.
 constexpr Time kLedgerDay = 86'400'000;
 constexpr std::uint64_t kDayPageBit = std::uint64_t{1} << 62;  // The other bits are days since 1970.
 

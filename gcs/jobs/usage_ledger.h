@@ -32,8 +32,12 @@ struct UsageReport {
 
 class UsageLedger {
  public:
+  static constexpr std::size_t kPageEntries = 64;  // The last page is written again with each entry.
+  static constexpr std::size_t kDefaultPages = 32'768;
+
   // Beyond `max_pages`, the oldest page is replaced by sums for each day.
-  explicit UsageLedger(std::size_t max_pages = 32'768) : max_pages_(max_pages) {}
+  explicit UsageLedger(std::size_t max_pages = kDefaultPages) : max_pages_(max_pages) {}
+  void set_max_pages(std::size_t pages) { max_pages_ = pages; }  // It takes effect as entries are added.
 
   // These return the numbers of the pages that must be stored or erased.
   std::vector<std::uint64_t> add(const UsageInterval& interval);

@@ -7,6 +7,7 @@
 #include "core/base/log.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
+#include "gcs/control_store/program_text.h"
 #include "gcs/jobs/command_text.h"
 #include "gcs/observer/observer.h"
 
@@ -49,10 +50,7 @@ std::string command_of(const ControlStore& core, JobId id) {
   if (const BatchJob* job = core.batch().job(id))
     return "troupe job submit " + command_text(core.batch().spec(*job).command);
   const JobRecord* job = core.job(id);
-  if (job == nullptr) return {};
-  std::vector<std::string> words = job->info.arguments;
-  words.insert(words.begin(), job->info.name);
-  return command_text(words);
+  return job != nullptr ? command_text(program_command(job->info)) : "";
 }
 
 void Observer::record_event(ClusterEvent event, bool calls_webhook) {

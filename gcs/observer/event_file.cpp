@@ -12,7 +12,7 @@ EventFile::EventFile(std::string path, EventLog& log) : path_(std::move(path)), 
 
 void EventFile::add(const std::string& line) {
   if (line.empty()) return;
-  if (++added_ > 2 * EventLog::kKept) return rewrite();
+  if (++added_ > 2 * log_.limit()) return rewrite();
   out_.clear();
   out_ << line << '\n' << std::flush;
 }

@@ -36,7 +36,7 @@ std::string EventLog::keep(const ClusterEvent& event) {
   all["format"] = 1;
   if (!event.owner.empty()) all["owner"] = event.owner;
   auto& kept = kept_[event.failed];
-  if (kept.size() == kKept) kept.pop_front();
+  if (kept.size() == limit_) kept.pop_front();
   kept.push_back(
       {++number_, event.job, event.time, event.failed, event.node, text::dump_json(all), event.owner});
   return kept.back().line;

@@ -39,6 +39,9 @@ class EventLog {
  public:
   static constexpr std::size_t kKept = 5000, kEachSecond = 100;  // Each applies to both kinds separately.
 
+  explicit EventLog(std::size_t limit = kKept) : limit_(limit) {}
+  std::size_t limit() const { return limit_; }
+
   // Returns false if the event was coalesced with another of this second, and must not be added.
   bool admit(std::uint64_t job, bool failed);
   std::string add(const ClusterEvent& event);  // Returns its line, or "" if end_second() will.
@@ -60,6 +63,7 @@ class EventLog {
   std::string keep(const ClusterEvent& event);
   std::vector<const Entry*> in_order() const;
 
+  std::size_t limit_;
   std::deque<Entry> kept_[2];  // Indexed by `failed`.
   std::size_t this_second_[2] = {};
   std::map<std::pair<std::uint64_t, bool>, ClusterEvent> floods_;

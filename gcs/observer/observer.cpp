@@ -17,8 +17,9 @@ constexpr Time kLastSlices = 5'000;  // Slices may arrive this long after a job'
 }  // namespace
 
 Observer::Observer(const ControlStore& core, const std::string& events_file, Time now,
-                   std::shared_ptr<Webhook> webhook)
+                   std::shared_ptr<Webhook> webhook, std::size_t kept_events)
     : core_(core),
+      events_(kept_events),
       file_(events_file, events_),
       boards_(static_cast<std::uint64_t>(now) * 1000),
       webhook_(std::move(webhook)),

@@ -25,7 +25,7 @@ class Observer {
  public:
   // `core` must be restored, and must outlive this object.
   Observer(const ControlStore& core, const std::string& events_file, Time now,
-           std::shared_ptr<Webhook> webhook = {});
+           std::shared_ptr<Webhook> webhook = {}, std::size_t kept_events = EventLog::kKept);
 
   // cluster_events.cpp. Call applied() with the results of each event of the control store.
   void applied(const Actions& actions, const std::vector<IncarnationOver>& over, Time now);

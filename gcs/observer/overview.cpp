@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "core/text/strings.h"
+#include "gcs/control_store/program_text.h"
 #include "gcs/observer/observer.h"
 
 namespace troupe::gcs {
@@ -42,7 +43,7 @@ const char* state_of_node(const ControlStore& core, const NodeRecord& node) {
 std::string name_of_job(const ControlStore& core, JobId id) {
   if (const BatchJob* job = core.batch().job(id)) return core.batch().spec(*job).name;
   const JobRecord* job = core.job(id);
-  return job != nullptr ? job->info.name : "";
+  return job != nullptr ? program_name(job->info) : "";
 }
 
 double reserved_amount(const NodeSlots& slots, const std::string& resource) {

@@ -359,11 +359,9 @@ std::string Placement::reason(ActorId actor) const {
   const Shape& shape = *at->second.shape;
   std::string what = shape.wanted.describe();
   if (shape.seat.gang && !shape.seat.elsewhere) {
-    std::string gang = "gang " + to_string(ActorId{shape.seat.gang.value});
-    if (shape.infeasible) return fmt::format("no matching bundle of {} can ever fit {}", gang, what);
-    if (bundles_.part(shape.seat.gang, 0) == nullptr)
-      return fmt::format("waiting for its {} to be placed", gang);
-    return fmt::format("waiting for {} to become free in its {}", what, gang);
+    if (shape.infeasible) return fmt::format("no matching bundle of its gang can ever fit {}", what);
+    if (bundles_.part(shape.seat.gang, 0) == nullptr) return "waiting for its gang to be placed";
+    return fmt::format("waiting for {} to become free in its gang", what);
   }
   if (!shape.affinity.empty()) what += " on node " + shape.affinity;
   if (shape.may_be && shape.wanted.empty())

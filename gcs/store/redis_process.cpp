@@ -126,10 +126,11 @@ Result<void> RedisProcess::launch() {
   std::string log = directory + "/redis.log";
   ::unlink(log.c_str());
   auto ok = write_private(
-      config, "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " + quoted(directory) +
-                  "\nrequirepass " + address_.password +
-                  "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nlogfile " +
-                  quoted(log) + "\nstop-writes-on-bgsave-error no\n" + program->settings);
+      config,
+      "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " + quoted(directory) +
+          "\nrequirepass " + address_.password +
+          "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nloglevel warning\nlogfile " +
+          quoted(log) + "\nstop-writes-on-bgsave-error no\n" + program->settings);
   if (!ok) return ok;
   UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));
   SpawnOptions spawn;  // It has its own group: Ctrl-C is for the head, which stops the server last.

@@ -31,6 +31,20 @@ std::string scratch_directory(const std::string& state, std::uint64_t job) {
   return fmt::format("{}/scratch/job-{}", state, job);
 }
 
+// Returns the logs that earlier agents have left, the oldest first.
+std::deque<std::string> existing_logs(const std::string& directory) {
+  std::set<std::pair<std::filesystem::file_time_type, std::string>> by_age;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; !error && at != end;
+       at.increment(error)) {
+    if (std::error_code gone; at->path().extension() == ".log")
+      by_age.emplace(at->last_write_time(gone), at->path());
+  }
+  std::deque<std::string> paths;
+  for (const auto& entry : by_age) paths.push_back(entry.second);
+  return paths;
+}
+
 }  // namespace
 
 AgentState::AgentState(Executor& loop, NodeAgent::Options options)
@@ -57,6 +71,7 @@ Result<void> AgentState::prepare() {
   if (auto made = make_private_directory(options_.state); !made) return made.error();
   logs_ = options_.state + "/logs";
   if (auto made = make_private_directory(logs_); !made) return made.error();
+  old_logs_ = existing_logs(logs_);
   std::string sockets = options_.state + "/sockets";
   if (sockets.size() > kLongestFolder) {
     char name[] = "/tmp/troupe-sockets-XXXXXX";
@@ -195,6 +210,7 @@ void AgentState::start_job(JobDescription description) {
   hooks.scratch_directory = scratch_directory(owner ? owner->directory : options_.state, id);
   jobs_[id] = std::make_unique<Job>(loop_, std::move(description),
                                     logs_ + "/job-" + std::to_string(id) + ".log", std::move(hooks));
+  std::erase(old_logs_, jobs_[id]->log_file().path());
 }
 
 void AgentState::place(capnp::List<wire::Placement>::Reader placements) {
@@ -384,7 +400,8 @@ void AgentState::forget_logs_of_old_jobs() {
     auto space = std::filesystem::space(logs_, ignored);
     return !ignored && space.available < kLeastFree;
   };
-  while (old_logs_.size() > kOldLogs || (old_logs_.size() > kFewLogs && is_full())) {
+  while (old_logs_.size() > std::min(kOldLogs, options_.kept_task_logs) ||
+         (old_logs_.size() > kFewLogs && is_full())) {
     std::filesystem::remove(old_logs_.front(), ignored);
     for (int age = 1; age < LogFile::kFiles; ++age) {
       std::filesystem::remove(old_logs_.front() + "." + std::to_string(age), ignored);

@@ -25,8 +25,9 @@ constexpr auto kReportStagingAfter = 5 * kj::SECONDS;
 }  // namespace
 
 std::vector<std::string> Job::environment() const {
-  std::vector<std::string> own = {kRoleVariable,  kWorkerVariable, kZygoteVariable,     kLauncherVariable,
-                                  "TROUPE_TOKEN", "TROUPE_HEAD",   kUploadNameVariable, "TROUPE_ANCESTORS"};
+  std::vector<std::string> own = {kRoleVariable,       kWorkerVariable,    kZygoteVariable,
+                                  kLauncherVariable,   "TROUPE_TOKEN",     "TROUPE_HEAD",
+                                  kUploadNameVariable, "TROUPE_ANCESTORS", "TROUPE_DRIVER_ARGUMENTS"};
   std::vector<std::string> environment;
   bool is_service = find_variable(description_.environment, kAttributesVariable) == "";
   if (description_.owner) {

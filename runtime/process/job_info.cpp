@@ -31,7 +31,7 @@ bool is_passed_on(std::string_view entry) {
   return entry.rfind("TROUPE_HEAD=", 0) != 0 && entry.rfind("TROUPE_TOKEN=", 0) != 0 &&
          entry.rfind("TROUPE_ROLE=", 0) != 0 && entry.rfind("TROUPE_WORKER=", 0) != 0 &&
          !entry.starts_with(kFallbackDirectoryVariable) && !entry.starts_with(kCalledAs) &&
-         !entry.starts_with("TROUPE_ANCESTORS=");
+         !entry.starts_with("TROUPE_ANCESTORS=") && !entry.starts_with("TROUPE_DRIVER_ARGUMENTS=");
 }
 
 // A batch job has got these from its node, and each worker must get those of its own.

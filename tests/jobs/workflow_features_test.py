@@ -236,6 +236,17 @@ steps:
         self.assert_runs(options=["--adopt", "b"])
         self.assert_runs()
 
+    def test_the_state_does_not_grow_with_the_runs(self):
+        self.define({"a": {"command": "echo $n > a.txt", "outputs": "a.txt"}, "b": {"command": "touch b.txt", "outputs": "b.txt"}}, parameters={"n": 0})
+        state, sizes = self.path(".troupe-workflow/w.yaml"), []
+        for n in range(100, 145):
+            self.assert_runs(*("ab" if n == 100 else "a"), options=["--set", f"n={n}"])
+            sizes.append((state / "journal").stat().st_size)
+        self.assertLess(max(sizes[32:]), 1.05 * max(sizes[:32]))
+        self.assertLessEqual(len(list((state / "definitions").iterdir())), 22)
+        self.assert_runs(options=["--set", "n=142"])  # Its result is restored.
+        self.assertEqual(self.cluster.lines("a.txt"), ["142"])
+
     def test_partial_outputs_are_adopted_only_by_name(self):
         self.define({"a": {"command": "echo half > a.txt; false", "outputs": "a.txt"}})
         self.assert_runs("a", status=1)

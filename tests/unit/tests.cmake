@@ -1,10 +1,11 @@
 # Unit tests, with one program for each layer or library.
-foreach(component core gcs runtime actors sweep serve train data finetune)
+foreach(component core gcs runtime actors sweep serve train data finetune workflow)
   troupe_gtest_program(test_unit_${component} FILES unit/${component}/*.cpp DEPENDS troupe_${component})
   troupe_gtests(test_unit_${component} ${component})
 endforeach()
 target_include_directories(test_unit_core SYSTEM PRIVATE ${DLPACK_INCLUDE})
 target_include_directories(test_unit_train SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
+target_include_directories(test_unit_workflow SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 target_include_directories(test_unit_finetune SYSTEM PRIVATE ${NLOHMANN_INCLUDE})
 set_source_files_properties(unit/sweep/pruners_test.cpp PROPERTIES COMPILE_DEFINITIONS
                             TROUPE_PRUNERS="${CMAKE_CURRENT_SOURCE_DIR}/unit/sweep/optuna_pruners.py")

@@ -136,6 +136,8 @@ def start_session(address: str | None, num_cpus: float | None, num_gpus: int | N
         code = _WORKER_CODE_WITH_PACKAGES if workers.has_packages else _WORKER_CODE
         command = [workers.executable, "-u", "-c", code, PYTHON_VERSION, *workers.paths]
         job_name = getattr(sys.modules.get("__main__"), "__file__", None) or sys.executable
+        # The head shows these instead of the arguments of the workers' command.
+        workers.variables["TROUPE_DRIVER_ARGUMENTS"] = "\x1f".join(getattr(sys, "argv", [])[1:])[:4000]
         if address == "local":
             address, local = None, ["--nodes=1", *local]
         _session["head"] = "" if address in (None, "auto") else str(address)

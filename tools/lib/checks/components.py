@@ -152,6 +152,7 @@ RULES = {
     "tests/train/torch/": "torch",
     "tests/unit/": "",
     "tests/unit/sweep/": "sweep",
+    "tests/unit/workflow/": "workflow",
     "pyproject.toml": "python",
     ".clang-": "scripts",
 }

@@ -70,6 +70,11 @@ struct Options {
   std::uint32_t max_job_failures = 3;
   std::optional<std::chrono::milliseconds> deadlock_timeout;
   std::size_t keep_jobs = gcs::JobTable::Options().max_finished;
+  std::size_t keep_actors = gcs::ControlStore::Options().dead_actors;
+  std::size_t keep_nodes = gcs::ControlStore::Options().dead_nodes;
+  std::size_t keep_events = gcs::EventLog::kKept;
+  std::size_t keep_usage = gcs::UsageLedger::kDefaultPages * gcs::UsageLedger::kPageEntries;
+  std::optional<std::string> keep_audit;
 };
 
 template <class T>
@@ -166,7 +171,37 @@ gcs::TopologyLevels parse_topology_levels(const std::string& text) {
   return levels;
 }
 
+std::uint64_t parse_audit_size(const std::optional<std::string>& text) {
+  constexpr std::int64_t kMinBytes = 128 << 10;
+  if (!text) return gcs::AuditLog::kDefaultBytes;
+  std::int64_t bytes = parse_size_option("--keep-audit", *text);
+  if (bytes < kMinBytes) throw UsageError(fmt::format("--keep-audit must be at least 128KiB, got {}", *text));
+  return bytes;
+}
+
+void add_retention_options(App& app, Options& options) {
+  constexpr std::int64_t kMaxRecords = 1'000'000;
+  add_integer(app, options.keep_jobs,
+              {"--keep-jobs", "N", "number of finished batch jobs to remember, at least 100"}, 100,
+              kMaxRecords);
+  add_integer(app, options.keep_actors,
+              {"--keep-actors", "N", "number of dead actors to remember, at least 100"}, 100, kMaxRecords);
+  add_integer(app, options.keep_nodes, {"--keep-nodes", "N", "number of dead nodes to remember, at least 10"},
+              10, kMaxRecords);
+  add_integer(
+      app, options.keep_events,
+      {"--keep-events", "N", "number of failures, and again of other events, to remember, at least 10"}, 10,
+      kMaxRecords);
+  add_integer(
+      app, options.keep_usage,
+      {"--keep-usage", "N", "number of usage records to keep before they are summed up by day, at least 128"},
+      2 * gcs::UsageLedger::kPageEntries, 100 * kMaxRecords);
+  add_value(app, options.keep_audit,
+            {"--keep-audit", "SIZE", "size of all files of the audit log, at least 128KiB", "1GiB"});
+}
+
 int head(Options options) {
+  std::uint64_t audit_bytes = parse_audit_size(options.keep_audit);
   choose_tls(options);
   gcs::TopologyLevels topology_levels = parse_topology_levels(options.topology_levels);
   log_to("head");
@@ -241,6 +276,11 @@ int head(Options options) {
   server_options.core.grace = options.grace.value_or(30s).count();
   server_options.core.jobs.node_timeout = options.job_node_timeout.value_or(5min).count();
   server_options.core.jobs.max_finished = options.keep_jobs;
+  server_options.core.dead_actors = options.keep_actors;
+  server_options.core.dead_nodes = options.keep_nodes;
+  server_options.core.usage_pages = options.keep_usage / gcs::UsageLedger::kPageEntries;
+  server_options.kept_events = options.keep_events;
+  server_options.audit_bytes = audit_bytes;
   server_options.core.topology_levels = std::move(topology_levels);
   server_options.core.max_job_failures = options.max_job_failures;
   server_options.deadlock_timeout =
@@ -335,9 +375,7 @@ Run add_head(App& app) {
                "number of jobs that fail on a node and succeed elsewhere before that node is taken out of "
                "service; 0 disables this"},
               0, 1000);
-  add_integer(app, options->keep_jobs,
-              {"--keep-jobs", "N", "number of finished batch jobs to remember, at least 100"}, 100,
-              1'000'000);
+  add_retention_options(app, *options);
   add_integer(app, options->dashboard_port,
               {"--dashboard-port", "PORT",
                "port of the dashboard and /metrics; 0 selects a free port, and -1 disables both"},

@@ -357,7 +357,7 @@ Run add_node(App& app) {
   add_duration(app, options->gpu_idle,
                {"--gpu-idle", "DURATION", "idle time after which a reserved GPU raises an alert", "5min"});
   add_integer(app, options->keep_job_logs,
-              {"--keep-job-logs", "N", "number of logs of finished batch jobs to keep, at least 100"}, 100,
+              {"--keep-job-logs", "N", "number of logs of finished jobs to keep, at least 100"}, 100,
               1'000'000);
   add_value(app, options->fault_xids,
             {"--fault-xids", "LIST", "Xid errors that take a GPU out of service, separated by commas",

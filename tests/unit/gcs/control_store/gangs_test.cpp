@@ -147,14 +147,14 @@ TEST(ControlStoreGangs, APreemptedGangIsWarnedAndRescheduled) {
 > ready 2
   destroy 1.2#1 node=1
   persist actors 1.2
-  notify 1 1.2#1 restarting error(actor died: it was evicted: preempted by gang 1.4)
+  notify 1 1.2#1 restarting error(actor died: it was evicted: preempted by job 1)
 > destroyed 1 1.2#1
   persist actors 1.2
 > at 1000
 > tick
   destroy 1.3#1 node=1
   persist actors 1.3
-  notify 1 1.3#1 restarting error(actor died: it was evicted: preempted by gang 1.4)
+  notify 1 1.3#1 restarting error(actor died: it was evicted: preempted by job 1)
 > destroyed 1 1.3#1
   persist actors 1.3
   persist gangs 1.1
