@@ -151,7 +151,7 @@ troupe_script_tests(Jobs jobs LABELS jobs slow TIMEOUT ${chaos_limit} TESTS Real
 troupe_gtest_program(test_job_spec FILES jobs/spec_test.cpp DEPENDS troupe_jobs)
 troupe_test(Jobs.Spec LABELS jobs NEEDS troupe test_job_spec
             COMMAND ${with_programs} troupe run --local --cpus 2 $<TARGET_FILE:test_job_spec>)
-troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Retention Sessions Use)
+troupe_script_tests(Jobs jobs LABELS jobs TESTS Forward Listing Retention Sessions Use)
 troupe_test_needs(Jobs.Use fake_nvml)
 troupe_test_program(workflow_probe SOURCES jobs/workflow_probe.cpp DEPENDS troupe_workflow)
 troupe_script_tests(Jobs jobs LABELS workflow jobs TESTS Workflow WorkflowApi WorkflowChaos WorkflowFeatures WorkflowGenerated WorkflowObservation WorkflowTracking)

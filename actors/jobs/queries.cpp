@@ -150,10 +150,17 @@ JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRang
   request.setDetails(range.details);
   request.setAfterId(range.after_id);
   request.setWithPrograms(filter.with_programs);
+  request.setWithEndedPrograms(filter.with_ended_programs);
+  request.setFoldsArrays(filter.folds_arrays);
+  request.setSinceUnixMs(filter.since_ms);
+  request.setUntilUnixMs(filter.until_ms);
   auto response = call_jobs_admin(client, request);
   JobPage page{read_jobs(response.getJobs(), response.getSubmissions()), response.getTotal(),
                read_jobs(response.getPrograms(), response.getProgramSpecs())};
   for (BatchJob& program : page.programs) program.is_program = true;
+  auto counts = response.getStateCounts();
+  for (unsigned i = 0; i < counts.size(); ++i)
+    for (std::uint32_t count : counts[i]) page.jobs.at(i).state_counts.push_back(count);
   return page;
 }
 
@@ -170,6 +177,9 @@ std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filte
   auto first_program = static_cast<std::ptrdiff_t>(jobs.size());
   std::ranges::move(programs, std::back_inserter(jobs));
   std::ranges::inplace_merge(jobs, jobs.begin() + first_program, {}, &BatchJob::id);
+  std::erase_if(jobs, [&](const BatchJob& job) {
+    return job.submitted_ms >= filter.until_ms || (job.has_finished() && job.ended_ms < filter.since_ms);
+  });
   return jobs;
 }
 

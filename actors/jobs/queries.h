@@ -22,7 +22,12 @@ struct JobFilter {
   std::string name;
   std::string node;
   std::string words;
-  bool with_programs = false;  // Lists also have the programs that reserve resources, such as sweeps.
+  bool with_programs = false;        // Lists also have the programs that reserve resources, such as sweeps.
+  bool with_ended_programs = false;  // They have the state `stopped`, as their exit status is unknown.
+  bool folds_arrays = false;         // Lists have one job for each array, unless the head is older than 0.5.
+  // Lists have the jobs that waited or ran in this period. list_job_page() leaves that to the head, which
+  // ignores it for programs and before release 0.5.
+  std::int64_t since_ms = 0, until_ms = INT64_MAX;
 };
 
 struct JobUpdate {

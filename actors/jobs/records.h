@@ -33,6 +33,8 @@ struct BatchJob {
   std::int64_t run_ms = 0;
   std::vector<JobAttempt> history;
   bool is_program = false;  // Its spec has the resources that it holds now.
+  // If the job stands for several of its array (JobFilter::folds_arrays), this has their number by state.
+  std::vector<std::uint32_t> state_counts = {};
 
   bool has_finished() const { return state >= JobState::succeeded; }
   bool is_in_array() const { return submission != id; }

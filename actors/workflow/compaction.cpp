@@ -20,6 +20,8 @@ class Facts {
     if (values.size() > limit) values.erase(values.begin());
   }
 
+  std::size_t last_record(const Topic& topic) const { return topics_.at(topic).back().second; }
+
   std::set<std::size_t> needed_records() const {
     std::set<std::size_t> records;
     for (const auto& topic : topics_)
@@ -40,10 +42,20 @@ void note_former_owners(Facts& facts, std::size_t index, const nlohmann::json& e
                 (entry.value("state", "") == "succeeded" && entry.value("stale_reason", "").empty());
   if (!releases && !claims) return;
   for (const std::string& path : paths) {
-    facts.note(index, {releases ? "released" : "claimed", path});
-    for (const auto* owned : before.writers.overlapping(path))
-      facts.note(index, {releases ? "released from" : "taken from", owned->second.step, owned->first, path});
+    for (const auto* owned : before.writers.overlapping(path)) {
+      const auto& [former, writer] = *owned;
+      if (writer.step == entry.value("step", "")) continue;
+      facts.note(facts.last_record({"claimed", former}), {"owned before", writer.step, former, path});
+      facts.note(index, {releases ? "released from" : "taken from", writer.step, former, path});
+    }
   }
+  for (const std::string& path : paths) facts.note(index, {releases ? "released" : "claimed", path});
+}
+
+bool has_same_stale_steps(const History& first, const History& second) {
+  return std::ranges::equal(first.steps, second.steps, [](const auto& a, const auto& b) {
+    return a.second.stale_reason.empty() == b.second.stale_reason.empty();
+  });
 }
 
 void note_step(Facts& facts, std::size_t index, const std::string& name, const StepRecord& record,
@@ -81,7 +93,10 @@ std::vector<std::string> essential_records(std::vector<std::string> records, std
       note_step(facts, index, name, history.steps.at(name), keep_versions + kSpareResults);
   }
   std::vector<std::string> needed;
-  for (std::size_t index : facts.needed_records()) needed.push_back(std::move(records[index]));
+  History compacted;
+  for (std::size_t index : facts.needed_records()) replay(compacted, needed.emplace_back(records[index]));
+  // Steps that have taken nested paths from each other can depend on further records, until they run again.
+  if (!has_same_stale_steps(history, compacted)) return records;
   return needed;
 }
 

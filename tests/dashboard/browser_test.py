@@ -52,6 +52,20 @@ class Browser(BrowserCase):
         self.confirm(f"Stop {number}")
         wait_until(lambda: "stopped" in troupe("job", "list").stdout)
 
+    def an_array_is_one_row(self) -> None:
+        array = json.loads(troupe("job", "submit", "--json", "--name", "many", "--hold", "--array", "1-1200", "--", "true").stdout)["job"]
+        number = json.loads(troupe("job", "submit", "--json", "--gpus", "1", "--", "sleep", "1000").stdout)["job"]
+        self.go("overview")
+        wait_until(lambda: self.browser.execute_script("return document.querySelector('.rack .gpu:not(.free)')?.textContent") == str(number))
+        self.click('#groups a[href="#jobs"]')
+        self.shows("many[*]\twaiting")
+        self.shows("1200 jobs: 1200 waiting")
+        self.click(f'td a[href="#jobs?array={array}"]')
+        self.shows("many[1200]\twaiting")
+        self.click('#views a[href="#gangs"]')
+        self.shows("1 result\n")
+        troupe("job", "stop", str(array), str(number))
+
     def a_job_has_a_page(self) -> None:
         script = r"printf '\033[31m<i>red</i>\033[0m alert\n'; echo line $((6 * 7)); exit 3"
         number = json.loads(troupe("job", "submit", "--json", "--name", "<b>broken</b>", "--hold", "--", "sh", "-c", script).stdout)["job"]
@@ -218,6 +232,7 @@ class Browser(BrowserCase):
         self.shows("\tzone=a\t")
         self.jobs_are_followed_and_stopped()
         self.a_job_has_a_page()
+        self.an_array_is_one_row()
         self.sweeps_have_their_curves()
         self.malformed_records_hide_no_others()
         self.deployments_have_their_requests()

@@ -94,11 +94,14 @@ class Http(unittest.TestCase):
         array = submit("--hold", "--array", "1-2500", "--", "true")
         self.addCleanup(troupe, "job", "stop", array)
         troupe("run", "hello")
-        first = json.loads(session.fetch("/api/jobs?sort=-job")[1])
-        numbers = [row["job"] for page in range(first["pages"]) for row in session.rows(f"jobs?sort=-job&page={page + 1}")]
+        (row,) = [row for row in session.rows("jobs?sort=-job") if row.get("array") == int(array)]
+        self.assertEqual((row["job"], row["members"], row["state"]), (int(array), 2500, "waiting"))
+        self.assertEqual([row["job"] for row in session.rows("gangs") if row["job"] >= int(array)], [int(array)])
+        first = json.loads(session.fetch(f"/api/jobs?sort=-job&array={array}")[1])
+        numbers = [row["job"] for page in range(first["pages"]) for row in session.rows(f"jobs?sort=-job&array={array}&page={page + 1}")]
         self.assertEqual(numbers, sorted(set(numbers), reverse=True))
         self.assertEqual(len(numbers), first["total"])
-        self.assertGreaterEqual(len(numbers), 2502)
+        self.assertEqual(len(numbers), 2500)
 
     def test_changes_are_sent_as_events(self) -> None:
         session = Session()

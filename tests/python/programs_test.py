@@ -133,6 +133,7 @@ class SharedCluster(ProgramCase):
         wait_for_output(program, "devices 1", TIMEOUT)
         self.assertIn(("worker", "Worker"), [(actor["name"], actor["class"]) for actor in self.listed("actors")])
         self.assertIn("program.py", self.call("troupe", "list", "jobs"))
+        self.assertIn('"command":["program.py"]', self.call("troupe", "job", "list", "--json"))
         self.assertIn("hello from Python", self.call("troupe", "logs", "worker"))
         program.send_signal(signal.SIGKILL)
         wait_until(lambda: all(actor["phase"] == "dead" for actor in self.listed("actors")))

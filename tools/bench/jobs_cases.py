@@ -119,7 +119,7 @@ def troupe_list(troupe: Troupe) -> Measurement:
     troupe.submit("--cpus", str(SLOTS), "--", "sleep", "3600")
     wait_until(lambda: bool(troupe.ids("--state", "running")), "a job to fill the node")
     troupe.submit("--array", f"1-{MANY_JOBS}", "--", "/bin/true")
-    return lambda: listing_seconds(lambda: troupe.job("list"))
+    return lambda: listing_seconds(lambda: troupe.job("list", "--array"))
 
 
 def slurm_list(slurm: Slurm) -> Measurement:
@@ -160,7 +160,7 @@ class Case:
 CASES = {
     "job_throughput": Case("1/s", "2,000 jobs of /bin/true as one array; floor: Slurm, for at most 60s", troupe_throughput, slurm_throughput, 3),
     "job_start": Case("ms", "from `job submit` to the start of the command on an idle node; floor: sbatch", troupe_start, slurm_start),
-    "job_list": Case("s", "`job list` with 20,000 waiting jobs; floor: squeue", troupe_list, slurm_list),
+    "job_list": Case("s", "`job list --array` with 20,000 waiting jobs; floor: squeue --array", troupe_list, slurm_list),
     "job_wait": Case("s", "`job wait` with the IDs of 20,000 finished jobs; Slurm has no such command", troupe_wait, None),
 }
 

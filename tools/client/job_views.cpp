@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <numeric>
 #include <utility>
 
 #include "core/base/labels.h"
@@ -29,12 +30,18 @@ ordered_json amount_json(double amount) {
   return std::round(amount * Resources::kOne) / Resources::kOne;
 }
 
-std::string or_dash(const std::string& cell) { return cell.empty() ? "-" : cell; }
+std::string_view or_dash(std::string_view cell) { return cell.empty() ? "-" : cell; }
+
+bool is_ended_program(const jobs::BatchJob& job) { return job.is_program && job.has_finished(); }
+
+const char* state_name(const jobs::BatchJob& job) {
+  return is_ended_program(job) ? kEndedProgramState : name_of(job.state);
+}
 
 std::string nodes_cell(const std::vector<std::string>& nodes) {
   constexpr std::size_t kMaxNames = 3;
   if (nodes.size() > kMaxNames) return fmt::format("{}+{}", nodes.front(), nodes.size() - 1);
-  return or_dash(fmt::to_string(fmt::join(nodes, ",")));
+  return nodes.empty() ? "-" : fmt::to_string(fmt::join(nodes, ","));
 }
 
 ordered_json attempt_json(const JobAttempt& attempt, const JobSpec& spec) {
@@ -65,38 +72,60 @@ jobs::JobIds dependencies_of(const JobSpec& spec) {
   return ids;
 }
 
-std::string summarize_states(const std::vector<jobs::BatchJob>& jobs) {
+std::string summarize_states(const std::vector<std::uint32_t>& counts) {
   std::string out;
   for (JobState state : jobs::kJobStates) {
-    auto count = std::ranges::count(jobs, state, &jobs::BatchJob::state);
+    std::uint32_t count = counts.at(static_cast<std::size_t>(state));
     if (count > 0) out += fmt::format("{}{} {}", out.empty() ? "" : ", ", count, name_of(state));
   }
   return out;
 }
 
+std::string summarize_states(const std::vector<jobs::BatchJob>& jobs) {
+  std::vector<std::uint32_t> counts(std::size(jobs::kJobStates));
+  for (const jobs::BatchJob& job : jobs) ++counts.at(static_cast<std::size_t>(job.state));
+  return summarize_states(counts);
+}
+
+JobState state_of_array(const std::vector<std::uint32_t>& counts) {
+  using enum JobState;
+  for (JobState state : {running, stopping, waiting, failed, stopped})
+    if (counts.at(static_cast<std::size_t>(state)) > 0) return state;
+  return succeeded;
+}
+
+std::string note_of(const jobs::BatchJob& job) {
+  if (job.state_counts.empty()) return job.reason;
+  std::size_t total = std::accumulate(job.state_counts.begin(), job.state_counts.end(), std::size_t{0});
+  std::string note = count_of(total, "job", "jobs") + ": " + summarize_states(job.state_counts);
+  if (job.reason.empty()) return note;
+  return fmt::format("{}; {}_{}: {}", note, job.submission, job.array_index, job.reason);
+}
+
 std::string job_table(const std::vector<jobs::BatchJob>& jobs) {
   Table table({"JOB", "NAME", "STATE", "NODE", "TIME", "SUBMITTED", "USER", "QUEUE", "GPUS", "NOTE"});
-  constexpr std::size_t kColumns = 10;
   const JobSpec* previous = nullptr;
-  std::string age, gpus;
+  std::string age, gpus, name;
   for (const jobs::BatchJob& job : jobs) {
     const JobSpec& spec = *job.spec;
-    std::vector<std::string> row;
-    row.reserve(kColumns);
-    row.push_back(std::to_string(job.id));
-    row.push_back(job.is_in_array() ? spec.name + '[' + std::to_string(job.array_index) + ']' : spec.name);
-    row.emplace_back(name_of(job.state));
-    row.push_back(job.history.empty() ? "-" : nodes_cell(jobs::current_nodes(job)));
-    row.push_back(job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)));
     if (std::exchange(previous, &spec) != &spec) {  // The jobs of an array share these.
       age = show_age(job.submitted_ms / 1000);
-      gpus = fmt::format("{:g}", spec.total("gpu"));
+      gpus = is_ended_program(job) ? "-" : fmt::format("{:g}", spec.total("gpu"));
     }
-    row.insert(row.end(), {age, or_dash(spec.user), spec.queue, gpus});
-    row.push_back(job.is_program && job.reason.empty()
-                      ? text::one_line(text::quoted_command(spec.command), 60)
-                      : or_dash(job.reason));
-    table.add(std::move(row));
+    if (!job.state_counts.empty()) {
+      table.add_cells({std::to_string(job.submission), spec.name + "[*]",
+                       name_of(state_of_array(job.state_counts)), "-", "-", age, or_dash(spec.user),
+                       spec.queue, gpus, note_of(job)});
+      continue;
+    }
+    name = spec.name;
+    if (job.is_in_array()) name.append("[").append(std::to_string(job.array_index)).append("]");
+    std::string command = job.is_program ? text::one_line(text::quoted_command(spec.command), 60) : "";
+    table.add_cells({std::to_string(job.id), name, state_name(job),
+                     job.history.empty() ? "-" : nodes_cell(jobs::current_nodes(job)),
+                     job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)), age,
+                     or_dash(spec.user), spec.queue, gpus,
+                     or_dash(job.reason.empty() ? command : job.reason)});
   }
   return table.text();
 }
@@ -110,7 +139,7 @@ ordered_json job_summary_json(const jobs::BatchJob& job) {
   out.get_ref<ordered_json::object_t&>().reserve(kKeys);
   out["job"] = job.id;
   out["name"] = spec.name;
-  out["state"] = name_of(job.state);
+  out["state"] = state_name(job);
   out["node"] = nodes.empty() ? "" : nodes.front();
   out["command"] = spec.command;
   out["status"] = null_unless(job.status >= 0, job.status);

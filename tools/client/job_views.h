@@ -8,6 +8,9 @@
 
 namespace troupe::tools {
 
+// The head does not know whether a program has succeeded.
+inline constexpr const char* kEndedProgramState = "ended";
+
 // Returns "7", or "12 (7_4)" for a job of an array.
 std::string job_label(const jobs::BatchJob& job);
 // Returns the run time of all attempts, including the running one.
@@ -15,6 +18,12 @@ double run_seconds(const jobs::BatchJob& job);
 jobs::JobIds dependencies_of(const JobSpec& spec);
 // Returns, for example, "98 succeeded, 2 failed".
 std::string summarize_states(const std::vector<jobs::BatchJob>& jobs);
+
+// These take the `state_counts` of an array. Its state is that of its most active job, or its worst result.
+JobState state_of_array(const std::vector<std::uint32_t>& counts);
+std::string summarize_states(const std::vector<std::uint32_t>& counts);
+// Returns, for example, "100 jobs: 98 succeeded, 2 failed; exited with status 1" for an array.
+std::string note_of(const jobs::BatchJob& job);
 
 // Returns the table of `troupe job list`.
 std::string job_table(const std::vector<jobs::BatchJob>& jobs);

@@ -22,28 +22,44 @@ std::string show(const std::string& name, std::int64_t units) {
 
 }  // namespace
 
-Table::Table(std::vector<std::string> titles) { add(std::move(titles)); }
+Table::Table(const std::vector<std::string>& titles) { add(titles); }
 
-void Table::add(std::vector<std::string> row) {
-  for (auto& cell : row) cell = one_line(std::move(cell), std::string::npos);
-  rows_.push_back(std::move(row));
+void Table::add_cell(std::size_t column, std::string_view cell) {
+  if (column == widths_.size()) widths_.push_back(0);
+  widths_[column] = std::max(widths_[column], text::display_width(cell));
+  bool has_control = false;
+  for (unsigned char byte : cell) has_control |= byte < 0x20 || byte == 0x7f;
+  if (has_control)
+    cells_ += one_line(std::string(cell), std::string::npos);
+  else
+    cells_ += cell;
+  cells_ += '\t';
+}
+
+void Table::add(const std::vector<std::string>& row) {
+  for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row[i]);
+  cells_ += '\n';
+  ++rows_;
+}
+
+void Table::add_cells(std::initializer_list<std::string_view> row) {
+  for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row.begin()[i]);
+  cells_ += '\n';
+  ++rows_;
 }
 
 std::string Table::text() const {
-  std::vector<std::size_t> widths;
-  for (const auto& row : rows_) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], text::display_width(row[i]));
-  }
   std::string out;
   constexpr std::size_t kMaxReservedRow = 200;  // The last column is not padded, and may have one long cell.
-  out.reserve(rows_.size() *
-              std::min(std::accumulate(widths.begin(), widths.end(), 2 * widths.size()), kMaxReservedRow));
-  for (const auto& row : rows_) {
+  out.reserve(rows_ *
+              std::min(std::accumulate(widths_.begin(), widths_.end(), 2 * widths_.size()), kMaxReservedRow));
+  for (std::string_view rest = cells_; !rest.empty(); rest.remove_prefix(1)) {
     std::size_t start = out.size();
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      out += row[i];
-      if (i + 1 < row.size()) out.append(widths[i] - text::display_width(row[i]) + 2, ' ');
+    for (std::size_t column = 0; rest.front() != '\n'; ++column) {
+      std::string_view cell = rest.substr(0, rest.find('\t'));
+      rest.remove_prefix(cell.size() + 1);
+      out += cell;
+      if (rest.front() != '\n') out.append(widths_[column] - text::display_width(cell) + 2, ' ');
     }
     while (out.size() > start && out.back() == ' ') out.pop_back();
     out += '\n';

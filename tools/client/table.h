@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/resources.h"
@@ -13,12 +15,17 @@ namespace troupe::tools {
 
 class Table {
  public:
-  explicit Table(std::vector<std::string> titles);
-  void add(std::vector<std::string> row);
+  explicit Table(const std::vector<std::string>& titles);
+  void add(const std::vector<std::string>& row);
+  void add_cells(std::initializer_list<std::string_view> row);  // It saves the copies in a long table.
   std::string text() const;
 
  private:
-  std::vector<std::vector<std::string>> rows_;
+  void add_cell(std::size_t column, std::string_view cell);
+
+  std::string cells_;  // A tab follows each cell, and a newline each row.
+  std::vector<std::size_t> widths_;
+  std::size_t rows_ = 0;
 };
 
 // "cpu 4, gpu 0.5, memory 8.0GiB".

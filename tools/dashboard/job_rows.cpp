@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <numeric>
 #include <utility>
 
 #include "actors/jobs/queries.h"
@@ -28,8 +29,18 @@ struct KnownJobs {
   std::map<std::uint64_t, json> batch;
 };
 
+void add_reservations(json& row, const jobs::BatchJob& program) {
+  json summary = job_summary_json(program);
+  for (const char* key : {"queue", "gpus", "node", "nodes"}) row[key] = summary[key];
+  if (program.state == JobState::waiting) row["note"] = program.reason;
+}
+
 KnownJobs known_jobs(HeadClient& client) {
   KnownJobs known;
+  std::map<std::uint64_t, jobs::BatchJob> programs;
+  for (jobs::BatchJob& program :
+       jobs::list_job_page(client, {.with_programs = true, .with_ended_programs = true}, {}).programs)
+    programs[program.id] = std::move(program);
   for (json& row : query_jobs(client)) {
     auto id = row["job"].get<std::uint64_t>();
     if (row["pid"] == 0) {
@@ -43,6 +54,7 @@ KnownJobs known_jobs(HeadClient& client) {
       std::int64_t end = row["ended"] == 0 ? std::time(nullptr) : row["ended"].get<std::int64_t>();
       row["run_time"] = std::max<std::int64_t>(end - row["started"].get<std::int64_t>(), 0);
     }
+    if (programs.contains(id)) add_reservations(row, programs[id]);
     known.drivers.push_back(std::move(row));
   }
   return known;
@@ -53,7 +65,26 @@ const char* phase_of(JobState state) {
   return state == JobState::waiting ? "waiting" : "running";
 }
 
+// `job` stands for the jobs of its array that match the query.
+json array_row(const jobs::BatchJob& job) {
+  JobState state = state_of_array(job.state_counts);
+  json row = job_summary_json(job);
+  row.update({{"job", job.submission},
+              {"members", std::accumulate(job.state_counts.begin(), job.state_counts.end(), 0U)},
+              {"array_index", nullptr},
+              {"nodes", json::array()},
+              {"state", name_of(state)},
+              {"phase", phase_of(state)},
+              {"note", note_of(job)},
+              {"batch", true},
+              {"submitted", true},
+              {"command", text::quoted_command(job.spec->command)},
+              {"started", job.submitted_ms / 1000}});
+  return row;
+}
+
 json batch_row(const jobs::BatchJob& job, const KnownJobs& known) {
+  if (!job.state_counts.empty()) return array_row(job);
   auto found = known.batch.find(job.id);
   json row =
       found != known.batch.end() ? found->second : json{{"pid", 0}, {"host", ""}, {"actors", 0}, {"cost", 0}};
@@ -79,8 +110,10 @@ std::optional<jobs::JobFilter> filter_of(HeadClient& client, JobQuery& query) {
       filter.states.push_back(state);
   }
   if (filter.states.empty()) return std::nullopt;
-  if (query["job"].empty()) return filter;
-  filter.ids = {std::strtoull(query["job"].c_str(), nullptr, 10)};
+  const std::string& id = query["job"].empty() ? query["array"] : query["job"];
+  filter.folds_arrays = id.empty();
+  if (id.empty()) return filter;
+  filter.ids = {std::strtoull(id.c_str(), nullptr, 10)};
   if (!jobs::is_batch_job(client, filter.ids.front())) return std::nullopt;
   return filter;
 }
@@ -89,7 +122,8 @@ bool head_can_page(const JobQuery& query) {
   return std::ranges::all_of(query, [](const auto& field) {
     const auto& [name, value] = field;
     if (name == "sort") return value.empty() || value == "job" || value == "-job";
-    return value.empty() || name == "q" || name == "page" || name == "phase" || name == "state";
+    return value.empty() || name == "q" || name == "page" || name == "phase" || name == "state" ||
+           name == "array";
   });
 }
 

@@ -5,7 +5,9 @@
 #include "actors/jobs/queries.h"
 #include "core/text/strings.h"
 #include "gcs/head/user_wire.h"
+#include "gcs/jobs/records.h"
 #include "tools/client/fleet_view.h"
+#include "tools/client/job_views.h"
 #include "tools/client/observer_queries.h"
 #include "tools/client/use_views.h"
 #include "tools/client/users.h"
@@ -56,6 +58,7 @@ json gangs_of(const wire::Admin::QueuesResults::Reader& answer) {
   json out = json::array();
   for (auto gang : answer.getGangs()) {
     if (gang.getRemoved() || gang.getState().getPhase() != wire::GangPhase::WAITING) continue;
+    if (gcs::job_of_gang({gang.getState().getGang()})) continue;  // pending_rows() adds the batch jobs.
     out.push_back({{"gang", gang.getSpec().getName().cStr()},
                    {"queue", gang.getSpec().getQueue().cStr()},
                    {"priority", gang.getSpec().getPriority()},
@@ -79,6 +82,30 @@ void add_users_of_jobs(HeadClient& client, json& rows) {
     row["user"] = found != jobs.end() ? found->second.getUser().cStr() : "";
     row["job_name"] = found != jobs.end() ? found->second.getView().getName().cStr() : "";
   }
+}
+
+// Has the gangs of programs, and the oldest batch jobs with one row for each array.
+json pending_rows(HeadClient& client, const Fields& query) {
+  json rows = gangs_of(client.wait(client.admin().queuesRequest().send()));
+  add_users_of_jobs(client, rows);
+  jobs::JobPage waiting = jobs::list_job_page(client, {.states = {JobState::waiting}, .folds_arrays = true},
+                                              {.limit = Rows::kOnAPage});
+  for (const jobs::BatchJob& job : waiting.jobs) {
+    bool is_array = !job.state_counts.empty();
+    rows.push_back({{"job", is_array ? job.submission : job.id},
+                    {"job_name", job.spec->name + (is_array ? "[*]" : "")},
+                    {"is_array", is_array},
+                    {"queue", job.spec->queue},
+                    {"priority", job.spec->priority},
+                    {"user", job.spec->user},
+                    {"submitted", job.submitted_ms / 1000},
+                    {"waiting", note_of(job)}});
+  }
+  json out = Rows(rows).select(query);
+  if (waiting.total > waiting.jobs.size())
+    out["note"] =
+        fmt::format("only some of the {} waiting jobs and arrays are listed here; see Jobs", waiting.total);
+  return out;
 }
 
 json user_rows(HeadClient& client) {
@@ -189,13 +216,7 @@ std::optional<std::string> answer_page(HeadClient& client, const std::string& na
   }
   if (name == "job_use") out = query_current_use(client, query["node"]);
   if (name == "audit") out = Rows(audit_rows(client)).select(query);
-  if (name == "gangs") {
-    json rows = gangs_of(client.wait(client.admin().queuesRequest().send()));
-    add_users_of_jobs(client, rows);
-    out = Rows(rows).select(query);
-    if (std::size_t waiting = jobs::count_waiting_jobs(client); waiting > Rows::kOnAPage)
-      out["note"] = fmt::format("only some of the {} waiting jobs are listed here; see Jobs", waiting);
-  }
+  if (name == "gangs") out = pending_rows(client, query);
   if (out.is_null()) return {};
   return text::dump_json(out);
 }

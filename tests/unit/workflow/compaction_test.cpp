@@ -50,6 +50,7 @@ json present_state(const History& history) {
 }
 
 TEST(JournalCompaction, KeepsTheStepsAndTheOwnersOfPaths) {
+  int shortened = 0;
   for (unsigned seed = 0; seed < 60; ++seed) {
     std::vector<std::string> all = generate_records(seed, 150), compacted;
     for (std::size_t i = 0; i < all.size(); ++i) {
@@ -57,7 +58,9 @@ TEST(JournalCompaction, KeepsTheStepsAndTheOwnersOfPaths) {
       if (i % 50 == 49) compacted = essential_records(std::move(compacted), 0);
     }
     ASSERT_EQ(present_state(history_of(compacted)), present_state(history_of(all))) << "seed " << seed;
+    shortened += essential_records(all, 0).size() < all.size() ? 1 : 0;
   }
+  EXPECT_GE(shortened, 57);
 }
 
 TEST(JournalCompaction, KeepsOnlyTheLatestResultsAndReports) {

@@ -46,9 +46,21 @@ const complain = (error) => {
   find("#summary").classList.add("bad");
 };
 
+const GROUPS = {
+  Overview: ["overview"],
+  Jobs: ["jobs", "gangs", "queues", "workflows"],
+  Training: ["trainings", "sweeps"],
+  Serving: ["deployments", "language_models"],
+  Cluster: ["nodes", "actors", "ends", "autoscaler"],
+  Administration: ["usage", "users", "audit"],
+};
+
+// The second row has the views of the current group.
 const drawViews = (current) => {
-  const views = Object.entries({ overview: pages.overview, ...lists, ...pages }).filter(([, { title }]) => title);
-  update(find("#views"), views.map(([key, { title }]) => make("a", title, { href: `#${key}`, ariaCurrent: key === current ? "page" : null })));
+  const tab = (title, key, isCurrent) => make("a", title, { href: `#${key}`, ariaCurrent: isCurrent ? "page" : null });
+  update(find("#groups"), Object.entries(GROUPS).map(([title, keys]) => tab(title, keys[0], keys.includes(current))));
+  const views = Object.values(GROUPS).find((keys) => keys.includes(current));
+  update(find("#views"), views.length > 1 ? views.map((key) => tab((lists[key] ?? pages[key]).title, key, key === current)) : []);
 };
 
 const drawPage = ({ top = [], charts = [], bottom = [] }) => {
@@ -79,7 +91,7 @@ const drawFrame = ({ name, query }) => {
     label.appendChild(make("select", "", { onchange: (event) => (location.hash = changed(key, event.target.value)) })).append(...options);
     return label;
   });
-  const only = ["node", "job", "user", "queue"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "Remove this filter" }));
+  const only = ["node", "job", "array", "user", "queue"].filter((key) => query.has(key)).map((key) => make("a", `${key} ${query.get(key)} ×`, { href: changed(key, ""), title: "Remove this filter" }));
   update(find("#choices"), [...choices, ...only, make("strong", query.get("sweep"))]);
   const sort = query.get("sort");
   const titles = list.columns.map(([key, title]) => {
@@ -97,7 +109,7 @@ const cellsOf = (list, row) => {
     if (target) return [key, [["a", text, { href: address(target[0], new URLSearchParams(target[1])) }]]];
     return [key === "phase" || key === "alive" ? `state ${row.failed === true ? "failed" : text}` : key, text];
   });
-  const actions = list.log ? [["a", "Logs", { href: changed("log", list.log(row)) }]] : [];
+  const actions = list.log?.(row) ? [["a", "Logs", { href: changed("log", list.log(row)) }]] : [];
   for (const [words, to, filters] of list.links?.(row) ?? []) actions.push(["a", words, { href: address(to, new URLSearchParams(filters)) }]);
   for (const [what, words, target] of list.actions?.(row) ?? []) actions.push(["button", words, { type: "button", name: what, ariaLabel: `${words} ${target}`, onclick: () => act(what, words, target) }]);
   return [...cells, ["actions", actions]];

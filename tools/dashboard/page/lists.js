@@ -24,6 +24,10 @@ const nodeState = (alive, row) => (!alive ? "gone" : row.schedulable ? "alive" :
 const MAX_COMMAND = 120;
 const shortened = (command) => (command?.length > MAX_COMMAND ? `${command.slice(0, MAX_COMMAND - 1)}…` : command);
 
+// Takes a row of the list of jobs, and returns [view, filters].
+export const pageOfJob = (row) => (row.members ? ["jobs", { array: row.job }] : row.batch ? ["job", { id: row.job }] : ["actors", { job: row.job }]);
+export const pageOfPending = (row) => ["jobs", row.is_array ? { array: row.job } : { job: row.job }];
+
 // A link is [label, list, filters], that of a cell is [list, filters], and an action is [route, label, target]. A choice is a value, or [value, label].
 export const lists = {
   nodes: {
@@ -51,17 +55,17 @@ export const lists = {
   jobs: {
     title: "Jobs",
     sort: "-job",
-    columns: [["job", "Job"], ["name", "Name", (name, row) => (row.array ? `${name}[${row.array_index}]` : name)], ["phase", "State", (phase, row) => row.state ?? phase], ["user", "User"], ["queue", "Queue"],
+    columns: [["job", "Job"], ["name", "Name", (name, row) => (row.array ? `${name}[${row.array_index ?? "*"}]` : name)], ["phase", "State", (phase, row) => row.state ?? phase], ["user", "User"], ["queue", "Queue"],
       ["gpus", "GPUs", (gpus) => gpus || ""], ["node", "Node", (_, row) => nodeNames(row.nodes ?? [])], ["run_time", "Run time", duration], ["command", "Command", shortened], ["actors", "Actors"], ["started", "Age", age],
       ["cost", "Cost", (cost) => (cost ? cost.toFixed(2) : "")], ["reason", "Details", (reason, row) => row.note ?? reason]],
     choices: { phase: ["waiting", "running", "detached", "ended", "succeeded", "failed", "stopped"] },
     cellLinks: {
-      job: (row) => (row.batch ? ["job", { id: row.job }] : ["actors", { job: row.job }]),
+      job: pageOfJob,
       user: (row) => ["jobs", { user: row.user }],
       queue: (row) => ["jobs", { queue: row.queue }],
     },
-    log: (row) => `job:${row.job}`,
-    links: (row) => [row.batch ? ["Open", "job", { id: row.job }] : ["Actors", "actors", { job: row.job }], ["Events", "ends", { job: row.job }]],
+    log: (row) => (row.members ? "" : `job:${row.job}`),
+    links: (row) => (row.members ? [["Members", ...pageOfJob(row)]] : [[row.batch ? "Open" : "Actors", ...pageOfJob(row)], ["Events", "ends", { job: row.job }]]),
     actions: (row) => (row.phase === "ended" || !mayChange(row.user) ? [] : [row.submitted ? ["stop/job", "Stop", `${row.job}`] : ["kill", "Kill", `job:${row.job}`]]),
   },
   trainings,
@@ -85,8 +89,9 @@ export const lists = {
     links: (row) => [["Jobs", "jobs", { queue: row.queue }], ["Usage", "usage", { queue: row.queue }]],
   },
   gangs: {
-    title: "Pending gangs",
-    columns: [["gang", "Gang"], ["queue", "Queue"], ["priority", "Priority"], ["job", "Job"], ["user", "User"], ["submitted", "Age", age], ["waiting", "Reason"]],
+    title: "Pending",
+    columns: [["job", "Job"], ["job_name", "Name"], ["gang", "Placement group"], ["queue", "Queue"], ["priority", "Priority"], ["user", "User"], ["submitted", "Age", age], ["waiting", "Reason"]],
+    cellLinks: { job: pageOfPending },
   },
   usage: {
     title: "Usage",

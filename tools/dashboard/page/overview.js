@@ -2,6 +2,7 @@
 import { age, duration } from "./amounts.js";
 import { make } from "./elements.js";
 import { ask, board } from "./head.js";
+import { pageOfJob, pageOfPending } from "./lists.js";
 import { box, lineChart, link, percent, state, table, THICK_LINE, THIN_LINE, tiles } from "./parts.js";
 
 const MAX_NODES = 512;
@@ -29,7 +30,7 @@ const gpuCell = (node, gpu, slot, owners) => {
   const details = gpu.fault ? `out of service: ${gpu.fault}` : [holders || "free", gpu.use && `${percent(gpu.use.busy)} busy`].filter(Boolean).join(", ");
   const title = `GPU ${slot} of ${node.name}: ${details}`;
   const kind = gpu.fault ? "faulty" : holders ? `owner-${gpu.jobs[0] % COLORS}` : "free";
-  const text = gpu.fault ? "×" : gpu.jobs.length > 1 ? "+" : String(gpu.jobs[0] ?? "").slice(-3);
+  const text = gpu.fault ? "×" : gpu.jobs.length > 1 ? "+" : gpu.jobs[0];
   const cell = make("span", text, { className: `gpu ${kind}`, title, role: "img", ariaLabel: title });
   cell.style.setProperty("--use", `${Math.round(10 * (gpu.use?.busy ?? 0)) * 10}%`);
   return cell;
@@ -72,12 +73,13 @@ const historyCharts = (history) => {
 };
 
 const titleOf = (words, total) => (total > MAX_ROWS ? `${words} (${MAX_ROWS} of ${total})` : words);
-const jobLink = (row) => (row.batch ? link(row.job, "job", { id: row.job }) : link(row.job, "actors", { job: row.job }));
+const jobLink = (row) => link(row.job, ...pageOfJob(row));
+const nameOf = (row) => (row.members ? `${row.name} (${row.members} of the array)` : row.name);
 
 export const drawOverview = async (query) => {
   const [overview, running, pending] = await Promise.all([readOverview(), ask("api/jobs?phase=running&sort=-job"), ask("api/gangs")]);
   const gpus = overview.nodes.flatMap((node) => node.gpus);
-  const heldBy = (job) => gpus.filter((gpu) => gpu.jobs.includes(job)).length || "";
+  const heldBy = (row) => (row.members ? row.members * row.gpus : gpus.filter((gpu) => gpu.jobs.includes(row.job)).length) || "";
   const measured = gpus.filter((gpu) => gpu.use);
   const [, , , , cpus, reservedCpus] = overview.history.at(-1);
   const numbers = tiles([
@@ -86,12 +88,12 @@ export const drawOverview = async (query) => {
     ["GPUs busy", measured.length ? percent(sum(measured.map((gpu) => gpu.use.busy)) / gpus.length) : ""],
     ["CPUs reserved", `${Math.round(10 * reservedCpus) / 10} of ${cpus}`],
     ["Nodes with faults", `${overview.nodes.filter((node) => node.faults.length).length || ""}`],
-    ["Running jobs", `${running.total}`],
-    ["Pending gangs", `${pending.total}`],
+    ["Running jobs and arrays", `${running.total}`],
+    ["Pending", `${pending.total}`],
   ]);
   const work = [
-    table(titleOf("Running", running.total), ["Job", "Name", "User", "GPUs", "Run time"], running.rows.slice(0, MAX_ROWS).map((row) => [jobLink(row), row.name, row.user, heldBy(row.job), duration(row.run_time)]), "Nothing is running."),
-    table(titleOf("Pending", pending.total), ["Job", "Name", "User", "Age", "Reason"], pending.rows.slice(0, MAX_ROWS).map((row) => [link(row.job, "jobs", { job: row.job }), row.job_name, row.user, age(row.submitted), row.waiting]), "No gang or job is pending."),
+    table(titleOf("Running", running.total), ["Job", "Name", "User", "GPUs", "Run time"], running.rows.slice(0, MAX_ROWS).map((row) => [jobLink(row), nameOf(row), row.user, heldBy(row), duration(row.run_time)]), "Nothing is running."),
+    table(titleOf("Pending", pending.total), ["Job", "Name", "User", "Age", "Reason"], pending.rows.slice(0, MAX_ROWS).map((row) => [link(row.job, ...pageOfPending(row)), row.job_name, row.user, age(row.submitted), row.waiting]), "Nothing is pending."),
   ];
   return { top: [numbers, ...gpuMap(overview, query)], charts: historyCharts(overview.history), bottom: work };
 };
