@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <deque>
 #include <iterator>
 #include <map>
 #include <unordered_map>
@@ -164,22 +165,30 @@ JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRang
   return page;
 }
 
-std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details) {
-  std::vector<BatchJob> jobs, programs;
+void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
+                  const std::function<void(BatchJob&)>& visit) {
+  auto offer = [&](BatchJob& job) {
+    if (job.submitted_ms < filter.until_ms && (!job.has_finished() || job.ended_ms >= filter.since_ms))
+      visit(job);
+  };
+  std::deque<BatchJob> programs;
   JobRange range{.limit = details ? kDetailedJobsPerPage : kJobsPerPage, .details = details};
-  for (;; range.after_id = jobs.back().id) {
+  for (bool has_more = true; has_more;) {
     JobPage page = list_job_page(client, filter, range);
-    if (jobs.empty()) jobs.reserve(page.total + page.programs.size());
-    std::ranges::move(page.jobs, std::back_inserter(jobs));
     std::ranges::move(page.programs, std::back_inserter(programs));
-    if (page.jobs.empty() || page.jobs.size() >= page.total) break;
+    for (BatchJob& job : page.jobs) {
+      for (; !programs.empty() && programs.front().id < job.id; programs.pop_front()) offer(programs.front());
+      range.after_id = job.id;
+      offer(job);
+    }
+    has_more = !page.jobs.empty() && page.jobs.size() < page.total;
   }
-  auto first_program = static_cast<std::ptrdiff_t>(jobs.size());
-  std::ranges::move(programs, std::back_inserter(jobs));
-  std::ranges::inplace_merge(jobs, jobs.begin() + first_program, {}, &BatchJob::id);
-  std::erase_if(jobs, [&](const BatchJob& job) {
-    return job.submitted_ms >= filter.until_ms || (job.has_finished() && job.ended_ms < filter.since_ms);
-  });
+  std::ranges::for_each(programs, offer);
+}
+
+std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details) {
+  std::vector<BatchJob> jobs;
+  for_each_job(client, filter, details, [&](BatchJob& job) { jobs.push_back(std::move(job)); });
   return jobs;
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 
 #include "actors/jobs/errors.h"
@@ -88,6 +89,9 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name);
 JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range);
 // Returns all matches in the order of their IDs. Without `details`, each has only its latest attempt.
 std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details = false);
+// The same, but it holds only one page of jobs at a time.
+void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
+                  const std::function<void(BatchJob&)>& visit);
 // Returns the job with all its attempts. Fails if the ID is that of an array.
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
 

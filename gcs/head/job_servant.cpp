@@ -178,14 +178,18 @@ kj::Promise<void> AdminServant::listJobs(ListJobsContext context) {
   if (!arrays.empty()) write_state_counts(results.initStateCounts(count), page, arrays);
   std::set<JobId> readable;  // A share may name one job of an array.
   JobReason reason;
-  JobId alike;  // `reason` holds for the jobs of this array that merely wait in line.
+  JobId alike;                          // `reason` holds for the jobs of this array that merely wait in line.
+  std::vector<char> is_in_line(count);  // In a loop of their own, the cache misses overlap.
+  for (unsigned i = 0; i < count; ++i) {
+    const BatchJob& job = *page[i];
+    is_in_line[i] = static_cast<char>(job.starts == 0 && job.note.empty() && job.gang &&
+                                      !core.scheduler().has_own_reason(job.gang));
+  }
   for (unsigned i = 0; i < count; ++i) {
     const BatchJob& job = *page[i];
     write_view(jobs[i], job, params.getDetails(), now);
-    bool is_in_line =
-        job.starts == 0 && job.note.empty() && job.gang && !core.scheduler().has_own_reason(job.gang);
-    if (!is_in_line || alike != job.submission) reason = core.reason_of(job, now);
-    alike = is_in_line ? job.submission : JobId{};
+    if (is_in_line[i] == 0 || alike != job.submission) reason = core.reason_of(job, now);
+    alike = is_in_line[i] != 0 ? job.submission : JobId{};
     jobs[i].setReason(text(reason.text));
     jobs[i].setWaitReason(static_cast<wire::WaitReason>(reason.wait));
     if (may(Access::read, page[i]->id))

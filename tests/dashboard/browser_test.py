@@ -59,7 +59,7 @@ class Browser(BrowserCase):
         wait_until(lambda: self.browser.execute_script("return document.querySelector('.rack .gpu:not(.free)')?.textContent") == str(number))
         self.click('#groups a[href="#jobs"]')
         self.shows("many[*]\twaiting")
-        self.shows("1200 jobs: 1200 waiting")
+        self.view("arrays", "1200 jobs: 1200 waiting")
         self.click(f'td a[href="#jobs?array={array}"]')
         self.shows("many[1200]\twaiting")
         self.click('#views a[href="#gangs"]')

@@ -102,32 +102,31 @@ std::string note_of(const jobs::BatchJob& job) {
   return fmt::format("{}; {}_{}: {}", note, job.submission, job.array_index, job.reason);
 }
 
-std::string job_table(const std::vector<jobs::BatchJob>& jobs) {
-  Table table({"JOB", "NAME", "STATE", "NODE", "TIME", "SUBMITTED", "USER", "QUEUE", "GPUS", "NOTE"});
-  const JobSpec* previous = nullptr;
-  std::string age, gpus, name;
-  for (const jobs::BatchJob& job : jobs) {
-    const JobSpec& spec = *job.spec;
-    if (std::exchange(previous, &spec) != &spec) {  // The jobs of an array share these.
-      age = show_age(job.submitted_ms / 1000);
-      gpus = is_ended_program(job) ? "-" : fmt::format("{:g}", spec.total("gpu"));
-    }
-    if (!job.state_counts.empty()) {
-      table.add_cells({std::to_string(job.submission), spec.name + "[*]",
-                       name_of(state_of_array(job.state_counts)), "-", "-", age, or_dash(spec.user),
-                       spec.queue, gpus, note_of(job)});
-      continue;
-    }
-    name = spec.name;
-    if (job.is_in_array()) name.append("[").append(std::to_string(job.array_index)).append("]");
-    std::string command = job.is_program ? text::one_line(text::quoted_command(spec.command), 60) : "";
-    table.add_cells({std::to_string(job.id), name, state_name(job),
-                     job.history.empty() ? "-" : nodes_cell(jobs::current_nodes(job)),
-                     job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)), age,
-                     or_dash(spec.user), spec.queue, gpus,
-                     or_dash(job.reason.empty() ? command : job.reason)});
+void JobListTable::add(const jobs::BatchJob& job) {
+  const JobSpec& spec = *job.spec;
+  if (std::exchange(submission_, job.submission) != job.submission) {
+    age_ = show_age(job.submitted_ms / 1000);
+    gpus_ = is_ended_program(job) ? "-" : fmt::format("{:g}", spec.total("gpu"));
   }
-  return table.text();
+  if (!job.state_counts.empty()) {
+    return table_.add_cells({std::to_string(job.submission), spec.name + "[*]",
+                             name_of(state_of_array(job.state_counts)), "-", "-", age_, or_dash(spec.user),
+                             spec.queue, gpus_, note_of(job)});
+  }
+  std::string name = spec.name;
+  if (job.is_in_array()) name.append("[").append(std::to_string(job.array_index)).append("]");
+  std::string command = job.is_program ? text::one_line(text::quoted_command(spec.command), 60) : "";
+  table_.add_cells({std::to_string(job.id), name, state_name(job),
+                    job.history.empty() ? "-" : nodes_cell(jobs::current_nodes(job)),
+                    job.began_ms == 0 ? "-" : text::format_duration(run_seconds(job)), age_,
+                    or_dash(spec.user), spec.queue, gpus_,
+                    or_dash(job.reason.empty() ? command : job.reason)});
+}
+
+std::string job_table(const std::vector<jobs::BatchJob>& jobs) {
+  JobListTable table;
+  for (const jobs::BatchJob& job : jobs) table.add(job);
+  return table.rows().text();
 }
 
 ordered_json job_summary_json(const jobs::BatchJob& job) {

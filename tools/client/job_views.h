@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "actors/jobs/records.h"
+#include "tools/client/table.h"
 
 namespace troupe::tools {
 
@@ -25,7 +26,18 @@ std::string summarize_states(const std::vector<std::uint32_t>& counts);
 // Returns, for example, "100 jobs: 98 succeeded, 2 failed; exited with status 1" for an array.
 std::string note_of(const jobs::BatchJob& job);
 
-// Returns the table of `troupe job list`.
+// The table of `troupe job list`.
+class JobListTable {
+ public:
+  void add(const jobs::BatchJob& job);
+  const Table& rows() const { return table_; }
+
+ private:
+  Table table_{{"JOB", "NAME", "STATE", "NODE", "TIME", "SUBMITTED", "USER", "QUEUE", "GPUS", "NOTE"}};
+  std::uint64_t submission_ = 0;  // Its jobs share the following cells.
+  std::string age_, gpus_;
+};
+
 std::string job_table(const std::vector<jobs::BatchJob>& jobs);
 // Returns an object of `troupe job list --json`.
 nlohmann::ordered_json job_summary_json(const jobs::BatchJob& job);

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
-#include <numeric>
 
 #include "core/base/labels.h"
 #include "core/base/resources.h"
@@ -25,45 +24,54 @@ std::string show(const std::string& name, std::int64_t units) {
 Table::Table(const std::vector<std::string>& titles) { add(titles); }
 
 void Table::add_cell(std::size_t column, std::string_view cell) {
-  if (column == widths_.size()) widths_.push_back(0);
-  widths_[column] = std::max(widths_[column], text::display_width(cell));
-  bool has_control = false;
-  for (unsigned char byte : cell) has_control |= byte < 0x20 || byte == 0x7f;
-  if (has_control)
-    cells_ += one_line(std::string(cell), std::string::npos);
-  else
-    cells_ += cell;
+  if (column == columns_.size()) columns_.emplace_back();
+  if (auto& [width, last_cell] = columns_[column]; cell != last_cell) {
+    last_cell = cell;
+    width = std::max(width, text::display_width(cell));
+    cells_ += ' ';
+    cells_ += one_line(last_cell, std::string::npos);
+  }
   cells_ += '\t';
 }
 
 void Table::add(const std::vector<std::string>& row) {
   for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row[i]);
   cells_ += '\n';
-  ++rows_;
 }
 
 void Table::add_cells(std::initializer_list<std::string_view> row) {
   for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row.begin()[i]);
   cells_ += '\n';
-  ++rows_;
+}
+
+void Table::write(const std::function<void(std::string_view)>& write_part) const {
+  constexpr std::size_t kPartBytes = 60'000;  // It fits into a pipe.
+  std::vector<std::string> padded;
+  for (const Column& column : columns_) padded.emplace_back(column.width + 2, ' ');
+  std::string out;
+  for (std::string_view rest = cells_; !rest.empty(); rest.remove_prefix(1)) {
+    for (std::size_t column = 0; rest.front() != '\n'; ++column, rest.remove_prefix(1)) {
+      if (rest.front() != '\t') {
+        std::string_view cell = rest.substr(1, rest.find('\t') - 1);
+        rest.remove_prefix(1 + cell.size());
+        padded[column] = cell;
+        if (column + 1 < columns_.size())  // The last column may have one long cell.
+          padded[column].append(columns_[column].width - text::display_width(cell) + 2, ' ');
+      }
+      out += padded[column];
+    }
+    out.resize(out.find_last_not_of(' ') + 1);
+    out += '\n';
+    if (out.size() < kPartBytes) continue;
+    write_part(out);
+    out.clear();
+  }
+  write_part(out);
 }
 
 std::string Table::text() const {
   std::string out;
-  constexpr std::size_t kMaxReservedRow = 200;  // The last column is not padded, and may have one long cell.
-  out.reserve(rows_ *
-              std::min(std::accumulate(widths_.begin(), widths_.end(), 2 * widths_.size()), kMaxReservedRow));
-  for (std::string_view rest = cells_; !rest.empty(); rest.remove_prefix(1)) {
-    std::size_t start = out.size();
-    for (std::size_t column = 0; rest.front() != '\n'; ++column) {
-      std::string_view cell = rest.substr(0, rest.find('\t'));
-      rest.remove_prefix(cell.size() + 1);
-      out += cell;
-      if (rest.front() != '\n') out.append(widths_[column] - text::display_width(cell) + 2, ' ');
-    }
-    while (out.size() > start && out.back() == ' ') out.pop_back();
-    out += '\n';
-  }
+  write([&](std::string_view part) { out += part; });
   return out;
 }
 

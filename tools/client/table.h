@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <initializer_list>
 #include <string>
 #include <string_view>
@@ -19,13 +20,19 @@ class Table {
   void add(const std::vector<std::string>& row);
   void add_cells(std::initializer_list<std::string_view> row);  // It saves the copies in a long table.
   std::string text() const;
+  void write(const std::function<void(std::string_view)>& write_part) const;  // The parts make up text().
 
  private:
   void add_cell(std::size_t column, std::string_view cell);
 
-  std::string cells_;  // A tab follows each cell, and a newline each row.
-  std::vector<std::size_t> widths_;
-  std::size_t rows_ = 0;
+  // A tab follows each cell, and a newline each row. An empty cell repeats the one above it, and any other
+  // starts with a space.
+  std::string cells_;
+  struct Column {
+    std::size_t width = 0;
+    std::string last_cell;
+  };
+  std::vector<Column> columns_;
 };
 
 // "cpu 4, gpu 0.5, memory 8.0GiB".

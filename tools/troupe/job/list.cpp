@@ -43,18 +43,19 @@ int run_list(const ListOptions& options) {
   filter.until_ms = period.until;
   HeadClient client(options.head);
   filter.ids = jobs::resolve_jobs(client, names);
-  std::vector<jobs::BatchJob> jobs = jobs::list_batch_jobs(client, filter);
-  if (hides_stopped) {
-    std::erase_if(
-        jobs, [](const jobs::BatchJob& job) { return job.state == JobState::stopped && !job.is_program; });
-  }
-  std::string out;
-  if (options.json) {
-    for (const jobs::BatchJob& job : jobs) out += json_line(job_summary_json(job));
-  } else {
-    out = job_table(jobs);
-  }
-  write_output(stdout, out);
+  JobListTable table;
+  std::string lines;
+  jobs::for_each_job(client, filter, false, [&](const jobs::BatchJob& job) {
+    if (hides_stopped && job.state == JobState::stopped && !job.is_program) return;
+    if (options.json)
+      lines += json_line(job_summary_json(job));
+    else
+      table.add(job);
+  });
+  if (options.json)
+    write_output(stdout, lines);
+  else
+    table.rows().write([](std::string_view part) { write_output(stdout, part); });
   return kOk;
 }
 
