@@ -5,6 +5,7 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 
 #include "actors/jobs/errors.h"
@@ -22,7 +23,12 @@ struct JobFilter {
   std::string name;
   std::string node;
   std::string words;
-  bool with_programs = false;  // Lists also have the programs that reserve resources, such as sweeps.
+  bool with_programs = false;        // Lists also have the programs that reserve resources, such as sweeps.
+  bool with_ended_programs = false;  // They have the state `stopped`, as their exit status is unknown.
+  bool folds_arrays = false;         // Lists have one job for each array, unless the head is older than 0.5.
+  // Lists have the jobs that waited or ran in this period. list_job_page() leaves that to the head, which
+  // ignores it for programs and before release 0.5.
+  std::int64_t since_ms = 0, until_ms = INT64_MAX;
 };
 
 struct JobUpdate {
@@ -83,6 +89,9 @@ std::uint64_t resolve_job(HeadClient& client, const JobName& name);
 JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range);
 // Returns all matches in the order of their IDs. Without `details`, each has only its latest attempt.
 std::vector<BatchJob> list_batch_jobs(HeadClient& client, const JobFilter& filter, bool details = false);
+// The same, but it holds only one page of jobs at a time.
+void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
+                  const std::function<void(BatchJob&)>& visit);
 // Returns the job with all its attempts. Fails if the ID is that of an array.
 BatchJob get_batch_job(HeadClient& client, std::uint64_t id);
 

@@ -4,6 +4,8 @@
 #include <set>
 #include <utility>
 
+#include "gcs/control_store/program_text.h"
+
 namespace troupe::gcs {
 namespace {
 
@@ -18,12 +20,6 @@ bool has_active_actors(const ControlStore& core, const NodeRecord& node,
       return !core.can_sleep(one) || running.contains(core.job(one.job)->info.executable);
     });
   });
-}
-
-std::string name_of(const GangRecord& gang) {
-  const std::string& name = gang.spec->name;
-  if (job_of_gang(gang.spec->demand.id)) return name;
-  return "gang " + (name.empty() ? to_string(ActorId{gang.spec->demand.id.value}) : name);
 }
 
 // Once an autoscaled node has refused a program, launching substitutes for it would never end.
@@ -55,7 +51,7 @@ void add_gangs(const ControlStore& core, FleetSnapshot& out) {
         {demand.bundles,
          demand.strategy,
          1,
-         name_of(record),
+         describe_requester(core, id),
          core.required_lifetime(id),
          demand.topology.required,
          {},

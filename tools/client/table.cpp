@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstdio>
 #include <ctime>
-#include <numeric>
 
 #include "core/base/labels.h"
 #include "core/base/resources.h"
@@ -22,32 +21,57 @@ std::string show(const std::string& name, std::int64_t units) {
 
 }  // namespace
 
-Table::Table(std::vector<std::string> titles) { add(std::move(titles)); }
+Table::Table(const std::vector<std::string>& titles) { add(titles); }
 
-void Table::add(std::vector<std::string> row) {
-  for (auto& cell : row) cell = one_line(std::move(cell), std::string::npos);
-  rows_.push_back(std::move(row));
+void Table::add_cell(std::size_t column, std::string_view cell) {
+  if (column == columns_.size()) columns_.emplace_back();
+  if (auto& [width, last_cell] = columns_[column]; cell != last_cell) {
+    last_cell = cell;
+    width = std::max(width, text::display_width(cell));
+    cells_ += ' ';
+    cells_ += one_line(last_cell, std::string::npos);
+  }
+  cells_ += '\t';
+}
+
+void Table::add(const std::vector<std::string>& row) {
+  for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row[i]);
+  cells_ += '\n';
+}
+
+void Table::add_cells(std::initializer_list<std::string_view> row) {
+  for (std::size_t i = 0; i < row.size(); ++i) add_cell(i, row.begin()[i]);
+  cells_ += '\n';
+}
+
+void Table::write(const std::function<void(std::string_view)>& write_part) const {
+  constexpr std::size_t kPartBytes = 60'000;  // It fits into a pipe.
+  std::vector<std::string> padded;
+  for (const Column& column : columns_) padded.emplace_back(column.width + 2, ' ');
+  std::string out;
+  for (std::string_view rest = cells_; !rest.empty(); rest.remove_prefix(1)) {
+    for (std::size_t column = 0; rest.front() != '\n'; ++column, rest.remove_prefix(1)) {
+      if (rest.front() != '\t') {
+        std::string_view cell = rest.substr(1, rest.find('\t') - 1);
+        rest.remove_prefix(1 + cell.size());
+        padded[column] = cell;
+        if (column + 1 < columns_.size())  // The last column may have one long cell.
+          padded[column].append(columns_[column].width - text::display_width(cell) + 2, ' ');
+      }
+      out += padded[column];
+    }
+    out.resize(out.find_last_not_of(' ') + 1);
+    out += '\n';
+    if (out.size() < kPartBytes) continue;
+    write_part(out);
+    out.clear();
+  }
+  write_part(out);
 }
 
 std::string Table::text() const {
-  std::vector<std::size_t> widths;
-  for (const auto& row : rows_) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], text::display_width(row[i]));
-  }
   std::string out;
-  constexpr std::size_t kMaxReservedRow = 200;  // The last column is not padded, and may have one long cell.
-  out.reserve(rows_.size() *
-              std::min(std::accumulate(widths.begin(), widths.end(), 2 * widths.size()), kMaxReservedRow));
-  for (const auto& row : rows_) {
-    std::size_t start = out.size();
-    for (std::size_t i = 0; i < row.size(); ++i) {
-      out += row[i];
-      if (i + 1 < row.size()) out.append(widths[i] - text::display_width(row[i]) + 2, ' ');
-    }
-    while (out.size() > start && out.back() == ' ') out.pop_back();
-    out += '\n';
-  }
+  write([&](std::string_view part) { out += part; });
   return out;
 }
 

@@ -2,7 +2,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <initializer_list>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "core/base/resources.h"
@@ -13,12 +16,23 @@ namespace troupe::tools {
 
 class Table {
  public:
-  explicit Table(std::vector<std::string> titles);
-  void add(std::vector<std::string> row);
+  explicit Table(const std::vector<std::string>& titles);
+  void add(const std::vector<std::string>& row);
+  void add_cells(std::initializer_list<std::string_view> row);  // It saves the copies in a long table.
   std::string text() const;
+  void write(const std::function<void(std::string_view)>& write_part) const;  // The parts make up text().
 
  private:
-  std::vector<std::vector<std::string>> rows_;
+  void add_cell(std::size_t column, std::string_view cell);
+
+  // A tab follows each cell, and a newline each row. An empty cell repeats the one above it, and any other
+  // starts with a space.
+  std::string cells_;
+  struct Column {
+    std::size_t width = 0;
+    std::string last_cell;
+  };
+  std::vector<Column> columns_;
 };
 
 // "cpu 4, gpu 0.5, memory 8.0GiB".

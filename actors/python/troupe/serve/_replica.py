@@ -58,7 +58,7 @@ class Replica:
         self.threads = ThreadPoolExecutor(_MAX_THREADS)  # The gateway limits the calls, and threads start on demand.
 
     async def construct(self) -> Any:
-        definition = self.member.deployment.func_or_class
+        definition: Any = self.member.deployment.func_or_class
         if inspect.isfunction(self.member.deployment.func_or_class):
             return definition
         if not inspect.iscoroutinefunction(definition.__init__):
@@ -109,7 +109,8 @@ class Replica:
         return found  # type: ignore[no-any-return]
 
     async def in_thread(self, function: Callable[..., Any], *args: Any) -> Any:
-        return await to_the_end(asyncio.wrap_future(self.threads.submit(functools.partial(contextvars.copy_context().run, function, *args))))
+        context = contextvars.copy_context()
+        return await to_the_end(asyncio.wrap_future(self.threads.submit(lambda: context.run(function, *args))))
 
     async def invoke(self, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
