@@ -21,6 +21,7 @@
 #include "tools/troupe/command.h"
 #include "tools/troupe/slurm/step_frames.h"
 #include "tools/troupe/slurm/step_plan.h"
+#include "tools/troupe/slurm_commands/columns.h"
 
 namespace troupe::fuzz::scheduling_target {
 namespace {
@@ -54,6 +55,18 @@ void read_step(const std::string&, const std::string& content) {
     tasks += node.tasks.size();
   }
   require(tasks == request.tasks, "every task has a node");
+}
+
+void read_output_format(const std::string&, const std::string& content) {
+  using namespace tools::slurm_commands;
+  constexpr Field<std::string> kFields[] = {
+      {{'j', "JobName", "NAME", 10}, [](const std::string& row) { return row; }}};
+  if (content.empty()) return;
+  std::string format = text::one_line(content.substr(1), std::string::npos);
+  Layout layout(static_cast<Layout::Syntax>(static_cast<unsigned char>(content.front()) % 3), format,
+                kFields);
+  std::string line = layout.text({layout.cells(std::string("a\nb"), kFields)}, false);
+  require(std::ranges::count(line, '\n') == 1, "a row is one line");
 }
 
 void read_frames(const std::string& file, const std::string& content) {
@@ -106,10 +119,11 @@ void read_trace(const std::string& file, const std::string&) {
   for (const gcs::TraceJob& job : *jobs) require(job.duration >= 0 && job.gpus >= 0, "amounts are >= 0");
 }
 
-constexpr std::array<FileReader, 11> kSchedulingReaders = {{{'j', read_job},
+constexpr std::array<FileReader, 12> kSchedulingReaders = {{{'j', read_job},
                                                             {'s', read_script},
                                                             {'r', read_step},
                                                             {'m', read_frames},
+                                                            {'o', read_output_format},
                                                             {'e', read_submitted_script},
                                                             {'h', read_hostlist},
                                                             {'a', read_array},
@@ -158,6 +172,9 @@ srun train
 )"),
       file_input('r', "-N2 -n4 -c2 --exact --gpus-per-task=1 -w n[1-2] -m cyclic -lK -o %j-%3t train"),
       file_input('r', "--ntasks-per-node 2 -r1 -O --gres=gpu:1 -x n2 --export=NONE -i 0 -- train"),
+      file_input('o', "0%.8j %#j|%%%j"),
+      file_input('o', "1jobname:.8x,JobName"),
+      file_input('o', "2JobName%-20,job"),
       file_input('m', tools::encode_frame({}) + tools::encode_frame({tools::FrameType::output, 3, "text"})),
       file_input('e', "1 0 10 60000 1 n[1-2]\n#!/bin/sh\n"),
       file_input('h', "a[08-10,3]-b[1-2],c,n9,n10"),

@@ -1,20 +1,17 @@
-"""Checks that a real Slurm gives the results with which slurm_scripts_test.py compares Troupe. --record stores them instead."""
+"""Checks that a real Slurm gives the results with which slurm_scripts_test.py and slurm_commands_test.py compare Troupe.
+--record stores them instead."""
 
 import json
-import os
-import shutil
 import subprocess
 import sys
-import tempfile
 import unittest
-from pathlib import Path
 
-from support import TOP, skip_script
-from support.ports import free_ports
+from support import skip_script
+from support.slurm_sites import has_real_slurm, real_slurm
 
 import slurm_recording
+import slurm_session
 
-SLURM_SCRIPT = TOP / "tests" / "autoscaler" / "slurm"
 IS_RECORDING = "--record" in sys.argv
 
 
@@ -22,18 +19,19 @@ class RealSlurm(unittest.TestCase):
     maxDiff = None
 
     def setUp(self):
-        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory(prefix="slurm-"))).resolve()
-        self.directory.chmod(0o755)  # munged requires that all users can reach its socket.
-        self.addCleanup(subprocess.run, [SLURM_SCRIPT, "stop", self.directory], check=False)
-        subprocess.run([SLURM_SCRIPT, "start", self.directory, str(free_ports(4)[0])], check=True)
+        self.site = self.enterContext(real_slurm())
 
     def run_script(self, name):
-        work = Path(tempfile.mkdtemp(dir=self.directory))
-        slurm_recording.prepare(work, name)
-        environment = {"PATH": os.environ["PATH"], "HOME": str(work), "SLURM_CONF": str(self.directory / "slurm.conf")}
-        command = ["sbatch", "--parsable", "--wait", name, *slurm_recording.ARGUMENTS]
-        done = subprocess.run(command, cwd=work, env=environment, stdout=subprocess.PIPE, text=True, check=False, timeout=150)
-        return slurm_recording.describe(work, name, int(done.stdout), done.returncode)
+        self.site.use_new_workdir()
+        slurm_recording.prepare(self.site.work, name)
+        done = self.site.shell(f"sbatch --parsable --wait {name} {' '.join(slurm_recording.ARGUMENTS)}", status=None, timeout=150)
+        return slurm_recording.describe(self.site.work, name, int(done.stdout), done.returncode)
+
+    def test_the_session_is_what_slurm_answers(self):
+        transcript = slurm_session.transcript(self.site)
+        if IS_RECORDING:
+            slurm_session.RECORDING.write_text(json.dumps(transcript, indent=1) + "\n")
+        self.assertEqual(transcript, slurm_session.recorded())
 
     def test_the_recording_is_what_slurm_does(self):
         results = {name: self.run_script(name) for name in slurm_recording.script_names()}
@@ -43,8 +41,8 @@ class RealSlurm(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    if os.geteuid() != 0 or not shutil.which("slurmctld"):
-        skip_script("this test needs root and Slurm")
+    if not has_real_slurm():
+        skip_script("this test needs root, Slurm and MariaDB")
     if not IS_RECORDING and " 22." not in subprocess.run(["slurmctld", "-V"], stdout=subprocess.PIPE, text=True, check=True).stdout:
         skip_script("the recording is of Slurm 22.05, and later versions set other variables")
     unittest.main(argv=[word for word in sys.argv if word != "--record"])

@@ -74,14 +74,14 @@ class Directives(SlurmCase):
 
     def test_a_directive_that_cannot_be_honored_refuses_the_job_by_name(self):
         before = self.cluster.jobs()
-        for directive in ("--reservation=x", "--tmp=1G", "--dependency=singleton", "--gres=gpu:h100:1", "--constraint=a|b", "--mem=1.5G"):
+        for directive in ("--reservation=x", "--licenses=a", "--dependency=aftercorr:1", "--gres=gpu:h100:1", "--constraint=a|b", "--mem=1.5G"):
             self.assertRegex(self.cluster.text("job", "submit", self.write(directive), status=1), "job.sh: " + directive.split("=")[0])
         self.assertIn("--launch", self.cluster.text("job", "submit", "--launch", "node", self.write("", "srun true"), status=1))
         self.assertEqual(len(self.cluster.jobs()), len(before))
 
     def test_directives_without_an_effect_get_a_note(self):
-        text = self.cluster.text("job", "submit", self.write("-A lab --mail-type=END --comment x", "true\n#SBATCH -N 9"))
-        for expected in ("--account has no effect", "--mail-type has no effect", "--comment has no effect", "line 4 of ./job.sh is ignored"):
+        text = self.cluster.text("job", "submit", self.write("-A lab --mail-type=END --qos x", "true\n#SBATCH -N 9"))
+        for expected in ("--account has no effect", "--mail-type has no effect", "--qos has no effect", "line 4 of ./job.sh is ignored"):
             self.assertIn(expected, text)
 
     def test_the_script_is_copied_at_submission_and_shown_nowhere(self):
@@ -129,7 +129,6 @@ class Steps(SlurmCase):
     def test_an_option_that_cannot_be_honored_refuses_the_step_by_name(self):
         for option in ("--mpi=pmix", "--pty", "--bcast", "--ntasks=2", "--nodelist=other"):
             self.assertIn(option.split("=")[0], self.output("", f"srun {option} touch ran", status=1)[0])
-        self.assertIn("scontrol show hostnames", self.output("", "scontrol requeue 1", status=1)[0])
         self.assertFalse((self.cluster.work / "ran").exists())
 
     def test_kill_on_bad_exit_ends_the_other_tasks(self):

@@ -68,7 +68,6 @@ void Layout::read_letters(std::string_view format) {
       continue;
     }
     Column column;
-    take_character(format, '-');  // Slurm accepts the sign of printf, and aligns to the left by default.
     column.aligns_right = take_character(format, '.');
     column.fits_values = take_character(format, '#');
     column.width = take_width(format);
