@@ -73,18 +73,18 @@ class Session:
         self.submit("NEXT", "-J next --dependency=afterok:{BUSY} --mem=100 --wrap true")
         wait_until(lambda: "Dependency" in self.site.shell("squeue -n next").stdout, "the scheduler to see the job")
         for command in (
-            "squeue -t PD -S i", "squeue --me -l -n next | tail -n +2", "squeue -hr -j MANY -o '%i %K %F'", "squeue -j GOOD", "squeue -j 99",
-            "squeue -h -j 99,NEXT -o %j", "squeue -h -w g1 -o %j", "squeue -h -S -C,j -o '%.6j|%6t|%C'", "squeue -h -t R -p main -S i -o %A",
+            "squeue -t PD -S i", "squeue --me -l -n next | tail -n +2", "squeue -hr -j MANY -o '%i %K %F'", "squeue -j GOOD", "squeue -j 9999",
+            "squeue -h -j 9999,NEXT -o %j", "squeue -h -w g1 -o %j", "squeue -h -S -C,j -o '%.6j|%6t|%C'", "squeue -h -t R -p main -S i -o %A",
             "squeue -t all -j GOOD,FAIL,BUSY,GPUS,MANY,NEXT -S i -o '%i|%A|%F|%K|%j|%u|%P|%t|%T|%l|%D|%C|%m|%b|%N|%R|%r|%V|%Z|%k'",
             "squeue -j BUSY,GPUS -S i -O jobid,name:.10,state:12x,tres-per-node:,stdout:0,restartcnt:.5", "squeue -t nonsense",
-            "sacct -j GOOD,FAIL -o jobid,jobname,partition,alloccpus,state,exitcode", "sacct -b -j GOOD", "sacct -j 99",
+            "sacct -j GOOD,FAIL -o jobid,jobname,partition,alloccpus,state,exitcode", "sacct -b -j GOOD", "sacct -j 9999",
             "sacct -X -j GOOD -o jobidraw,user,ncpus,nnodes,timelimit,submit,start,end,nodelist,reqmem,comment,jobname%-8,state%5",
             "sacct -P -j FAIL,BUSY -o JobID,JobName,User,Partition,NCPUS,NNodes,State,ExitCode,Timelimit,TimelimitRaw,End,NodeList,ReqMem",
             "sacct -Xnp --delimiter=, --clusters all --name ok,gpu -S now-2days -E now+1hour -o jobidraw,state", "sacct -Xn -S now-1hour -E now+1hour -s F --name a_very_long_name,ok -o jobid",
             "sinfo -p main", "sinfo -p main -N", "sinfo -p main -s", "sinfo -o %P | grep '[*]'", "sinfo -h -p main -t mix -o '%D %N'",
             "sinfo -p main -o '%P|%R|%a|%l|%L|%D|%t|%T|%N|%c|%C|%m|%G|%F|%E'", "sinfo -p main -N -O nodelist:5,gres,gresused,cpusstate,allocmem,statelong",
             "scontrol show job BUSY | grep -Eo '\\b(JobId|JobName|JobState|Requeue|Restarts|ExitCode|TimeLimit|Partition|NodeList|NumNodes|NumCPUs|WorkDir|StdOut)=\\S*'",
-            "scontrol show job 99", "scontrol -o show node g1 | grep -Eo '\\b(NodeName|CPUAlloc|CPUTot|Gres|RealMemory|AllocMem|State)=\\S*'",
+            "scontrol show job 9999", "scontrol -o show node g1 | grep -Eo '\\b(NodeName|CPUAlloc|CPUTot|Gres|RealMemory|AllocMem|State)=\\S*'",
             "scontrol show partition main | grep -Eo '\\b(PartitionName|Default|DefaultTime|MaxTime|Nodes|TotalCPUs|TotalNodes)=\\S*'",
             "scontrol show hostnames 'n[08-10]'", "scontrol show hostlist n1,n2,n3", "scontrol ping | grep -c 'is UP$'",
             "srun --jobid BUSY -N1 -n1 -w n2 --overlap printenv SLURMD_NODENAME",
@@ -96,7 +96,7 @@ class Session:
             "scontrol update JobId=NEXT TimeLimit=7 && scontrol update job=BUSY timelimit=+2 && squeue -h -j NEXT,BUSY -S i -o %l",
             "scontrol requeue NEXT", "scontrol hold GOOD", "scontrol hold NEXT && squeue -h -j NEXT -o %r | cut -c1-7", "scontrol release NEXT",
             "scontrol update nodename=n2 state=drain reason=repair && sinfo -h -p main -n n2 -o %T && scontrol update nodename=n2 state=resume",
-            "scancel", "scancel 99 GOOD", "scancel MANY_0 'MANY_[2-3]' && squeue -h -j MANY -o %i", "scancel -n array -t PD && squeue -h -n array",
+            "scancel", "scancel 9999 GOOD", "scancel MANY_0 'MANY_[2-3]' && squeue -h -j MANY -o %i", "scancel -n array -t PD && squeue -h -n array",
             "scancel GPUS",
         ):
             self.note(command)

@@ -285,6 +285,11 @@ std::string JobLine::dependencies() const {
 
 std::string JobLine::command() const { return text::quoted_command(spec().command); }
 
+std::string JobLine::workdir() const {
+  const std::string& path = spec().workdir;
+  return path.size() > 1 && path.ends_with('/') ? path.substr(0, path.size() - 1) : path;
+}
+
 std::string JobLine::output_file(bool is_error) const {
   const std::string& pattern = is_error && !spec().error.empty() ? spec().error : spec().output;
   std::string path;

@@ -54,6 +54,7 @@ struct JobLine {
   std::string reason() const;
   std::string dependencies() const;
   std::string command() const;
+  std::string workdir() const;
   std::string output_file(bool is_error) const;
   std::string exit_code() const;  // STATUS:SIGNAL
   std::uint32_t restarts() const;

@@ -132,7 +132,7 @@ constexpr Field<JobLine> kSacctFields[] = {
        return row.is_batch_step ? "" : std::to_string(row.spec().priority);
      }},
     {{0, "WorkDir", "", 20},
-     [](const JobLine& row) -> std::string { return row.is_batch_step ? "" : row.spec().workdir; }},
+     [](const JobLine& row) -> std::string { return row.is_batch_step ? "" : row.workdir(); }},
     {{0, "Comment", "", 14},
      [](const JobLine& row) -> std::string { return row.is_batch_step ? "" : row.spec().comment; }},
     {{0, "State", "", 10}, accounted_state},

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 
 #include <csignal>
+#include <thread>
 
 #include "tools/troupe/slurm_commands/commands.h"
 #include "tools/troupe/slurm_commands/job_listing.h"
@@ -15,6 +16,22 @@ constexpr SlurmOption kScancelOptions[] = {
     {"--quiet", 'Q', none},   {"--signal", 's'},   {"--states", 't'},     {"--user", 'u'},
     {"--verbose", 'v', none},
 };
+
+constexpr std::chrono::seconds kSignalPatience(10);
+constexpr std::chrono::milliseconds kSignalRetryInterval(100);
+
+// A job counts as running before its nodes have confirmed its start. Until they have, the head sends nothing.
+void signal_when_started(HeadClient& client, const jobs::JobIds& ids, int signal) {
+  const auto deadline = std::chrono::steady_clock::now() + kSignalPatience;
+  for (;; std::this_thread::sleep_for(kSignalRetryInterval)) {
+    try {
+      jobs::signal_jobs(client, {.ids = ids}, signal);
+      return;
+    } catch (const HeadFailed& failure) {
+      if (failure.kind() != ErrorKind::invalid_argument || std::chrono::steady_clock::now() > deadline) throw;
+    }
+  }
+}
 
 // Without --batch or --full, only the tasks of srun get the signal. A job that is not a Slurm script has no
 // steps, so its command gets it.
@@ -32,8 +49,8 @@ void send_signal(HeadClient& client, const CommandLine& line, const std::vector<
   }
   if (scripts.empty() && steps.empty() && !line.operands().empty())
     throw Failed("no selected job is running, so none can receive a signal");
-  if (!steps.empty()) jobs::signal_jobs(client, {.ids = steps}, signal | kSignalForSteps);
-  if (!scripts.empty()) jobs::signal_jobs(client, {.ids = scripts}, signal);
+  if (!steps.empty()) signal_when_started(client, steps, signal | kSignalForSteps);
+  if (!scripts.empty()) signal_when_started(client, scripts, signal);
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ Record job_record(const JobLine& row) {
       fmt::format("NumNodes={} NumCPUs={}", spec.nodes, row.cpus()),
       "TRES=" + trackable_resources(spec.resources, spec.nodes),
       "Command=" + or_null(row.command()),
-      "WorkDir=" + spec.workdir,
+      "WorkDir=" + row.workdir(),
       "StdErr=" + row.output_file(true),
       "StdOut=" + row.output_file(false)};
   if (row.attempt() != nullptr) record.push_back("BatchHost=" + row.attempt()->nodes.front());

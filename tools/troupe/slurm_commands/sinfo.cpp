@@ -108,7 +108,7 @@ Layout sinfo_layout(const CommandLine& line) {
   std::string format = environment_value("SINFO_FORMAT", "%#P %.5a %.10l %.6D %.6t %N");
   if (line.has("--long")) format = "%#P %.5a %.10l %.6D %.11T %N";
   if (line.has("--Node"))
-    format = line.has("--long") ? "%#N %.6D %.#P %.11T %4c %.6m %.8f %20E" : "%#N %.6D %.#P %6t";
+    format = line.has("--long") ? "%#N  %.6D %.#P %.11T %4c %.6m %.8f %20E" : "%#N  %.6D %.#P %6t";
   if (line.has("--summarize")) format = "%#P %.5a %.10l %.16F %N";
   if (line.has("--list-reasons")) format = "%#E %N";
   return {Layout::Syntax::letters, line.value("--format", format), kSinfoFields};

@@ -100,7 +100,7 @@ constexpr Field<JobLine> kSqueueFields[] = {
      [](const JobLine& row) -> std::string { return or_null(row.dependencies()); }},
     {{'Q', "PriorityLong", "PRIORITY"},
      [](const JobLine& row) -> std::string { return std::to_string(row.spec().priority); }},
-    {{'Z', "WorkDir", "WORK_DIR"}, [](const JobLine& row) -> std::string { return row.spec().workdir; }},
+    {{'Z', "WorkDir", "WORK_DIR"}, [](const JobLine& row) -> std::string { return row.workdir(); }},
     {{'o', "Command", "COMMAND"}, [](const JobLine& row) -> std::string { return or_null(row.command()); }},
     {{'k', "Comment", "COMMENT"},
      [](const JobLine& row) -> std::string { return or_null(row.spec().comment); }},
