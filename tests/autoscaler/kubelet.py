@@ -63,7 +63,7 @@ class Kubelet(threading.Thread):
         for one in container["env"]:
             if secret := one.get("valueFrom", {}).get("secretKeyRef"):
                 one["value"] = base64.b64decode(self.api.call("GET", f"secrets/{secret['name']}")["data"][secret["key"]]).decode()
-            environment[one["name"]] = one["value"]
+            environment[one["name"]] = one.get("value", "")  # The fields to which variables refer are empty.
         with (home / "log").open("w") as log:
             self.processes[name] = subprocess.Popen(container["command"] + container["args"], env=environment, cwd=home, stdout=log, stderr=log)
 

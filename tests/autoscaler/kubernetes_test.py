@@ -32,6 +32,7 @@ class Kubernetes(unittest.TestCase):
         cls.addClassCleanup(cls.api.stop)
         cls.api.start()
         subprocess.run(["kubectl", "apply", "-f", TOP / "tools/kubernetes"], check=True)
+        subprocess.run(["kubectl", "label", "namespace", "troupe", "pod-security.kubernetes.io/enforce=restricted"], check=True)
         cls.account = cls.api.directory / "account"
         cls.account.mkdir()
         (cls.account / "token").write_text(cls.api.call("POST", "serviceaccounts/troupe-head/token", {"spec": {}})["status"]["token"])
@@ -72,6 +73,17 @@ class Kubernetes(unittest.TestCase):
             with self.subTest(name), self.cluster(f"  {name}: {{{text}, cost: 1, min: 1}}\n") as cluster:
                 wait_until(lambda expected=expected: expected in cluster.notes(), cluster.head_log)
                 cluster.troupe("job", "submit", "--wait", "--", "true")
+
+    def test_the_restricted_level_admits_the_head_and_refuses_a_type_that_may_run_as_root(self) -> None:
+        if int(json.loads(self.api.request("GET", "/version"))["minor"].rstrip("+")) < 23:
+            self.skipTest("Pod Security admission needs Kubernetes 1.23")
+        head = json.loads(self.api.request("GET", "/apis/apps/v1/namespaces/troupe/statefulsets/troupe-head"))["spec"]["template"]["spec"]
+        head["volumes"].append({"name": "state", "persistentVolumeClaim": {"claimName": "state"}})  # The controller adds it.
+        self.api.call("POST", "pods?dryRun=All", {"metadata": {"name": "head"}, "spec": head})
+        as_root = "container: {securityContext: {runAsNonRoot: false}}"
+        with self.cluster(f"  root: {{{POD}, {as_root}, cost: 1, min: 1}}\n") as cluster:
+            wait_until(lambda: "violates PodSecurity" in cluster.notes(), cluster.head_log)
+            cluster.troupe("job", "submit", "--wait", "--", "true")
 
     def test_the_job_of_a_deleted_pod_saves_and_resumes(self) -> None:
         with self.cluster() as cluster:

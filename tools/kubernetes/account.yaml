@@ -1,7 +1,9 @@
 # RBAC rules for the head: it can create and delete pods in one namespace, and create the Secret for the cluster token.
 apiVersion: v1
 kind: Namespace
-metadata: {name: troupe}
+metadata:
+  name: troupe
+  labels: {pod-security.kubernetes.io/warn: restricted}
 ---
 apiVersion: v1
 kind: ServiceAccount

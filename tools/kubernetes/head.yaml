@@ -37,6 +37,11 @@ spec:
           image: troupe:1
           command: [troupe, head, --host, 0.0.0.0, --port, "7000", --heartbeat-timeout, "5000", --autoscale, /etc/troupe/fleet.yaml]
           env: [{name: TROUPE_HOME, value: /var/lib/troupe/home}]
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: {drop: [ALL]}
+            runAsNonRoot: true
+            seccompProfile: {type: RuntimeDefault}
           resources:
             requests: {cpu: "1", memory: 1Gi}
           lifecycle:

@@ -66,6 +66,14 @@ json resources_of(const Resources& has) {
   return all;
 }
 
+// These are the requirements of the restricted Pod Security level.
+json restricted_security_context() {
+  json context = {{"allowPrivilegeEscalation", false}, {"runAsNonRoot", true}};
+  context["capabilities"]["drop"] = json::array({"ALL"});
+  context["seccompProfile"]["type"] = "RuntimeDefault";
+  return context;
+}
+
 std::string reason_in(const json& part) {
   std::string reason = part.value("reason", ""), message = part.value("message", "");
   message.erase(message.find_last_not_of(" \n") + 1);
@@ -115,6 +123,9 @@ std::string pod_manifest(const Cluster& cluster, const std::string& node, const 
                     {"resources", resources_of(type.resources)},
                     {"terminationMessagePolicy", "FallbackToLogsOnError"}};
   merge(container, type, "container");
+  // A type's own context is not merged, because `privileged`, for example, contradicts this one.
+  if (container.is_object() && !container.contains("securityContext"))
+    container["securityContext"] = restricted_security_context();
   json pod = {{"apiVersion", "v1"}, {"kind", "Pod"}};
   // A service named troupe-head would set variables TROUPE_HEAD_… otherwise.
   pod["spec"] = {{"containers", json::array({container})},
