@@ -66,8 +66,8 @@ std::string ulimit_option(const char* name, int resource) {
   rlimit limit{};
   ::getrlimit(resource, &limit);
   // Podman 4 lowers its own limit to the number of process IDs, and may be unable to raise it again.
-  if (rlim_t most = 0; resource == RLIMIT_NPROC && std::ifstream("/proc/sys/kernel/pid_max") >> most)
-    limit = {std::min(limit.rlim_cur, most), std::min(limit.rlim_max, most)};
+  if (rlim_t max_pid = 0; resource == RLIMIT_NPROC && std::ifstream("/proc/sys/kernel/pid_max") >> max_pid)
+    limit = {std::min(limit.rlim_cur, max_pid), std::min(limit.rlim_max, max_pid)};
   // As a signed number, RLIM_INFINITY is -1, which Podman expects.
   return fmt::format("--ulimit={}={}:{}", name, static_cast<std::int64_t>(limit.rlim_cur),
                      static_cast<std::int64_t>(limit.rlim_max));

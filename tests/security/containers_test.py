@@ -2,11 +2,13 @@
 
 Podman and Apptainer are conda-forge's. The GPUs and the InfiniBand adapter are device files without drivers, in a private /dev."""
 
+import contextlib
 import json
 import os
 import re
 import shlex
 import shutil
+import signal
 import subprocess
 import tarfile
 import unittest
@@ -23,6 +25,7 @@ from multi_user_case import UIDS
 PROGRAMS = require_programs("containers")
 IMAGES = {"podman": "localhost/troupe-test:1", "apptainer": "./sandbox"}
 SLEEP = f"sleep 3000.{os.getpid()}"
+SESSION = Path(f"/run/user/{UIDS['alice']}")  # It exists only in the virtual machine, where Alice has a systemd of her own.
 UUIDS = ("GPU-aaaa", "GPU-bbbb")
 VARIABLES = {"HF_HOME": "of the job", "QUOTED": "$(id) `id` \\ ' \"", "EMPTY": "", "odd.name": "1", "CUDA_HOME": "/of/the/host"}
 FOR_ROOT = {"APPTAINER_DROP_CAPS": "CAP_SYS_RESOURCE"}  # Root lacks this capability in some sandboxes.
@@ -50,12 +53,16 @@ class Containers(AccountsCase):
         (self.home / "shared").write_text("readable")
         os.chown(self.home / "shared", 0, SHARED_GROUP)
         (self.home / "shared").chmod(0o640)
-        self.addCleanup(run, "sh", "-c", 'kill $(cat $(find "$@" -name pause.pid) </dev/null)', "sh", self.home, self.runtime_directory, status=None)
+        self.addCleanup(self.stop_pause_process)
 
-    @property
-    def runtime_directory(self):
-        """It exists only in the virtual machine, where Alice has a systemd of her own."""
-        return f"/run/user/{UIDS['alice']}"
+    def stop_pause_process(self):
+        """Podman keeps it for the namespaces of a user, which have the mounts of this test."""
+        for file in (*self.home.glob("*/libpod/tmp/pause.pid"), *SESSION.glob("libpod/tmp/pause.pid")):
+            process = Path("/proc", file.read_text())
+            with contextlib.suppress(OSError):
+                if f"HOME={self.home}".encode() in (process / "environ").read_bytes():
+                    os.kill(int(process.name), signal.SIGKILL)
+            file.unlink()
 
     def mount(self, *arguments):
         run("mount", *arguments)
@@ -119,9 +126,9 @@ class Containers(AccountsCase):
             [engine.runtimes]
             crun = ["{PROGRAMS}/crun"]
         """)
-        settings = {"PATH": f"{self.troupe.parent}:{PROGRAMS}:/usr/bin:/bin", "TMPDIR": self.home, "XDG_RUNTIME_DIR": self.runtime_directory}
+        settings = {"PATH": f"{self.troupe.parent}:{PROGRAMS}:/usr/bin:/bin", "TMPDIR": self.home, "PODMAN_IGNORE_CGROUPSV1_WARNING": 1}
         settings |= {"CONTAINERS_STORAGE_CONF": self.home / "storage.conf", "CONTAINERS_CONF": self.home / "containers.conf"}
-        settings |= {"PODMAN_IGNORE_CGROUPSV1_WARNING": 1} | (FOR_ROOT if user == "root" else {})
+        settings |= FOR_ROOT if user == "root" else {"XDG_RUNTIME_DIR": SESSION}
         self.variables = tuple(f"{name}={value}" for name, value in settings.items())
 
         def shell(script, status=0):
@@ -129,9 +136,10 @@ class Containers(AccountsCase):
                 return self.shell(user, script, status)
             return self.call("env", "-C", self.home, f"HOME={self.home}", *self.variables, "sh", "-c", script, status=status)
 
-        changes = " ".join(f"--change 'ENV {name}=image'" for name in (*VARIABLES, "RANK", "CUDA_VISIBLE_DEVICES"))
-        shell(f"""[ -d $XDG_RUNTIME_DIR ] || unset XDG_RUNTIME_DIR
-            podman import {changes.replace("odd.name", "OTHER")} {self.directory}/files.tar {IMAGES["podman"]} &&
+        changes = " ".join(f"--change 'ENV {name}=image'" for name in (*VARIABLES, "RANK", "CUDA_VISIBLE_DEVICES") if name.isidentifier())
+        shell(f"""[ -d "$XDG_RUNTIME_DIR" ] || unset XDG_RUNTIME_DIR
+            mkdir -p .config/containers && cp {PROGRAMS.parent}/etc/containers/policy.json .config/containers &&
+            podman import {changes} {self.directory}/files.tar {IMAGES["podman"]} &&
             podman save -o image.tar {IMAGES["podman"]} && apptainer build --sandbox sandbox docker-archive:image.tar &&
             echo export HF_HOME=image RANK=image CUDA_VISIBLE_DEVICES=image >> sandbox/.singularity.d/env/90-environment.sh""")
         return shell
