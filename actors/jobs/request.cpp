@@ -9,6 +9,7 @@
 
 #include "actors/jobs/begin_time.h"
 #include "actors/jobs/environment.h"
+#include "core/auth/login.h"
 #include "core/base/labels.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -110,7 +111,7 @@ std::string output_pattern(const char* option, const std::string& path, const Jo
     char letter = path[at];
     differs_by_job |= letter == 'j' || letter == 'a';
     if (letter == 'x' || letter == 'u') {
-      std::string name = letter == 'x' ? spec.name : spec.user.substr(0, spec.user.find('@'));
+      std::string name = letter == 'x' ? spec.name : login_of(spec.user);
       std::ranges::replace(name, '/', '_');
       pattern += escape_percent(name);
     } else {

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "actors/jobs/array_spec.h"
+#include "core/auth/login.h"
 #include "core/os/files.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
@@ -15,15 +16,23 @@
 namespace troupe::jobs {
 namespace {
 
-bool needs_slurm(const std::string& script) {
-  return std::ranges::any_of(text::split(script, '\n'), [](const std::string& line) {
+// Returns whether a line other than a comment has the text. Tabs and the starts of subshells count as spaces.
+bool mentions(const std::string& script, const std::string& part) {
+  return std::ranges::any_of(text::split(script, '\n'), [&](const std::string& line) {
     std::string code = " " + line + " ";
     std::ranges::replace_if(
         code, [](char c) { return c == '\t' || c == '(' || c == '`'; }, ' ');
-    auto calls = [&](const char* name) { return code.find(fmt::format(" {} ", name)) != std::string::npos; };
-    return !text::trim(line).starts_with('#') &&
-           (code.find("SLURM_") != std::string::npos || std::ranges::any_of(slurm::kCommands, calls));
+    return !text::trim(line).starts_with('#') && code.find(part) != std::string::npos;
   });
+}
+
+bool needs_slurm(const std::string& script) {
+  return mentions(script, "SLURM_") || mentions(script, " srun ");
+}
+
+bool may_call_slurm(const std::string& script) {
+  return std::ranges::any_of(slurm::kCommands,
+                             [&](const char* name) { return mentions(script, fmt::format(" {} ", name)); });
 }
 
 // The options of the request override the directives.
@@ -118,7 +127,7 @@ void add_submission_variables(const JobRequest& request, JobSpec& spec) {
   ::gethostname(host, sizeof host - 1);
   std::vector<std::string>& environment = spec.environment;
   replace_variable(environment, "SLURM_JOB_NAME", spec.name);
-  replace_variable(environment, "SLURM_JOB_USER", spec.user.substr(0, spec.user.find('@')));
+  replace_variable(environment, "SLURM_JOB_USER", login_of(spec.user));
   replace_variable(environment, "SLURM_SUBMIT_DIR", std::filesystem::current_path().string());
   replace_variable(environment, "SLURM_SUBMIT_HOST", host);
   replace_variable(environment, "ENVIRONMENT", "BATCH");
@@ -138,7 +147,7 @@ void check_plain_script(const JobRequest& request, const SbatchDirectives& direc
   const slurm::SubmittedScript& script = directives.script;
   if (!needs_slurm(script.text) && script.signal.number == 0 && !script.appends_output) return;
   throw InvalidOption(
-      fmt::format("with {}, a script cannot use Slurm's commands, SLURM_ variables, --signal or "
+      fmt::format("with {}, a script cannot use srun, SLURM_ variables, --signal or "
                   "--open-mode; leave out that option",
                   request.image.empty() ? "--launch" : "--image"));
 }
@@ -177,6 +186,9 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
   try {
     directives = apply_directives(request, command, lookup, layout);
     if (is_plain) check_plain_script(request, directives);
+    if (is_plain && may_call_slurm(directives.script.text))
+      directives.notes.emplace_back(
+          "with --launch or --image, the script does not get sbatch and Slurm's other commands");
   } catch (const InvalidOption& failure) {
     if (command.sbatch_options) throw;
     throw_invalid("cannot honor the #SBATCH lines of {}: {}", file, failure.error().message);
@@ -217,7 +229,7 @@ void warn_about_slurm_use(const ResolvedCommand& command) {
                "follows a "
                "command\n",
                *line, file);
-  if (!command.sbatch_options && !has_directives(script) && needs_slurm(script))
+  if (!command.sbatch_options && !has_directives(script) && (needs_slurm(script) || may_call_slurm(script)))
     fmt::print(stderr,
                "warning: {} uses Slurm's commands or SLURM_ variables, which Troupe provides only to a "
                "script with a directive, "

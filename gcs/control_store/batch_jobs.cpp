@@ -53,6 +53,7 @@ Result<void> ControlStore::admit_job(JobSpec& spec, const std::vector<std::uint3
 
 void ControlStore::on(SubmitJob& e, Actions& out) {
   Result<void> accepted = admit_job(e.spec, e.array_indexes);
+  if (accepted && e.spec.is_singleton) accepted = batch_.follow_namesakes(e.spec);
   if (accepted) accepted = batch_.check_capacity(e.spec, std::max<std::size_t>(e.array_indexes.size(), 1));
   if (!accepted) return reply(e.request, accepted.error(), 0, out);
   JobId id{next_id(Counter::job, out)};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "core/auth/login.h"
 #include "core/base/labels.h"
 #include "gcs/control_store/control_store.h"
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "core/auth/login.h"
 #include "gcs/control_store/control_store.h"
 #include "gcs/control_store/program_text.h"
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "core/auth/login.h"
 #include "core/base/labels.h"
 
 namespace troupe::gcs {

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 
+#include "core/auth/login.h"
 #include "core/text/units.h"
 #include "gcs/jobs/job_table.h"
 
@@ -27,9 +28,7 @@ bool matches_filter(const BatchJob& job, const JobSpec& spec, const JobFilter& f
     return std::find(all.begin(), all.end(), one) != all.end();
   };
   if (!filter.states.empty() && !has(filter.states, job.state)) return false;
-  if (!filter.user.empty() && filter.user != spec.user &&
-      filter.user != spec.user.substr(0, spec.user.find('@')))
-    return false;
+  if (!filter.user.empty() && filter.user != spec.user && filter.user != login_of(spec.user)) return false;
   if (filter.owner && *filter.owner != spec.owner) return false;
   if (!filter.queue.empty() && filter.queue != spec.queue) return false;
   if (!filter.name.empty() && filter.name != spec.name) return false;

@@ -1,5 +1,6 @@
 // The life of batch jobs while they are not running: submission, dependencies, arrays and history.
 #include "gcs/jobs/job_table.h"
+#include "core/auth/login.h"
 
 #include <fmt/core.h>
 
@@ -7,6 +8,9 @@
 
 namespace troupe::gcs {
 namespace {
+
+// The dependencies of a chain of singletons grow with the square of its length.
+constexpr std::size_t kMaxSingletonDependencies = 1000;
 
 std::vector<JobId> all_dependencies(const JobSpec& spec) {
   std::vector<JobId> all = spec.after;
@@ -101,20 +105,21 @@ Result<void> JobTable::check_capacity(const JobSpec& spec, std::size_t count) co
 }
 
 // A singleton waits for all earlier jobs, because the latest of them may be stopped while it is waiting.
-void JobTable::follow_namesakes(JobSpec& spec) const {
-  auto without_host = [](const std::string& user) { return user.substr(0, user.find('@')); };
+Result<void> JobTable::follow_namesakes(JobSpec& spec) const {
   for (const auto& [id, group] : submissions_) {
     const JobSpec& other = group.record.spec;
-    if (group.unfinished > 0 && other.name == spec.name &&
-        without_host(other.user) == without_host(spec.user))
+    if (group.unfinished > 0 && other.name == spec.name && login_of(other.user) == login_of(spec.user))
       spec.after_any.push_back(id);
   }
   spec.array_limit = 1;
+  if (spec.after_any.size() <= kMaxSingletonDependencies) return {};
+  return Error(ErrorKind::resource_exhausted,
+               fmt::format("a singleton can wait for at most {} jobs, got {}; use an array with the limit %1",
+                           kMaxSingletonDependencies, spec.after_any.size()));
 }
 
 void JobTable::submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held,
                       Time now) {
-  if (spec.is_singleton) follow_namesakes(spec);
   submissions_[id].record = {id, std::move(spec), static_cast<std::uint32_t>(array_indexes.size())};
   save(JobRecordKind::submission, id);
   BatchJob job;

@@ -90,6 +90,8 @@ class JobTable {
   void restore(StoredJobs stored, Time reconnect_by, Time now);
   // Fails if a dependency is unknown, or if `count` more jobs are too many.
   Result<void> check_capacity(const JobSpec& spec, std::size_t count) const;
+  // Makes a singleton depend on its user's unfinished jobs with its name. Fails if they are too many.
+  Result<void> follow_namesakes(JobSpec& spec) const;
   // An array uses the IDs from `id` to `id` plus its size.
   void submit(JobId id, JobSpec spec, const std::vector<std::uint32_t>& array_indexes, bool held, Time now);
   void import(std::vector<LegacyJob> jobs, Time now);
@@ -160,7 +162,6 @@ class JobTable {
   };
 
   Group& add(BatchJob job);
-  void follow_namesakes(JobSpec& spec) const;
   void activate(const std::vector<JobId>& groups, Time now);
   void make_ready(BatchJob& job, Time now);
   void admit(Group& group);

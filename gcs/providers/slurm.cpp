@@ -9,11 +9,12 @@ namespace troupe::gcs {
 namespace {
 
 // A user's SQUEUE_* and SCANCEL_* variables would hide jobs or prevent their cancellation. They are removed
-// for sbatch too, because the batch script inherits its environment and runs squeue.
+// for sbatch too, because the batch script inherits its environment and runs squeue. With TROUPE_SLURM,
+// Troupe's own commands of these names would receive the calls.
 Result<std::string> run_slurm(const std::vector<std::string>& command, const std::string& input = {}) {
   CommandOptions how;
   how.input = input;
-  how.unset_prefixes = {"SQUEUE_", "SCANCEL_"};
+  how.unset_prefixes = {"SQUEUE_", "SCANCEL_", "TROUPE_SLURM="};
   // With --clusters, squeue can exit with status 0 although a controller is unreachable.
   how.failure_text = "slurm_load_jobs error";
   return run_command(command, how);

@@ -40,9 +40,6 @@ struct Demand {
   bool is_job = false;  // It counts toward its user's limit of running jobs.
 };
 
-// Returns "ada" for "ada@login1".
-inline std::string login_of(const std::string& user) { return user.substr(0, user.find('@')); }
-
 struct Queue {
   std::string name;                         // It is unique in the tree.
   std::string parent;                       // It is empty for a top-level queue.

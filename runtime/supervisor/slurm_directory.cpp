@@ -72,16 +72,10 @@ Result<void> prepare_slurm_directory(Launch& launch) {
   return replace_file(script, launch.slurm->text, {.mode = 0700, .syncs = false});
 }
 
-void send_limit_signal(const slurm::LimitSignal& signal, pid_t script) {
-  if (signal.is_for_script)
-    ::kill(script, signal.number);
-  else
-    signal_steps(signal.number);
-}
-
-void signal_steps(int signal) {
+void signal_steps(int signal, std::vector<pid_t> attached) {
+  attached.push_back(::getpid());
   // Each srun passes on the signal that is the value of this one.
-  for (pid_t pid : list_descendants({::getpid()})) {
+  for (pid_t pid : list_descendants(attached)) {
     if (auto name = read_file(fmt::format("/proc/{}/comm", pid)); name && *name == "srun\n")
       ::sigqueue(pid, SIGURG, {.sival_int = signal});
   }

@@ -12,9 +12,8 @@ namespace troupe::node_tasks {
 // of its attached commands may call it at the same time. It does nothing for other jobs.
 Result<void> prepare_slurm_directory(Launch& launch);
 
-// Sends the signal of the directive --signal. `script` is the script's process.
-void send_limit_signal(const slurm::LimitSignal& signal, pid_t script);
-// Sends the signal to the tasks of the steps that this supervisor's descendants have started.
-void signal_steps(int signal);
+// Sends the signal to the tasks of the steps that this supervisor's command has started, and to those of the
+// attached commands, whose supervisors are given.
+void signal_steps(int signal, std::vector<pid_t> attached);
 
 }  // namespace troupe::node_tasks

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 
 #include "core/os/child_process.h"
 #include "runtime/agent/tasks/task_files.h"
@@ -36,6 +37,9 @@ Result<void> TaskOutput::open_files(const Launch& launch) {
   FileAccessAs as_owner(account_);
   for (File* file : {&output_file_, &error_file_}) {
     if (file->path.empty()) continue;
+    // submitit creates the directory only after sbatch has returned, when the job may have started already.
+    if (std::error_code reported_below; launch.slurm)
+      std::filesystem::create_directories(std::filesystem::path(file->path).parent_path(), reported_below);
     // With O_NONBLOCK, a FIFO without a reader is an error and not an endless wait.
     int flags = O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOCTTY | O_NONBLOCK;
     file->descriptor.reset(::open(file->path.c_str(), launch.appends ? flags : flags | O_TRUNC, 0666));

@@ -148,16 +148,15 @@ void TaskSupervisor::handle_requests() {
     }
   }
   launch_.time_limit_ms = peers_.take_time_limit().value_or(launch_.time_limit_ms);
-  for (int signal : peers_.take_signals()) {
-    if (launch_.only_holds_node) continue;  // The script's node gets the signal too.
-    if (running_.empty())
-      output_.note(
-          fmt::format("signal {} was dropped, because no command is running", signal & ~kSignalForSteps));
-    if ((signal & kSignalForSteps) != 0)
-      signal_steps(signal & ~kSignalForSteps);
-    else
-      for (const auto& process : running_) ::kill(process.first, signal);
-  }
+  for (int signal : peers_.take_signals()) send_signal(signal);
+}
+
+void TaskSupervisor::send_signal(int signal) {
+  if (launch_.only_holds_node) return;  // The script's node gets the signal too.
+  if ((signal & kSignalForSteps) != 0) return signal_steps(signal & ~kSignalForSteps, peers_.attached());
+  if (running_.empty())
+    output_.note(fmt::format("signal {} was dropped, because no command is running", signal));
+  for (const auto& process : running_) ::kill(process.first, signal);
 }
 
 void TaskSupervisor::check_limits() {
@@ -194,12 +193,13 @@ void TaskSupervisor::check_limits() {
 }
 
 void TaskSupervisor::check_limit_signal() {
-  if (!launch_.slurm || launch_.time_limit_ms == 0 || running_.empty() || is_decided()) return;
+  bool has_command = !running_.empty() || peers_.was_attached();
+  if (!launch_.slurm || launch_.time_limit_ms == 0 || !has_command || is_decided()) return;
   slurm::LimitSignal& signal = launch_.slurm->signal;
   // The script needs a moment to install its handler, even if its time limit is shorter than the lead.
   Milliseconds due = std::max(bounded_ms(launch_.time_limit_ms) - bounded_ms(signal.lead_ms), kIdleInterval);
   if (signal.number != 0 && Clock::now() - started_ >= due)
-    send_limit_signal(std::exchange(signal, {}), running_.begin()->first);
+    send_signal(std::exchange(signal.number, 0) | (signal.is_for_script ? 0 : kSignalForSteps));
 }
 
 void TaskSupervisor::check_cgroup_memory() {

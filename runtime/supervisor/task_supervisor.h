@@ -45,6 +45,7 @@ class TaskSupervisor {
   void handle_requests();
   void check_limits();
   void check_limit_signal();
+  void send_signal(int signal);  // It may include kSignalForSteps.
   void check_cgroup_memory();
   void clean_up();
   void check_session();

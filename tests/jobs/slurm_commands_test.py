@@ -87,7 +87,8 @@ class LoginHost(SiteCase):
     def test_an_unsupported_form_fails_and_is_named(self):
         for command, name in (("sbatch --reservation=x --wrap true", "--reservation"), ("squeue --steps", "--steps"), ("squeue -o %z", "%z"), ("sacct -o AveCPUFreq", "AveCPUFreq"),
                               ("sacct -j 7.0", "7.0"), ("sinfo -t planned", "planned"), ("scontrol suspend 7", "suspend"), ("scontrol show topology", "topology"),
-                              ("scancel -u ''", "--user"), ("scancel 7.0", "7.0"), ("scancel -M other 7", "other"), ("srun --mpi=pmix true", "--mpi")):
+                              ("scancel -u ''", "--user"), ("scancel 7.0", "7.0"), ("scancel -M other 7", "other"), ("srun --mpi=pmix true", "--mpi"),
+                              ("srun --pty -o file true", "--output")):
             with self.subTest(command):
                 self.assertIn(name, self.site.shell(command, status=1).stderr)
 
@@ -120,6 +121,23 @@ class LoginHost(SiteCase):
         self.addCleanup(self.site.cluster.set_queues, "{main: {}}")
         self.site.cluster.set_queues("{main: {}, gpu: {nodes: [g1]}}")
         self.assertEqual(self.site.shell("sinfo -h -p gpu,main -o '%P %N' | sort").stdout, "gpu g1\nmain* g1,n[1-2]\n")
+
+    def test_the_directory_of_the_output_may_be_missing(self):
+        self.site.shell("sbatch --wait -o logs/script/out --wrap 'echo script; srun -o logs/step/out echo step'")
+        self.assertEqual(self.lines("logs/script/out") + self.lines("logs/step/out"), ["script", "step"])
+
+    def test_a_filter_cancels_only_the_jobs_of_the_user(self):
+        self.site.shell("for user in ada bob; do TROUPE_USER=$user sbatch --hold --wrap true; done; TROUPE_USER=ada scancel -t PENDING")
+        self.assertEqual(self.site.shell("squeue -h -o %u").stdout, "bob\n")
+
+    def test_the_step_of_srun_gets_signals(self):
+        task = f"trap 'echo >> signaled' USR1; echo >> started; {UNTIL_GO}"
+        self.write("task.sh", task)
+        self.site.shell("""srun -J waiting -t 10 --signal=USR1@60 bash task.sh &
+            until [ -e started ]; do sleep 0.05; done; job=$(squeue -h -n waiting -o %i)
+            scancel -s USR1 $job; until [ -e signaled ]; do sleep 0.05; done
+            scontrol update JobId=$job TimeLimit=1; until [ $(wc -l < signaled) = 2 ]; do sleep 0.05; done
+            touch go; wait $!""")
 
     def test_srun_gives_a_terminal_and_leaves_no_job(self):
         self.assertIn("/dev/pts/", self.site.shell("srun -c2 --pty tty").stdout)

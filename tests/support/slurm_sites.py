@@ -51,7 +51,11 @@ def real_slurm():
         directory.chmod(0o755)  # munged requires that all users can reach its socket.
         try:
             subprocess.run([SLURM_SCRIPT, "start", directory, str(free_ports(6)[0]), "accounting"], check=True)
-            yield Site(directory, {"PATH": os.environ["PATH"], "HOME": str(directory), "SLURM_CONF": str(directory / "slurm.conf")})
+            # Snakemake removes SLURM_CONF, without which srun would search the network for a controller.
+            (directory / "bin").mkdir()
+            (directory / "bin" / "srun").write_text(f'#!/bin/sh\nSLURM_CONF={directory}/slurm.conf exec {shutil.which("srun")} "$@"\n')
+            (directory / "bin" / "srun").chmod(0o755)
+            yield Site(directory, {"PATH": f"{directory}/bin:{os.environ['PATH']}", "HOME": str(directory), "SLURM_CONF": str(directory / "slurm.conf")})
         finally:
             subprocess.run([SLURM_SCRIPT, "stop", directory], check=False)
 

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <filesystem>
 
 #include "actors/support/checked.h"
 #include "core/os/files.h"
@@ -59,6 +60,8 @@ StepOutput::StepOutput(const Allocation& allocation, const StepRequest& request,
 
 int StepOutput::open_file(const std::string& path, bool appends) {
   UniqueFd& file = files_[path];
+  if (std::error_code reported_below; !file)
+    std::filesystem::create_directories(std::filesystem::path(path).parent_path(), reported_below);
   if (!file)
     file.reset(
         ::open(path.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | (appends ? 0 : O_TRUNC), 0666));

@@ -46,7 +46,8 @@ int dispatch(const std::string& name, Words words) {
 }  // namespace
 
 std::optional<std::string> find_real_command(const std::string& name) {
-  if (is_in_slurm_job() || environment_value("TROUPE_SLURM") == "1") return std::nullopt;
+  if (environment_value("TROUPE_SLURM", is_in_slurm_job() ? "1" : "0") == "1") return std::nullopt;
+  if (name == "srun" && is_in_slurm_job()) return std::nullopt;  // Only this one can start steps in the job.
   for (const std::string& directory : text::split(environment_value("PATH"), ':')) {
     std::filesystem::path file = std::filesystem::path(directory.empty() ? "." : directory) / name;
     std::error_code error;

@@ -10,6 +10,7 @@
 
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/environment.h"
+#include "core/auth/login.h"
 #include "core/text/strings.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -39,8 +40,6 @@ constexpr SlurmState kSlurmStates[] = {kPending,
                                        {"SPECIAL_EXIT", "SE"},
                                        {"STOPPED", "ST"},
                                        {"SUSPENDED", "S"}};
-
-std::string without_host(const std::string& user) { return user.substr(0, user.find('@')); }
 
 // Returns the full names, or none for "all".
 std::vector<std::string> state_names(const std::vector<std::string>& given) {
@@ -185,7 +184,7 @@ SlurmState state_of(const jobs::BatchJob& job) {
   }
 }
 
-std::string own_user() { return without_host(jobs::current_user()); }
+std::string own_user() { return login_of(jobs::current_user()); }
 
 JobQuery read_job_query(const CommandLine& line) {
   JobQuery query{.users = line.list("--user"),
@@ -218,7 +217,7 @@ FoundJobs find_jobs(jobs::JobSession& session, const JobQuery& query) {
   std::erase_if(found.jobs, [&](const jobs::BatchJob& job) {
     if (!ids.empty() && !match_ids(ids, job)) return true;
     return (query.only_unfinished && job.has_finished()) || !allows(states, state_of(job).name) ||
-           !allows(query.users, without_host(job.spec->user)) || !allows(query.partitions, job.spec->queue) ||
+           !allows(query.users, login_of(job.spec->user)) || !allows(query.partitions, job.spec->queue) ||
            !allows(query.names, job.spec->name) ||
            (!query.nodes.empty() && std::ranges::none_of(jobs::current_nodes(job), allows_node));
   });
@@ -257,7 +256,7 @@ std::string JobLine::array_indexes() const {
   return compress_indexes(indexes) + (shows_limit ? fmt::format("%{}", spec().array_limit) : "");
 }
 
-std::string JobLine::user() const { return without_host(spec().user); }
+std::string JobLine::user() const { return login_of(spec().user); }
 
 std::string JobLine::nodes() const {
   std::vector<std::string> names = jobs::current_nodes(*job);

@@ -114,6 +114,14 @@ std::vector<SlurmOption> srun_options() {
   return known;
 }
 
+// Returns whether a single command on a terminal is what this option of a step asks for.
+bool holds_on_terminal(const GivenOption& option) {
+  if (option.is("--ntasks") || option.is("--nodes")) return option.value == "1";
+  return text::is_one_of(option.name, {"--nodelist", "--overlap", "--quiet", "--unbuffered"}) ||
+         (text::is_one_of(option.name, {"--export", "--mpi", "--cpu-bind", "--mem"}) &&
+          text::is_one_of(option.value, {"ALL", "none", "0"}));
+}
+
 int run_in_existing_job(jobs::JobSession& session, const CommandLine& line, AttachRequest request) {
   request.job =
       jobs::resolve_job(session.client(), jobs::parse_job_names({line.value("--jobid")}, "--jobid").front());
@@ -168,8 +176,18 @@ int run_srun_outside_job(const Words& words) {
   for (const GivenOption& option : line.options()) {
     bool describes_job =
         has_option(jobs::sbatch_options(), option.name) && !concerns_only_scripts(option.name);
-    if (!option.is("--pty") && !option.is("--jobid"))
-      add_as_word(option, known, describes_job && !line.has("--jobid") ? allocation : request.command);
+    if (option.is("--pty") || option.is("--jobid")) continue;
+    if (describes_job && !line.has("--jobid"))
+      add_as_word(option, known, allocation);
+    else if (!request.terminal)
+      add_as_word(option, known, request.command);
+    else if (option.is("--export") && !line.has("--jobid"))
+      add_as_word(option, known, allocation);
+    else if (!holds_on_terminal(option))
+      throw_invalid(
+          "{} cannot be combined with --pty, which runs the command once, with all that the job has on its "
+          "node",
+          option.name);
   }
   // On a terminal, only the first task is of use.
   if (request.terminal) request.command.clear();

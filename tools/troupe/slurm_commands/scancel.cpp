@@ -68,6 +68,7 @@ int run_scancel(const Words& words) {
   int signal = jobs::find_signal(line.value("--signal", "KILL"));
   if (signal == 0) GivenOption{"--signal", line.value("--signal")}.refuse("a name such as USR1, or a number");
   query.only_unfinished = true;
+  if (query.ids.empty() && query.users.empty()) query.users = {own_user()};
 
   jobs::JobSession session = open_session();
   FoundJobs found = find_jobs(session, query);
