@@ -165,7 +165,8 @@ SbatchDirectives apply_directives(JobRequest& request, const ResolvedCommand& co
     directives.script.required_nodes = slurm::compress_hostlist(directives.resources.node_names);
   merge_directives(directives.request, request);
   request.excluded_nodes = expand_excluded_nodes(request.excluded_nodes);
-  if (request.name.empty()) request.name = std::filesystem::path(command.script_path).filename().string();
+  if (request.name.empty())
+    request.name = std::filesystem::path(command.words.at(command.script_word)).filename().string();
   layout = lay_out_tasks(directives.resources, lookup, request);
   directives.variables.insert(directives.variables.end(), layout.variables.begin(), layout.variables.end());
   directives.notes.insert(directives.notes.end(), layout.notes.begin(), layout.notes.end());
@@ -211,6 +212,7 @@ JobSpec make_sbatch_spec(JobRequest& request, const ResolvedCommand& command, co
     return spec;
   }
   spec.is_slurm_script = true;
+  spec.script_path = std::filesystem::path(command.script_path).lexically_normal();
   add_submission_variables(request, spec);
   for (const std::string& entry : directives.variables) {
     std::size_t equals = entry.find('=');

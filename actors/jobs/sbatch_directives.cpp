@@ -66,6 +66,7 @@ constexpr SlurmOption kSbatchOptions[] = {
     {"--wait", 'W', none},
     {"--account", 'A', required, noted, "usage is recorded by user and queue"},
     {"--cores-per-socket", 0, required, noted, "Troupe counts each hardware thread as a CPU"},
+    {"--get-user-env", 0, optional, noted, "the job's variables come from its submission; use a login shell"},
     {"--gpu-bind", 0, required, noted, "--gpus-per-task gives each task its own GPUs"},
     {"--gres-flags", 0, required, noted, "Troupe does not bind CPUs to GPUs"},
     {"--hint", 0, required, noted, "Troupe counts each hardware thread as a CPU"},

@@ -154,7 +154,7 @@ ResolvedCommand resolve_batch_script(std::string text, std::vector<std::string> 
     throw_invalid("{} is not a batch script: its first line must begin with #!, as in #!/bin/bash", name);
   std::vector<std::string> interpreter = interpreter_of(text, name);
   command.insert(command.begin(), interpreter.begin(), interpreter.end());
-  return {std::move(command), name, std::move(text), interpreter.size(), std::move(options)};
+  return {std::move(command), "", std::move(text), interpreter.size(), std::move(options)};
 }
 
 void warn_about_script_arguments(const ResolvedCommand& command, const std::string& workdir) {

@@ -75,7 +75,8 @@ JobSpec read_job_spec(wire::JobSpec::Reader from) {
                .image = bytes_of(from.getImage()),
                .no_requeue = from.getNoRequeue(),
                .comment = from.getComment().cStr(),
-               .is_singleton = from.getIsSingleton()};
+               .is_singleton = from.getIsSingleton(),
+               .script_path = bytes_of(from.getScriptPath())};
   for (auto word : from.getCommand()) spec.command.push_back(bytes_of(word));
   for (auto entry : from.getEnvironment()) spec.environment.push_back(bytes_of(entry));
   for (std::uint64_t id : from.getAfter()) spec.after.push_back({id});
@@ -122,6 +123,7 @@ void write_job_spec(wire::JobSpec::Builder to, const JobSpec& from) {
   if (!from.image.empty()) to.setImage(data_of(from.image));
   to.setNoRequeue(from.no_requeue);
   if (!from.comment.empty()) to.setComment(from.comment);
+  if (!from.script_path.empty()) to.setScriptPath(data_of(from.script_path));
   to.setIsSingleton(from.is_singleton);
   to.setArrayLimit(from.array_limit);
   to.setInteractive(from.interactive);

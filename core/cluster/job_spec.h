@@ -53,6 +53,7 @@ struct JobSpec {
   bool takes_whole_nodes = false;               // It avoids the nodes that have more CPUs than a bundle.
   std::string comment = {};
   bool is_singleton = false;
+  std::string script_path = {};
 
   // Releases before 0.4 would ignore these options.
   bool needs_recent_node() const { return is_slurm_script || !requirements.empty() || !image.empty(); }

@@ -53,6 +53,7 @@ struct JobSpec {
   takesWholeNodes @33 :Bool;          # It runs only on nodes that have no more CPUs than a bundle.
   comment @34 :Text;
   isSingleton @35 :Bool;              # The head adds the user's unfinished jobs with the same name to `afterAny`.
+  scriptPath @36 :Data;               # The file from which a Slurm script was copied, if any.
 }
 
 enum BatchState { waiting @0; running @1; stopping @2; succeeded @3; failed @4; stopped @5; }

@@ -59,6 +59,8 @@ class Session:
             "sbatch -WQ --array=1-3 --wrap 'exit $SLURM_ARRAY_TASK_ID'",
             "sbatch -WQ -o name.out --wrap 'echo $SLURM_JOB_NAME'; cat name.out",
             "sbatch plain.sh", "sbatch missing.sh", "sbatch --no-such-option script.sh", "sbatch -p missing script.sh", "sbatch -t 2:00:00 script.sh",
+            "sbatch -c 64 script.sh", "sbatch -w missing script.sh", "sbatch --mem=1T script.sh", "srun -c 64 true", "SLURM_NTASKS=2 SLURM_GRES=gpu:1 srun printenv CUDA_VISIBLE_DEVICES",
+            "job=$(sbatch --parsable --hold --get-user-env script.sh) && SLURM_TIME_FORMAT=%Y squeue -h -j $job -o '%o %V' | tr 0-9 N | grep -o '/script.*' && scancel $job",
             "srun -n3 --label bash -c 'echo $SLURM_NTASKS $SLURM_JOB_NAME' | sort",
             "echo input | srun -N2 cat", "srun bash -c 'exit 7'", "srun --gres=gpu:2 -c2 printenv CUDA_VISIBLE_DEVICES SLURM_CPUS_PER_TASK",
         ):

@@ -68,12 +68,12 @@ void end_allocation(HeadClient& client, std::uint64_t id, bool has_command_exite
 
 }  // namespace
 
-int run_in_allocation(jobs::JobSession& session, jobs::PreparedJob job, AttachRequest request) {
+int run_in_allocation(jobs::JobSession& session, const std::function<std::uint64_t()>& submit,
+                      AttachRequest request) {
   request.stops_job = true;
-  job.spec.interactive = true;
   Interruption interruption;
   session.give_up_when([&] { return interruption.status().has_value(); });
-  request.job = jobs::submit_job(session, std::move(job)).id;
+  request.job = submit();
   try {
     int status = attach_when_running(session, request, interruption);
     end_allocation(session.client(), request.job, !interruption.status());

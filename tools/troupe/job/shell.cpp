@@ -30,7 +30,9 @@ int run_shell(const App& app, const ShellOptions& options) {
                       : std::filesystem::path(request.command.front()).filename().string();
   jobs::PreparedJob job{jobs::make_job_spec(wanted), wanted.uploads};
   jobs::JobSession session(options.head);
-  return run_in_allocation(session, std::move(job), std::move(request));
+  job.spec.interactive = true;
+  return run_in_allocation(
+      session, [&] { return jobs::submit_job(session, job).id; }, std::move(request));
 }
 
 }  // namespace

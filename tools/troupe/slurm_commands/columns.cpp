@@ -8,6 +8,7 @@
 #include <ctime>
 
 #include "actors/jobs/errors.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 
 namespace troupe::tools::slurm_commands {
@@ -31,13 +32,6 @@ bool take_character(std::string_view& text, char wanted) {
   if (!text.starts_with(wanted)) return false;
   text.remove_prefix(1);
   return true;
-}
-
-std::string local_time(std::time_t time, const char* format) {
-  std::tm parts{};
-  char text[64] = "";
-  if (::localtime_r(&time, &parts) != nullptr) std::strftime(text, sizeof text, format, &parts);
-  return text;
 }
 
 }  // namespace
@@ -186,11 +180,22 @@ std::string long_duration(std::int64_t ms) {
                      seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
 }
 
-std::string date_and_time(std::int64_t unix_ms, const char* if_zero) {
-  return unix_ms == 0 ? if_zero : local_time(unix_ms / 1000, "%Y-%m-%dT%H:%M:%S");
+std::string local_time(std::time_t time, const char* format) {
+  std::tm parts{};
+  char text[64] = "";
+  if (::localtime_r(&time, &parts) != nullptr) std::strftime(text, sizeof text, format, &parts);
+  return text;
 }
 
-std::string long_listing_title() { return local_time(std::time(nullptr), "%a %b %d %H:%M:%S %Y\n"); }
+std::string date_and_time(std::int64_t unix_ms, const char* if_zero) {
+  static const std::string kFormat = environment_value("SLURM_TIME_FORMAT", "standard");
+  if (kFormat != "standard" && kFormat.find('%') == std::string::npos)
+    throw jobs::InvalidOption("SLURM_TIME_FORMAT: expected standard or a format of strftime, got " +
+                              text::one_line(kFormat));
+  return unix_ms == 0
+             ? if_zero
+             : local_time(unix_ms / 1000, kFormat == "standard" ? "%Y-%m-%dT%H:%M:%S" : kFormat.c_str());
+}
 
 std::string memory_size(double bytes) {
   auto amount = static_cast<std::int64_t>(std::ceil(bytes / (1 << 20)));

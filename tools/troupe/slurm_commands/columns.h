@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <ctime>
 #include <span>
 #include <string>
 #include <string_view>
@@ -77,8 +78,10 @@ class Layout {
 
 std::string short_duration(std::int64_t ms);  // 5:00, 1:05:00 or 2-01:05:00
 std::string long_duration(std::int64_t ms);   // 00:05:00 or 2-01:05:00
-std::string date_and_time(std::int64_t unix_ms, const char* if_zero);
-std::string long_listing_title();       // The line with the current time that --long prints first.
+std::string local_time(std::time_t time, const char* format);
+std::string date_and_time(std::int64_t unix_ms, const char* if_zero);  // It follows SLURM_TIME_FORMAT.
+// Returns the line that --long prints first.
+inline std::string long_listing_title() { return local_time(std::time(nullptr), "%a %b %d %H:%M:%S %Y\n"); }
 std::string memory_size(double bytes);  // 500M or 4G
 std::string trackable_resources(const Resources& of_each,
                                 std::uint32_t nodes);  // cpu=2,gres/gpu=1,mem=4G,node=1

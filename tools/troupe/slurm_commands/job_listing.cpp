@@ -11,6 +11,7 @@
 #include "actors/jobs/array_spec.h"
 #include "actors/jobs/environment.h"
 #include "core/auth/login.h"
+#include "core/os/process.h"
 #include "core/text/strings.h"
 #include "runtime/slurm/hostlist.h"
 
@@ -192,6 +193,10 @@ JobQuery read_job_query(const CommandLine& line) {
                  .names = line.list("--name"),
                  .nodes = line.hosts("--nodelist"),
                  .states = line.list("--states")};
+  // The user's name in the cluster may differ from that of the account.
+  if (std::ranges::count(query.users, environment_value("USER")) > 0 &&
+      own_user() != environment_value("USER"))
+    query.users.push_back(own_user());
   if (line.has("--me")) query.users = {own_user()};
   return query;
 }
@@ -282,7 +287,9 @@ std::string JobLine::dependencies() const {
   return fmt::to_string(fmt::join(items, ","));
 }
 
-std::string JobLine::command() const { return text::quoted_command(spec().command); }
+std::string JobLine::command() const {
+  return spec().is_slurm_script || spec().command.empty() ? spec().script_path : spec().command.front();
+}
 
 std::string JobLine::workdir() const {
   const std::string& path = spec().workdir;

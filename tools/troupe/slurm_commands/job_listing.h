@@ -53,7 +53,7 @@ struct JobLine {
   std::string nodes() const;
   std::string reason() const;
   std::string dependencies() const;
-  std::string command() const;
+  std::string command() const;  // The script or the program, without arguments.
   std::string workdir() const;
   std::string output_file(bool is_error) const;
   std::string exit_code() const;  // STATUS:SIGNAL

@@ -24,6 +24,7 @@ constexpr SlurmOption kSacctOptions[] = {
     {"--delimiter"},
     {"--endtime", 'E'},
     {"--format", 'o'},
+    {"--helpformat", 'e', none},
     {"--jobs", 'j'},
     {"--name"},
     {"--nodelist", 'N'},
@@ -153,7 +154,7 @@ Layout sacct_layout(const CommandLine& line) {
 // Returns Unix milliseconds. Unlike the time of --begin, a time of day is that of today.
 std::int64_t parse_listing_time(const GivenOption& option, std::time_t now) {
   std::string value = option.value;
-  const std::string today = date_and_time(now * 1000, "").substr(0, std::string_view("YYYY-MM-DD").size());
+  const std::string today = local_time(now, "%Y-%m-%d");
   if (value == "now") return (now + 1) * 1000;
   if (value.starts_with("now-") || value.starts_with("now+")) {
     if (auto offset = jobs::parse_begin_time("now+" + value.substr(4), 0))
@@ -170,6 +171,10 @@ std::int64_t parse_listing_time(const GivenOption& option, std::time_t now) {
 int run_sacct(const Words& words) {
   CommandLine line(words, kSacctOptions);
   line.refuse_operands();
+  if (line.has("--helpformat")) {
+    for (const FieldName& field : kSacctFields) fmt::print("{}\n", field.name);
+    return kOk;
+  }
   Layout layout = sacct_layout(line);
   JobQuery query = read_job_query(line);
   query.details = layout.has_field("MaxRSS") || layout.has_field("TotalCPU");

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <memory>
 
 #include "actors/jobs/sbatch.h"
@@ -16,11 +17,12 @@
 #include "tools/troupe/slurm/step_request.h"
 #include "tools/troupe/slurm_commands/command_line.h"
 #include "tools/troupe/slurm_commands/commands.h"
+#include "tools/troupe/slurm_commands/node_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {
 
-// These are the variables that stand for options, without their prefix SBATCH_.
+// The variables that stand for options, without their prefix. It is SBATCH_ for sbatch, and SLURM_ for srun.
 constexpr std::pair<const char*, const char*> kSbatchVariables[] = {{"ACCOUNT", "--account"},
                                                                     {"ARRAY_INX", "--array"},
                                                                     {"CONSTRAINT", "--constraint"},
@@ -48,14 +50,23 @@ constexpr std::pair<const char*, const char*> kSbatchFlagVariables[] = {{"EXCLUS
                                                                         {"REQUEUE", "--requeue"},
                                                                         {"WAIT", "--wait"}};
 
-Words options_of_variables() {
+constexpr std::pair<const char*, const char*> kSrunVariables[] = {
+    {"SLURM_NTASKS", "--ntasks"},
+    {"SLURM_NTASKS_PER_NODE", "--ntasks-per-node"},
+    {"SLURM_NNODES", "--nodes"},
+    {"SLURM_JOB_NUM_NODES", "--nodes"},
+    {"SRUN_CPUS_PER_TASK", "--cpus-per-task"}};
+
+void add_if_set(const std::string& variable, const char* option, Words& to) {
+  if (std::string value = environment_value(variable.c_str()); !value.empty())
+    to.push_back(fmt::format("{}={}", option, value));
+}
+
+Words options_of_variables(const std::string& prefix) {
   Words words;
-  for (auto [variable, option] : kSbatchVariables) {
-    std::string value = environment_value(fmt::format("SBATCH_{}", variable).c_str());
-    if (!value.empty()) words.push_back(fmt::format("{}={}", option, value));
-  }
+  for (auto [variable, option] : kSbatchVariables) add_if_set(prefix + variable, option, words);
   for (auto [variable, option] : kSbatchFlagVariables)
-    if (!environment_value(fmt::format("SBATCH_{}", variable).c_str()).empty()) words.emplace_back(option);
+    if (!environment_value((prefix + variable).c_str()).empty()) words.emplace_back(option);
   return words;
 }
 
@@ -86,6 +97,24 @@ std::string read_batch_script(const std::string& path) {
 jobs::PreparedJob prepare_when_connected(jobs::JobSession& session, const jobs::ResolvedCommand& command) {
   session.retry([](HeadClient&) { return true; });
   return jobs::prepare_job({.command = command.words}, command, session.head());
+}
+
+// Slurm refuses a job that no node can run, and tools would wait for it forever. The head keeps such a job,
+// because a node may join. It stays here too if a node is down, since that one may be large enough.
+std::uint64_t submit_if_feasible(jobs::JobSession& session, jobs::PreparedJob job) {
+  const jobs::Submitted submitted = jobs::submit_job(session, std::move(job));
+  if (submitted.reason.empty()) return submitted.id;
+  const jobs::JobFilter filter{.ids = {submitted.id}};
+  const jobs::JobPage page =
+      session.retry([&](HeadClient& client) { return jobs::list_job_page(client, filter, {}); });
+  if (page.jobs.empty() || page.jobs.front().wait_reason != WaitReason::infeasible) return submitted.id;
+  const std::string reason = text::one_line(submitted.reason, std::string::npos);
+  if (std::ranges::count(describe_cluster(session).nodes, NodeState::down, &SlurmNode::state) > 0) {
+    std::fputs("warning: the job cannot start unless a node joins; see `troupe job list`\n", stderr);
+    return submitted.id;
+  }
+  jobs::stop_jobs(session.client(), filter);
+  throw Failed("Requested node configuration is not available: " + reason);
 }
 
 // Returns the highest exit status of the job or the array.
@@ -145,7 +174,7 @@ int run_sbatch(const Words& words) {
   std::vector<SlurmOption> known(jobs::sbatch_options().begin(), jobs::sbatch_options().end());
   known.push_back({"--wrap"});
   CommandLine line(words, known, /*has_program=*/true);
-  Words overrides = options_of_variables();
+  Words overrides = options_of_variables("SBATCH_");
   for (const GivenOption& option : line.options())
     if (!option.is("--wrap")) add_as_word(option, known, overrides);
   Words command = line.operands();
@@ -153,13 +182,16 @@ int run_sbatch(const Words& words) {
     throw_invalid("--wrap: expected no script or arguments, got \"{}\"", text::one_line(command.front()));
   std::string script = line.has("--wrap") ? "#!/bin/sh\n" + line.value("--wrap") + "\n"
                                           : read_batch_script(command.empty() ? "" : command.front());
+  std::error_code not_a_file;
+  const bool is_file = !command.empty() && std::filesystem::is_regular_file(command.front(), not_a_file);
   if (command.empty()) command = {line.has("--wrap") ? "wrap" : "sbatch"};
-  const jobs::ResolvedCommand resolved =
+  jobs::ResolvedCommand resolved =
       jobs::resolve_batch_script(std::move(script), std::move(command), overrides);
+  if (is_file) resolved.script_path = std::filesystem::absolute(line.operands().front());
   const jobs::SbatchDirectives directives = jobs::parse_directives(resolved.script, overrides);
 
   jobs::JobSession session = open_session();
-  std::uint64_t id = jobs::submit_job(session, prepare_when_connected(session, resolved)).id;
+  std::uint64_t id = submit_if_feasible(session, prepare_when_connected(session, resolved));
   if (directives.is_parsable)
     write_output(stdout, fmt::format("{}\n", id));
   else if (!directives.is_quiet)
@@ -171,7 +203,11 @@ int run_srun_outside_job(const Words& words) {
   const std::vector<SlurmOption> known = srun_options();
   CommandLine line(words, known, /*has_program=*/true);
   if (line.operands().empty()) throw_invalid("expected a command after the options, got nothing");
-  Words allocation;
+  Words allocation = options_of_variables("SLURM_");
+  std::erase_if(allocation, [](const std::string& word) {
+    return concerns_only_scripts(word.substr(0, word.find('=')));
+  });
+  for (auto [variable, option] : kSrunVariables) add_if_set(variable, option, allocation);
   AttachRequest request{.command = {"srun"}, .terminal = line.has("--pty")};
   for (const GivenOption& option : line.options()) {
     bool describes_job =
@@ -198,7 +234,9 @@ int run_srun_outside_job(const Words& words) {
   jobs::PreparedJob job = prepare_when_connected(
       session, jobs::resolve_batch_script("#!/bin/sh\n", {line.operands().front()}, allocation));
   job.spec.output.clear();
-  return run_in_allocation(session, std::move(job), std::move(request));
+  job.spec.interactive = true;
+  return run_in_allocation(
+      session, [&] { return submit_if_feasible(session, job); }, std::move(request));
 }
 
 }  // namespace troupe::tools::slurm_commands

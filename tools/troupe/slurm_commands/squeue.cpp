@@ -113,6 +113,7 @@ constexpr Field<JobLine> kSqueueFields[] = {
     {{'R', "ReasonList", "NODELIST(REASON)"}, nodes_or_reason},
     {{'L', "TimeLeft", "TIME_LEFT"}, time_left},
     {{'b', "tres-per-node", "TRES_PER_NODE"}, gpus_per_node},
+    {{0, "Gres", "TRES_PER_NODE"}, gpus_per_node},
 };
 
 Layout squeue_layout(const CommandLine& line) {
