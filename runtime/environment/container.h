@@ -36,7 +36,8 @@ Result<std::vector<std::string>> container_command(const Container& container,
                                                    const std::vector<std::string>& variables,
                                                    const std::string& path);
 
-// Returns the environment that a runtime needs to give these variables to a container.
+// Returns the environment that a runtime needs to give these variables to a container. It has no session
+// bus, through which the runtime could ask systemd for another cgroup.
 std::vector<std::string> runtime_environment(std::vector<std::string> variables);
 bool is_rootless_podman(const std::string& runtime, const std::optional<Account>& account);
 // Fails with mismatch if the runtime that these options start would take the container out of their cgroups.

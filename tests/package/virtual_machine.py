@@ -21,7 +21,7 @@ from support.processes import run
 TIMEOUT_SECONDS = 3600
 RUNTIMES = require_programs("containers").parent
 MODULES = ("virtio_pci", "9pnet_virtio", "9p", "overlay")
-ETC = ("alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "login.defs", "os-release")
+ETC = ("alternatives", "ld.so.cache", "ld.so.conf", "ld.so.conf.d", "localtime", "login.defs", "os-release")
 
 # The kernel's own root file system cannot be used with mount namespaces, so the root is copied.
 INIT = """#!/busybox sh
@@ -93,6 +93,7 @@ def write_root(root, build, tests):
     files = {
         "passwd": "root:x:0:0::/root:/bin/sh\n",
         "group": "root:x:0:\n",
+        "resolv.conf": "",
         "subuid": "",
         "subgid": "",
         "hostname": "guest\n",

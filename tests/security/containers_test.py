@@ -110,12 +110,13 @@ class Containers(AccountsCase):
 
     def prepare_images(self, user):
         """Returns a function that runs a shell script with the user's Podman and Apptainer."""
+        oci_runtime = "runc" if user == "root" else "crun"  # For root, crun needs eBPF, which conda-forge's lacks.
         (self.home / "storage.conf").write_text(f'[storage]\ndriver = "vfs"\ngraphroot = "{self.home}/images"\nrunroot = "{self.home}/run"\n')
         (self.home / "containers.conf").write_text(f"""
             [containers]
             default_ulimits = ["memlock=65536:65536"]
             [engine]
-            runtime = "crun"
+            runtime = "{oci_runtime}"
             events_logger = "none"
             tmp_dir = "{self.home}/state"
             cdi_spec_dirs = ["{self.directory}/cdi"]
@@ -124,7 +125,7 @@ class Containers(AccountsCase):
             [network]
             network_config_dir = "{self.home}/networks"
             [engine.runtimes]
-            crun = ["{PROGRAMS}/crun"]
+            {oci_runtime} = ["{PROGRAMS}/{oci_runtime}"]
         """)
         settings = {"PATH": f"{self.troupe.parent}:{PROGRAMS}:/usr/bin:/bin", "TMPDIR": self.home, "PODMAN_IGNORE_CGROUPSV1_WARNING": 1}
         settings |= {"CONTAINERS_STORAGE_CONF": self.home / "storage.conf", "CONTAINERS_CONF": self.home / "containers.conf"}
