@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <cerrno>
 #include <filesystem>
 #include <vector>
 
@@ -18,6 +19,8 @@ namespace {
 
 namespace fs = std::filesystem;
 
+constexpr const char* kHostMarker = "named-after-host";  // An empty file.
+
 bool has_journals(const fs::path& directory) {
   std::error_code bad;
   for (fs::directory_iterator at(directory, bad), end; !bad && at != end; at.increment(bad)) {
@@ -26,9 +29,12 @@ bool has_journals(const fs::path& directory) {
   return false;
 }
 
-// Other names belong to other machines, which may share the directory.
-bool is_chosen_by_head(const std::string& name) {
-  return name.starts_with("node-") && text::is_digits(name.substr(5, name.find('x') - 5));
+// Other names belong to other machines, which may share the directory. A head writes no leading zero.
+bool is_chosen_by_head(const fs::path& directory) {
+  std::string name = directory.filename();
+  std::error_code bad;
+  return name.starts_with("node-") && name[5] != '0' && text::is_digits(name.substr(5, name.find('x') - 5)) &&
+         !fs::exists(directory / kHostMarker, bad);
 }
 
 }  // namespace
@@ -45,19 +51,26 @@ bool JournalHome::take(const std::string& name) {
   return true;
 }
 
+bool JournalHome::take_for_host(const std::string& host) {
+  if (!take(host)) return false;
+  std::string marker = directory_ + "/" + kHostMarker;
+  if (!UniqueFd(::open(marker.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600)))
+    log(Level::warning, system_error(errno, "cannot create " + marker).message);
+  return true;
+}
+
 std::string JournalHome::choose_name(const std::string& host) {
-  if (root_.empty() || (has_journals(fs::path(root_) / host) && take(host))) return host;
+  if (root_.empty() || (has_journals(fs::path(root_) / host) && take_for_host(host))) return host;
   std::vector<std::string> names;
   std::error_code bad;
   for (fs::directory_iterator at(root_, bad), end; !bad && at != end; at.increment(bad)) {
-    std::string name = at->path().filename();
-    if (is_chosen_by_head(name) && has_journals(at->path())) names.push_back(name);
+    if (is_chosen_by_head(at->path()) && has_journals(at->path())) names.push_back(at->path().filename());
   }
   std::sort(names.begin(), names.end());
-  names.push_back(host);
   auto taken =
       std::find_if(names.begin(), names.end(), [this](const std::string& name) { return take(name); });
-  return taken == names.end() ? "" : *taken;
+  if (taken != names.end()) return *taken;
+  return take_for_host(host) ? host : "";
 }
 
 void JournalHome::release() {

@@ -25,6 +25,7 @@ class JournalHome {
 
  private:
   bool take(const std::string& name);
+  bool take_for_host(const std::string& host);  // It also keeps other hosts from adopting the name.
 
   std::string root_, otherwise_;
   std::string directory_, name_;  // The locked directory and its node name.

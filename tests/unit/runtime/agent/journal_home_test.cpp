@@ -59,5 +59,13 @@ TEST_F(JournalHomeTest, OnlyOneNodeOfAHostHasItsNameAndNoneHasThatOfAnotherHost)
   EXPECT_EQ(second.choose_name("gpu1"), "");
 }
 
+TEST_F(JournalHomeTest, AHostWhoseNameLooksChosenByAHeadKeepsItWhileItIsDown) {
+  EXPECT_EQ(JournalHome(top + "/all", top + "/a").choose_name("node-11"), "node-11");
+  leave_journal("node-11");
+  leave_journal("node-01");  // It has no marker, as if it had been named with --name.
+  EXPECT_EQ(JournalHome(top + "/all", top + "/b").choose_name("node-12"), "node-12");
+  EXPECT_EQ(JournalHome(top + "/all", top + "/a").choose_name("node-11"), "node-11");
+}
+
 }  // namespace
 }  // namespace troupe
