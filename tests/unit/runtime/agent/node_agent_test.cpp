@@ -133,10 +133,11 @@ class NodeAgentTest : public ::testing::Test {
   }
 
   // An agent that finds the next head when it has lost one.
-  void start_one_that_returns() {
+  void start_one_that_returns(std::size_t kept_logs = 100) {
     stop();
     NodeAgent::Options options(*Token::random());
     options.state = folder_ + "/again";
+    options.kept_task_logs = kept_logs;
     options.reconnect = [this]() -> kj::Promise<kj::Own<RpcConnection>> { return connect(); };
     agent_ = std::make_unique<NodeAgent>(loop_, std::move(options));
     agent_->join(connect()).wait(loop_.scope());
@@ -243,6 +244,26 @@ TEST_F(NodeAgentTest, ActorsComeAliveInTheirProcessesAndTheirEndIsTold) {
 }
 
 // Its first actor may leave before the worker has begun.
+TEST_F(NodeAgentTest, TheOldestLogsOfAnEarlierAgentAreDeletedWhenAJobEnds) {
+  namespace fs = std::filesystem;
+  const fs::path logs = folder_ + "/again/logs";
+  fs::create_directories(logs);
+  auto written = fs::file_time_type::clock::now() - std::chrono::hours(24);
+  // From the oldest to the newest. Job 1 runs again, which makes its log the newest.
+  for (const char* name : {"notes.txt", "job-1.log", "job-9.log.1", "job-9.log", "job-8.log", "job-7.log"}) {
+    std::ofstream(logs / name) << "output\n";
+    fs::last_write_time(logs / name, written += std::chrono::hours(1));
+  }
+  start_one_that_returns(3);
+  start_job("worker");
+  auto request = to_agent().endJobRequest();
+  request.setJob(1);
+  request.send().wait(loop_.scope());
+  std::set<std::string> left;
+  for (const auto& entry : fs::directory_iterator(logs)) left.insert(entry.path().filename());
+  EXPECT_EQ(left, (std::set<std::string>{"notes.txt", "job-1.log", "job-8.log", "job-7.log"}));
+}
+
 TEST_F(NodeAgentTest, ALightWorkerIsStartedOnce) {
   start_job("register");
   place(1, {10}, true);
