@@ -17,11 +17,27 @@ constexpr const char* kBucketFormat = "troupe blobs 1\n";
 constexpr std::uint64_t kMaxBytes = 5'000'000'000;                  // The limit of one upload.
 constexpr std::int64_t kMinAgeToCollect = std::int64_t{24} * 3600;  // In seconds.
 constexpr std::size_t kFewBlobs = 4;                                // Up to this count, listing is slower.
+// An empty object whose key is a blob's with this suffix records when that blob was last added.
+constexpr const char* kReusedSuffix = ".reused";
 
 std::string key_of(const std::string& blob) { return "files/" + blob.substr(0, 2) + "/" + blob.substr(2); }
 
 std::string blob_of(const std::string& key) {
   return key.size() < 66 ? "" : key.substr(key.size() - 65, 2) + key.substr(key.size() - 62);
+}
+
+// Returns whether it has deleted the object, which it spares if that was added after `cutoff`. It looks at
+// the last moment, because an object can be added again during a collection.
+Result<bool> delete_if_older(Client& client, const std::string& key, std::optional<std::int64_t> cutoff) {
+  for (const std::string& evidence : {key, key + kReusedSuffix}) {
+    if (!cutoff) break;
+    auto there = client.ask({"HEAD", evidence, {}, {}, {}, {}});
+    if (!there) return there.error();
+    if (there->status == 200 && there->modified > *cutoff) return false;
+  }
+  auto gone = client.ask({"DELETE", key, {}, {}, {}, {}});
+  if (!gone) return gone.error();
+  return true;
 }
 
 }  // namespace
@@ -66,7 +82,7 @@ Result<std::string> Bucket::text_of(const std::string& key, std::string* etag) c
 
 // An existing blob is not uploaded again if it is too recent to be collected before it gets a name. A
 // gateway that ignores conditions, as rclone's does, may also delete a blob if its second upload is cut
-// short.
+// short, so there the reuse is recorded beside the blob.
 Result<std::string> Bucket::add(std::string_view bytes) const {
   if (bytes.size() > kMaxBytes)
     return Error(ErrorKind::invalid_argument,
@@ -75,7 +91,14 @@ Result<std::string> Bucket::add(std::string_view bytes) const {
   auto there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});
   if (!there) return there.error();
   bool is_recent = there->modified > std::time(nullptr) - kMinAgeToCollect / 2;
-  if (there->status == 200 && (is_recent || ignores_conditions())) return blob;
+  if (there->status == 200 && !is_recent && ignores_conditions()) {
+    auto marked = client_->ask({"PUT", key_of(blob) + kReusedSuffix, {}, {}, {}, {}});
+    if (!marked) return marked.error();
+    there = client_->ask({"HEAD", key_of(blob), {}, {}, {}, {}});  // It may have been collected meanwhile.
+    if (!there) return there.error();
+    is_recent = true;
+  }
+  if (there->status == 200 && is_recent) return blob;
   auto written = client_->ask({"PUT", key_of(blob), {}, bytes, blob, {}});
   if (!written) return written.error();
   if (written->status != 200) return Error(ErrorKind::not_found, "the bucket no longer exists");
@@ -145,6 +168,7 @@ Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) c
   }
   std::int64_t cutoff = std::time(nullptr) - kMinAgeToCollect;
   std::erase_if(*files, [&](const Object& one) {
+    if (one.key.ends_with(kReusedSuffix)) return one.modified > cutoff;
     std::string blob = blob_of(one.key);
     return !is_hash(blob) || kept.count(blob) > 0 || (now.count(blob) == 0 && one.modified > cutoff);
   });
@@ -153,9 +177,11 @@ Result<std::uint64_t> Bucket::collect(const std::vector<std::string>& at_once) c
   std::optional<Error> failure;
   for_each_concurrently(files->size(), kConcurrentRemoteRequests, [&](std::size_t i) {
     if (has_failed) return;
-    auto gone = client_->ask({"DELETE", (*files)[i].key, {}, {}, {}, {}});
+    const Object& one = (*files)[i];
+    auto gone = delete_if_older(*client_, one.key,
+                                now.contains(blob_of(one.key)) ? std::nullopt : std::optional(cutoff));
     if (!gone && !has_failed.exchange(true)) failure = gone.error();
-    sum += (*files)[i].size;
+    if (gone && *gone) sum += one.size;
   });
   if (failure) return *failure;
   return sum.load();

@@ -111,6 +111,30 @@ class InADirectory(InMemory):
         self.call(*command)
         self.assertEqual({blob.stat().st_mtime for blob in blobs if blob.exists()}, {1e9})
 
+    def test_an_old_blob_that_is_added_again_is_not_collected_for_a_day(self) -> None:
+        def train(*steps: int) -> None:
+            """Without the names, the earlier blobs are like those of a checkpoint that is still being written."""
+            shutil.rmtree(self.directory / "buckets/runs/x/names", ignore_errors=True)
+            self.start_gateway()
+            for count in steps:  # The fourth checkpoint starts a collection.
+                self.call("digits", "--steps", str(count), "--checkpoint", "s3://runs/x")
+
+        def age_files() -> None:
+            for file in self.directory.glob("buckets/runs/x/files/*/*"):
+                os.utime(file, (1e9, 1e9))
+
+        train(20)
+        age_files()
+        train(20)
+        records = list(self.directory.glob("buckets/runs/x/files/*/*.reused"))
+        largest = max((record.with_suffix("") for record in records), key=lambda blob: blob.stat().st_size)
+        train(1, 2, 3, 4)
+        self.assertTrue(largest.exists())
+        age_files()
+        train(1, 2, 3, 4)
+        self.assertFalse(largest.exists())
+        self.assertFalse(largest.with_suffix(".reused").exists())
+
 
 if __name__ == "__main__":
     unittest.main()
