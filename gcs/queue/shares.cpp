@@ -222,16 +222,25 @@ bool Shares::reclaims_all(std::size_t queue) const {
 }
 
 // The quotas that count are those below the common ancestor. The rule that entitles the owner then protects
-// it, so two queues cannot take resources from each other in turns.
+// it, so two queues cannot take resources from each other in turns. A quota of only CPUs and memory protects
+// no devices, such as GPUs. The reverse does not hold, because work on devices needs CPUs too, and would lose
+// them in turn.
 bool Shares::may_revoke(const Gang& owner, const Gang& holder, Forecast& forecast) const {
   const Amounts &need = owner.shape->need, &held = holder.shape->need;
   std::size_t top = common_ancestor(owner.queue, holder.queue);
-  for (std::size_t queue = holder.queue; queue != top; queue = parent(queue))
-    if (fits_quota(queue, held, false, forecast[queue])) return false;
+  auto is_device = [&](std::size_t i) { return resources_[i] != "cpu" && resources_[i] != "memory"; };
+  bool yields_only_devices = false;
+  for (std::size_t queue = holder.queue; queue != top; queue = parent(queue)) {
+    if (!fits_quota(queue, held, false, forecast[queue])) continue;
+    for (std::size_t i = 0; i < held.size(); ++i)
+      if (held[i] > 0 && at(nodes_[queue].quota, i) > 0 && is_device(i)) return false;
+    yields_only_devices = true;
+  }
   const Node& borrower = nodes_[holder.queue];
   for (std::size_t queue = owner.queue; queue != top; queue = parent(queue)) {
     if (!nodes_[queue].settings.reclaims_all || !fits_quota(queue, need, true, forecast[queue])) continue;
     for (std::size_t i = 0; i < need.size(); ++i) {
+      if (yields_only_devices && !is_device(i)) continue;
       double borrowed = at(borrower.used, i) + at(forecast[holder.queue], i) - at(borrower.quota, i);
       if (need[i] > 0 && at(nodes_[queue].quota, i) > 0 && at(held, i) > 0 && borrowed > kShareEpsilon)
         return true;

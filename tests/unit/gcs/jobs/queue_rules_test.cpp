@@ -128,5 +128,30 @@ TEST(QueueRules, ReclaimingSparesGuaranteedWorkAndPrefersPreemptibleWork) {
   EXPECT_THAT(preempted_jobs(cluster), ElementsAre(preemptible, borrower));
 }
 
+TEST(QueueRules, AQuotaOfCpusProtectsNoGpusAndDoesNotTakeThemBack) {
+  JobCluster cluster;
+  cluster.add_node("a", 4, 1);
+  Queue gpus{.name = "gpus", .quota = spec_of(0, 1).resources, .reclaims_all = true};
+  Queue cpus{.name = "cpus", .quota = spec_of(4).resources, .reclaims_all = true};
+  cluster.apply(SetQueues{0, {{gpus, cpus}}});
+  JobId borrower = submit_to(cluster, "cpus", spec_of(4, 1));
+  JobId owner = submit_to(cluster, "gpus", spec_of(4, 1));
+  ASSERT_THAT(preempted_jobs(cluster), ElementsAre(borrower));
+  cluster.exit("a", borrower, 143);
+  cluster.advance(600'000);
+  EXPECT_TRUE(is_running(cluster, owner));
+  EXPECT_THAT(preempted_jobs(cluster), ElementsAre(borrower));
+}
+
+TEST(QueueRules, AQuotaOfCpusProtectsWorkThatHoldsNoGpus) {
+  JobCluster cluster;
+  cluster.add_node("a", 4, 1);
+  Queue both{.name = "both", .quota = spec_of(4, 1).resources, .reclaims_all = true};
+  cluster.apply(SetQueues{0, {{both, {.name = "cpus", .quota = spec_of(4).resources}}}});
+  submit_to(cluster, "cpus", spec_of(4));
+  submit_to(cluster, "both", spec_of(4, 1));
+  EXPECT_THAT(preempted_jobs(cluster), ElementsAre());
+}
+
 }  // namespace
 }  // namespace troupe::gcs::job_tests
