@@ -26,6 +26,7 @@ struct NodeInfo {
   price @14 :Float64;       # For one hour.
   isUnchecked @15 :Bool;    # It takes no work until TaskMembership.reportFaults says that its checks have passed.
   changesTasks @16 :Bool;   # Its agent has TaskAgent.changeTask.
+  signalsSteps @17 :Bool;   # The supervisors that it starts understand kSignalForSteps (core/cluster/job_spec.h).
 }
 
 struct Owner {

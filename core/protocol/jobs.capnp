@@ -306,6 +306,7 @@ struct BatchJobRecord {
   runnerIncarnation @11 :UInt32;
   wasKilled @12 :Bool;
   takesChanges @13 :Bool;
+  signalsSteps @14 :Bool;
 }
 
 struct JobOutputRecord {

@@ -10,6 +10,7 @@ struct NodeRecord {
   info @0 :Cluster.NodeInfo; alive @1 :Bool; joinedUnix @2 :Int64; reason @3 :Text; faults @4 :List(Cluster.NodeFault);
   drain @5 :Drain;                  # It is null unless an operator has drained the node.
   isDown @6 :Bool;                  # It was lost without notice.
+  wasAutoscaled @7 :Bool;           # It is dead, and no node will have its name again.
 }
 struct Drain { reason @0 :Text; emptyByUnixMs @1 :Int64; }
 struct AllocationTerms {

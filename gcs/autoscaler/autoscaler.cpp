@@ -48,12 +48,14 @@ bool Autoscaler::advance(Known& one, InstanceTrigger trigger, Time now, Orders& 
   return true;
 }
 
-// The filter admits the type, but may exclude some of the names that its nodes could get.
-void Autoscaler::launch(const NodeType& type, const NodeFilter& filter, std::string why, Time now,
-                        Orders& out) {
+// The filter admits the type, but may exclude some of the names that its nodes could get. A permanent node
+// with such a name would be mistaken for the new one.
+void Autoscaler::launch(const FleetSnapshot& snapshot, const NodeType& type, const NodeFilter& filter,
+                        std::string why, Time now, Orders& out) {
   std::uint64_t number = known_.empty() ? 1 : known_.rbegin()->first + 1;
   auto name = [&] { return type.name + "-" + std::to_string(number); };
-  while (std::ranges::binary_search(filter.excluded_names, name())) ++number;
+  while (snapshot.names.contains(name()) || std::ranges::binary_search(filter.excluded_names, name()))
+    ++number;
   Known& one = known_[number];
   one.record = {number, type.name, type.engine, name(), InstancePhase::wanted, now, std::move(why)};
   one.is_launching = true;

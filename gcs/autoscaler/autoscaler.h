@@ -41,6 +41,7 @@ struct FleetSnapshot {
   std::vector<Wish> wishes;            // The rarest resources are first.
   std::set<std::string> missing = {};  // Lost nodes whose jobs may still be running.
   LimitBudget limits = {};             // Work beyond them needs no node.
+  std::set<std::string> names = {};    // Of all nodes that the cluster remembers, including dead ones.
 };
 
 struct FleetRules {
@@ -112,7 +113,8 @@ class Autoscaler {
   using Nodes = std::map<std::string, const SeenNode*>;
 
   bool advance(Known& one, InstanceTrigger trigger, Time now, Orders& out, std::string why = {});
-  void launch(const NodeType& type, const NodeFilter& filter, std::string why, Time now, Orders& out);
+  void launch(const FleetSnapshot& snapshot, const NodeType& type, const NodeFilter& filter, std::string why,
+              Time now, Orders& out);
 
   // instance_lifecycle.cpp
   void back_off(const Known& one, const std::string& why, Time now);

@@ -86,7 +86,7 @@ void Autoscaler::grow(const FleetSnapshot& snapshot, const Nodes& nodes, Time no
     std::uint32_t launches_left = waits || there >= type.max ? 0 : type.max - there;
     for (std::uint32_t stay = count(type, true); stay < type.min && launches_left > 0 && batch > 0;
          ++stay, --launches_left, --batch)
-      launch(type, {}, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
+      launch(snapshot, type, {}, fmt::format("to keep the minimum of {} nodes", type.min), now, out);
     plan.offer(type, launches_left, is_late(type.name, now));
   }
   std::map<std::string, std::size_t> places;
@@ -137,7 +137,7 @@ void Autoscaler::serve(const FleetSnapshot& snapshot, NodePlan& plan, std::uint3
     for (const NodeType* type : plan.take_launches()) {
       if (max_launches == 0) break;
       --max_launches;
-      launch(*type, wish.filter, "for " + wish.who, now, out);
+      launch(snapshot, *type, wish.filter, "for " + wish.who, now, out);
     }
     return served;
   };

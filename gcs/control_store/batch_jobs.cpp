@@ -160,7 +160,7 @@ void ControlStore::start_batch_job(const Start& start) {
   const NodeInfo& first = nodes_.at(start.nodes.front()).info;
   for (NodeId id : start.nodes) {
     const NodeInfo& node = nodes_.at(id).info;
-    nodes.push_back({id, node.name, node.changes_tasks});
+    nodes.push_back({id, node.name, node.changes_tasks, node.signals_steps});
     const NodeInfo& unreachable = is_loopback_address(first.address) ? first : node;
     if (batch_.spec(*job).launch == JobLaunch::once || node.host_id == first.host_id ||
         !is_loopback_address(unreachable.address))

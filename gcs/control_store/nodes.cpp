@@ -115,12 +115,12 @@ void ControlStore::lose_node(NodeId id, const std::string& reason, Actions& out,
   drained_.erase({std::exchange(node.leave_by, 0), id});
   node.reason = reason;
   node.end_cause = cause;
-  if (!is_autoscaled(node)) node.lost_at = now_;
+  node.was_autoscaled = is_autoscaled(node);
+  if (!node.was_autoscaled) node.lost_at = now_;
   node.unknown_tasks.clear();
-  bool is_replaceable = is_autoscaled(node);  // No node will have its name again.
   bool has_given_notice = node.is_closed || (node.draining && !node.drain);
-  node.is_down = cause == EndCause::lost && !has_given_notice && !is_replaceable;
-  if (is_replaceable) {
+  node.is_down = cause == EndCause::lost && !has_given_notice && !node.was_autoscaled;
+  if (node.was_autoscaled) {
     node.drain.reset();
     node.health.clear();
   }
@@ -155,6 +155,7 @@ void ControlStore::return_node(NodeId id, NodeRecord& node, NodeJoin& join, Acti
   node.info.price = join.info.price;
   node.info.is_unchecked = join.info.is_unchecked;
   node.info.changes_tasks = join.info.changes_tasks;
+  node.info.signals_steps = join.info.signals_steps;
   node.unknown_tasks.clear();
   placement_.set_open(id, accepts_work(node));
   std::set<JobId> leased = node.jobs;

@@ -250,6 +250,7 @@ struct NodeRecord {
   NodeHealth health;                // A node that joins under the same name inherits its faults.
   std::optional<Drain> drain;       // It is inherited like the faults, and implies `draining`.
   bool is_down = false;             // It was lost without notice.
+  bool was_autoscaled = false;      // It is dead, and no node will have its name again.
   std::set<TaskKey> unknown_tasks;  // See unknown_tasks.cpp. The node lists them again at each join.
 };
 
@@ -294,6 +295,7 @@ struct StoredNode {
   std::vector<NodeFault> faults = {};
   std::optional<Drain> drain = {};
   bool is_down = false;
+  bool was_autoscaled = false;
 };
 struct StoredJob {
   JobInfo info;

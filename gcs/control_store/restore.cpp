@@ -39,6 +39,7 @@ std::vector<Dangling> ControlStore::restore(Snapshot snapshot, Time now, Actions
     node.drain = std::move(stored.drain);
     node.draining = node.drain.has_value();
     node.is_down = stored.is_down;
+    node.was_autoscaled = stored.was_autoscaled;
     note_age(node.joined);
     latest_nodes_[node.info.name] = stored.id;
     node.phase = stored.alive ? NodePhase::awaited : NodePhase::dead;

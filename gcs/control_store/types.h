@@ -62,6 +62,7 @@ struct NodeInfo {
   double price = 0;  // For one hour.
   bool is_unchecked = false;
   bool changes_tasks = false;
+  bool signals_steps = false;
 };
 
 // Mirrors wire::NodeFault.

@@ -51,9 +51,7 @@ std::vector<NodeId> ControlStore::nodes_of_queue(const std::string& queue, Time 
   std::vector<NodeId> ids;
   for (const auto& [id, node] : nodes_) {
     const std::string& name = node.info.name;
-    auto is_its_type = [&](const NodeType& type) { return name.substr(0, name.rfind('-')) == type.name; };
-    bool is_gone = node.phase == NodePhase::dead && std::ranges::any_of(options_.types, is_its_type);
-    if (is_gone || latest_node(name) != id || !lasts(node, now_, duration)) continue;
+    if (node.was_autoscaled || latest_node(name) != id || !lasts(node, now_, duration)) continue;
     if (filter.admits_all() || filter.admits(with_label(node.info.resources, name_label(name))))
       ids.push_back(id);
   }

@@ -116,6 +116,7 @@ FleetSnapshot take_fleet_snapshot(const ControlStore& core, const std::map<std::
   std::set<std::string> awaited;  // The nodes to which waiting actors are bound.
   for (const Placement::Line& line : core.placement().lines()) awaited.insert(line.affinity);
   for (const auto& [id, node] : core.nodes()) {
+    snapshot.names.insert(node.info.name);
     const NodeSlots* slots = core.placement().node(id);
     if (node.phase == NodePhase::dead || slots == nullptr) continue;
     SeenNode seen{node.info.name, slots};

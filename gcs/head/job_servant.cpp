@@ -105,7 +105,9 @@ kj::Promise<void> resume_session(HeadState& head, const BatchJob& job, Context c
   auto request = node->agent().castAs<wire::TaskAgent>().execInTaskRequest();
   write(request.initTask().initKey(), job.key(rank));
   request.setRequest(context.getParams().getRequest());
-  bool is_step = text(context.getParams().getRequest().getSession()).starts_with(slurm::kStepSessionPrefix);
+  // An srun can outlive its attempt on a node that was lost.
+  bool is_step =
+      slurm::is_step_of_attempt(text(context.getParams().getRequest().getSession()), job.key(rank).attempt);
   return request.send().then(
       [context](auto&& response) mutable { context.getResults().setProcess(response.getProcess()); },
       [&head, id, is_step, task = job.key(rank)](kj::Exception&& failure) {

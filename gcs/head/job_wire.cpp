@@ -169,6 +169,7 @@ void write(wire::BatchJobRecord::Builder to, const BatchJob& from) {
   to.setRunnerIncarnation(from.runner_incarnation);
   to.setWasKilled(from.was_killed);
   to.setTakesChanges(from.takes_changes);
+  to.setSignalsSteps(from.signals_steps);
 }
 
 BatchJob read(wire::BatchJobRecord::Reader from) {
@@ -206,6 +207,7 @@ BatchJob read(wire::BatchJobRecord::Reader from) {
   job.runner_incarnation = from.getRunnerIncarnation();
   job.was_killed = from.getWasKilled();
   job.takes_changes = from.getTakesChanges();
+  job.signals_steps = from.getSignalsSteps();
   KJ_REQUIRE(job.is_running() ? !job.history.empty() && job.places.size() == job.history.back().tasks
                               : job.places.empty());
   return job;

@@ -37,6 +37,7 @@ std::string encode_node(const NodeRecord& from) {
       write(to.initFaults(static_cast<unsigned>(from.health.faults().size())), from.health.faults());
     to.setReason(text(from.reason));
     to.setIsDown(from.is_down);
+    to.setWasAutoscaled(from.was_autoscaled);
     if (!from.drain) return;
     to.initDrain().setReason(text(from.drain->reason));
     to.getDrain().setEmptyByUnixMs(from.drain->empty_by);
@@ -187,6 +188,7 @@ StoredNode read_node(std::uint64_t id, wire::NodeRecord::Reader from) {
                   read(from.getFaults())};
   if (from.hasDrain()) node.drain = {text(from.getDrain().getReason()), from.getDrain().getEmptyByUnixMs()};
   node.is_down = from.getIsDown();
+  node.was_autoscaled = from.getWasAutoscaled();
   return node;
 }
 

@@ -43,7 +43,8 @@ NodeInfo read(wire::NodeInfo::Reader from) {
           text(from.getIsolationProblem()),
           from.getPrice(),
           from.getIsUnchecked(),
-          from.getChangesTasks()};
+          from.getChangesTasks(),
+          from.getSignalsSteps()};
 }
 
 std::vector<NodeFault> read(capnp::List<wire::NodeFault>::Reader from) {
@@ -130,6 +131,7 @@ void write(wire::NodeInfo::Builder to, const NodeInfo& from) {
   to.setPrice(from.price);
   to.setIsUnchecked(from.is_unchecked);
   to.setChangesTasks(from.changes_tasks);
+  to.setSignalsSteps(from.signals_steps);
   if (!from.users_objects_path.empty()) to.setUsersObjectsPath(text(from.users_objects_path));
   if (!from.isolation_problem.empty()) to.setIsolationProblem(text(from.isolation_problem));
   if (!from.gpu_distances.empty()) to.setGpuDistances({from.gpu_distances.data(), from.gpu_distances.size()});

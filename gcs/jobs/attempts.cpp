@@ -58,6 +58,7 @@ void JobTable::placed(JobId id, const std::vector<PlacedOn>& nodes, bool backfil
   begin_attempt(job, nodes, now);
   job.backfilled = backfilled;
   job.takes_changes = std::ranges::all_of(nodes, &PlacedOn::changes_tasks);
+  job.signals_steps = std::ranges::all_of(nodes, &PlacedOn::signals_steps);
   send(job, 0);
 }
 

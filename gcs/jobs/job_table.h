@@ -81,6 +81,7 @@ class JobTable {
     NodeId id;
     std::string name;
     bool changes_tasks = false;
+    bool signals_steps = false;
   };
 
   explicit JobTable(Options options) : options_(options) {}

@@ -42,6 +42,7 @@ void write_info(wire::NodeInfo::Builder to, const NodeAgent::Options& options, c
   to.setExpiresUnixMs(options.expires_unix_ms);
   to.setSupportsUsers(true);
   to.setChangesTasks(true);
+  to.setSignalsSteps(true);
   to.setPrice(options.price);
   to.setIsolationProblem(options.isolation_problem.c_str());
   if (!options.gpus.distances.empty())

@@ -2,6 +2,7 @@
 #include <memory>
 
 #include "core/cluster/step_session.h"
+#include "core/os/process.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/request_options.h"
@@ -27,7 +28,7 @@ int run_exec(const App& app, const ExecOptions& options) {
   };
   jobs::JobSession session(options.head, std::nullopt);
   if (request.command == std::vector<std::string>{"srun", slurm::kRunnerArgument}) {
-    request.session.insert(0, slurm::kStepSessionPrefix);
+    request.session = slurm::step_session_id(request.session, environment_value("TROUPE_ATTEMPT"));
     session.set_max_outage(slurm::kMaxStepOutage);
     request.job = session.retry(find_job);
   } else {

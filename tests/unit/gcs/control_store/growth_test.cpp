@@ -4,6 +4,7 @@
 #include "gcs/head/fleet_snapshot.h"
 #include "gcs/head/record_codec.h"
 #include "tests/unit/gcs/control_store/script.h"
+#include "tests/unit/gcs/jobs/job_cluster.h"
 
 namespace troupe::gcs {
 namespace {
@@ -61,6 +62,29 @@ TEST(ControlStoreAutoscaling, DemandAboveAQueuesLimitRequestsNoNode) {
   Orders orders;
   Autoscaler(core.node_types(), {}).decide(take_fleet_snapshot(core, {}), 1, orders);
   EXPECT_EQ(orders.launch.size(), 2u);
+}
+
+TEST(ControlStoreAutoscaling, PermanentNodesAreNotMistakenForLaunchedOnesByTheirNames) {
+  job_tests::JobCluster cluster(growing(2));
+  cluster.add_node("small-1", 1);
+  cluster.add_node("small-2", 1);
+  cluster.kill_agent("small-2");
+  cluster.submit(job_tests::spec_of(4));
+  Autoscaler scaler(cluster.core().node_types(), {});
+  Orders orders;
+  scaler.decide(take_fleet_snapshot(cluster.core(), {}), 1, orders);
+  ASSERT_EQ(orders.launch.size(), 1u);
+  const Instance launched = *scaler.instance(orders.launch.front());
+  ASSERT_EQ(launched.name, "small-3");
+
+  cluster.apply(SetInstance{0, launched.number, launched});
+  cluster.add_node(launched.name, 1);
+  cluster.kill_agent(launched.name);
+  cluster.apply(SetInstance{0, launched.number, std::nullopt});
+  cluster.restart_head();
+  const ControlStore& core = cluster.core();
+  EXPECT_EQ(core.nodes_of_queue("default"),
+            (std::vector{core.latest_node("small-1"), core.latest_node("small-2")}));
 }
 
 TEST(ControlStoreAutoscaling, AnInstanceRecordRoundTrips) {

@@ -1,4 +1,5 @@
 // Dependencies on other endings than success, begin times, excluded nodes and the grace period of a drain.
+#include "core/cluster/step_session.h"
 #include "tests/unit/gcs/jobs/job_cluster.h"
 
 namespace troupe::gcs::job_tests {
@@ -86,6 +87,28 @@ TEST(JobOptions, AJobWhoseResultTheHeadHasLostIsHeld) {
   EXPECT_EQ(cluster.wait_reason(rescue), WaitReason::dependency);
   cluster.apply(ChangeJobs{1, ChangeJobs::Change::release, {.ids = {id}}});
   EXPECT_EQ(cluster.job(id).state, JobState::running);
+}
+
+TEST(JobSteps, AnAttemptSignalsThemOnlyIfTheAgentThatStartedItCould) {
+  JobCluster cluster;
+  cluster.add_node("a", 2);
+  JobId before = cluster.submit(spec_of(1));
+  cluster.kill_agent("a");
+  cluster.agents["a"].info.signals_steps = true;
+  cluster.join("a");
+  JobId after = cluster.submit(spec_of(1));
+  cluster.restart_head();
+  EXPECT_TRUE(cluster.job(before).is_running());
+  EXPECT_FALSE(cluster.job(before).signals_steps);
+  EXPECT_TRUE(cluster.job(after).signals_steps);
+}
+
+TEST(JobSteps, ASessionBelongsOnlyToTheAttemptThatItStates) {
+  EXPECT_TRUE(slurm::is_step_of_attempt(slurm::step_session_id("ab", "1"), 1));
+  EXPECT_FALSE(slurm::is_step_of_attempt(slurm::step_session_id("ab", "1"), 2));
+  EXPECT_FALSE(slurm::is_step_of_attempt(slurm::step_session_id("ab", "11"), 1));
+  EXPECT_TRUE(slurm::is_step_of_attempt("step-ab", 2));
+  EXPECT_FALSE(slurm::is_step_of_attempt("ab", 1));
 }
 
 }  // namespace
