@@ -136,12 +136,40 @@ class Scores(EvaluationCase):
         for arguments, status, message in (
             ("llama3", 2, "either a TASK or --show"), ("llama3 missing.yaml", 1, "missing.yaml does not exist"), ("chat choice.yaml", 1, "unknown model chat"),
             (". choice.yaml", 1, "must have the config.json"), ("llama3 choice.yaml --against base", 1, "pass --base"), ("llama3 choice.yaml --step 1", 2, "--step requires"),
-            ("llama3 choice.yaml --model-arg dtype", 2, "KEY=VALUE"),
+            ("llama3 choice.yaml --model-arg dtype", 2, "KEY=VALUE"), ("llama3 choice.yaml --harness-arg use_cache=cache", 2, "use_cache is not allowed"),
+            ("llama3 choice.yaml --model-arg pretrained=other", 2, "pretrained is not allowed"),
         ):
             with self.subTest(arguments):
                 self.assertIn(message, self.call("troupe", "eval", *arguments.split(), "--output", "scores", status=status))
         self.assertIn("pip install", self.call("troupe", "eval", "llama3", "choice.yaml", status=1, PYTHONPATH=""))
         self.assertEqual(list((self.work / "scores").iterdir()), [])
+
+    @slow
+    def test_each_model_gets_only_its_own_options(self):
+        old = self.save_model("llama2", vocab_size=259)  # The harness resizes the embeddings of an adapter to its tokenizer.
+        new = shutil.copytree(self.work / old, self.work / "new")
+        torch.manual_seed(1)
+        type(load(old))(load(old).config).save_pretrained(new)
+        peft.get_peft_model(load(old), peft.LoraConfig(init_lora_weights=False)).save_pretrained(self.work / "adapter")
+        result = self.evaluate("./adapter", "choice.yaml", "--base", "new", "--model-arg", "max_length=16", "--against", "./adapter", "--baseline-arg", "dtype=float32")
+        self.assertEqual([one["settings"]["model_arguments"] for one in (result, result["baseline"])], [{"max_length": 16}, {"dtype": "float32"}])
+        self.assertNotEqual(self.likelihoods(), self.likelihoods("baseline_samples.jsonl"))
+        self.assert_likelihoods_are_those_of(peft.PeftModel.from_pretrained(load(old), self.work / "adapter"), "baseline_samples.jsonl")
+
+    @slow
+    def test_names_mean_the_registered_model_and_the_given_files(self):
+        self.call("troupe", "model", "push", "chat", self.save_model("llama2"))
+        (self.work / "chat").mkdir()
+        (self.work / "rows.py").write_text("import datasets\ndef load(rows=1, **_): return {'test': datasets.Dataset.from_dict({'text': ['a b'] * rows})}")
+        (self.work / "counted.yaml").write_text("{task: counted, custom_dataset: !function rows.load, test_split: test, output_type: loglikelihood_rolling, "
+                                                "doc_to_text: '', doc_to_target: text, metric_list: [{metric: bits_per_byte}]}")
+        (self.work / "old_suite.yaml").write_text("{group: suite, task: [choice]}")
+        (self.work / "suite.yaml").write_text("{group: suite, task: [choice, counted]}")
+        result = self.evaluate("chat", "suite.yaml", "--harness-arg", 'metadata={"rows":5}')
+        self.assertEqual((result["model"], {name: task["documents"] for name, task in result["tasks"].items()}), ("chat@1", {"choice": 9, "counted": 5}))
+        shutil.copy(self.work / "choice.yaml", self.work / "hard.yaml")
+        self.assertIn('both choice.yaml and hard.yaml have "choice"', self.call("troupe", "eval", "chat", "choice.yaml", "hard.yaml", status=1))
+        self.assertIn('"choice" must have one definition', self.call("troupe", "eval", "chat", "suite.yaml", status=1))
 
     def test_an_interruption_stops_the_job(self):
         self.start_cluster()

@@ -26,8 +26,8 @@ namespace fs = std::filesystem;
 using finetune::Json;
 
 struct EvalOptions {
-  std::string model, against, base, output;
-  std::vector<std::string> tasks, include_paths, model_arguments, harness_arguments;
+  std::string model, against, base, baseline_base, output;
+  std::vector<std::string> tasks, include_paths, model_arguments, baseline_arguments, harness_arguments;
   std::optional<std::int64_t> step, fewshot, limit;
   std::int64_t batch_size = 1;
   double tolerance = 0;
@@ -69,11 +69,28 @@ Json parse_keywords(const char* option, const std::vector<std::string>& words) {
   return keywords;
 }
 
+// The result names the model, so an argument must not replace it.
+Json parse_model_arguments(const char* option, const std::vector<std::string>& words) {
+  Json arguments = parse_keywords(option, words);
+  for (const char* key : {"pretrained", "model", "base_url"})
+    if (arguments.contains(key))
+      throw UsageError(
+          fmt::format("{} {} is not allowed; name the model as MODEL or in --against", option, key));
+  return arguments;
+}
+
+// These apply to both models.
 Json describe_settings(const EvalOptions& options) {
   Json harness = {{"batch_size", options.batch_size}, {"apply_chat_template", options.uses_chat_template}};
   if (options.fewshot) harness["num_fewshot"] = *options.fewshot;
   if (options.limit) harness["limit"] = *options.limit;
   harness.update(parse_keywords("--harness-arg", options.harness_arguments));
+  for (const char* cache : {"use_cache", "cache_requests"})
+    if (harness.contains(cache))
+      throw UsageError(fmt::format(
+          "--harness-arg {} is not allowed, because that cache may answer for another model or task", cache));
+  if (harness.contains("metadata") && !harness["metadata"].is_object())
+    throw UsageError("--harness-arg metadata must be a JSON object, got " + harness["metadata"].dump());
   Json tasks = Json::array();
   for (const std::string& list : options.tasks) {
     for (const std::string& task : split_option_list(list)) {
@@ -84,10 +101,7 @@ Json describe_settings(const EvalOptions& options) {
   }
   for (const std::string& path : options.include_paths)
     if (!fs::is_directory(path)) throw Failed("--include-path must be a directory, got " + path);
-  return {{"tasks", tasks},
-          {"include_paths", options.include_paths},
-          {"model_arguments", parse_keywords("--model-arg", options.model_arguments)},
-          {"harness_arguments", harness}};
+  return {{"tasks", tasks}, {"include_paths", options.include_paths}, {"harness_arguments", harness}};
 }
 
 // Returns nothing if the harness is to run in this process's place: in a job or a trial, which has its
@@ -149,31 +163,44 @@ int show_evaluations(const EvalOptions& options) {
 }
 
 int evaluate(const App& app, const EvalOptions& options) {
+  clear_output(options.output);
   if (options.tasks.empty() != options.shows)
     throw UsageError("pass either a TASK or --show, as in `troupe eval chat@2 hellaswag`");
-  clear_output(options.output);
   if (options.shows) return show_evaluations(options);
   Json settings = describe_settings(options);
+  std::vector<Json> arguments = {parse_model_arguments("--model-arg", options.model_arguments),
+                                 parse_model_arguments("--baseline-arg", options.baseline_arguments)};
+  if (!options.against.empty() && !arguments[0].empty() && arguments[1].empty())
+    std::fputs("warning: --model-arg does not apply to the baseline, which takes --baseline-arg\n", stderr);
+  if (options.against == "base" && !options.baseline_base.empty())
+    throw UsageError("--baseline-base requires an adapter in --against, got base");
   std::optional<jobs::JobRequest> job = job_to_submit(app, options);
   WorkDirectory work(job ? fs::current_path() : fs::temp_directory_path());
-  ModelFinder finder(work.path, options.head, options.base);
+  ModelFinder finder(work.path, options.head, options.base, "--base");
+  ModelFinder baseline_finder(work.path, options.head, options.baseline_base, "--baseline-base");
   std::vector<EvaluatedModel> models = {finder.find(options.model, options.step)};
   if (!options.against.empty())
-    models.push_back(options.against == "base" ? finder.find_base(models[0]) : finder.find(options.against));
+    models.push_back(options.against == "base" ? finder.find_base(models[0])
+                                               : baseline_finder.find(options.against));
   if (job && std::ranges::any_of(models, is_on_loopback)) {
     std::fputs("the gateway listens on loopback, so the evaluation runs here instead of in a job\n", stderr);
     job.reset();
   }
   Json request = settings;
-  for (const EvaluatedModel& model : models) request["models"].push_back(model.source);
+  for (std::size_t i = 0; i < models.size(); ++i) {
+    if (models[i].source.contains("peft") && arguments[i].contains("peft"))
+      throw UsageError(models[i].name + " is an adapter, which the argument peft would replace");
+    request["models"].push_back({{"source", models[i].source}, {"arguments", arguments[i]}});
+  }
   finetune::write_json_file(work.path / "request.json", request);
   run_harness(work.path, job, options.head);
 
-  for (const char* secret : {"token", "auth_token", "header"}) settings["model_arguments"].erase(secret);
   std::vector<Json> evaluations;
   std::vector<fs::path> samples;
   for (std::size_t i = 0; i < models.size(); ++i) {
     finder.check_unchanged(models[i]);
+    for (const char* secret : {"token", "auth_token", "header"}) arguments[i].erase(secret);
+    settings["model_arguments"] = arguments[i];
     evaluations.push_back(
         {{"troupe_evaluation", kEvaluationFormat}, {"model", models[i].name}, {"settings", settings}});
     evaluations.back().update(finetune::read_json_object(work.path / fmt::format("{}.json", i)));
@@ -211,13 +238,21 @@ Run add_eval(App& app) {
   add_integer(app, options->batch_size, {"--batch-size", "N", "requests in each batch"}, 1);
   app.add_flag("--apply-chat-template", options->uses_chat_template, "send the prompts as conversations");
   add_repeated(app, options->include_paths, {"--include-path", "DIR", "directory with further task files"});
-  add_repeated(app, options->model_arguments,
-               {"--model-arg", "KEY=VALUE", "argument of the harness's model class, such as dtype=float32"});
+  add_repeated(
+      app, options->model_arguments,
+      {"--model-arg", "KEY=VALUE", "argument of the harness's class for MODEL, such as dtype=float32"});
+  add_repeated(app, options->baseline_arguments,
+               {"--baseline-arg", "KEY=VALUE", "like --model-arg, for the model of --against"})
+      ->needs("--against");
   add_repeated(app, options->harness_arguments,
                {"--harness-arg", "KEY=VALUE", "further argument of the harness's simple_evaluate()"});
   add_integer(app, options->step,
               {"--step", "N", "checkpoint of a run of `troupe train`", "its result, or else the latest"}, 0);
-  add_value(app, options->base, {"--base", "MODEL", "base model", "the one that the model's files name"});
+  add_value(app, options->base, {"--base", "MODEL", "base model of MODEL", "the one that its files name"});
+  add_value(
+      app, options->baseline_base,
+      {"--baseline-base", "MODEL", "like --base, for the model of --against", "the one that its files name"})
+      ->needs("--against");
   app.add_flag("--show", options->shows,
                "print the stored evaluations of a version; --output gets the latest");
   app.add_flag("--json", options->json, "print one JSON object per evaluation");

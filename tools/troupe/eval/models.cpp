@@ -81,6 +81,11 @@ std::string exact_name(const serve::ModelVersion& version) {
   return fmt::format("{}@{}", version.model, version.number);
 }
 
+bool is_registered(const std::string& which) {
+  Blobs blobs;
+  return std::ranges::count(serve::Registry(blobs).models(), which.substr(0, which.find('@'))) > 0;
+}
+
 bool has_model_files(const fs::path& directory) {
   return fs::exists(directory / "config.json") || fs::exists(directory / "adapter_config.json");
 }
@@ -100,10 +105,16 @@ Json recorded_base(const fs::path& directory) {
 
 }  // namespace
 
-ModelFinder::ModelFinder(fs::path directory, std::optional<std::string> head, std::string base)
-    : directory_(std::move(directory)), head_(std::move(head)), base_(std::move(base)) {}
+ModelFinder::ModelFinder(fs::path directory, std::optional<std::string> head, std::string base,
+                         std::string base_option)
+    : directory_(std::move(directory)),
+      head_(std::move(head)),
+      base_(std::move(base)),
+      base_option_(std::move(base_option)) {}
 
-fs::path ModelFinder::new_directory() { return directory_ / fmt::format("files-{}", ++directories_); }
+fs::path ModelFinder::new_directory() {
+  return directory_ / fmt::format("files{}-{}", base_option_, ++directories_);
+}
 
 EvaluatedModel ModelFinder::from_directory(fs::path directory, std::string name) const {
   // The callback for transformers writes to this subdirectory of a checkpoint.
@@ -146,7 +157,8 @@ EvaluatedModel ModelFinder::from_run(const fs::path& run, std::optional<std::int
   std::vector<std::string> command = {own_executable(), "checkpoint", "export", fs::absolute(run),
                                       directory,        "--as",       "model"};
   if (step) command.insert(command.end(), {"--step", std::to_string(*step)});
-  if (!base_.empty() && fs::is_directory(base_)) command.insert(command.end(), {"--model", base_});
+  if (!base_.empty() && fs::is_directory(base_) && !is_registered(base_))
+    command.insert(command.end(), {"--model", base_});
   if (run_to_end(command) != 0) throw Failed("cannot export a checkpoint of " + run.string());
   Json results = finetune::read_json_object(directory / "lineage.json")["results"];
   return from_directory(directory, fmt::format("{} at step {}", run.string(), results["step"].dump()));
@@ -186,25 +198,37 @@ EvaluatedModel ModelFinder::locate(const std::string& which, std::optional<std::
   return from_version(registry.find(which));
 }
 
+// As in `troupe serve deploy`, a registered name means that model, so a gate judges what is deployed.
+EvaluatedModel ModelFinder::locate_argument(const std::string& which, std::optional<std::int64_t> step) {
+  if (step || !fs::exists(which) || !is_registered(which)) return locate(which, step);
+  Blobs blobs;
+  serve::ModelVersion version = serve::Registry(blobs).find(which);
+  if (fs::is_directory(which))
+    fmt::print(stderr, "warning: {0} means {1} in the registry; pass ./{0} for the directory\n", which,
+               exact_name(version));
+  return from_version(version);
+}
+
 EvaluatedModel ModelFinder::find(const std::string& which, std::optional<std::int64_t> step) {
-  EvaluatedModel model = locate(which, step);
+  EvaluatedModel model = locate_argument(which, step);
   if (model.source.contains("peft")) model.source.update(find_base(model).source);
   return model;
 }
 
 EvaluatedModel ModelFinder::find_base(const EvaluatedModel& model) {
   if (base_.empty() && model.base.is_null())
-    throw Failed(fmt::format("the files of {} do not name its base model; pass --base MODEL", model.name));
+    throw Failed(
+        fmt::format("the files of {} do not name its base model; pass {} MODEL", model.name, base_option_));
   std::string name = base_.empty() ? model.base.at("name").get<std::string>() : base_;
   try {
-    EvaluatedModel base = locate(name, {});
+    EvaluatedModel base = base_.empty() ? locate(name, {}) : locate_argument(name, {});
     if (!base.source.contains("pretrained")) throw Failed("it must be a whole model");
     if (base_.empty() && model.base.at("revision").is_string())
       base.source["revision"] = model.base.at("revision");
     return base;
   } catch (const std::exception& error) {
-    throw Failed(fmt::format("cannot use {} as the base model of {}: {}; --base MODEL names another", name,
-                             model.name, error.what()));
+    throw Failed(fmt::format("cannot use {} as the base model of {}: {}; {} MODEL names another", name,
+                             model.name, error.what(), base_option_));
   }
 }
 

@@ -22,8 +22,10 @@ struct EvaluatedModel {
 class ModelFinder {
  public:
   // Copies and exports go to `directory`, which must outlive the evaluation. `base` replaces the base model
-  // that a model's files name, unless it is empty.
-  ModelFinder(std::filesystem::path directory, std::optional<std::string> head, std::string base);
+  // that a model's files name, unless it is empty. `base_option` is the option that sets it, and differs
+  // among the finders of a directory.
+  ModelFinder(std::filesystem::path directory, std::optional<std::string> head, std::string base,
+              std::string base_option);
 
   // `step` selects a checkpoint of `troupe train`.
   EvaluatedModel find(const std::string& which, std::optional<std::int64_t> step = {});
@@ -33,6 +35,7 @@ class ModelFinder {
 
  private:
   std::filesystem::path new_directory();
+  EvaluatedModel locate_argument(const std::string& which, std::optional<std::int64_t> step);
   EvaluatedModel locate(const std::string& which, std::optional<std::int64_t> step);
   EvaluatedModel from_directory(std::filesystem::path directory, std::string name) const;
   EvaluatedModel from_version(const serve::ModelVersion& version);
@@ -43,6 +46,7 @@ class ModelFinder {
   std::filesystem::path directory_;
   std::optional<std::string> head_;
   std::string base_;
+  std::string base_option_;
   int directories_ = 0;
 };
 

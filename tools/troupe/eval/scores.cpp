@@ -47,7 +47,9 @@ void compare_scores(Json& evaluation, const Json& baseline, double tolerance) {
       compared += score["regressed"].is_null() ? 0 : 1;
     }
   }
-  evaluation["baseline"] = {{"model", baseline.at("model")}, {"scores", baseline.at("scores")}};
+  evaluation["baseline"] = {{"model", baseline.at("model")},
+                            {"settings", baseline.at("settings")},
+                            {"scores", baseline.at("scores")}};
   evaluation["tolerance"] = tolerance;
   // Without any comparison, a gate must not open.
   evaluation["regressions"] = compared > 0 ? Json(regressions) : Json();

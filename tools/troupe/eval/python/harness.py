@@ -15,6 +15,7 @@ try:
     import requests  # type: ignore[import]
     import yaml  # type: ignore[import]
     from lm_eval.tasks import TaskManager
+    from lm_eval.tasks._index import Entry, Kind
     from lm_eval.utils import handle_non_serializable
 except ImportError as error:
     sys.exit(f"cannot import lm-evaluation-harness with {sys.executable}: {error}; run `pip install 'lm-eval[hf,api]>=0.4.13'`, or set TROUPE_PYTHON")
@@ -22,24 +23,53 @@ except ImportError as error:
 Json = dict[str, Any]
 
 
-def name_groups(request: Json) -> None:
-    """The harness loads a task from its file, but a group only by its name."""
-    for index, task in enumerate(request["tasks"]):
-        if os.path.isfile(task):
-            config = yaml.load(Path(task).read_bytes(), yaml.BaseLoader)  # This loader ignores tags such as !function.
-            if isinstance(config, dict) and "group" in config and isinstance(config.get("task"), list):
-                request["tasks"][index] = config["group"]
-                request["include_paths"].append(os.path.dirname(os.path.abspath(task)))
+def names_in(file: Path) -> Json:
+    """Returns the `group` or else the `task` that a file defines, under that key."""
+    try:
+        config = yaml.load(file.read_bytes(), yaml.BaseLoader)  # This loader ignores tags such as !function.
+    except (OSError, yaml.YAMLError):
+        return {}
+    keys = [key for key in ("group", "task") if isinstance(config, dict) and isinstance(config.get(key), str)]
+    return {keys[0]: config[keys[0]]} if keys else {}
 
 
-def task_manager(request: Json, metadata: Json) -> Any:
-    """Indexing the harness's own tasks takes long, and only names need it."""
-    names = [task for task in request["tasks"] if not os.path.isfile(task)]
-    manager = TaskManager(include_path=request["include_paths"], include_defaults=bool(names), metadata=metadata)
-    for name in names:
-        if name not in manager.all_tasks:
-            sys.exit(f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{name}"')
-    return manager
+class Tasks(TaskManager):  # type: ignore[misc]
+    """The harness keeps one of several definitions of a name. This class loads the files that were named, and refuses to choose."""
+
+    def __init__(self, request: Json, arguments: Json) -> None:
+        files = {task: names_in(Path(task)) for task in request["tasks"] if os.path.isfile(task)}
+        self.named = {name for names in files.values() for name in names.values()}
+        self.group_files = {file: names["group"] for file, names in files.items() if "group" in names}
+        self.directories = [*request["include_paths"], *(os.path.dirname(os.path.abspath(file)) for file in self.group_files)]
+        names = [task for task in request["tasks"] if task not in files]
+        # Indexing the harness's own tasks takes long, and only names and groups need it.
+        super().__init__(include_path=self.directories, include_defaults=bool(names or self.group_files),
+                         metadata=arguments | request["harness_arguments"].get("metadata", {}))
+        for name in names:
+            if name not in self.all_tasks:
+                sys.exit(f'TASK must be a YAML file or a name that `lm-eval ls tasks` or --include-path has, got "{name}"')
+
+    def load(self, task_list: list[str]) -> Json:
+        loaded: Json = {"tasks": {}, "groups": {}, "group_map": {}}
+        origins: dict[str, str] = {}
+        for task in dict.fromkeys(task_list):
+            if group := self.group_files.get(task):  # The harness loads a group only by its name.
+                self.task_index[group] = Entry(name=group, kind=Kind.GROUP, yaml_path=Path(task).resolve())
+            part = super().load([group or task])
+            for name in part["tasks"] | part["groups"]:
+                if origins.setdefault(name, task) != task:
+                    sys.exit(f'each task and group must have a name of its own, but both {origins[name]} and {task} have "{name}"')
+            for key, values in loaded.items():
+                values.update(part[key])
+        self.refuse_ambiguous(origins.keys() - self.named)
+        return loaded
+
+    def refuse_ambiguous(self, names: set[str]) -> None:
+        origins: dict[str, Path] = {}
+        for file in sorted({file.resolve() for directory in self.directories for file in Path(directory).rglob("*.yaml") if ".ipynb_checkpoints" not in file.parts}):
+            for name in names.intersection(names_in(file).values()):
+                if origins.setdefault(name, file) != file:
+                    sys.exit(f'"{name}" must have one definition, but both {origins[name]} and {file} define it')
 
 
 def local_model(source: Json) -> tuple[str, Json]:
@@ -63,16 +93,16 @@ def require_prompt_logprobs(url: str, name: str) -> None:
                  f"pass served:{name} to load the same version with transformers")
 
 
-def deployed_model(source: Json, request: Json) -> tuple[str, Json]:
-    tasks = task_manager(request, {}).load(request["tasks"])["tasks"].values()
+def deployed_model(source: Json, given: Json, request: Json) -> tuple[str, Json]:
+    tasks = Tasks(request, given).load(request["tasks"])["tasks"].values()
     name, url = source["deployment"], f"{source['url']}/v1/completions"
     if all(task.get_config("output_type") == "generate_until" for task in tasks):
         if request["harness_arguments"]["apply_chat_template"]:
             return "local-chat-completions", {"model": name, "base_url": f"{source['url']}/v1/chat/completions"}
         return "local-completions", {"model": name, "base_url": url, "tokenizer_backend": None}
     require_prompt_logprobs(url, name)
-    if "tokenizer" not in source | request["model_arguments"]:
-        sys.exit(f"these tasks need the tokenizer of {name}, whose version has no tokenizer_config.json; pass --model-arg tokenizer=DIRECTORY")
+    if "tokenizer" not in source | given:
+        sys.exit(f"these tasks need the tokenizer of {name}, whose version has no tokenizer_config.json; pass tokenizer=DIRECTORY to --model-arg or --baseline-arg")
     return "local-completions", {"model": name, "base_url": url, "tokenizer_backend": "huggingface", "tokenizer": source.get("tokenizer")}
 
 
@@ -96,11 +126,11 @@ def scores_of(results: Json) -> Json:
     return scores
 
 
-def evaluate(source: Json, request: Json, output: Path) -> None:
-    kind, arguments = deployed_model(source, request) if "deployment" in source else local_model(source)
-    arguments |= request["model_arguments"]
+def evaluate(source: Json, given: Json, request: Json, output: Path) -> None:
+    kind, arguments = deployed_model(source, given, request) if "deployment" in source else local_model(source)
+    arguments |= given
     settings = {"device": arguments.pop("device", None)} | request["harness_arguments"]
-    results = lm_eval.simple_evaluate(model=kind, model_args=arguments, tasks=request["tasks"], task_manager=task_manager(request, arguments), **settings)
+    results = lm_eval.simple_evaluate(model=kind, model_args=arguments, tasks=request["tasks"], task_manager=Tasks(request, arguments), **settings)
     with output.with_suffix(".jsonl").open("w", encoding="utf-8") as file:
         for task, samples in results.get("samples", {}).items():
             for sample in samples:
@@ -114,9 +144,8 @@ def evaluate(source: Json, request: Json, output: Path) -> None:
 
 def main(directory: Path) -> None:
     request = json.loads((directory / "request.json").read_text(encoding="utf-8"))
-    name_groups(request)
-    for index, source in enumerate(request["models"]):
-        evaluate(source, request, directory / str(index))
+    for index, model in enumerate(request["models"]):
+        evaluate(model["source"], model["arguments"], request, directory / str(index))
         gc.collect()  # The next model needs the memory.
 
 
