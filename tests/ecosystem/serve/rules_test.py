@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import numpy as np
 
 from support.ecosystem import needs_model, slow
+from support.waiting import wait_until
 
 from . import gateway, gguf_files, model_kinds, openai_test
 
@@ -54,12 +55,16 @@ class Rules(gateway.GatewayCase):
                 self.assert_equal_outputs(alone, kind.library(inputs), f"alone, seed {seed}")
                 self.assertEqual(list(outputs), list(alone))
                 self.assert_equal_outputs(outputs, alone, f"in a batch, seed {seed}")
-        note = json.loads(self.call("troupe", "serve", "status", "--json"))["note"]
+
+        def note():
+            return json.loads(self.call("troupe", "serve", "status", "--json"))["note"]
+
         counts = self.http.get_inference_statistics("m")["model_stats"][0]
         if kind.refusal:
-            self.assertRegex(note, f"batching is turned off.*{kind.refusal}")
+            wait_until(note, "the refusal, which the controller learns at its next poll", self.timeout)
+            self.assertRegex(note(), f"batching is turned off.*{kind.refusal}")
         else:
-            self.assertEqual(note, "")
+            self.assertEqual(note(), "")
             self.assertLess(counts["execution_count"], counts["inference_stats"]["success"]["count"])
 
     def check_unknown_files(self, directory, kind, random):
