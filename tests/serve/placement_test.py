@@ -1,7 +1,9 @@
 """The node on which a gateway runs, what `deploy` says about its address, and its default key."""
 
 import json
+import os
 import re
+import signal
 import unittest
 
 from support import serving
@@ -33,6 +35,20 @@ class Placement(ClusterCase):
         troupe("serve", "stop")
         troupe("drain", "b")
         self.assertIn("no node accepts work", troupe("serve", "deploy", "echo", "--port", "0", status=1).stderr)
+
+    def test_a_node_that_shuts_down_removes_the_files_of_a_killed_gateway(self):
+        scratch = serving.temporary_directory()
+        self.start_head()
+        node = self.start_node(env=self.env | {"TMPDIR": str(scratch)})
+        self.deploy("--port", "0")
+        self.assertNotEqual(list(scratch.glob("troupe-files-*")), [])
+        gateway = serving.pid_of("Gateway")
+        os.kill(gateway, signal.SIGSTOP)  # Like one whose replicas take too long to shut down.
+        troupe("serve", "stop")
+        os.kill(gateway, signal.SIGKILL)
+        troupe("down")
+        self.finish(node)
+        self.assertEqual(list(scratch.glob("troupe-files-*")), [])
 
     def test_a_drained_gateway_comes_back_on_another_node(self):
         self.start_cluster("a", "b")

@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "actors/support/directories/temporary.h"
 #include "core/auth/tls_settings.h"
 #include "core/base/backoff.h"
 #include "core/base/labels.h"
@@ -332,6 +333,11 @@ int node(Options options) {
     loop.timer().afterDelay(10 * kj::MILLISECONDS).wait(loop.scope());
   } catch (const kj::Exception& failure) {
     throw Failed(error_of(failure));
+  }
+  try {
+    directories::TemporaryDirectory sweep;  // It removes those of the workers that had to be killed.
+  } catch (const std::exception& error) {
+    fmt::print(stderr, "warning: cannot remove the temporary directories of workers: {}\n", error.what());
   }
   return kOk;
 }
