@@ -22,7 +22,17 @@ async def app(scope, receive, send):
         await send({"type": "http.response.body", "body": b"half", "more_body": True})
         raise RuntimeError("broken")
     headers = {name.decode(): value.decode() for name, value in scope["headers"] if name in (b"authorization", b"x-api-key")}
-    await send({"type": "http.response.body", "body": json.dumps([scope["root_path"], scope["path"], headers]).encode()})
+    await send({"type": "http.response.body", "body": json.dumps([scope["root_path"], scope["path"], headers, scope["scheme"], scope["client"][0]]).encode()})
+"""
+FILES = """
+import json, os
+async def app(scope, receive, send):
+    assert scope["type"] == "http"
+    listing = {name: os.listdir(name) for name in ("uploads", "logs/old", "static", "static/.well-known")}
+    for name in ("app.db", "seed.db"):
+        with open(name, "a") as file: file.write("row")
+    await send({"type": "http.response.start", "status": 200})
+    await send({"type": "http.response.body", "body": json.dumps(listing).encode()})
 """
 CLASSES = """
 import json, pathlib
@@ -32,12 +42,15 @@ from troupe import serve
 @serve.deployment(user_config={"factor": 1})
 class Notes:
     def reconfigure(self, config): self.factor = config["factor"]
+    def find(self): return next(iter(()))
     def write(self, path): pathlib.Path(path).touch()
     async def scaled(self):
         return ((await serve.get_model_handle("scale").remote({"x": numpy.ones((1, 4), "float32")}))["scaled"] * self.factor).tolist()
 
 async def routes(scope, receive, send):
     if scope["type"] == "http":
+        if scope["path"] == "/find":
+            await serve.get_deployment_handle("Notes").find.remote()
         await send({"type": "http.response.start", "status": 200})
         await send({"type": "http.response.body", "body": json.dumps(await serve.get_deployment_handle("Notes").scaled.remote()).encode()})
 
@@ -89,6 +102,24 @@ class Applications(unittest.TestCase):
         self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer secret")[1])[2], {})
         self.assertEqual(json.loads(serving.fetch(root, Authorization="Bearer own", **{"x-api-key": "secret"})[1])[2], {"authorization": "Bearer own"})
 
+    def test_forwarded_headers_count_only_from_a_trusted_proxy(self):
+        root = self.deploy("root", ECHO)
+        self.deploy("shop", ECHO, "route_prefix: /shop", "env: {FORWARDED_ALLOW_IPS: 192.0.2.0/24}")
+        headers = {"X-Forwarded-Proto": "https", "X-Forwarded-For": "192.0.2.1, [2001:db8::2]:80, 127.0.0.1"}
+        self.assertEqual(json.loads(serving.fetch(root, **headers)[1])[3:], ["https", "2001:db8::2"])
+        self.assertEqual(json.loads(serving.fetch(root + "/shop", **headers)[1])[3:], ["http", "127.0.0.1"])
+
+    def test_directories_are_kept_and_written_files_are_reported(self):
+        config = Path(self.config("files", FILES))
+        config.with_name("uploads").mkdir()
+        for name in ("logs/old/.gitkeep", "static/.well-known/security.txt", "static/.secret", "seed.db"):
+            (config.parent / name).parent.mkdir(parents=True, exist_ok=True)
+            (config.parent / name).touch()
+        listing = json.loads(serving.fetch(serving.deploy(str(config), "--port", "0"))[1])
+        self.assertEqual(listing, {"uploads": [], "logs/old": [], "static": [".well-known"], "static/.well-known": ["security.txt"]})
+        self.deploy("files", ECHO)
+        wait_until(lambda: "are deleted: app.db, seed.db;" in troupe("events").stdout, "the event that names the files")
+
     def test_mistakes_are_named(self):
         for code, settings, message in (
             ("app = 1", (), "must be an ASGI application"), ("import no_such_package", (), "No module named 'no_such_package'"),
@@ -106,6 +137,7 @@ class Applications(unittest.TestCase):
         code, settings = f"FAREWELL = {str(farewell)!r}\n{CLASSES}", [f"python: {sys.executable}", f"env: {{PYTHONPATH: {PACKAGE}}}"]
         root = self.deploy("classes", code, *settings, "members: {Front: {cpus: 1}, Notes: {replicas: 2, user_config: {factor: 5}}}")
         self.assertEqual(serving.fetch(root + "/"), (200, "[[10.0, 10.0, 10.0, 10.0]]"))
+        self.assertEqual(serving.fetch(root + "/find")[0], 500)  # StopIteration must not leave the call unanswered.
         self.assertEqual({name: one["ready"] for name, one in serving.status_of("classes")["members"].items()}, {"Front": 1, "Notes": 2})
         self.assertIn('members must name Front, Notes, got "Note"', serving.deploy_error(self.config("classes", code, *settings, "members: {Note: {cpus: 1}}")))
         self.assertFalse(farewell.exists())

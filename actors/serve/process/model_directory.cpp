@@ -1,11 +1,13 @@
 #include "actors/serve/process/model_directory.h"
 
 #include <fcntl.h>
+#include <fmt/format.h>
 #include <sys/file.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
@@ -15,6 +17,7 @@
 #include "actors/serve/registry/companions.h"
 #include "actors/serve/registry/registry.h"
 #include "troupe/errors.h"
+#include "troupe/metrics.h"
 
 namespace troupe::serve {
 namespace {
@@ -64,7 +67,37 @@ ModelDirectory::ModelDirectory(ModelVersion version, Blobs blobs, std::string pr
     : version_(std::move(version)), blobs_(std::move(blobs)), program_(std::move(program)) {}
 
 ModelDirectory::~ModelDirectory() {
+  report_written_files();
   if (lock_ >= 0) ::close(lock_);
+}
+
+void ModelDirectory::report_written_files() const try {
+  constexpr std::size_t kMaxNamed = 20;
+  std::set<std::string> written;
+  for (fs::recursive_directory_iterator at(path()), end; at != end; ++at) {
+    fs::path name = at->path().filename();
+    if (name == "__pycache__" || name == kProgram || name == fs::path(kPythonScript).parent_path()) {
+      at.disable_recursion_pending();
+    } else if (at->is_regular_file() && !at->is_symlink()) {
+      auto copy = restored_.find(at->path());
+      if (copy == restored_.end() || copy->second != at->last_write_time())
+        written.insert(at->path().lexically_relative(path()));
+    }
+  }
+  if (written.empty()) return;
+  std::vector<std::string> named(written.begin(), written.end());
+  named.resize(std::min(named.size(), kMaxNamed));
+  if (written.size() > kMaxNamed) named.push_back(fmt::format("and {} more", written.size() - kMaxNamed));
+  std::string what = "the temporary directory of " + version_.name();
+  std::string why =
+      fmt::format("the files written there are deleted: {}; write data that must last to an absolute path",
+                  fmt::join(named, ", "));
+  std::printf("warning: %s: %s\n", what.c_str(), why.c_str());
+  std::fflush(stdout);
+  telemetry::tell_end(what, why, false);
+} catch (const std::exception& error) {
+  std::printf("warning: cannot list the files that %s has written: %s\n", version_.model.c_str(),
+              error.what());
 }
 
 void ModelDirectory::restore() {
@@ -97,10 +130,12 @@ void ModelDirectory::restore_model() {
     if (fs::exists(at)) continue;
     fs::remove(at);  // It may be a dangling link.
     fs::create_directories(at.parent_path());
+    if (at.filename() == kDirectoryMarker) continue;
     if (file.size <= kLargestCopy || copies.contains(file.path))
       copy_blob(blobs_.path(file.blob), at);
     else
       fs::create_symlink(blobs_.path(file.blob), at);
+    restored_[at] = fs::last_write_time(at);
   }
 }
 

@@ -3,6 +3,7 @@
 // Owner: the function that starts them. Thread: any. Errors: Failure.
 #pragma once
 
+#include <filesystem>
 #include <map>
 #include <mutex>
 #include <string>
@@ -24,7 +25,7 @@ class ModelDirectory {
 
   // `program` is the file to copy to kProgram. If it is empty, the directory gets the Python runner.
   ModelDirectory(ModelVersion version, Blobs blobs, std::string program);
-  ~ModelDirectory();
+  ~ModelDirectory();  // Reports the files that the replicas have written, which are deleted with it.
   ModelDirectory(const ModelDirectory&) = delete;
   ModelDirectory& operator=(const ModelDirectory&) = delete;
 
@@ -39,6 +40,7 @@ class ModelDirectory {
 
  private:
   void lock_against_cleaners();
+  void report_written_files() const;
   void restore_model();
   void restore_runner() const;
 
@@ -46,6 +48,7 @@ class ModelDirectory {
   Blobs blobs_;
   std::string program_;
   std::map<std::string, std::string> added_;
+  std::map<std::filesystem::path, std::filesystem::file_time_type> restored_;  // When each copy was made.
   directories::TemporaryDirectory directory_;
   std::mutex mutex_;
   int lock_ = -1;

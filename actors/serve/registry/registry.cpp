@@ -139,7 +139,7 @@ std::string model_file_path(const std::string& directory, const ModelFile& file)
 
 namespace {
 
-std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
+std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path, bool is_application) {
   std::vector<ModelFile> out;
   auto add = [&](const fs::path& file, const std::string& name) {
     if (out.size() == kMaxFiles)
@@ -160,16 +160,25 @@ std::vector<ModelFile> add_files(Blobs& blobs, const std::string& path) {
         add(file, relative);
     }
   } else {
+    std::set<fs::path> empty;
     for (fs::recursive_directory_iterator at(path), end; at != end; ++at) {
       // The files that editors, Git and Python keep beside a model are not part of it.
       std::string name = at->path().filename().string();
-      bool is_ignored =
-          name[0] == '.' || name == "__pycache__" || fs::exists(at->path() / "pyvenv.cfg", none);
+      bool is_hidden = name[0] == '.' && !(is_application && name == ".well-known");
+      bool is_ignored = is_hidden || name == "__pycache__" || fs::exists(at->path() / "pyvenv.cfg", none);
       if (is_ignored && at->is_directory()) at.disable_recursion_pending();
-      if (!is_ignored && at->is_regular_file())
-        add(at->path(), at->path().lexically_relative(path).generic_string());
+      if (is_ignored) continue;
+      fs::path relative = at->path().lexically_relative(path);
+      if (at->is_regular_file())
+        add(at->path(), relative.generic_string());
+      else if (is_application && at->is_directory() && !at->is_symlink())
+        empty.insert(relative);
+      else
+        continue;
+      empty.erase(relative.parent_path());
     }
     if (out.empty()) throw_invalid(path + " has no files");
+    for (const fs::path& directory : empty) out.push_back({directory / kDirectoryMarker, blobs.add(""), 0});
   }
   std::sort(out.begin(), out.end(), [](const ModelFile& a, const ModelFile& b) { return a.path < b.path; });
   if (format_of(out, blobs) != "program") return out;
@@ -218,11 +227,12 @@ ModelVersion Registry::read(const std::string& record) const {
 }
 
 ModelVersion Registry::push(const std::string& model, const std::string& path,
-                            const std::vector<std::pair<std::string, std::string>>& facts) {
+                            const std::vector<std::pair<std::string, std::string>>& facts,
+                            bool is_application) {
   check_name(model, "a model name");
   for (int tries = 0;; ++tries) {
     try {
-      return add_version(model, add_files(blobs_, path), facts);
+      return add_version(model, add_files(blobs_, path, is_application), facts);
     } catch (const NotFound&) {
       // Some blobs were shared with a version that was deleted before this push could bind them.
       if (tries == kTries) throw;

@@ -22,14 +22,19 @@ bool is_route_word(std::string_view word);
 // Returns the name as one component of a blob's name.
 std::string stored_name(std::string name);
 
+// An empty file with this name stands for a directory of an application that has no other file.
+inline constexpr std::string_view kDirectoryMarker = ".troupe-directory";
+
 class Registry {
  public:
   explicit Registry(Blobs& blobs) : blobs_(blobs) {}
 
   // Adds a directory, or a file with its external ONNX data. Pushing the same files again returns the version
-  // that has them. The number of a deleted version is never used again.
+  // that has them. The number of a deleted version is never used again. An application also keeps its
+  // empty directories and those named .well-known.
   ModelVersion push(const std::string& model, const std::string& path,
-                    const std::vector<std::pair<std::string, std::string>>& facts);
+                    const std::vector<std::pair<std::string, std::string>>& facts,
+                    bool is_application = false);
   // Takes "digits" (the version pushed last), "digits@3", "digits@stable" or "digits@1f3a5c" (an id).
   ModelVersion find(const std::string& which) const;
   ModelVersion read(const std::string& record) const;

@@ -86,7 +86,8 @@ bool is_application(const DeployOptions& options) {
 
 void push_application(serve::DeploymentConfig& plan, Blobs& blobs) {
   plan.model = plan.deployment.name;
-  serve::ModelVersion version = serve::Registry(blobs).push(plan.model, plan.directory, {});
+  serve::ModelVersion version =
+      serve::Registry(blobs).push(plan.model, plan.directory, {}, /*is_application=*/true);
   plan.model += "@" + std::to_string(version.number);
   if (std::filesystem::exists(std::filesystem::path(plan.directory) / ".env"))
     fmt::print(stderr,

@@ -52,6 +52,14 @@ def _to_plain(value: Any) -> Any:
     return jsonable_encoder(value)
 
 
+def _call(function: Callable[[], Any]) -> Any:
+    """A future cannot hold StopIteration. Python converts it in the same way when a coroutine raises it."""
+    try:
+        return function()
+    except StopIteration as error:
+        raise RuntimeError("the method raised StopIteration") from error
+
+
 class Replica:
     def __init__(self, name: str, member: Application, ingress: str) -> None:
         self.name, self.member, self.ingress, self.settings = name, member, ingress, member.deployment.settings
@@ -115,7 +123,7 @@ class Replica:
         if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function):
             result = function(*args, **kwargs)
         else:
-            result = await self.in_thread(functools.partial(function, *args, **kwargs))
+            result = await self.in_thread(_call, functools.partial(function, *args, **kwargs))
         return await result if inspect.iscoroutine(result) else result
 
     async def answer_http(self, call: Incoming) -> None:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import ipaddress
 import os
+import re
 import traceback
 import urllib.parse
 from collections.abc import Awaitable, Callable
@@ -53,10 +55,48 @@ class Exchange:
             self.ended.set()
 
 
+class Proxies:
+    """The clients whose X-Forwarded-Proto and X-Forwarded-For count, with the setting and the rules of uvicorn."""
+
+    def __init__(self) -> None:
+        allowed = [item.strip() for item in os.environ.get("FORWARDED_ALLOW_IPS", "127.0.0.1,::1").split(",") if item.strip()]
+        self.trusts_all = "*" in allowed
+        try:
+            self.networks = [ipaddress.ip_network(item) for item in allowed if item != "*"]
+        except ValueError as error:
+            raise ValueError(f"FORWARDED_ALLOW_IPS must be * or a list of addresses and networks: {error}") from None
+
+    def trusts(self, host: str) -> bool:
+        try:
+            address = ipaddress.ip_address(host)
+        except ValueError:
+            return self.trusts_all
+        return self.trusts_all or any((getattr(address, "ipv4_mapped", None) or address) in network for network in self.networks)
+
+    def apply(self, scope: Message) -> None:
+        if not self.trusts(scope["client"][0] if scope["client"] else ""):
+            return
+        hops = []
+        for name, value in scope["headers"]:
+            if name == b"x-forwarded-proto" and value.strip() in (b"http", b"https"):
+                scope["scheme"] = value.strip().decode()
+            elif name == b"x-forwarded-for":
+                hops += [_host_and_port(hop.strip()) for hop in value.decode("latin-1").split(",")]
+        # Each proxy appends its client, so only the last one that is not a proxy is certain.
+        if hops and (client := next((hop for hop in reversed(hops) if not self.trusts(hop[0])), hops[0]))[0]:
+            scope["client"] = client
+
+
+def _host_and_port(text: str) -> tuple[str, int]:
+    found = re.fullmatch(r"(\[.*\]|[^:]*)(?::([0-9]{1,5}))?", text)
+    return (found[1].strip("[]"), int(found[2] or 0)) if found else (text, 0)
+
+
 class Server:
     def __init__(self, application: Application) -> None:
         self.application = application
         self.root = os.environ.get("TROUPE_MODEL_ROUTE_PREFIX", "").rstrip("/")
+        self.proxies = Proxies()
         self.state: Message = {}
         self.events: asyncio.Queue[Message] = asyncio.Queue()
         self.replies: asyncio.Queue[Message | None] = asyncio.Queue()
@@ -88,12 +128,15 @@ class Server:
         method, rest, query, client, *fields = call.fields
         path = self.root + rest.decode("latin-1")
         host, _, port = client.decode().partition(" ")
-        return {
+        scope = {
             "type": "http", "asgi": VERSIONS, "http_version": "1.1", "scheme": "https" if port.endswith(" tls") else "http",
             "method": method.decode(), "root_path": self.root, "path": urllib.parse.unquote(path) if "%" in path else path,
             "raw_path": path.encode("latin-1"), "query_string": query, "headers": list(zip(fields[::2], fields[1::2])),
             "client": (host, int(port.removesuffix(" tls"))) if port else None, "server": None, "state": self.state.copy(),
         }  # fmt: skip
+        if b"x-forwarded-for" in fields or b"x-forwarded-proto" in fields:
+            self.proxies.apply(scope)
+        return scope
 
     async def answer(self, call: Incoming) -> None:
         exchange = Exchange(call)
