@@ -22,8 +22,8 @@ troupe_batch(troupe_command cluster FILES troupe/cluster/*
 troupe_batch(troupe_command observe FILES troupe/dashboard/* troupe/observe/*
              EXCEPT */logs.cpp */memory.cpp */status.cpp)
 troupe_batch(troupe_command job FILES troupe/job/* troupe/workflow/*)
-troupe_batch(troupe_command slurm FILES troupe/slurm/*)
-troupe_batch(troupe_command slurm_commands FILES troupe/slurm_commands/*)
+troupe_batch(troupe_command slurm_steps FILES troupe/slurm/srun.cpp troupe/slurm/step_*)
+troupe_batch(troupe_command slurm FILES troupe/slurm/* EXCEPT */srun.cpp */step_*)
 troupe_batch(troupe_command admin FILES troupe/bench/* troupe/doctor/* troupe/queue/* troupe/simulate/* troupe/user/*)
 troupe_batch(troupe_command gpu FILES troupe/gpu_check/*)
 troupe_batch(troupe_command models FILES troupe/serve/* troupe/sweep/*)

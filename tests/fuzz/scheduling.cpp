@@ -19,9 +19,9 @@
 #include "tools/config/fleet_file.h"
 #include "tools/config/queue_file.h"
 #include "tools/troupe/command.h"
+#include "tools/troupe/slurm/columns.h"
 #include "tools/troupe/slurm/step_frames.h"
 #include "tools/troupe/slurm/step_plan.h"
-#include "tools/troupe/slurm_commands/columns.h"
 
 namespace troupe::fuzz::scheduling_target {
 namespace {

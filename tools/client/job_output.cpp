@@ -4,8 +4,10 @@
 #include <poll.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
+#include <sstream>
 
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
@@ -46,6 +48,30 @@ void print_job_log(jobs::JobSession& session, std::uint64_t id, const jobs::LogS
   } else if (!reason.empty()) {
     fmt::print(stderr, "job {} {}: {}\n", job_label(job), name_of(job.state), reason);
   }
+}
+
+int exit_status_of(const jobs::BatchJob& job) {
+  return job.state == JobState::succeeded ? 0 : std::max(job.status, 1);
+}
+
+std::string describe_first_failure(const jobs::BatchJob& job) {
+  if (job.spec->launch == JobLaunch::once || job.history.empty()) return "";
+  const JobAttempt& attempt = job.history.back();
+  if (attempt.failed_node.empty()) return "";
+  std::string out =
+      fmt::format("job {}: the first failure was on node {}{}\n", job_label(job),
+                  one_line(attempt.failed_node), attempt.last_lines.empty() ? "" : "; its last lines were:");
+  std::istringstream lines(attempt.last_lines);
+  for (std::string line; std::getline(lines, line);) out += "  " + one_line(line, std::string::npos) + "\n";
+  return out;
+}
+
+int report_job_end(const jobs::BatchJob& job) {
+  std::string out = job.state == JobState::failed ? describe_first_failure(job) : "";
+  out += fmt::format("job {} {}{}{}\n", job_label(job), name_of(job.state), job.reason.empty() ? "" : ": ",
+                     one_line(job.reason, std::string::npos));
+  std::fputs(out.c_str(), stderr);
+  return exit_status_of(job);
 }
 
 }  // namespace troupe::tools

@@ -31,7 +31,7 @@
 #include "tools/troupe/eval/commands.h"
 #include "tools/troupe/gpu_check/actor_checks.h"
 #include "tools/troupe/observe/commands.h"
-#include "tools/troupe/slurm_commands/commands.h"
+#include "tools/troupe/slurm/commands.h"
 #include "troupe/runtime.h"
 
 namespace troupe::tools {

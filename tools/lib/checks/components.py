@@ -98,7 +98,6 @@ RULES = {
     "tools/troupe/serve/": "cli serve",
     "tools/troupe/simulate/": "cli jobs",
     "tools/troupe/slurm/": "jobs",
-    "tools/troupe/slurm_commands/": "jobs",
     "tools/troupe/sweep/": "cli sweep",
     "tools/troupe/train/": "cli finetune",
     "tools/troupe/user/": "cli security",

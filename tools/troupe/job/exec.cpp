@@ -3,10 +3,10 @@
 
 #include "core/cluster/step_session.h"
 #include "core/os/process.h"
+#include "tools/client/attach.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/options.h"
 #include "tools/troupe/cli/request_options.h"
-#include "tools/troupe/job/attach.h"
 #include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {

@@ -5,9 +5,9 @@
 #include <memory>
 
 #include "actors/jobs/submission.h"
+#include "tools/client/allocation.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/cli/request_options.h"
-#include "tools/troupe/job/allocation.h"
 #include "tools/troupe/job/commands.h"
 
 namespace troupe::tools {

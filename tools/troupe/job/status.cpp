@@ -14,7 +14,6 @@
 #include "tools/client/use_views.h"
 #include "tools/troupe/cli/help.h"
 #include "tools/troupe/job/commands.h"
-#include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
 namespace {

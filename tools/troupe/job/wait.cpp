@@ -4,10 +4,10 @@
 #include <fmt/core.h>
 
 #include <set>
-#include <sstream>
 #include <unordered_map>
 
 #include "actors/jobs/queries.h"
+#include "tools/client/job_output.h"
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
 #include "tools/troupe/cli/help.h"
@@ -86,26 +86,6 @@ int report_summary(jobs::JobSession& session, const std::vector<jobs::BatchJob>&
 }
 
 }  // namespace
-
-std::string describe_first_failure(const jobs::BatchJob& job) {
-  if (job.spec->launch == JobLaunch::once || job.history.empty()) return "";
-  const JobAttempt& attempt = job.history.back();
-  if (attempt.failed_node.empty()) return "";
-  std::string out =
-      fmt::format("job {}: the first failure was on node {}{}\n", job_label(job),
-                  one_line(attempt.failed_node), attempt.last_lines.empty() ? "" : "; its last lines were:");
-  std::istringstream lines(attempt.last_lines);
-  for (std::string line; std::getline(lines, line);) out += "  " + one_line(line, std::string::npos) + "\n";
-  return out;
-}
-
-int report_job_end(const jobs::BatchJob& job) {
-  std::string out = job.state == JobState::failed ? describe_first_failure(job) : "";
-  out += fmt::format("job {} {}{}{}\n", job_label(job), name_of(job.state), job.reason.empty() ? "" : ": ",
-                     one_line(job.reason, std::string::npos));
-  std::fputs(out.c_str(), stderr);
-  return exit_status_of(job);
-}
 
 int wait_for_jobs(jobs::JobSession& session, const jobs::JobIds& ids, Expected expected) {
   std::vector<jobs::BatchJob> jobs = fetch_as_listed(session, ids);

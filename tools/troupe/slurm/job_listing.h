@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "actors/jobs/session.h"
-#include "tools/troupe/slurm_commands/command_line.h"
+#include "tools/troupe/slurm/command_line.h"
 
 namespace troupe::tools::slurm_commands {
 

@@ -1,4 +1,4 @@
-#include "tools/troupe/slurm_commands/command_line.h"
+#include "tools/troupe/slurm/command_line.h"
 
 #include <fmt/core.h>
 

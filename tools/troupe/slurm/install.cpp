@@ -10,7 +10,7 @@
 #include "core/text/strings.h"
 #include "runtime/slurm/submitted_script.h"
 #include "tools/troupe/cli/help.h"
-#include "tools/troupe/slurm_commands/commands.h"
+#include "tools/troupe/slurm/commands.h"
 
 namespace troupe::tools {
 namespace {

@@ -6,10 +6,10 @@
 
 #include "core/os/process.h"
 #include "core/text/strings.h"
-#include "tools/troupe/slurm_commands/columns.h"
-#include "tools/troupe/slurm_commands/command_line.h"
-#include "tools/troupe/slurm_commands/commands.h"
-#include "tools/troupe/slurm_commands/node_listing.h"
+#include "tools/troupe/slurm/columns.h"
+#include "tools/troupe/slurm/command_line.h"
+#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm/node_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {

@@ -11,13 +11,12 @@
 #include "actors/jobs/submission.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
+#include "tools/client/allocation.h"
 #include "tools/client/job_output.h"
-#include "tools/troupe/job/allocation.h"
-#include "tools/troupe/job/wait.h"
+#include "tools/troupe/slurm/command_line.h"
+#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm/node_listing.h"
 #include "tools/troupe/slurm/step_request.h"
-#include "tools/troupe/slurm_commands/command_line.h"
-#include "tools/troupe/slurm_commands/commands.h"
-#include "tools/troupe/slurm_commands/node_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/troupe/slurm_commands/columns.h"
+#include "tools/troupe/slurm/columns.h"
 
 #include <fmt/core.h>
 

@@ -1,11 +1,12 @@
 // Runs a command in the allocation of a running job, connected to this process's standard streams. After a
 // loss of the connection, it resumes the session without losing or repeating input or output.
 //
-// Thread: main. Errors: HeadFailed if the command cannot start, and Failed if the session is lost afterward.
+// Thread: main. Errors: HeadFailed if the command cannot start, and Unavailable if the session is lost
+// afterward.
 #pragma once
 
 #include "actors/jobs/session.h"
-#include "tools/troupe/job/terminal.h"
+#include "tools/client/terminal.h"
 
 namespace troupe::tools {
 

@@ -5,7 +5,7 @@
 
 #include <functional>
 
-#include "tools/troupe/job/attach.h"
+#include "tools/client/attach.h"
 
 namespace troupe::tools {
 

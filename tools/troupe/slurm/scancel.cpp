@@ -4,8 +4,8 @@
 #include <csignal>
 #include <thread>
 
-#include "tools/troupe/slurm_commands/commands.h"
-#include "tools/troupe/slurm_commands/job_listing.h"
+#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm/job_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {
@@ -17,12 +17,12 @@ constexpr SlurmOption kScancelOptions[] = {
     {"--verbose", 'v', none},
 };
 
-constexpr std::chrono::seconds kSignalPatience(10);
+constexpr std::chrono::seconds kSignalTimeout(10);
 constexpr std::chrono::milliseconds kSignalRetryInterval(100);
 
 // A job counts as running before its nodes have confirmed its start. Until they have, the head sends nothing.
 void signal_when_started(HeadClient& client, const jobs::JobIds& ids, int signal) {
-  const auto deadline = std::chrono::steady_clock::now() + kSignalPatience;
+  const auto deadline = std::chrono::steady_clock::now() + kSignalTimeout;
   for (;; std::this_thread::sleep_for(kSignalRetryInterval)) {
     try {
       jobs::signal_jobs(client, {.ids = ids}, signal);

@@ -1,4 +1,4 @@
-#include "tools/troupe/job/terminal.h"
+#include "tools/client/terminal.h"
 
 #include <sys/ioctl.h>
 #include <unistd.h>

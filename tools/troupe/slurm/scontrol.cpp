@@ -10,10 +10,10 @@
 #include "core/text/strings.h"
 #include "gcs/jobs/admission.h"
 #include "runtime/slurm/hostlist.h"
-#include "tools/troupe/slurm_commands/columns.h"
-#include "tools/troupe/slurm_commands/commands.h"
-#include "tools/troupe/slurm_commands/job_listing.h"
-#include "tools/troupe/slurm_commands/node_listing.h"
+#include "tools/troupe/slurm/columns.h"
+#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm/job_listing.h"
+#include "tools/troupe/slurm/node_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {

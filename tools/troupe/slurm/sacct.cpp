@@ -7,9 +7,9 @@
 #include "actors/jobs/begin_time.h"
 #include "core/os/process.h"
 #include "core/text/strings.h"
-#include "tools/troupe/slurm_commands/columns.h"
-#include "tools/troupe/slurm_commands/commands.h"
-#include "tools/troupe/slurm_commands/job_listing.h"
+#include "tools/troupe/slurm/columns.h"
+#include "tools/troupe/slurm/commands.h"
+#include "tools/troupe/slurm/job_listing.h"
 
 namespace troupe::tools::slurm_commands {
 namespace {

@@ -1,4 +1,4 @@
-#include "tools/troupe/job/attach.h"
+#include "tools/client/attach.h"
 
 #include <fmt/core.h>
 #include <poll.h>
@@ -13,7 +13,6 @@
 #include "core/os/process.h"
 #include "tools/client/job_output.h"
 #include "tools/client/job_views.h"
-#include "tools/troupe/command.h"
 
 namespace troupe::tools {
 namespace {
@@ -180,8 +179,10 @@ void terminate_command(HeadClient& client, wire::AttachedProcess::Client& proces
   }
 }
 
-Failed lost_session(const AttachRequest& request, const std::string& reason) {
-  return Failed(fmt::format("lost the connection to the command in job {}: {}", request.job, reason));
+Unavailable lost_session(const AttachRequest& request, const std::string& reason) {
+  return Unavailable(
+      Error(ErrorKind::unavailable,
+            fmt::format("lost the connection to the command in job {}: {}", request.job, reason)));
 }
 
 }  // namespace
@@ -196,7 +197,7 @@ int run_attached(jobs::JobSession& session, const AttachRequest& request, const 
       StreamRelay relay(session.client().loop(), attachment.process, positions);
       if (std::optional<int> status = relay.run(has_terminal, interruption)) return *status;
       if (!request.stops_job) terminate_command(session.client(), attachment.process);
-      return interruption.status().value_or(kFailed);
+      return interruption.status().value_or(EXIT_FAILURE);
     } catch (const kj::Exception& failure) {
       if (!connection_lost(failure) || !attachment.is_resumable)
         throw lost_session(request, error_of(failure).message);

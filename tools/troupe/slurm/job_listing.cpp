@@ -1,4 +1,4 @@
-#include "tools/troupe/slurm_commands/job_listing.h"
+#include "tools/troupe/slurm/job_listing.h"
 
 #include <fmt/core.h>
 #include <fmt/ranges.h>

@@ -1,14 +1,13 @@
-#include "tools/troupe/job/allocation.h"
+#include "tools/client/allocation.h"
 
 #include <fmt/core.h>
 #include <fmt/ranges.h>
 
 #include <thread>
 
+#include "tools/client/job_output.h"
 #include "tools/client/job_views.h"
 #include "tools/client/table.h"
-#include "tools/troupe/command.h"
-#include "tools/troupe/job/wait.h"
 
 namespace troupe::tools {
 namespace {
@@ -27,8 +26,9 @@ int attach_when_running(jobs::JobSession& session, const AttachRequest& request,
     jobs::BatchJob job =
         session.retry([&](HeadClient& client) { return jobs::get_batch_job(client, request.job); });
     if (job.has_finished())
-      throw Failed(fmt::format("job {} {} before the command could start: {}", job.id, name_of(job.state),
-                               one_line(job.reason, std::string::npos)));
+      throw_failure(ErrorKind::cancelled,
+                    fmt::format("job {} {} before the command could start: {}", job.id, name_of(job.state),
+                                one_line(job.reason, std::string::npos)));
     if (job.state != JobState::running) {
       if (!job.reason.empty() && !std::exchange(has_shown_reason, true))
         fmt::print(stderr, "job {} is waiting for resources: {}\n", job.id,

@@ -1,4 +1,4 @@
-#include "tools/troupe/slurm_commands/commands.h"
+#include "tools/troupe/slurm/commands.h"
 
 #include <fmt/core.h>
 #include <unistd.h>
@@ -12,10 +12,10 @@
 #include "core/text/strings.h"
 #include "runtime/slurm/submitted_script.h"
 #include "tools/troupe/cli/own_program.h"
+#include "tools/troupe/slurm/command_line.h"
 #include "tools/troupe/slurm/srun.h"
 #include "tools/troupe/slurm/step_channel.h"
 #include "tools/troupe/slurm/step_runner.h"
-#include "tools/troupe/slurm_commands/command_line.h"
 
 namespace troupe::tools {
 namespace slurm_commands {

@@ -1,4 +1,4 @@
-#include "tools/troupe/slurm_commands/node_listing.h"
+#include "tools/troupe/slurm/node_listing.h"
 
 #include <map>
 #include <set>
