@@ -29,4 +29,5 @@ else()
   troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON
               COMMAND ${troupe_SOURCE_DIR}/tools/chaos --python --kills 200 --seed 1 --bin ${troupe_BINARY_DIR}/bin)
   troupe_guide_test(StartPython start/python python troupe_python)
+  troupe_guide_test(Types concepts/types python troupe_python)
 endif()
