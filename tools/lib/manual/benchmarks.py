@@ -72,7 +72,16 @@ ROWS = [
     Row("serve_latency", "Its latency on one connection", "a fixed response from nginx"),
     Row("serve_batching", "Inference with dynamic batching", "no batching"),
 ]
-HEADLINES = ("actor_sync", "sweep_hundred", "serve_digits")
+# The README's chart has these cases, whose baselines are systems that do the same work.
+HEADLINES = {
+    "python_async": "Actor calls vs. Ray",
+    "python_functions": "Functions vs. Ray",
+    "python_array": "1 MiB arrays vs. Ray",
+    "sweep_hundred": "Trivial trials vs. Optuna",
+    "allreduce_64m": "All-reduce vs. Gloo",
+    "train_ddp": "Training vs. PyTorch DDP",
+    "finetune_lora": "LoRA vs. peft",
+}
 TIMEOUT_SECONDS = 3600
 
 
@@ -157,7 +166,7 @@ def write(results: dict[str, Result]) -> None:
     rows = [[row.name.replace(row.case, f"`{row.case}`"), *cells(row, results[row.name])] for row in ROWS]
     machine = re.sub(r"(Linux \d+\.\d+).*", r"\1", results[ROWS[0].name]["machine"])
     replace_figures(TOP / "docs/benchmarks.md", f"Machine: {machine}.\n\n{table([['Case', *heading], *rows])}")
-    replace_figures(TOP / "README.md", table([heading, *(cells(row, results[row.name]) for row in ROWS if row.name in HEADLINES)]))
+    (TOP / "docs/pictures/comparison.svg").write_text(chart({label: speedup(results[name]) for name, label in HEADLINES.items()}))
     (TOP / "docs/pictures/benchmarks.svg").write_text(chart({row.name: speedup(results[row.name]) for row in ROWS if row.baseline}))
 
 
