@@ -20,7 +20,7 @@ add_executable(troupe-bench-nodes simulated_nodes.cpp)
 target_link_libraries(troupe-bench-nodes PRIVATE troupe_runtime)
 add_executable(troupe-bench-counter python_counter.cpp echo.cpp)
 target_link_libraries(troupe-bench-counter PRIVATE troupe_actors)
-add_dependencies(troupe-bench troupe-bench-nodes troupe-bench-counter)
+add_dependencies(troupe-bench troupe-bench-nodes troupe-bench-counter snippet_model sort_records)
 add_custom_command(TARGET troupe-bench POST_BUILD COMMAND ${CMAKE_COMMAND} -E copy
   ${CMAKE_CURRENT_SOURCE_DIR}/hosts ${troupe_BINARY_DIR}/bin/hosts)
 foreach(script tune_peer.py train_peer.py jobs jobs_cases.py jobs_slurm.py script_main.py serve_llm llm_client.py fake_engine.py train_torch data_pipelines

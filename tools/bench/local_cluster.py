@@ -21,6 +21,14 @@ def ray_environment(directory: str | Path) -> dict[str, str]:
     return os.environ | quiet | {"HOME": str(directory), "RAY_TMPDIR": str(directory), "PYTHONUSERBASE": site.getuserbase()}
 
 
+def python_path(troupe: str) -> str:
+    """Returns a PYTHONPATH with the Python package of the build that has the troupe command."""
+    packages = Path(troupe).parents[1] / "python"
+    if not any(packages.glob("troupe/_native*.so")):
+        raise BenchmarkError(f"this case needs the Python package: cmake --build {packages.parent} --target troupe_python")
+    return os.pathsep.join(filter(None, (str(packages), os.environ.get("PYTHONPATH"))))
+
+
 class LocalCluster:
     """A context manager. At its end, it terminates its processes, the head last, and deletes its directory."""
 
