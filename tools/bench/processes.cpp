@@ -5,6 +5,7 @@
 
 #include <cctype>
 #include <cstdlib>
+#include <ctime>
 #include <fstream>
 #include <map>
 #include <sstream>
@@ -70,17 +71,15 @@ double pss_bytes(const std::set<int>& processes) {
   return total;
 }
 
-double cpu_seconds() {
-  double ticks = 0;
-  for (int pid : cluster_processes()) {
-    std::istringstream rest(stat_of(pid).rest);
-    std::string skip;
-    for (int i = 0; i < 11; ++i) rest >> skip;
-    double user = 0, system = 0;
-    rest >> user >> system;
-    ticks += user + system;
+double cpu_seconds(const std::set<int>& processes) {
+  double seconds = 0;
+  for (int pid : processes) {
+    clockid_t clock = 0;
+    timespec used{};
+    if (::clock_getcpuclockid(pid, &clock) == 0 && ::clock_gettime(clock, &used) == 0)
+      seconds += static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
   }
-  return ticks / static_cast<double>(::sysconf(_SC_CLK_TCK));
+  return seconds;
 }
 
 }  // namespace troupe::bench

@@ -10,6 +10,6 @@ namespace troupe::bench {
 std::set<int> cluster_processes(const std::string& name = "");
 // Proportional set size, so that shared pages count once.
 double pss_bytes(const std::set<int>& processes = cluster_processes());
-double cpu_seconds();  // of the whole cluster, since its start
+double cpu_seconds(const std::set<int>& processes);  // since their start
 
 }  // namespace troupe::bench

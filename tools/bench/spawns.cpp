@@ -55,9 +55,15 @@ double idle_cpu() {
     for (auto& answer : answers) answer.get();
   }
   std::this_thread::sleep_for(std::chrono::seconds(1));
-  double begin = seconds_now(), used = cpu_seconds();
-  std::this_thread::sleep_for(std::chrono::seconds(10));
-  return (cpu_seconds() - used) / (seconds_now() - begin) * 100;
+  // A new node prefaults its object memory in a process of its own, and is not idle until that has exited.
+  for (int attempt = 0; attempt < 12; ++attempt) {
+    std::set<int> processes = cluster_processes();
+    double begin = seconds_now(), used = cpu_seconds(processes);
+    std::this_thread::sleep_for(std::chrono::seconds(10));
+    double percent = (cpu_seconds(processes) - used) / (seconds_now() - begin) * 100;
+    if (processes == cluster_processes() && cluster_processes("troupe-populate").empty()) return percent;
+  }
+  throw_failure(Error(ErrorKind::deadline_exceeded, "the cluster did not become idle within two minutes"));
 }
 
 // The slowest of status, list and kill, in ms, while the actor spins with a full mailbox.
