@@ -115,6 +115,65 @@ double args_us() {
   return (seconds_now() - begin) / kCalls * 1e6;
 }
 
+constexpr int kFanout = 1000;
+
+// Light actors, an equal number on each far host.
+template <class Actor>
+const std::vector<Handle<Actor>>& spread_actors() {
+  static const auto actors = [] {
+    const char* first = std::getenv("TROUPE_BENCH_NODE");
+    const char* hosts = std::getenv("TROUPE_BENCH_HOSTS");
+    if (first == nullptr || hosts == nullptr)
+      throw_failure(Error(ErrorKind::invalid_argument, "this case needs hosts; run it with `troupe bench`"));
+    std::vector<Handle<Actor>> made;
+    for (int i = 0; i < kFanout; ++i) {
+      int host = i % std::atoi(hosts) + 1;
+      made.push_back(
+          spawn<Actor>(ActorOptions().light().node(first + (host > 1 ? std::to_string(host) : ""))));
+    }
+    return made;
+  }();
+  return actors;
+}
+
+// A step calls each actor once, and waits for all replies.
+template <auto Method, class Actor, class Argument>
+void step(const std::vector<Handle<Actor>>& actors, const Argument& argument) {
+  std::vector<decltype(actors[0].template call<Method>(argument))> replies;
+  replies.reserve(actors.size());
+  for (const auto& actor : actors) replies.push_back(actor.template call<Method>(argument));
+  for (auto& reply : replies) reply.get();
+}
+
+template <class Step>
+double step_us(int steps, Step one_step) {
+  for (int i = 0; i < steps / 10; ++i) one_step();
+  double begin = seconds_now();
+  for (int i = 0; i < steps; ++i) one_step();
+  return (seconds_now() - begin) / steps * 1e6;
+}
+
+double fanout_us() {
+  return step_us(500, [] { step<&Echo::add>(spread_actors<Echo>(), 1); });
+}
+
+double pipelined_us() {
+  std::vector same(kFanout, echo());
+  return step_us(500, [&] { step<&Echo::add>(same, 1); });
+}
+
+constexpr std::size_t kSharedBytes = 64 << 10;
+
+double shared_fanout_us() {
+  std::vector<std::byte> argument(kSharedBytes);
+  return step_us(20, [&] { step<&Blob::fetch>(spread_actors<Blob>(), put(argument)); });
+}
+
+double copied_fanout_us() {
+  std::string argument(kSharedBytes, 'x');
+  return step_us(20, [&] { step<&Echo::size>(spread_actors<Echo>(), argument); });
+}
+
 }  // namespace
 
 // The second driver of actor_n_n.
@@ -157,6 +216,13 @@ std::vector<Case> call_cases() {
       "actor_remote_async", "1/s", "throughput between two hosts, 1,000 calls in flight", async, {}};
   remote_async.remote = true;
   out.push_back(remote_async);
+  Case fanout{"actor_fanout", "µs", "one call to each of 1,000 actors on 8 hosts; floor: all to one actor",
+              fanout_us, pipelined_us};
+  Case shared{"actor_fanout_shared", "µs", "the same with one 64 KiB object for all; floor: a copy per call",
+              shared_fanout_us, copied_fanout_us};
+  fanout.remote = shared.remote = true;
+  out.push_back(fanout);
+  out.push_back(shared);
   return out;
 }
 

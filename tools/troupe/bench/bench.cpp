@@ -71,7 +71,8 @@ Run add_bench(App& app) {
     // How many far hosts a case needs, and the rate of each host's link.
     static const std::map<std::string, std::string> remote = {
         {"actor_remote_sync", "1"}, {"actor_remote_async", "1"},     {"silent_host", "1"},
-        {"object_pull", "1"},       {"object_broadcast", "8@1gbit"}, {"object_broadcast_unlimited", "8"}};
+        {"object_pull", "1"},       {"object_broadcast", "8@1gbit"}, {"object_broadcast_unlimited", "8"},
+        {"actor_fanout", "8"},      {"actor_fanout_shared", "8"}};
     std::set<std::string> places;  // "": this host alone
     for (auto& name : options->cases) {
       auto at = remote.find(name);
