@@ -266,14 +266,25 @@ Result<void> JournalFile::create_journal(std::uint64_t base) {
   auto made = replace("journal", raw(head), {}, &fresh);
   if (fresh) {
     journal_ = std::move(fresh);
-    size_ = sizeof head;
+    size_ = room_end_ = sizeof head;
   }
   return made;
+}
+
+// A sync must also write the inode if the file has grown, so small blocks grow it by whole pages. Recovery
+// treats the zeros like a torn write. If this fails, the write grows the file.
+void JournalFile::make_room(std::size_t bytes) {
+  constexpr std::uint64_t kPage = 4096;
+  if (size_ + bytes <= room_end_ || bytes > kPage / 2) return;
+  room_end_ = (size_ + bytes + kPage - 1) / kPage * kPage;
+  std::ignore =
+      ::fallocate(journal_.get(), 0, static_cast<off_t>(size_), static_cast<off_t>(room_end_ - size_));
 }
 
 Result<void> JournalFile::append(std::span<const std::byte> block) {
   if (auto current = check_fence(); !current) return current;
   if (auto synced = sync_folder(); !synced) return synced;
+  make_room(block.size());
   if (auto written = write_all(journal_.get(), block, size_, "journal"); !written) return written;
   size_ += block.size();
   note_durable(block_last(block));

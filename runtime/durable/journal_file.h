@@ -56,6 +56,7 @@ class JournalFile {
   Result<void> replace(const char* name, std::span<const std::byte> head, std::span<const std::byte> body,
                        UniqueFd* keep);
   Result<void> write_all(int fd, std::span<const std::byte> bytes, std::uint64_t at, const char* what);
+  void make_room(std::size_t bytes);
   Result<void> sync_folder();
   std::string path(const char* name) const { return folder_ + "/" + name; }
 
@@ -63,7 +64,8 @@ class JournalFile {
   JournalOwner owner_;
   JournalIo* io_;
   UniqueFd lock_, journal_, directory_;
-  std::uint64_t size_ = 0;  // durable bytes of the journal
+  std::uint64_t size_ = 0;      // durable bytes of the journal
+  std::uint64_t room_end_ = 0;  // Writes up to here do not grow the file.
   bool folder_synced_ = true;
 };
 

@@ -254,9 +254,9 @@ class Endings(WalletCase):
         wallet = self.open("wallet", client=self.new)
         self.ask(wallet, "credit", 1)
         (journal,) = self.journals("n1")
-        size = journal.stat().st_size
+        earlier = journal.read_bytes()
         self.ask(wallet, "credit", 2)
-        os.truncate(journal, size)
+        journal.write_bytes(earlier)
         self.crash(wallet)
         self.assertIn("were acknowledged", self.reply(self.old, "state", *wallet).message)
 

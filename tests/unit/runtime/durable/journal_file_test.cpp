@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <set>
 
 namespace troupe {
 namespace {
@@ -52,8 +53,9 @@ class JournalFileTest : public ::testing::Test {
     EXPECT_TRUE(file);
     std::vector<std::size_t> sizes{read("journal").size()};
     for (int calls : {1, 2, 3}) {
-      EXPECT_TRUE(file->append(block(calls)));
-      sizes.push_back(read("journal").size());
+      Bytes next = block(calls);
+      EXPECT_TRUE(file->append(next));
+      sizes.push_back(sizes.back() + next.size());
     }
     return sizes;
   }
@@ -78,6 +80,25 @@ TEST_F(JournalFileTest, BringsBackWhatWasAppended) {
   }
   EXPECT_EQ(n, 6u);
   EXPECT_TRUE(file->append(block(1)));
+}
+
+// Each change of the size costs its sync a second write to the disk.
+TEST_F(JournalFileTest, SmallBlocksGrowTheFileOncePerPage) {
+  std::uint32_t incarnation = 0;
+  for (bool takes_snapshot : {true, false}) {
+    Recovered found;
+    auto file = JournalFile::open(folder_, owner(++incarnation), found);
+    ASSERT_TRUE(file) << file.error().describe();
+    ASSERT_EQ(found.last, last_);
+    ASSERT_TRUE(file->append(block(1)));
+    ASSERT_TRUE(!takes_snapshot || file->snapshot(last_, {}));
+    std::set<std::size_t> sizes;
+    for (int i = 0; i < 60; ++i) {
+      ASSERT_TRUE(file->append(block(1)));
+      sizes.insert(read("journal").size());
+    }
+    EXPECT_EQ(sizes.size(), 2U);
+  }
 }
 
 TEST_F(JournalFileTest, IsPrivate) {
@@ -249,7 +270,7 @@ TEST_F(JournalFileTest, AFullDiskLosesNothingAndGoesOn) {
   auto file = JournalFile::open(folder_, owner(1), found, disk);
   ASSERT_TRUE(file);
   ASSERT_TRUE(file->append(block(2)));
-  std::size_t good = read("journal").size();
+  std::string good = read("journal");
   Bytes next = block(50);
   disk.left = 100;
   for (int i = 0; i < 3; ++i) {
@@ -258,7 +279,7 @@ TEST_F(JournalFileTest, AFullDiskLosesNothingAndGoesOn) {
     EXPECT_EQ(full.error().kind, ErrorKind::resource_exhausted);
   }
   // Half a block lies at the end. A snapshot fails too, and leaves everything as it is.
-  EXPECT_GT(read("journal").size(), good);
+  EXPECT_NE(read("journal"), good);
   EXPECT_FALSE(file->snapshot(2, next));
   EXPECT_FALSE(std::filesystem::exists(folder_ + "/snapshot"));
   disk.left = 1 << 20;
