@@ -332,7 +332,8 @@ bool Lane::run_ready() {
   while (runs < kRunsPerTurn && !reads_on_) {
     Runnable* item = ready_.pop();
     if (item == nullptr) break;
-    publish();
+    // User code may run for long. Other items share one write, and so wake each peer once.
+    if (!item->runs_during_methods) publish();
     item->run();
     ++runs;
   }

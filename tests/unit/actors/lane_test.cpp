@@ -83,6 +83,41 @@ TEST_F(LaneTest, StopsWithNothingOnIt) {
   }
 }
 
+// Sends a message as a worker pool does, and counts whether the previous one had been written by then.
+struct Sender final : Runnable {
+  void run() override {
+    *writes += route->peer->dirty ? 0 : 1;
+    detail::TypedSource<Sleeper, &Sleeper::quick> source(std::tuple(1));
+    Lane::current()->routes().submit(*route, source, CallRequest(), nullptr);
+  }
+  void discard() override {}
+  Route* route = nullptr;
+  int* writes = nullptr;
+};
+
+TEST_F(LaneTest, WritesBetweenItemsOnlyBeforeUserCode) {
+  World world;
+  ActorId id = world.spawn<Sleeper>();
+  Lane& lane = world.driver();
+  Caller<Sleeper> actor(lane, id);
+  ASSERT_EQ(actor.call<&Sleeper::quick>(1).get(), 1);
+  detail::ActorRef ref(id);
+  for (bool runs_user_code : {true, false}) {
+    std::vector<Sender> senders(100);
+    int writes = 0;
+    World::on(lane, [&] {
+      for (Sender& sender : senders) {
+        sender.route = &ref.route(lane);
+        sender.writes = &writes;
+        sender.runs_during_methods = !runs_user_code;
+        lane.schedule(&sender);
+      }
+    });
+    World::on(lane, [] {});  // This runs in a later turn.
+    EXPECT_EQ(writes, runs_user_code ? 100 : 1);
+  }
+}
+
 // The background thread wakes now and then while a thread drives; then its ring must reach the driver, not
 // itself.
 TEST_F(LaneTest, SlowCallsAmongQuickOnesWakeTheDriver) {
