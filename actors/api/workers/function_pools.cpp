@@ -69,7 +69,7 @@ WorkerPool& FunctionPools::pool_for(const FunctionOptions& options) {
     };
   }
   trade.resources = resources;
-  trade.others_wait = [this] { return has_unmet_demand(); };
+  trade.others_wait = [this](std::int64_t now) { return has_unmet_demand(now); };
   trade.waits = [this] { release_idle_workers(0); };
   trade.name_of = name_of_function;
   trade.retire_method = FunctionWorker::retire_method();
@@ -137,10 +137,9 @@ bool FunctionPools::is_busy() const {
                      [](const Entry& entry) { return entry.pool->is_busy(); });
 }
 
-bool FunctionPools::has_unmet_demand() const {
-  return steady_ns() < release_until_ ||
-         std::any_of(entries_.begin(), entries_.end(),
-                     [](const Entry& entry) { return entry.pool->lacks_members(); });
+bool FunctionPools::has_unmet_demand(std::int64_t now) const {
+  return now < release_until_ || std::any_of(entries_.begin(), entries_.end(),
+                                             [](const Entry& entry) { return entry.pool->lacks_members(); });
 }
 
 void FunctionPools::close() {

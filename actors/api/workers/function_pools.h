@@ -51,7 +51,7 @@ class FunctionPools final : public std::enable_shared_from_this<FunctionPools> {
     bool fits_locally = false;
     std::vector<std::string> variables;
   };
-  bool has_unmet_demand() const;
+  bool has_unmet_demand(std::int64_t now) const;
 
   Lane& lane_;
   FunctionWorker* worker_;

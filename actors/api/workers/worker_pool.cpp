@@ -67,26 +67,26 @@ void WorkerPool::submit(Piece* piece, bool consumes_results) {
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
   if (!piece->inputs.empty() || piece->node != 0) choose_node(*piece);
+  std::int64_t now = steady_ns();
   if (!broadcasts_.empty())
     broadcasts_.back().later.push_back(piece);
   else if (consumes_results)
-    plan_.add_consumer(*piece, steady_ns());
+    plan_.add_consumer(*piece, now);
   else
-    plan_.add(*piece, steady_ns());
-  work();
+    plan_.add(*piece, now);
+  work(now);
 }
 
-void WorkerPool::work() {
+void WorkerPool::work(std::int64_t now) {
   if (closed_) return;
   if (lane_.is_disconnected()) {
     closed_ = true;
     fail_all(disconnected());
     return start_broadcasts();
   }
-  std::int64_t now = steady_ns();
   while (PlanMember* idle = plan_.to_release(now)) retire(static_cast<PoolWorker&>(*idle));
   send_pieces(now);
-  if (trade_.others_wait && trade_.others_wait()) {
+  if (trade_.others_wait && trade_.others_wait(now)) {
     while (PlanMember* idle = plan_.to_release(now, true)) retire(static_cast<PoolWorker&>(*idle));
   }
   if (plan_.has_preferences()) request_members_beside_inputs(now);
@@ -214,8 +214,7 @@ void WorkerPool::end_call() {
   if (--under_way_ == 0) held_ = nullptr;
 }
 
-void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good) {
-  std::int64_t now = steady_ns();
+void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good, std::int64_t now) {
   bool is_local = member.is_stand_in || &member == self_.get();
   plan_.ended(is_local ? plan_.self() : member, piece, now, is_good);
   limit_.finished(now);
@@ -231,13 +230,13 @@ void WorkerPool::account_for_end(PoolWorker& member, Piece& piece, bool is_good)
 void WorkerPool::send(Piece& piece, PoolWorker& member) {
   if (member.is_stand_in) ++member.pieces;
   if (piece.result().done()) {  // It was canceled or has timed out.
-    account_for_end(member, piece, false);
+    account_for_end(member, piece, false, steady_ns());
     delete &piece;
     return;
   }
   piece.member = &member;
   if (!piece.inputs.empty() && has_recomputable_loss(piece.inputs)) {
-    account_for_end(member, piece, false);
+    account_for_end(member, piece, false, steady_ns());
     begin_call();
     return recompute_arguments(piece, 0);
   }
@@ -252,7 +251,7 @@ void WorkerPool::send(Piece& piece, PoolWorker& member) {
     lane_.routes().submit(route, piece, request, piece.tried.get());
   } catch (...) {
     piece.fail(codec_error(ErrorKind::invalid_argument, "the arguments could not be encoded"));
-    account_for_end(member, piece, false);
+    account_for_end(member, piece, false, steady_ns());
     end_call();
     delete &piece;
     return;
@@ -269,7 +268,8 @@ void WorkerPool::ended(Piece& piece) {
   Ref<CallState> tried = std::move(piece.tried);
   piece.tried = nullptr;
   const Error* why = tried->status() == CallState::kFailed ? &tried->error() : nullptr;
-  account_for_end(member, piece, why == nullptr);
+  std::int64_t now = steady_ns();
+  account_for_end(member, piece, why == nullptr, now);
   ++member.ended;
   end_call();
   bool lost = !here && why != nullptr && is_lost(*why, member.id);
@@ -295,7 +295,7 @@ void WorkerPool::ended(Piece& piece) {
   bool may_retry = piece.retries > 0 && !piece.result().done() && !closed_ && !lane_.is_disconnected();
   if (was_refused && !closed_) {
     piece.result().follow(nullptr);
-    plan_.bounce(piece, steady_ns());
+    plan_.bounce(piece, now);
   } else if (may_retry && why != nullptr && may_recover(piece, *why)) {
     piece.result().follow(nullptr);
     begin_call();
@@ -306,7 +306,7 @@ void WorkerPool::ended(Piece& piece) {
     --piece.retries;
     piece.alone |= lost;
     if (lost) piece.node = 0;
-    plan_.put_back(piece, steady_ns());
+    plan_.put_back(piece, now);
   } else {
     if (why == nullptr && piece.lineage) record_results(piece, *tried);
     if (lost && trade_.name_of && !closed_)
@@ -320,7 +320,7 @@ void WorkerPool::ended(Piece& piece) {
     delete &piece;
   }
   if (member.is_removed && member.pieces == 0) members_.erase(member.id);
-  work();
+  work(now);
 }
 
 void WorkerPool::dropped(Piece& piece) {

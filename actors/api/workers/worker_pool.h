@@ -16,6 +16,7 @@
 #include "actors/api/workers/assignment.h"
 #include "actors/api/workers/broadcast_log.h"
 #include "actors/api/workers/worker_limit.h"
+#include "core/base/clock.h"
 #include "core/base/ids.h"
 #include "runtime/call/route.h"
 #include "runtime/lane/lane.h"
@@ -64,7 +65,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
     bool watches_members = false;       // An idle member that dies is replaced before a piece fails on it.
     // These are empty unless several pools share the machine. others_wait() returns whether another pool is
     // waiting for resources, and waits() announces that this pool is.
-    std::function<bool()> others_wait;
+    std::function<bool(std::int64_t now)> others_wait;
     std::function<void()> waits;
     std::function<std::string(std::uint16_t method)> name_of;  // For messages. It may be empty.
     // If this is set, a member that has run pieces is killed only after it has replied to this method.
@@ -84,10 +85,10 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   WorkerPool& operator=(const WorkerPool&) = delete;
 
   void submit(Piece* piece, bool consumes_results = false);  // See Assignment::add_consumer().
-  void work();                   // Sends pieces, and requests and releases members.
-  void ended(Piece& piece);      // Piece calls this when an attempt has finished.
-  void dropped(Piece& piece);    // Piece calls this when the lane stops.
-  void close(const Error& why);  // Kills all members and fails all pieces.
+  void work(std::int64_t now = steady_ns());  // Sends pieces, and requests and releases members.
+  void ended(Piece& piece);                   // Piece calls this when an attempt has finished.
+  void dropped(Piece& piece);                 // Piece calls this when the lane stops.
+  void close(const Error& why);               // Kills all members and fails all pieces.
   bool lacks_members() const { return plan_.waiting() > 0 && plan_.has_requests_for_any_node(); }
   bool is_stalled() const { return plan_.waiting() > 0 && plan_.members() == 0; }
   // One that is starting counts too. Otherwise, each level of a recursion would lend its CPUs meanwhile.
@@ -123,7 +124,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void send_pieces(std::int64_t now);
   bool may_send(const WorkItem& item);
   PoolWorker* local_member_for(const Piece& piece);
-  void account_for_end(PoolWorker& member, Piece& piece, bool is_good);
+  void account_for_end(PoolWorker& member, Piece& piece, bool is_good, std::int64_t now);
   bool admits_member(std::int64_t now);  // worker_pool_limit.cpp. If it returns true, one must be requested.
   QueuedWork describe_stalled_queue() const;
   // worker_pool_objects.cpp

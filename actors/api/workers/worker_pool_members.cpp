@@ -172,7 +172,7 @@ void WorkerPool::release_stuck_and_unneeded() {
       release(*member);
     } else if (member->is_stand_in) {
       bool is_idle = member->pieces == 0 && plan_.waiting() == 0 && (member->asked == 0 || is_starting);
-      if (is_idle && (now - std::max(member->last, member->asked) > rules_.rest || trade_.others_wait()))
+      if (is_idle && (now - std::max(member->last, member->asked) > rules_.rest || trade_.others_wait(now)))
         retire(*member);
     } else if (is_starting &&
                (is_unneeded || (member->requested_node && now - member->asked > kNodeWaitNs))) {

@@ -3,10 +3,12 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <numeric>
 #include <set>
 
 #include "cases.h"
+#include "core/base/clock.h"
 
 namespace behavior {
 
@@ -138,6 +140,25 @@ void stuck_member() {
   check(next != first || !is_open("never.started"), "the member is replaced");
 }
 
+thread_local int clock_reads = 0;
+
+// A few submissions also do the pool's periodic work, or hand the function to another thread.
+void one_clock_read() {
+  troupe::simulated_steady_ns = []() -> std::int64_t {
+    ++clock_reads;
+    return std::chrono::nanoseconds(std::chrono::steady_clock::now().time_since_epoch()).count();
+  };
+  std::map<int, int> submissions_by_reads;
+  for (int i = 0; i < 1000; ++i) {
+    clock_reads = 0;
+    auto result = troupe::submit<&scale>(i, 1, "");
+    if (clock_reads > 0) ++submissions_by_reads[clock_reads];
+    result.get();
+  }
+  auto usual = std::ranges::max_element(submissions_by_reads, {}, [](const auto& one) { return one.second; });
+  check(usual != submissions_by_reads.end() && usual->first == 1, "a submission reads the clock once");
+}
+
 }  // namespace
 
 Cases pool_cases() {
@@ -145,7 +166,8 @@ Cases pool_cases() {
           {"resizing", resizing},
           {"broadcast_order", broadcast_order},
           {"slow_broadcast", slow_broadcast},
-          {"stuck_member", stuck_member}};
+          {"stuck_member", stuck_member},
+          {"one_clock_read", one_clock_read}};
 }
 
 }  // namespace behavior

@@ -34,7 +34,7 @@ INSTANTIATE_TEST_SUITE_P(Cases, BehaviorOnCluster,
                                          "slow_broadcast", "lending", "recursion", "effects_outlive",
                                          "messages_outlive", "cancellation", "timer_between_methods",
                                          "timer_not_starved", "timer_durable", "windows", "resizing",
-                                         "stuck_member"),
+                                         "stuck_member", "one_clock_read"),
                          case_name);
 
 class BehaviorInProcess : public testing::TestWithParam<const char*> {};
