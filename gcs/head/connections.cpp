@@ -85,8 +85,11 @@ void Connections::declare_silent_nodes_lost(kj::TimePoint now) {
 
 kj::Duration Connections::heartbeat_interval() const {
   constexpr auto kPerNode = 600 * kj::MICROSECONDS, kMaxInterval = 1 * kj::SECONDS;
-  return std::min({static_cast<std::int64_t>(nodes_.size()) * kPerNode,
-                   head_.options().heartbeat_timeout * 3 / 10, kMaxInterval});
+  kj::Duration timeout = head_.options().heartbeat_timeout;
+  kj::Duration wanted = static_cast<std::int64_t>(nodes_.size()) * kPerNode;
+  // In a temporary cluster, heartbeats only reveal a stall, so they keep the default's share of the timeout.
+  if (head_.options().is_temporary) wanted = std::max(wanted, timeout * 15 / 100);
+  return std::min({wanted, timeout * 3 / 10, kMaxInterval});
 }
 
 kj::Duration Connections::longest_usual_silence() const {

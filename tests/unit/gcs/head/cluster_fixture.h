@@ -144,8 +144,7 @@ class ClusterTest : public ::testing::Test {
   ClusterTest() : scope_(loop_), timer_(kj::origin<kj::TimePoint>()) {}
   ~ClusterTest() noexcept override { head_ = nullptr; }
 
-  void start() {
-    HeadServer::Options options;
+  void start(HeadServer::Options options = {}) {
     options.now = [this] {
       return 1'000'000 + (timer_.now() - kj::origin<kj::TimePoint>()) / kj::MILLISECONDS;
     };

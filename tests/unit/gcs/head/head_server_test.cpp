@@ -224,6 +224,19 @@ TEST_F(HeadServerTest, ANodeIsLostWithItsConnectionAndItsActorsMoveOn) {
   EXPECT_EQ(phase(*driver, 1), wire::ActorPhase::STARTING);
 }
 
+TEST_F(HeadServerTest, OnlyATemporaryClusterAsksForFewerHeartbeats) {
+  for (bool is_temporary : {false, true}) {
+    HeadServer::Options options;
+    options.heartbeat_timeout = 5 * kj::SECONDS;
+    options.is_temporary = is_temporary;
+    head_ = nullptr;
+    start(kj::mv(options));
+    auto node = joined(is_temporary ? "n2" : "n1", 4);
+    auto interval = node->hold().heartbeatRequest().send().wait(scope_).getIntervalMs();
+    EXPECT_EQ(std::max(interval, 150U), is_temporary ? 750U : 150U);  // 150 ms is the agent's minimum.
+  }
+}
+
 TEST_F(HeadServerTest, ASilentNodeIsLostAndToldSo) {
   auto node = joined("n1", 4);
   auto talking = joined("n2", 4);
