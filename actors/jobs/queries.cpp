@@ -68,32 +68,6 @@ std::vector<BatchJob> read_jobs(capnp::List<wire::BatchJob>::Reader jobs,
   return all;
 }
 
-auto page_request(HeadClient& client, const JobFilter& filter, const JobRange& range) {
-  auto request = jobs_admin(client).listJobsRequest();
-  write_filter(request.initFilter(), filter);
-  request.setSkip(range.skip);
-  request.setLimit(range.limit);
-  request.setNewestFirst(range.newest_first);
-  request.setDetails(range.details);
-  request.setAfterId(range.after_id);
-  request.setWithPrograms(filter.with_programs);
-  request.setWithEndedPrograms(filter.with_ended_programs);
-  request.setFoldsArrays(filter.folds_arrays);
-  request.setSinceUnixMs(filter.since_ms);
-  request.setUntilUnixMs(filter.until_ms);
-  return request;
-}
-
-JobPage read_page(wire::JobsAdmin::ListJobsResults::Reader response) {
-  JobPage page{read_jobs(response.getJobs(), response.getSubmissions()), response.getTotal(),
-               read_jobs(response.getPrograms(), response.getProgramSpecs())};
-  for (BatchJob& program : page.programs) program.is_program = true;
-  auto counts = response.getStateCounts();
-  for (unsigned i = 0; i < counts.size(); ++i)
-    for (std::uint32_t count : counts[i]) page.jobs.at(i).state_counts.push_back(count);
-  return page;
-}
-
 }  // namespace
 
 std::optional<JobName> try_parse_job_name(std::string_view word) {
@@ -172,8 +146,26 @@ void check_head_supports(HeadClient& client, const JobSpec& spec) {
 }
 
 JobPage list_job_page(HeadClient& client, const JobFilter& filter, const JobRange& range) {
-  auto request = page_request(client, filter, range);
-  return read_page(call_jobs_admin(client, request));
+  auto request = jobs_admin(client).listJobsRequest();
+  write_filter(request.initFilter(), filter);
+  request.setSkip(range.skip);
+  request.setLimit(range.limit);
+  request.setNewestFirst(range.newest_first);
+  request.setDetails(range.details);
+  request.setAfterId(range.after_id);
+  request.setWithPrograms(filter.with_programs);
+  request.setWithEndedPrograms(filter.with_ended_programs);
+  request.setFoldsArrays(filter.folds_arrays);
+  request.setSinceUnixMs(filter.since_ms);
+  request.setUntilUnixMs(filter.until_ms);
+  auto response = call_jobs_admin(client, request);
+  JobPage page{read_jobs(response.getJobs(), response.getSubmissions()), response.getTotal(),
+               read_jobs(response.getPrograms(), response.getProgramSpecs())};
+  for (BatchJob& program : page.programs) program.is_program = true;
+  auto counts = response.getStateCounts();
+  for (unsigned i = 0; i < counts.size(); ++i)
+    for (std::uint32_t count : counts[i]) page.jobs.at(i).state_counts.push_back(count);
+  return page;
 }
 
 void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
@@ -184,23 +176,15 @@ void for_each_job(HeadClient& client, const JobFilter& filter, bool details,
   };
   std::deque<BatchJob> programs;
   JobRange range{.limit = details ? kDetailedJobsPerPage : kJobsPerPage, .details = details};
-  auto request = page_request(client, filter, range);
-  for (auto response = call_jobs_admin(client, request);;) {
-    // The head prepares the next page while this one is processed.
-    std::optional<decltype(request.send())> next;
-    if (auto jobs = response.getJobs(); jobs.size() > 0 && jobs.size() < response.getTotal()) {
-      range.after_id = jobs[jobs.size() - 1].getJob();
-      next.emplace(page_request(client, filter, range).send());
-      client.loop().scope().poll();
-    }
-    JobPage page = read_page(response);
+  for (bool has_more = true; has_more;) {
+    JobPage page = list_job_page(client, filter, range);
     std::ranges::move(page.programs, std::back_inserter(programs));
     for (BatchJob& job : page.jobs) {
       for (; !programs.empty() && programs.front().id < job.id; programs.pop_front()) offer(programs.front());
+      range.after_id = job.id;
       offer(job);
     }
-    if (!next) break;
-    response = client.wait(std::move(*next));
+    has_more = !page.jobs.empty() && page.jobs.size() < page.total;
   }
   std::ranges::for_each(programs, offer);
 }
