@@ -191,7 +191,7 @@ class History {
     spec->excluded_nodes = need.excluded;
     work.gang = spec->demand.id;
     cluster_.apply(GangCreate{1, driver, spec});
-    work.name = "gang " + to_string(ActorId{id});
+    work.name = "job " + to_string(core().gang(work.gang)->job);
   }
 
   // Returns the node of each bundle, or none while the work waits.

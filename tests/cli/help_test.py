@@ -20,7 +20,7 @@ Command = tuple[str, ...]
 OLD_FLAGS = re.compile(r"--(folder|ship|time|notice|head-patience|fact)(?![\w-])")
 PARSER_TYPES = re.compile(r"\b(TEXT|U?INT|FLOAT|BOOLEAN|ENUM|REQUIRED|FOLDER)\b| in \[|Needs:|Excludes:")
 # These commands use only this machine's files, or start a cluster themselves. All others need --head.
-WITHOUT_HEAD = re.compile(r"head|restore|bench|simulate|completion|version|model \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
+WITHOUT_HEAD = re.compile(r"head|restore|bench|simulate|completion|version|model \w+|slurm \w+|checkpoint \w+|plan \w+|data (?!prepare)\w+|sweep (?!run|resume)\w+")
 # Everything after the first argument of these commands belongs to the user's program.
 RUNS_A_PROGRAM = {("run",), ("job", "submit")}
 

@@ -242,7 +242,7 @@ Run add_eval(App& app) {
       app, options->model_arguments,
       {"--model-arg", "KEY=VALUE", "argument of the harness's class for MODEL, such as dtype=float32"});
   add_repeated(app, options->baseline_arguments,
-               {"--baseline-arg", "KEY=VALUE", "like --model-arg, for the model of --against"})
+               {"--baseline-arg", "KEY=VALUE", "model argument for the model of --against"})
       ->needs("--against");
   add_repeated(app, options->harness_arguments,
                {"--harness-arg", "KEY=VALUE", "further argument of the harness's simple_evaluate()"});
@@ -251,7 +251,7 @@ Run add_eval(App& app) {
   add_value(app, options->base, {"--base", "MODEL", "base model of MODEL", "the one that its files name"});
   add_value(
       app, options->baseline_base,
-      {"--baseline-base", "MODEL", "like --base, for the model of --against", "the one that its files name"})
+      {"--baseline-base", "MODEL", "base model of the adapter in --against", "the one that its files name"})
       ->needs("--against");
   app.add_flag("--show", options->shows,
                "print the stored evaluations of a version; --output gets the latest");

@@ -67,7 +67,7 @@ Run add_slurm_install(App& app) {
       {.notes =
            {"The commands find the cluster as `troupe` does. If PATH has a real Slurm, they run its commands "
             "instead, unless TROUPE_SLURM is 1."},
-       .examples = {"troupe slurm install", "sudo troupe slurm install /usr/local/bin"}});
+       .examples = {"troupe slurm install", "troupe slurm install /usr/local/bin"}});
   return [directory = add_link_directory(app)] { return install_links(link_directory(*directory)); };
 }
 
