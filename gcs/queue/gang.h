@@ -56,7 +56,7 @@ struct Claimant {
 
   std::size_t queue = 0;
   std::size_t user = kAnyUser;
-  auto operator<=>(const Claimant&) const = default;
+  auto operator<=>(const Claimant&) const = default;  // NOLINT(modernize-use-nullptr): a false positive
 };
 
 struct Rank {  // The smallest rank starts first.

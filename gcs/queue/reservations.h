@@ -23,7 +23,7 @@ class Reservations {
 
   bool competes(const Shape& shape) const;  // Returns whether the shape may use a reserved node.
   bool may_add(const Shape& shape) const;
-  Entry& add(GangId gang) { return entries_.emplace_back(gang); }
+  Entry& add(GangId gang) { return entries_.emplace_back(Entry{gang, {}}); }
   void remove_last() { entries_.pop_back(); }
   const std::deque<Entry>& all() const { return entries_; }
   bool wants(NodeId node) const;

@@ -4,6 +4,7 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <filesystem>
 
 #include "actors/support/observation/path_rules.h"
@@ -77,8 +78,12 @@ void FunctionObserver::add(const std::string& given, Use use) {
     if (!foreign_read_ || is_own || name != path)
       foreign_read_ = {name, static_cast<std::uint32_t>(writer), is_own};
   } else if (!observation::is_source_file(path)) {
+    // Of two trials that read the file at the same moment, only one creates the entry, and the other sees it.
+    if (is_recent && !is_claimed && ::symlink(std::to_string(trial_).c_str(), entry.c_str()) != 0 &&
+        errno == EEXIST)
+      return add(given, use);
     unexplained_ = name;
-    if (is_recent) claim(entry, trial_);
+    if (is_recent && is_claimed) claim(entry, trial_);
   }
 }
 

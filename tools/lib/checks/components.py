@@ -161,6 +161,7 @@ RULES = {
 PAGE_RULES = {
     "": "",
     "docs/": "manual",
+    "docs/concepts/": "guides manual",
     "docs/guides/": "cli guides manual",
     "docs/operations/": "manual package",
     "docs/start/": "cli guides manual",

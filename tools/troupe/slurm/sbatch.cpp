@@ -211,13 +211,12 @@ int run_srun_outside_job(const Words& words) {
   for (const GivenOption& option : line.options()) {
     bool describes_job =
         has_option(jobs::sbatch_options(), option.name) && !concerns_only_scripts(option.name);
+    bool exports_for_terminal = request.terminal && option.is("--export");  // No step would apply it.
     if (option.is("--pty") || option.is("--jobid")) continue;
-    if (describes_job && !line.has("--jobid"))
+    if ((describes_job || exports_for_terminal) && !line.has("--jobid"))
       add_as_word(option, known, allocation);
     else if (!request.terminal)
       add_as_word(option, known, request.command);
-    else if (option.is("--export") && !line.has("--jobid"))
-      add_as_word(option, known, allocation);
     else if (!holds_on_terminal(option))
       throw_invalid(
           "{} cannot be combined with --pty, which runs the command once, with all that the job has on its "
