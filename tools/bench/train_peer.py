@@ -58,7 +58,8 @@ def main(framework: str, case: str) -> None:
         return
     if framework == "torchrun":
         torch.distributed.init_process_group("gloo")
-        print("result", step_seconds(STEPS, lambda *_: None), flush=True)
+        # The ranks share an unbuffered output, so each writes its line at once.
+        sys.stdout.write(f"result {step_seconds(STEPS, lambda *_: None)}\n")
         return
     api, train, trainers = (importlib.import_module(framework + name) for name in ("", ".train", ".train.torch"))
     api.init(address="local", num_cpus=4, **{"include_dashboard": False, "_node_ip_address": "127.0.0.1"} if framework == "ray" else {})
