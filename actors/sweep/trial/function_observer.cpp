@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "actors/support/observation/path_rules.h"
+#include "core/text/strings.h"
 #include "troupe/text.h"
 
 namespace troupe::sweep {
