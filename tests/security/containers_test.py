@@ -118,6 +118,7 @@ class Containers(AccountsCase):
             [engine]
             runtime = "{oci_runtime}"
             events_logger = "none"
+            pull_policy = "never"
             tmp_dir = "{self.home}/state"
             cdi_spec_dirs = ["{self.directory}/cdi"]
             conmon_path = ["{PROGRAMS}/conmon"]
@@ -205,6 +206,8 @@ class Containers(AccountsCase):
         version = re.search(r"(\d+)\.(\d+)", subprocess.getoutput("/usr/bin/podman --version"))
         if not version or tuple(map(int, version.groups())) >= (5, 2):
             self.skipTest("this system has no Podman older than 5.2")
+        (self.home / "containers.conf").write_text('[engine]\npull_policy = "never"\n')
+        self.variables = (f"CONTAINERS_CONF={self.home}/containers.conf",)
         self.assertRegex(self.in_job("alice", "true", f"--image {IMAGES['podman']}", status=127), rf"needs Podman 5\.2 or later.*{version[0]}")
         # The program runs in an image with a suitable runtime, but its workers' node has only this one.
         described = f"TROUPE_OUTSIDE_PATH=/usr/bin TROUPE_IMAGE_V1={IMAGES['podman']} TROUPE_IMAGE_DIRECTORY_V1={self.home}"
