@@ -52,15 +52,17 @@ double functions_per_second() {
 
 double programs_per_second() {
   constexpr int kTrials = 2'000;
-  SweepDirectory directory;
+  SweepDirectory project;
+  std::filesystem::create_directories(project.path());
+  std::string directory = project.path() + "/sweep";
   sweep::PlanSource source{"bench",
                            "{command: [/bin/true], program: x, method: random, run_cap: " +
                                std::to_string(kTrials) + ", parameters: {x: {min: 0.0, max: 1.0}}}",
-                           "/",
+                           project.path(),
                            {}};
-  sweep::begin_sweep(directory.path(), source);
+  sweep::begin_sweep(directory, source);
   double begun = seconds_now();
-  sweep::Driver driver(directory.path(), sweep::launch_programs());
+  sweep::Driver driver(directory, sweep::launch_programs());
   sweep::View view;
   while (!(view = driver.turn()).over) driver.wait();
   if (view.complete != kTrials) throw std::runtime_error("trials were lost");
