@@ -249,7 +249,7 @@ class Library(unittest.TestCase):
         stubs = ast.parse((PACKAGES / "troupe/_native.pyi").read_text())
         public = troupe.__all__ + troupe.jobs.__all__
         for cls in (node for node in stubs.body if isinstance(node, ast.ClassDef) and node.name in public):
-            for declared in cls.body:
+            for declared in cls.body[1:] if ast.get_docstring(cls) else cls.body:
                 is_function = isinstance(declared, ast.FunctionDef)
                 member = getattr(getattr(troupe._native, cls.name), declared.name if is_function else declared.target.id)
                 if is_function and declared.args.args[1:]:

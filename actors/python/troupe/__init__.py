@@ -52,6 +52,6 @@ if _os.environ.get("TROUPE_RAY") == "1":  # This is a worker or a subprocess of 
 
 def __getattr__(name: str) -> _typing.Any:
     """These modules are imported at their first use."""
-    if name not in ("data", "debugger", "futures", "joblib", "multiprocessing", "ray", "train", "tune"):
+    if name not in ("data", "debugger", "futures", "joblib", "multiprocessing", "ray", "serve", "train", "tune"):
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return _importlib.import_module(f".{name}", __name__)

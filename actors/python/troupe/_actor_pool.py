@@ -37,6 +37,7 @@ class ActorPool:
         self._next_task_index += 1
 
     def has_next(self) -> bool:
+        """Returns whether a call has been submitted whose result has not been taken."""
         return bool(self._future_to_actor)
 
     def get_next(self, timeout: float | None = None, ignore_if_timedout: bool = False) -> Any:
@@ -61,6 +62,7 @@ class ActorPool:
         return self._map(fn, values, self.get_next_unordered)
 
     def has_free(self) -> bool:
+        """Returns whether a call that is submitted now would start at once."""
         return bool(self._idle_actors) and not self._pending_submits
 
     def pop_idle(self) -> Any:
@@ -68,6 +70,7 @@ class ActorPool:
         return self._idle_actors.pop() if self.has_free() else None
 
     def push(self, actor: Any) -> None:
+        """Adds an actor to the pool. Raises ValueError if it is already in the pool."""
         if actor in self._idle_actors or any(actor == busy[1] for busy in self._future_to_actor.values()):
             raise ValueError(f"{actor!r} is already in the pool")
         self._return_actor(actor)

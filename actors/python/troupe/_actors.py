@@ -65,7 +65,9 @@ class Description:
 
 
 class ActorMethod:
-    """`remote(*args, **kwargs)` sends a call, and returns an ObjectRef, a list of them, or an ObjectRefGenerator."""
+    """A method of an actor, which you get as an attribute of its handle.
+
+    `remote(*args, **kwargs)` sends a call, and returns an ObjectRef, a list of them, or an ObjectRefGenerator."""
 
     def __init__(self, actor: _native.Actor, description: Description, name: str, given: Given) -> None:
         self._arguments = actor, description, name
@@ -81,6 +83,7 @@ class ActorMethod:
             self.remote = functools.partial(self.remote, **{GROUP_KEYWORD: given["concurrency_group"]})
 
     def options(self, **options: Any) -> ActorMethod:
+        """Returns the method with some options replaced, as in `actor.step.options(timeout=5).remote()`."""
         subject = "a C++ method" if self._arguments[1].build is None else "a method"
         return ActorMethod(*self._arguments, merged(subject, self._given, options))
 
@@ -299,12 +302,12 @@ def _actor_of(handle: ActorHandle, caller: str) -> _native.Actor:
 
 
 def kill(actor: ActorHandle, *, no_restart: bool = True) -> None:
-    """Ends the actor. Its pending calls fail with ActorDiedError. With no_restart=False, it restarts if it has restarts left."""
+    """Terminates the actor. Its pending calls fail with ActorDiedError. With no_restart=False, it restarts if it has restarts left."""
     _actor_of(actor, "kill").kill(no_restart)
 
 
 def exit_actor() -> NoReturn:
-    """Ends the actor that calls it, without a restart."""
+    """Terminates the actor that calls it, without a restart."""
     if (context := get_runtime_context()).actor_id is None:
         raise TypeError("exit_actor() can be called only inside an actor")
     atexit._run_exitfuncs()

@@ -43,10 +43,12 @@ def sum_over_nodes(described: list[dict[str, Any]], key: str) -> dict[str, float
 
 
 def cluster_resources() -> dict[str, float]:
+    """Returns the total amount of each resource, such as "CPU", summed over the live nodes."""
     return sum_over_nodes(nodes(), "Resources")
 
 
 def available_resources() -> dict[str, float]:
+    """Returns the free amount of each resource, such as "CPU", summed over the live nodes."""
     return sum_over_nodes(nodes(), "Available")
 
 

@@ -12,43 +12,74 @@ version: str
 interrupt_signal: int
 
 class ObjectRef(Generic[T_co]):
-    def get(self, timeout: float | None = None) -> T_co: ...
-    def future(self) -> concurrent.futures.Future[T_co]: ...
-    def as_future(self) -> asyncio.Future[T_co]: ...
-    def hex(self) -> str: ...
-    def binary(self) -> bytes: ...
+    """A reference to the result of a call, or to a value from put().
+
+    It can be read repeatedly, awaited, and passed to other calls, which then receive its value. See docs/concepts/types.md."""
+
+    def get(self, timeout: float | None = None) -> T_co:
+        """Waits for the value, or raises the call's exception. Raises GetTimeoutError after `timeout` seconds."""
+    def future(self) -> concurrent.futures.Future[T_co]:
+        """Returns a concurrent.futures.Future of the value."""
+    def as_future(self) -> asyncio.Future[T_co]:
+        """Returns a future of the value on this thread's event loop."""
+    def hex(self) -> str:
+        """Returns the reference's ID in hexadecimal digits."""
+    def binary(self) -> bytes:
+        """Returns the reference's ID as bytes."""
     def __await__(self) -> Generator[Any, None, T_co]: ...
 
 class Group:
+    """Actors that run collective operations on NumPy arrays or PyTorch tensors. make_group() creates it.
+
+    Each member calls join(), and then the same collectives in the same order. Each method waits until its operation has finished. `op` is
+    "sum", "product", "min", "max" or "average". See docs/concepts/groups.md."""
+
     def __init__(self, members: list[Actor], uses_gpus: bool, timeout: float, join_timeout: float, /) -> None: ...
     @property
-    def rank(self) -> int: ...
+    def rank(self) -> int:
+        """The index of this member, from 0. It is available after join()."""
     @property
-    def size(self) -> int: ...
-    def join(self) -> None: ...
-    def reform(self) -> None: ...
-    def barrier(self) -> None: ...
-    def broadcast(self, tensor: Any, root: int) -> None: ...
-    def all_reduce(self, tensor: Any, op: str = "sum") -> None: ...
-    def reduce(self, input: Any, output: Any, root: int, op: str = "sum") -> None: ...
-    def reduce_scatter(self, input: Any, output: Any, op: str = "sum") -> None: ...
-    def all_gather(self, input: Any, output: Any) -> None: ...
-    def gather(self, input: Any, output: Any, root: int) -> None: ...
-    def scatter(self, input: Any, output: Any, root: int) -> None: ...
-    def all_to_all(self, input: Any, output: Any) -> None: ...
-    def send(self, tensor: Any, rank: int) -> None: ...
-    def recv(self, tensor: Any, rank: int) -> None: ...
+    def size(self) -> int:
+        """The number of members. It is available after join()."""
+    def join(self) -> None:
+        """Waits until every member has joined."""
+    def reform(self) -> None:
+        """Forms a broken group again, with all members that are not permanently dead. The ranks are reassigned."""
+    def barrier(self) -> None:
+        """Waits until every rank has called it."""
+    def broadcast(self, tensor: Any, root: int) -> None:
+        """Copies the tensor of the rank `root` into the tensors of the other ranks."""
+    def all_reduce(self, tensor: Any, op: str = "sum") -> None:
+        """Replaces each element with the reduction of that element over all ranks."""
+    def reduce(self, input: Any, output: Any, root: int, op: str = "sum") -> None:
+        """Reduces the inputs into the output of the rank `root`. The other ranks may pass None as `output`."""
+    def reduce_scatter(self, input: Any, output: Any, op: str = "sum") -> None:
+        """Reduces the inputs, and gives each rank its part of the result. `input` is as large as all outputs together."""
+    def all_gather(self, input: Any, output: Any) -> None:
+        """Fills `output` with the inputs of all ranks, in the order of the ranks."""
+    def gather(self, input: Any, output: Any, root: int) -> None:
+        """Like all_gather(), but only the rank `root` gets the result. The other ranks may pass None as `output`."""
+    def scatter(self, input: Any, output: Any, root: int) -> None:
+        """Gives each rank its part of the input of the rank `root`. The other ranks may pass None as `input`."""
+    def all_to_all(self, input: Any, output: Any) -> None:
+        """Divides `input` into equal parts, sends one to each rank, and fills `output` with the parts that this rank receives."""
+    def send(self, tensor: Any, rank: int) -> None:
+        """Sends the tensor to a rank, and waits until that rank has received it."""
+    def recv(self, tensor: Any, rank: int) -> None:
+        """Fills the tensor with the next one that the rank sends."""
 
 class JobStatus:
+    """A snapshot of one job."""
+
     id: int
     name: str
     array_index: int | None
     state: str
     has_finished: bool
-    exit_status: int | None
+    exit_status: int | None  # That of the latest attempt, once it has exited. Only a job that has succeeded has 0.
     starts: int
-    nodes: list[str]
-    message: str
+    nodes: list[str]  # Those of the latest attempt. It is empty while the job is waiting.
+    message: str  # Why the job is waiting, or how it has finished.
 
 class Error:
     kind: int

@@ -16,26 +16,34 @@ _STRATEGIES = "PACK", "SPREAD", "STRICT_PACK", "STRICT_SPREAD"
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class PlacementGroup:
+    """Bundles of resources that are reserved together. placement_group() creates it, and the option `placement_group` runs work in it."""
+
     _gang: _native.Gang
     bundle_specs: list[dict[str, float]]
 
     @property
     def id(self) -> Id:
+        """The group's ID, which is its key in placement_group_table()."""
         return Id(self._gang.id)
 
     @property
     def bundle_count(self) -> int:
+        """The number of bundles."""
         return len(self.bundle_specs)
 
     @property
     def is_empty(self) -> bool:
+        """Whether the group has no bundles."""
         return not self.bundle_specs
 
     def ready(self) -> _native.ObjectRef[PlacementGroup]:
-        """The reference raises InfeasibleError if the current nodes could never hold the group."""
+        """Returns a reference that is ready when the bundles are reserved.
+
+        The reference raises InfeasibleError if the current nodes could never hold the group."""
         return self._gang.when_placed(self)
 
     def wait(self, timeout_seconds: float = 30) -> bool:
+        """Returns True when the bundles are reserved, or False after the timeout."""
         try:
             self.ready().get(timeout_seconds)
         except GetTimeoutError:
@@ -51,7 +59,9 @@ class PlacementGroup:
 
 @dataclasses.dataclass(frozen=True)
 class PlacementGroupSchedulingStrategy:
-    """With `placement_group_capture_child_tasks`, what the actor or function starts runs in the group too, unless it has a strategy."""
+    """Runs an actor or function in a placement group.
+
+    With `placement_group_capture_child_tasks`, what the actor or function starts runs in the group too, unless it has a strategy."""
 
     placement_group: PlacementGroup | str | None
     placement_group_bundle_index: int = -1

@@ -85,7 +85,9 @@ def _expect_items(items: list[Any] | None) -> list[Any]:
 
 
 class Queue:
-    """Has the methods and exceptions of queue.Queue, and can be passed to actors and functions. Thread-safe.
+    """A first-in, first-out queue that programs, actors and functions share.
+
+    Has the methods and exceptions of queue.Queue, and can be passed to actors and functions. Thread-safe.
 
     `actor` holds the items, and has the `actor_options`. Each item is delivered at most once: it is lost if its reader is
     canceled or dies just as it is sent. A `maxsize` of 0 means no limit."""
@@ -102,33 +104,43 @@ class Queue:
         return self.actor
 
     def qsize(self) -> int:
+        """Returns the number of items in the queue."""
         return int(self._items.qsize.remote().get())
 
     size = __len__ = qsize
 
     def empty(self) -> bool:
+        """Returns whether the queue has no items."""
         return self.qsize() == 0
 
     def full(self) -> bool:
+        """Returns whether the queue has `maxsize` items."""
         return 0 < self.maxsize <= self.qsize()
 
     def put(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
-        """As in any call, an item that is a reference stands for its value."""
+        """Adds an item. While the queue is full, it waits, and raises queue.Full after the timeout or without `block`.
+
+        As in any call, an item that is a reference stands for its value."""
         _expect_added(_answer(self._items.put.remote(item, _limit(block, timeout))))
 
     def get(self, block: bool = True, timeout: float | None = None) -> Any:
+        """Takes the oldest item. While the queue is empty, it waits, and raises queue.Empty after the timeout or without `block`."""
         return _expect_items(_answer(self._items.get.remote(_limit(block, timeout))))[0]
 
     async def put_async(self, item: Any, block: bool = True, timeout: float | None = None) -> None:
+        """Like put(), for a coroutine."""
         _expect_added(await _answer_async(self._items.put.remote(item, _limit(block, timeout))))
 
     async def get_async(self, block: bool = True, timeout: float | None = None) -> Any:
+        """Like get(), for a coroutine."""
         return _expect_items(await _answer_async(self._items.get.remote(_limit(block, timeout))))[0]
 
     def put_nowait(self, item: Any) -> None:
+        """Adds an item, or raises queue.Full."""
         self.put(item, block=False)
 
     def get_nowait(self) -> Any:
+        """Takes the oldest item, or raises queue.Empty."""
         return self.get(block=False)
 
     def put_nowait_batch(self, items: Iterable[Any]) -> None:

@@ -66,6 +66,7 @@ class Checkpoint:
 
     @classmethod
     def from_directory(cls, path: str | os.PathLike[str]) -> Checkpoint:
+        """Returns the checkpoint whose files are in this directory."""
         return cls(path)
 
     @contextlib.contextmanager
@@ -80,13 +81,16 @@ class Checkpoint:
         return target
 
     def get_metadata(self) -> dict[str, Any]:
+        """Returns the dict that is stored with the checkpoint, or an empty one."""
         file = Path(self.path, _METADATA)
         return dict(json.loads(file.read_text())) if file.exists() else {}
 
     def set_metadata(self, metadata: dict[str, Any]) -> None:
+        """Stores a dict with the checkpoint, as JSON."""
         Path(self.path, _METADATA).write_text(json.dumps(metadata))
 
     def update_metadata(self, metadata: dict[str, Any]) -> None:
+        """Adds these keys to the checkpoint's metadata."""
         self.set_metadata(self.get_metadata() | metadata)
 
     def __eq__(self, other: object) -> bool:
@@ -101,7 +105,9 @@ class Checkpoint:
 
 @dataclasses.dataclass
 class CheckpointConfig:
-    """A run keeps its latest checkpoint, and the `num_to_keep` (default: all) with the best score, or else the newest.
+    """Chooses the checkpoints to keep.
+
+    A run keeps its latest checkpoint, and the `num_to_keep` (default: all) with the best score, or else the newest.
 
     `checkpoint_frequency` and `checkpoint_at_end` apply to a Trainable class."""
 
@@ -128,7 +134,9 @@ class CheckpointConfig:
 
 @dataclasses.dataclass
 class FailureConfig:
-    """A run that fails is repeated up to `max_failures` times from its latest checkpoint, and -1 means 1,000 times.
+    """Chooses what happens after a failure.
+
+    A run that fails is repeated up to `max_failures` times from its latest checkpoint, and -1 means 1,000 times.
     With `fail_fast`, the first failed trial ends the sweep."""
 
     max_failures: int = 0
@@ -142,7 +150,9 @@ class FailureConfig:
 
 @dataclasses.dataclass
 class RunConfig:
-    """The files are in the directory `storage_path`/`name`. `verbose=0` prints only warnings and failures.
+    """The name, storage and fault tolerance of a sweep.
+
+    The files are in the directory `storage_path`/`name`. `verbose=0` prints only warnings and failures.
 
     `stop` ends a trial. It is a dict of metrics and the values that they must reach, or a function of the trial's ID and
     its report, which runs in the trial's process."""
@@ -169,7 +179,9 @@ class RunConfig:
 
 @dataclasses.dataclass(repr=False)
 class Result:
-    """`metrics` is the last report, `checkpoint` the latest one, and `path` the directory of the run's files."""
+    """The result of a trial or a training.
+
+    `metrics` is the last report, `checkpoint` the latest one, and `path` the directory of the run's files."""
 
     metrics: Metrics
     checkpoint: Checkpoint | None
@@ -187,6 +199,7 @@ class Result:
 
     @property
     def config(self) -> dict[str, Any] | None:
+        """The trial's config."""
         return self.metrics.get("config")
 
     @functools.cached_property
@@ -195,6 +208,7 @@ class Result:
         return data_frame(self.metrics_history)
 
     def get_best_checkpoint(self, metric: str, mode: str) -> Checkpoint:
+        """Returns the kept checkpoint with the best value of the metric. `mode` is "min" or "max". Raises RuntimeError if none has the metric."""
         check_mode(mode)
         scored = [(flattened(metrics).get(metric), checkpoint) for checkpoint, metrics in self.best_checkpoints]
         valid: list[tuple[Any, Checkpoint]] = [(score, checkpoint) for score, checkpoint in scored if score is not None and score == score]

@@ -79,6 +79,7 @@ def receive(mailbox: _native.Mailbox) -> Any:
 
 
 def is_initialized() -> bool:
+    """Returns whether this process is connected to a cluster."""
     return _native.session() != 0
 
 
@@ -147,7 +148,7 @@ def start_session(address: str | None, num_cpus: float | None, num_gpus: int | N
 
 
 def shutdown() -> None:
-    """Ends this program's job, and with it the actors that are not detached. It also happens when Python exits."""
+    """Disconnects from the cluster, and terminates the program's actors unless they are detached. It also happens when Python exits."""
     if _native.is_worker() or not is_initialized():
         return
     for stream in (sys.stdout, sys.stderr):
@@ -169,7 +170,9 @@ def _at_exit() -> None:
 
 @dataclasses.dataclass(frozen=True)
 class RuntimeContext:
-    """The attributes of an actor are None in functions and in the driver."""
+    """Describes the calling actor, function or driver. get_runtime_context() returns it.
+
+    The attributes of an actor are None in functions and in the driver."""
 
     job_id: str
     node: str  # It is empty in the driver.
@@ -180,24 +183,29 @@ class RuntimeContext:
     _handle: ActorHandle | None = None
 
     def get_job_id(self) -> str:
+        """Returns the ID of the program, which Ray calls a job."""
         return self.job_id
 
     def get_node_id(self) -> str:
+        """Returns the name of this worker's node, or an empty string in the driver."""
         return self.node
 
     def get_actor_id(self) -> str | None:
+        """Returns the actor's ID, or None outside of an actor."""
         return self.actor_id
 
     def get_actor_name(self) -> str | None:
+        """Returns the actor's name, or None outside of an actor."""
         return self.actor_name
 
     @property
     def namespace(self) -> str:
+        """The namespace in which this program's names are visible."""
         return current_namespace()
 
     @property
     def runtime_env(self) -> dict[str, Any]:
-        """That of init(), with the variables of this actor or function."""
+        """The runtime_env of init(), with the variables of this actor or function."""
         return current_runtime_env()
 
     def get_assigned_resources(self) -> dict[str, float]:
@@ -206,13 +214,16 @@ class RuntimeContext:
         return ({"CPU": cpus} if cpus else {}) | dict(assignment.get("resources", {}))
 
     def get_accelerator_ids(self) -> dict[str, list[str]]:
+        """Returns the assigned GPUs, as in {"GPU": ["0"]}."""
         return {"GPU": [str(slot) for slot in self.gpus]}
 
     def get_placement_group_id(self) -> str | None:
+        """Returns the ID of the placement group in which this actor or function runs, or None."""
         return assignment["group"].id if assignment.get("group") else None
 
     @property
     def should_capture_child_tasks_in_placement_group(self) -> bool:
+        """Whether the actors and functions that this one starts run in its placement group by default."""
         return bool(assignment.get("captures"))
 
     def is_canceled(self) -> bool:
@@ -221,20 +232,23 @@ class RuntimeContext:
 
     @property
     def was_current_actor_reconstructed(self) -> bool:
+        """Whether the actor has been restarted."""
         return (self.incarnation or 1) > 1
 
     @property
     def current_actor(self) -> ActorHandle:
-        """This handle does not keep the actor alive."""
+        """A handle to the calling actor, which does not keep the actor alive. Raises RuntimeError outside of an actor."""
         if self._handle is None:
             raise RuntimeError("current_actor is available only inside an actor")
         return self._handle
 
 
 def get_runtime_context() -> RuntimeContext:
+    """Returns a description of the calling actor, function or driver."""
     connect()
     return RuntimeContext(**hosted_actor or _native.identity())
 
 
 def get_gpu_ids() -> list[int]:
+    """Returns the node's indices of the GPUs that the calling actor or function has been assigned."""
     return get_runtime_context().gpus

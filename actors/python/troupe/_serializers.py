@@ -12,7 +12,9 @@ _reducers: dict[type, Callable[[Any], Any]] = {}
 
 
 def register_serializer(cls: type, *, serializer: Callable[[Any], Any], deserializer: Callable[[Any], Any]) -> None:
-    """This process then sends instances of exactly this class as `serializer(value)`, and readers get `deserializer()` of that."""
+    """Sets how instances of a class are serialized.
+
+    This process then sends instances of exactly this class as `serializer(value)`, and readers get `deserializer()` of that."""
     if not isinstance(cls, type) or not callable(serializer) or not callable(deserializer):
         raise TypeError(f"register_serializer() takes a class and two functions, got {cls!r}, {serializer!r} and {deserializer!r}")
     if "dispatch_table" not in vars(_Pickler):
@@ -21,4 +23,5 @@ def register_serializer(cls: type, *, serializer: Callable[[Any], Any], deserial
 
 
 def deregister_serializer(cls: type) -> None:
+    """Undoes register_serializer() for this class."""
     _reducers.pop(cls, None)

@@ -18,6 +18,8 @@ from . import _native
 
 
 class TroupeError(Exception):
+    """The base class of Troupe's exceptions."""
+
     kind = 0
 
 
@@ -32,6 +34,7 @@ class TaskError(TroupeError):
 
     @property
     def traceback_str(self) -> str:
+        """The traceback of the exception in the worker."""
         return self.remote_traceback
 
     def as_instanceof_cause(self) -> TaskError:

@@ -45,7 +45,9 @@ def _run(call: _Call) -> Copy:
 
 
 class Executor(concurrent.futures.Executor):
-    """At most `max_workers` calls are submitted to the cluster at a time (default: twice its CPUs). The others can be canceled.
+    """Runs each call as a remote function.
+
+    At most `max_workers` calls are submitted to the cluster at a time (default: twice its CPUs). The others can be canceled.
 
     The `options` are those of a remote function. Arguments and results are private copies, as with a ProcessPoolExecutor."""
 
@@ -62,6 +64,7 @@ class Executor(concurrent.futures.Executor):
         self._is_shut_down = False
 
     def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> concurrent.futures.Future[T]:
+        """Schedules `fn(*args, **kwargs)`, and returns its future."""
         future: concurrent.futures.Future[T] = concurrent.futures.Future()
         with self._changed:
             if self._is_shut_down:
@@ -71,6 +74,7 @@ class Executor(concurrent.futures.Executor):
         return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """Refuses further calls, and with `wait`, waits for the earlier ones. `cancel_futures` cancels those that are still waiting."""
         with self._changed:
             self._is_shut_down = True
             waiting = [future for future, _ in self._waiting] if cancel_futures else []

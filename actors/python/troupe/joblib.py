@@ -21,7 +21,9 @@ __all__ = ["Backend", "register"]
 
 
 class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
-    """n_jobs=-1 stands for the CPUs of the cluster. `ray_remote_args` has the options of the functions."""
+    """Runs joblib's batches as remote functions.
+
+    n_jobs=-1 stands for the CPUs of the cluster. `ray_remote_args` has the options of the functions."""
 
     default_n_jobs = -1
     supports_timeout = supports_retrieve_callback = True
@@ -71,4 +73,5 @@ class Backend(AutoBatchingMixin, ParallelBackendBase):  # type: ignore[misc]
 
 
 def register(name: str = "troupe") -> None:
+    """Registers the backend with joblib under this name."""
     joblib.register_parallel_backend(name, Backend)

@@ -32,13 +32,15 @@ def _print(text: str, is_error: bool) -> None:
 
 
 class Client:
-    """`head` is HOST:PORT. The default is the cluster that troupe.init() would use, or has started."""
+    """Manages the batch jobs of a cluster. `head` is HOST:PORT. The default is the cluster that troupe.init() would use, or has started."""
 
     def __init__(self, head: str = "") -> None:
         self._client = _native.JobClient(head)
 
     def submit(self, command: Sequence[str | os.PathLike[str]], **settings: Any) -> int:
-        """Returns the ID of the job or array. The settings are the options of `troupe job submit`.
+        """Submits a command as a batch job.
+
+        Returns the ID of the job or array. The settings are the options of `troupe job submit`.
 
         Durations are seconds or timedeltas, and `memory` is bytes. `env`, `labels` and `resources` are dicts, and `after`,
         `after_any` and `after_failure` may be lists."""
@@ -58,10 +60,12 @@ class Client:
         return job_id
 
     def status(self, job: int) -> JobStatus:
+        """Returns the current status of a job."""
         status: JobStatus = receive(self._client.status(job))
         return status
 
     def list(self) -> builtins.list[JobStatus]:
+        """Returns the status of each job, in the order of their IDs."""
         return builtins.list(receive(self._client.list()))
 
     def wait(self, job: int, timeout: float | None = None) -> JobStatus:

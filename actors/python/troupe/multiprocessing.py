@@ -137,9 +137,11 @@ class Pool(multiprocessing.pool.ThreadPool):
         self._quick_put = put_remote
 
     def terminate(self) -> None:
+        """Kills the pool's actors without finishing their tasks."""
         self._remote.end()
         super().terminate()
 
     def join(self) -> None:
+        """Waits for the tasks, and then terminates the actors. Call close() or terminate() first."""
         super().join()
         self._remote.end()

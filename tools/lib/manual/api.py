@@ -72,13 +72,13 @@ def run_doxygen(headers: list[str], directory: Path) -> Iterator[Element]:
         yield from ElementTree.parse(path).iterfind("compounddef")
 
 
-def comment_as_markdown(comment: str) -> str:
+def comment_as_markdown(comment: str, language: str = "cpp") -> str:
     """Indented paragraphs are examples, and all others are plain text."""
     paragraphs = [part for part in re.split(r"\n\s*\n", comment.strip("\n")) if part.strip()]
     blocks = []
     for is_code, group in itertools.groupby(paragraphs, lambda part: part.startswith("   ")):
         if is_code:
-            blocks.append(code_block(textwrap.dedent("\n\n".join(group)), "cpp"))
+            blocks.append(code_block(textwrap.dedent("\n\n".join(group)), language))
         else:
             blocks += [prose(" ".join(part.split())) for part in group]
     return "\n\n".join(blocks)

@@ -2,9 +2,11 @@
 
 import html
 import re
+import textwrap
 from collections.abc import Callable
 
 CODE_OR_LINK = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]+`|\]\((?P<target>[^)\s]+)\)")
+BOTH_LANGUAGES = re.compile(r"(?m)^(?P<cpp>(?:```cpp\n(?:(?!```).*\n)*```\n\n+)+)(?P<python>```python\n(?:(?!```).*\n)*```\n)")
 
 
 def escape(text: str) -> str:
@@ -20,3 +22,8 @@ def replace_links(text: str, replace: Callable[[str], str]) -> str:
 def code_block(text: str, language: str) -> str:
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return f"{fence}{language}\n{text.rstrip()}\n{fence}"
+
+
+def with_language_tabs(text: str) -> str:
+    """Turns C++ blocks that a Python block follows directly into two tabs. The source stays plain Markdown."""
+    return BOTH_LANGUAGES.sub(lambda match: f'=== "C++"\n\n{textwrap.indent(match["cpp"], "    ")}=== "Python"\n\n{textwrap.indent(match["python"], "    ")}', text)

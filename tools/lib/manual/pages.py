@@ -9,7 +9,7 @@ from pathlib import Path
 
 from manual import TOP, ManualError
 from manual.api import public_headers
-from manual.markdown import code_block, escape, replace_links
+from manual.markdown import code_block, escape, replace_links, with_language_tabs
 
 DOWNLOADS = (".png", ".svg", ".json", ".yml")
 LANGUAGES = {".h": "cpp", ".cpp": "cpp", ".py": "python", ".yaml": "yaml"}
@@ -57,7 +57,7 @@ class Pages:
         if path.endswith(".md"):
             text = self._generated.get(path) or source.read_text() + self._appended.get(path, "")
             text = re.sub(r"(?ms)^<!--.*?-->$", "", text)  # These are for the tests of the guides.
-            return replace_links(text, lambda target: self._link(path, target)).encode()
+            return with_language_tabs(replace_links(text, lambda target: self._link(path, target))).encode()
         text = "\n".join(sorted(one.name for one in source.iterdir())) if source.is_dir() else source.read_text()
         return f"# {escape(path)}\n\n{code_block(text, LANGUAGES.get(source.suffix, 'text'))}\n".encode()
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from manual import TOP, ManualError, api, commands, diagrams, links
+from manual import TOP, ManualError, api, commands, diagrams, links, python_api
 from manual.pages import Pages, api_page
 
 Navigation = list[Any]
@@ -54,12 +54,14 @@ def configuration(entries: Navigation, output: Path) -> dict[str, Any]:
             "name": "material",
             "custom_dir": str(THEME),
             "font": False,
-            "features": ["navigation.tabs", "navigation.top"],
+            "features": ["content.tabs.link", "navigation.tabs", "navigation.top"],
             "palette": [palette("default", "light", "weather-night", "dark"), palette("slate", "dark", "weather-sunny", "light")],
         },
         "extra": {"generator": False, "homepage": None},
         "extra_css": ["troupe.css"],
-        "markdown_extensions": ["tables", "pymdownx.highlight", "pymdownx.superfences", {"toc": {"permalink": True, "toc_depth": 3}}],
+        "markdown_extensions": [
+            "tables", "pymdownx.highlight", "pymdownx.superfences", {"pymdownx.tabbed": {"alternate_style": True}}, {"toc": {"permalink": True, "toc_depth": 3}},
+        ],  # fmt: skip
     }
 
 
@@ -81,10 +83,13 @@ def build(troupe: str, output: Path, scratch: Path) -> None:
     headers = api.reference(scratch)
     index, subcommands = commands.reference(troupe)
     generated = {api_page(name): text for name, text in headers.items()} | {f"docs/reference/cli/{name}.md": text for name, text in subcommands.items()}
-    Pages(generated, {"docs/reference/cli.md": "\n" + index}).write(scratch / "docs")
+    python_index, modules = python_api.reference()
+    generated |= {python_api.page_path(name): text for name, text in modules.items()}
+    Pages(generated, {"docs/reference/cli.md": "\n" + index, "docs/reference/python.md": "\n" + python_index}).write(scratch / "docs")
 
     entries = navigation({
         "reference/api.md": [{name: Pages.site_path(api_page(name))} for name in headers],
+        "reference/python.md": [{name: Pages.site_path(python_api.page_path(name))} for name in modules],
         "reference/cli.md": [{name: f"reference/cli/{name}.md"} for name in sorted(subcommands)],
         "design/index.md": [{label: page} for label, page in links_in(TOP / "docs/design", (TOP / "docs/design/README.md").read_text())],
     })  # fmt: skip

@@ -192,14 +192,18 @@ def cut(selections: Iterable[Selection], counts: Sequence[int]) -> list[list[Sel
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Schema:
+    """The names and types of a dataset's columns."""
+
     base_schema: Any  # A pyarrow.Schema.
 
     @property
     def names(self) -> list[str]:
+        """The name of each column."""
         return list(self.base_schema.names)
 
     @property
     def types(self) -> list[Any]:
+        """The pyarrow type of each column."""
         return list(self.base_schema.types)
 
     def __repr__(self) -> str:

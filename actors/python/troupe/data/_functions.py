@@ -15,6 +15,8 @@ from ._engine import Step, check_count, refuse
 
 @dataclasses.dataclass
 class TaskPoolStrategy:
+    """Runs a function in at most `size` tasks at a time. Pass it as `compute`."""
+
     size: int | None = None  # The most tasks at a time.
 
 

@@ -88,6 +88,7 @@ def _read(callee: str, paths: Paths, file_format: str, options: dict[str, Any], 
 
 
 def read_parquet(paths: Paths, *, columns: Sequence[str] | None = None, **options: Any) -> Dataset:
+    """Reads Parquet files, or only their `columns`. docs/reference/python-data.md lists the options of all functions that read."""
     added = ["path"] if options.get("include_paths") else []
     dataset = _read("read_parquet", paths, "parquet", options, ["parquet"], HIVE)
     return dataset if columns is None else dataset.select_columns([*columns, *added])
@@ -99,7 +100,7 @@ def read_json(paths: Paths, *, lines: bool = False, **options: Any) -> Dataset:
 
 
 def read_text(paths: Paths, *, encoding: str = "utf-8", drop_empty_lines: bool = True, **options: Any) -> Dataset:
-    """Each line is a row with the column `text`."""
+    """Reads text files. Each line that is not empty is a row with the column `text`."""
     refuse("read_text", {"drop_empty_lines=False": not drop_empty_lines})
     return _read("read_text", paths, "text", options, encoding=_encoding(encoding))
 
@@ -124,7 +125,9 @@ def _convert_cells(options: Any, inferred: Mapping[str, Any], kept: Sequence[str
 
 
 def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = None, convert_options: Any = None, **options: Any) -> Dataset:
-    """Detects the encoding, the separator and the header, unless the options of pyarrow.csv name them. The first rows give the types."""
+    """Reads CSV files.
+
+    Detects the encoding, the separator and the header, unless the options of pyarrow.csv name them. The first rows give the types."""
     settings: dict[str, Any] = {"separator": ord(parse_options.delimiter)} if parse_options else {}
     for given, default, applied in ((read_options, csv.ReadOptions(), ("column_names", "encoding")), (parse_options, csv.ParseOptions(), ("delimiter", "newlines_in_values"))):
         ignored = (*applied, "block_size", "use_threads")
@@ -146,7 +149,7 @@ def read_csv(paths: Paths, *, read_options: Any = None, parse_options: Any = Non
 
 
 def read_binary_files(paths: Paths, **options: Any) -> Dataset:
-    """Each file is a row with the column `bytes`."""
+    """Reads whole files. Each file is a row with the column `bytes`."""
     return _read("read_binary_files", paths, "files", options)
 
 
@@ -165,7 +168,9 @@ def decode_audio(row: dict[str, Any]) -> dict[str, Any]:
 
 
 def read_images(paths: Paths, *, size: tuple[int, int] | None = None, mode: str | None = None, **options: Any) -> Dataset:
-    """Each file is a row whose `image` is an array. `size` is (height, width), and `mode` is one of Pillow's, such as "RGB"."""
+    """Reads and decodes images.
+
+    Each file is a row whose `image` is an array. `size` is (height, width), and `mode` is one of Pillow's, such as "RGB"."""
     require("PIL.Image", "read_images()")
     if size is not None and (len(size) != 2 or min(size) < 1):
         raise ValueError(f"size must be a height and a width >= 1, got {size!r}")
@@ -174,7 +179,7 @@ def read_images(paths: Paths, *, size: tuple[int, int] | None = None, mode: str 
 
 
 def read_audio(paths: Paths, **options: Any) -> Dataset:
-    """Each file is a row with `amplitude`, which is an array of (channels, samples), and `sample_rate`."""
+    """Reads and decodes audio files. Each file is a row with `amplitude`, which is an array of (channels, samples), and `sample_rate`."""
     require("soundfile", "read_audio()")
     return _read("read_audio", paths, "files", options, AUDIO_EXTENSIONS)._then(function_step("map", decode_audio, {}))
 
@@ -194,32 +199,37 @@ def _listed(values: Any) -> list[Any]:
 
 
 def from_items(items: Iterable[Any], *, parallelism: int = -1, override_num_blocks: int | None = None) -> MaterializedDataset:
-    """An item that is not a dict becomes the column `item`."""
+    """Creates a row from each item. An item that is not a dict becomes the column `item`."""
     return _of_tables([columns.table_of([dict(item) if isinstance(item, Mapping) else {"item": item} for item in items], False)], override_num_blocks or parallelism, True)
 
 
 def from_arrow(tables: Any, *, override_num_blocks: int | None = None) -> MaterializedDataset:
+    """Copies a pyarrow Table, or a list of them, to the object store."""
     return _of_tables(map(pa.table, _listed(tables)), override_num_blocks)
 
 
 def from_pandas(dfs: Any, override_num_blocks: int | None = None) -> MaterializedDataset:
+    """Copies a pandas DataFrame, or a list of them, to the object store."""
     return _of_tables((batches.table_of_batch(frame, "from_pandas()") for frame in _listed(dfs)), override_num_blocks)
 
 
 def from_numpy(ndarrays: Any) -> MaterializedDataset:
-    """The first axis has the rows of the column `data`."""
+    """Copies an array, or a list of them, to the object store. The first axis has the rows of the column `data`."""
     return _of_tables(batches.table_of_batch({"data": array}, "from_numpy()") for array in _listed(ndarrays))
 
 
 def from_arrow_refs(tables: Any) -> MaterializedDataset:
+    """Like from_arrow(), for references to tables."""
     return from_arrow(get(_listed(tables)))
 
 
 def from_pandas_refs(dfs: Any) -> MaterializedDataset:
+    """Like from_pandas(), for references to data frames."""
     return from_pandas(get(_listed(dfs)))
 
 
 def from_numpy_refs(ndarrays: Any) -> MaterializedDataset:
+    """Like from_numpy(), for references to arrays."""
     return from_numpy(get(_listed(ndarrays)))
 
 
@@ -252,10 +262,10 @@ def _range(n: int, shape: tuple[int, ...] | None, blocks: int | None) -> Dataset
 
 
 def range(n: int, *, parallelism: int = -1, concurrency: int | None = None, override_num_blocks: int | None = None) -> Dataset:
-    """The column `id` has the numbers below n."""
+    """Returns a dataset whose column `id` has the numbers below n."""
     return _range(n, None, override_num_blocks or parallelism)
 
 
 def range_tensor(n: int, *, shape: tuple[int, ...] = (1,), parallelism: int = -1, concurrency: int | None = None, override_num_blocks: int | None = None) -> Dataset:
-    """The column `data` has arrays that are filled with the numbers below n."""
+    """Returns a dataset whose column `data` has an array for each number below n, filled with that number."""
     return _range(n, tuple(shape), override_num_blocks or parallelism)

@@ -47,7 +47,9 @@ class _Groups:
 
 
 class AggregateFn:
-    """`init(key)` starts the state of a group, to which `accumulate_row` or `accumulate_block` adds rows. `merge` joins two states."""
+    """An aggregate of your own.
+
+    `init(key)` starts the state of a group, to which `accumulate_row` or `accumulate_block` adds rows. `merge` joins two states."""
 
     def __init__(self, init: Callable[[Any], Any], merge: Callable[[Any, Any], Any], name: str, accumulate_row: Callable[[Any, Any], Any] | None = None,
                  accumulate_block: Callable[[Any, Any], Any] | None = None, finalize: Callable[[Any], Any] | None = None) -> None:
@@ -98,6 +100,8 @@ class _BuiltIn(AggregateFn):
 
 
 class Count(_BuiltIn):
+    """The number of rows. With `on` and `ignore_nulls`, only those count in which that column is not null."""
+
     def __init__(self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None) -> None:
         super().__init__(on, ignore_nulls, alias_name)
 
@@ -109,6 +113,8 @@ class Count(_BuiltIn):
 
 
 class Sum(_BuiltIn):
+    """The sum of the column `on`."""
+
     kernel = "sum"
 
     def _values(self, groups: _Groups, column: Any) -> list[Any]:
@@ -123,19 +129,27 @@ class Sum(_BuiltIn):
 
 
 class Min(_BuiltIn):
+    """The minimum of the column `on`."""
+
     kernel = "min"
 
 
 class Max(_BuiltIn):
+    """The maximum of the column `on`."""
+
     kernel = "max"
 
 
 class AbsMax(Max):
+    """The largest absolute value in the column `on`."""
+
     def _column(self, groups: _Groups) -> Any:
         return pc.abs_checked(super()._column(groups))
 
 
 class Mean(_BuiltIn):
+    """The mean of the column `on`."""
+
     def _values(self, groups: _Groups, column: Any) -> list[Any]:
         return [groups.reduce(column.cast(pa.float64(), safe=False), "sum"), groups.reduce(column, "count")]
 
@@ -144,6 +158,8 @@ class Mean(_BuiltIn):
 
 
 class Std(Mean):
+    """The standard deviation of the column `on`, with `ddof` fewer degrees of freedom than values."""
+
     def __init__(self, on: str | None = None, ddof: int = 1, ignore_nulls: bool = True, alias_name: str | None = None) -> None:
         super().__init__(on, ignore_nulls, alias_name)
         self.ddof = ddof
@@ -162,6 +178,8 @@ class Std(Mean):
 
 
 class Unique(_BuiltIn):
+    """A list of the distinct values in the column `on`."""
+
     def __init__(self, on: str | None = None, ignore_nulls: bool = False, alias_name: str | None = None) -> None:
         super().__init__(on, ignore_nulls, alias_name)
 

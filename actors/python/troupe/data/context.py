@@ -13,14 +13,18 @@ class ExecutionResources(types.SimpleNamespace):
 
     @staticmethod
     def for_limits(**amounts: float) -> ExecutionResources:
+        """Returns an instance with these amounts."""
         return ExecutionResources(**amounts)
 
     def copy(self, **amounts: float) -> ExecutionResources:
+        """Returns a copy with these amounts replaced."""
         return ExecutionResources(**vars(self) | amounts)
 
 
 @dataclasses.dataclass(kw_only=True)
 class ExecutionOptions:
+    """Ray's options for the execution of a dataset, which have no effect."""
+
     preserve_order: bool = True  # Rows always keep their order.
     verbose_progress: bool = False
     actor_locality_enabled: bool = True
@@ -35,7 +39,9 @@ class ExecutionOptions:
 
 @dataclasses.dataclass
 class DataContext:
-    """A dataset copies the current context when it is read.
+    """The settings of datasets.
+
+    A dataset copies the current context when it is read.
 
     By default, the first malformed record or exception of a function fails the run. With `max_dropped_fraction`, that share of the
     rows may be set aside instead: a batch that fails is halved until the rows at fault are found. They are written to
@@ -50,6 +56,7 @@ class DataContext:
 
     @staticmethod
     def get_current() -> DataContext:
+        """Returns this process's context. Changes to it apply to the datasets that are created afterward."""
         if not DataContext._current:
             DataContext._current.append(DataContext())
         return DataContext._current[0]

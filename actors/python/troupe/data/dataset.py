@@ -86,6 +86,7 @@ class Dataset(DataIterator):
         return self._then(function_step("map", fn, options))
 
     def flat_map(self, fn: Callable[..., Any], **options: Any) -> Dataset:
+        """Replaces each row with the dicts that `fn` returns for it."""
         return self._then(function_step("flat_map", fn, options))
 
     def filter(self, fn: Callable[..., Any] | None = None, expr: expressions.Expr | str | None = None, **options: Any) -> Dataset:
@@ -108,18 +109,21 @@ class Dataset(DataIterator):
         return self._then(function_step("map_batches", fn, options, batch_format=check_batch_format(batch_format), is_zero_copy=zero_copy_batch, **size))
 
     def add_column(self, col: str, fn: Callable[[Any], Any], *, batch_format: str | None = "pandas", **options: Any) -> Dataset:
-        """`fn` takes a batch, and returns the values of the column."""
+        """Adds the column `col`. `fn` takes a batch, and returns the values of the column."""
         wrap = functools.partial(_tables.add_column, col, check_batch_format(batch_format))
         return self._then(function_step("map_batches", fn, options, "add_column", wrap, batch_format="pyarrow"))
 
     def with_column(self, column_name: str, expr: expressions.Expr, **options: Any) -> Dataset:
+        """Adds or replaces a column, with the value of an expression, such as `col("price") * 2`."""
         refuse("with_column", options)
         return self._then(table_step("with_column", _tables.with_column, column_name, expr))
 
     def with_columns(self, exprs: Mapping[str, expressions.Expr]) -> Dataset:
+        """Like with_column(), for several columns in turn."""
         return functools.reduce(lambda dataset, pair: dataset.with_column(*pair), exprs.items(), self)
 
     def select_columns(self, cols: str | Sequence[str], **options: Any) -> Dataset:
+        """Keeps only these columns. Directly after read_parquet(), the other columns are not read."""
         refuse("select_columns", options)
         plan = self._plan
         if plan.paths and not plan.steps and "columns" not in plan.settings:  # Only these columns of a table are then read.
@@ -127,17 +131,21 @@ class Dataset(DataIterator):
         return Dataset(plan.then(table_step("select_columns", _tables.select, as_names(cols))), self.context)
 
     def drop_columns(self, cols: str | Sequence[str], **options: Any) -> Dataset:
+        """Removes these columns."""
         refuse("drop_columns", options)
         return self._then(table_step("drop_columns", _tables.drop, as_names(cols)))
 
     def rename_columns(self, names: Mapping[str, str] | Sequence[str], **options: Any) -> Dataset:
+        """Renames columns, given a dict from old to new names, or a list with the new name of every column."""
         refuse("rename_columns", options)
         return self._then(table_step("rename_columns", _tables.rename, names))
 
     def limit(self, limit: int) -> Dataset:
+        """Keeps the first `limit` rows."""
         return self._then(Step("take", "limit", placement={"count": check_count("limit", limit, 0)}))
 
     def random_sample(self, fraction: float, *, seed: int | None = None) -> Dataset:
+        """Keeps each row with the probability `fraction`."""
         if not 0 <= fraction <= 1:
             raise ValueError(f"fraction must be from 0 to 1, got {fraction!r}")
         return self._then(Step("sample", "random_sample", placement={"fraction": fraction, **check_seed(seed)}))
@@ -148,11 +156,13 @@ class Dataset(DataIterator):
         return shuffled if num_blocks is None else shuffled.repartition(num_blocks)
 
     def randomize_block_order(self, *, seed: int | None = None) -> Dataset:
-        """This shuffles all rows, which is at least as random."""
+        """Like random_shuffle(). Unlike Ray's method, it also shuffles the rows within the blocks."""
         return self.random_shuffle(seed=seed)
 
     def repartition(self, num_blocks: int | None = None, target_num_rows_per_block: int | None = None, *, shuffle: bool = False) -> Dataset:
-        """Each block is then one task of the later steps, and one file of the output. `shuffle` changes nothing, because the blocks are even."""
+        """Divides the rows into even blocks, in the same order.
+
+        Each block is then one task of the later steps, and one file of the output. `shuffle` changes nothing, because the blocks are even."""
         if (num_blocks is None) == (target_num_rows_per_block is None):
             raise ValueError("repartition() takes either num_blocks or target_num_rows_per_block")
         if num_blocks is not None:
@@ -161,7 +171,7 @@ class Dataset(DataIterator):
         return self._then(dataclasses.replace(table_step("repartition", _tables.drop, []), placement=rows))
 
     def sort(self, key: str | Sequence[str], descending: bool | Sequence[bool] = False) -> Dataset:
-        """The sort is stable, and nulls are last."""
+        """Sorts the rows by one or more columns. The sort is stable, and nulls are last."""
         keys = as_names(key)
         directions = [descending] * len(keys) if isinstance(descending, bool) else list(map(bool, descending))
         if not keys or len(directions) != len(keys):
@@ -169,12 +179,15 @@ class Dataset(DataIterator):
         return self._then(Step("sort", "sort", {"fields": keys, "descending": directions}))
 
     def union(self, *other: Dataset) -> Dataset:
+        """Returns the rows of this dataset, followed by those of the others."""
         return Dataset(Plan(inputs=tuple(dataset._plan for dataset in (self, *other))), self.context)
 
     def groupby(self, key: Columns, num_partitions: int | None = None) -> GroupedData:
+        """Groups the rows by one or more columns. `num_partitions` has no effect."""
         return GroupedData(self, key)
 
     def aggregate(self, *aggs: aggregate.AggregateFn) -> Row | None:
+        """Returns a dict with the result of each aggregate over all rows."""
         return next(iter(self.groupby(None).aggregate(*aggs).take(1)), None)
 
     def _reduced(self, method: str, on: Columns, **options: Any) -> Any:
@@ -182,21 +195,27 @@ class Dataset(DataIterator):
         return (next(iter(rows[0].values())) if len(rows[0]) == 1 and not isinstance(on, list) else rows[0]) if rows else None
 
     def sum(self, on: Columns = None, ignore_nulls: bool = True) -> Any:
+        """Returns the sum of a column, or a dict with that of each of several columns (default: all)."""
         return self._reduced("sum", on, ignore_nulls=ignore_nulls)
 
     def min(self, on: Columns = None, ignore_nulls: bool = True) -> Any:
+        """Returns the minimum of a column, or a dict with that of each of several columns (default: all)."""
         return self._reduced("min", on, ignore_nulls=ignore_nulls)
 
     def max(self, on: Columns = None, ignore_nulls: bool = True) -> Any:
+        """Returns the maximum of a column, or a dict with that of each of several columns (default: all)."""
         return self._reduced("max", on, ignore_nulls=ignore_nulls)
 
     def mean(self, on: Columns = None, ignore_nulls: bool = True) -> Any:
+        """Returns the mean of a column, or a dict with that of each of several columns (default: all)."""
         return self._reduced("mean", on, ignore_nulls=ignore_nulls)
 
     def std(self, on: Columns = None, ddof: int = 1, ignore_nulls: bool = True) -> Any:
+        """Returns the standard deviation of a column, or a dict with that of each of several columns (default: all)."""
         return self._reduced("std", on, ddof=ddof, ignore_nulls=ignore_nulls)
 
     def unique(self, column: str, ignore_nulls: bool = False) -> list[Any]:
+        """Returns the distinct values of a column."""
         return [row[column] for row in self.groupby(column).aggregate().iter_rows() if not (ignore_nulls and row[column] is None)]
 
     def materialize(self) -> MaterializedDataset:
@@ -209,23 +228,28 @@ class Dataset(DataIterator):
         return list(builtins.map(self._of_blocks, _engine.cut(selections, counts_of(builtins.sum(builtins.map(count_rows, selections))))))
 
     def split(self, n: int, *, equal: bool = False, locality_hints: object = None) -> list[MaterializedDataset]:
+        """Runs the dataset, and divides its rows into `n` datasets. With `equal`, the last rows are dropped so that all have the same size."""
         *splits, rest = self._split(lambda rows: [rows // n + (not equal and index < rows % n) for index in range(check_count("n", n))])
         if rest.count():
             print(f"data: split(equal=True) leaves out the last {rest.count()} rows", file=sys.stderr)
         return splits
 
     def split_at_indices(self, indices: Sequence[int]) -> list[MaterializedDataset]:
+        """Runs the dataset, and cuts it before each of these rows."""
         if not indices or [0, *indices] != sorted([0, *indices]):
             raise ValueError(f"indices must be one or more numbers >= 0 in ascending order, got {indices!r}")
         return self._split(lambda _: [end - start for start, end in itertools.pairwise([0, *indices])])
 
     def split_proportionately(self, proportions: Sequence[float]) -> list[MaterializedDataset]:
+        """Runs the dataset, and returns a dataset for each proportion and one with the remaining rows."""
         if not proportions or builtins.min(proportions) <= 0 or math.fsum(proportions) >= 1:
             raise ValueError(f"proportions must be numbers > 0 whose sum is < 1, got {proportions!r}")
         return self._split(functools.partial(_proportional_counts, proportions))
 
     def train_test_split(self, test_size: float, *, shuffle: bool = False, seed: int | None = None) -> tuple[MaterializedDataset, MaterializedDataset]:
-        """`test_size` is a fraction or a number of rows, which are the last ones."""
+        """Runs the dataset, and returns its training rows and its test rows.
+
+        `test_size` is a fraction or a number of rows. Without `shuffle`, the test rows are the last ones."""
 
         def counts_of(rows: int) -> list[int]:
             if not 0 < test_size < (1 if isinstance(test_size, float) else rows):
@@ -240,6 +264,7 @@ class Dataset(DataIterator):
         return split_streams(self, check_count("n", n), equal)
 
     def iterator(self) -> DataIterator:
+        """Returns an iterator over all rows, which is the dataset itself."""
         return self
 
     def _table(self, limit: int | None) -> Any:
@@ -247,44 +272,52 @@ class Dataset(DataIterator):
         return schemas.concatenate(tables, False) if tables else pa.table({})
 
     def take(self, limit: int = 20) -> list[Row]:
+        """Returns the first `limit` rows as dicts."""
         limited = self.limit(limit)
         rows = list(limited.iter_rows())
         self._statistics = limited._statistics
         return rows
 
     def take_all(self, limit: int | None = None) -> list[Row]:
-        """Raises ValueError if there are more than `limit` rows."""
+        """Returns all rows as dicts. Raises ValueError if there are more than `limit` rows."""
         rows = list(self.iter_rows()) if limit is None else self.take(limit + 1)
         if limit is not None and len(rows) > limit:
             raise ValueError(f"the dataset has more than the limit of {limit} rows")
         return rows
 
     def take_batch(self, batch_size: int = 20, *, batch_format: str | None = "default") -> Any:
+        """Returns the first `batch_size` rows as one batch. Raises ValueError if the dataset is empty."""
         if not len(table := self._table(batch_size)):
             raise ValueError("the dataset is empty")
         return batches.to_batch(table, check_batch_format(batch_format))
 
     def show(self, limit: int = 20) -> None:
+        """Prints the first `limit` rows."""
         for row in self.take(limit):
             print(row)
 
     def to_pandas(self, limit: int | None = None) -> Any:
+        """Returns all rows as a pandas DataFrame. Raises ValueError if there are more than `limit` rows."""
         table = self._table(None if limit is None else limit + 1)
         if limit is not None and len(table) > limit:
             raise ValueError(f"the dataset has more than the limit of {limit} rows")
         return batches.to_batch(table, "pandas")
 
     def to_arrow_refs(self) -> list[Any]:
+        """Runs the dataset, and returns its rows as references to pyarrow Tables."""
         return [put(open_selection(selection)) for selection in self._selections()]
 
     def to_pandas_refs(self) -> list[Any]:
+        """Runs the dataset, and returns its rows as references to pandas DataFrames."""
         return [put(batches.to_batch(open_selection(selection), "pandas")) for selection in self._selections()]
 
     def count(self) -> int:
+        """Returns the number of rows. It runs the dataset, unless that is materialized."""
         is_stored = not (self._plan.paths or self._plan.inputs or self._plan.steps)
         return builtins.sum(builtins.map(count_rows, self._plan.blocks if is_stored else self._selections(self._then(table_step("count", _tables.select, [])))))
 
     def size_bytes(self) -> int:
+        """Returns the size of the dataset's blocks. It runs the dataset, unless that is materialized."""
         return int(builtins.sum(block[2] * count / block[1] for selection in self._selections() for block, _, count in selection))
 
     def schema(self, fetch_if_missing: bool = True) -> Schema | None:
@@ -294,6 +327,7 @@ class Dataset(DataIterator):
         return self._schema
 
     def columns(self, fetch_if_missing: bool = True) -> list[str] | None:
+        """Returns the names of the columns in the first block, or None if there are no rows."""
         return schema.names if (schema := self.schema(fetch_if_missing)) else None
 
     def stats(self) -> str:
@@ -304,7 +338,9 @@ class Dataset(DataIterator):
         self._statistics = _outputs.write(_seeded(self._plan, self._runs), self.context, path, file_format, options, writer_options)
 
     def write_parquet(self, path: Path, **options: Any) -> None:
-        """Each task writes its own files, which appear together when all are done. An interrupted run continues from its finished files.
+        """Writes Parquet files to a directory or to S3.
+
+        Each task writes its own files, which appear together when all are done. An interrupted run continues from its finished files.
 
         The options are `resume` (False starts over), `mode` (append, overwrite, ignore or error), `partition_cols`, `min_rows_per_file`, `max_rows_per_file`,
         `row_group_size`, and those of pyarrow.parquet.ParquetWriter, such as `compression`."""
@@ -316,6 +352,7 @@ class Dataset(DataIterator):
         self._write(path, "jsonl", options, {})
 
     def write_csv(self, path: Path, **options: Any) -> None:
+        """Writes CSV, as write_parquet() writes its files. It also takes `delimiter`, `include_header` and `quoting_style`."""
         self._write(path, "csv", options, {name: options.pop(name) for name in ("delimiter", "include_header", "quoting_style") if name in options})
 
     def __iter__(self) -> Iterator[Row]:
@@ -333,4 +370,5 @@ class MaterializedDataset(Dataset):
         return super()._selections(derived) if derived else iter(self._plan.blocks)
 
     def num_blocks(self) -> int:
+        """Returns the number of blocks."""
         return len(self._plan.blocks)

@@ -24,13 +24,15 @@ class FileShuffleConfig:
 
 
 class PartitionStyle(str, enum.Enum):
+    """How the names of directories encode fields."""
+
     HIVE = "hive"  # year=2026/month=7
     DIRECTORY = "dir"  # 2026/7
 
 
 @dataclasses.dataclass
 class Partitioning:
-    """The fields are strings, unless `field_types` gives int, float or bool."""
+    """Turns the names of a file's directories into columns. The fields are strings, unless `field_types` gives int, float or bool."""
 
     style: PartitionStyle | str
     base_dir: str | None = None

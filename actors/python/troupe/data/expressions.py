@@ -1,4 +1,4 @@
-"""Expressions of columns, such as (col("price") * 2 > 10) & col("name").is_not_null(). pyarrow's kernels evaluate them."""
+"""Expressions of columns, such as `(col("price") * 2 > 10) & col("name").is_not_null()`. They are evaluated by pyarrow's kernels."""
 
 from __future__ import annotations
 
@@ -46,6 +46,10 @@ _OWN_KERNELS: dict[str, Callable[..., Any]] = {
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Expr:
+    """A value that is computed for each row. Combine expressions with arithmetic, comparisons, `&`, `|` and `~`.
+
+    It also has the methods is_null(), is_not_null(), is_nan(), abs(), ceil(), floor(), round(), exp() and ln()."""
+
     operation: str
     operands: tuple[Any, ...]
 
@@ -61,9 +65,11 @@ class Expr:
     abs, ceil, floor, round, exp, ln, is_nan = map(_kernel, ("abs_checked", "ceil", "floor", "round", "exp", "ln", "is_nan"))
 
     def is_in(self, values: Iterable[Any]) -> Expr:
+        """Is true for the rows whose value is one of these."""
         return _kernel("is_in")(self, list(values))
 
     def not_in(self, values: Iterable[Any]) -> Expr:
+        """Is true for the rows whose value is none of these."""
         return ~self.is_in(values)
 
     def __bool__(self) -> bool:
@@ -83,10 +89,12 @@ class Expr:
 
 
 def col(name: str) -> Expr:
+    """Returns the expression for a column."""
     return Expr("column", (name,))
 
 
 def lit(value: Any) -> Expr:
+    """Returns the expression for a constant."""
     return Expr("literal", (value,))
 
 

@@ -25,7 +25,7 @@ def as_names(names: Columns) -> list[str]:
 
 
 class GroupedData:
-    """The results are sorted by the keys."""
+    """The result of Dataset.groupby(). Its methods return datasets that are sorted by the keys."""
 
     def __init__(self, dataset: Dataset, keys: Columns) -> None:
         self._dataset, self._keys = dataset, as_names(keys)
@@ -37,6 +37,7 @@ class GroupedData:
         return dataset._then(Step("sort", "groupby", {"fields": self._keys, "descending": [False] * len(self._keys)}, {"keeps_groups": True}))
 
     def aggregate(self, *aggs: AggregateFn) -> Dataset:
+        """Returns a row for each group, with its keys and a column for each aggregate."""
         if not all(isinstance(one, AggregateFn) for one in aggs):
             raise TypeError(f"aggregate() takes instances of troupe.data.aggregate.AggregateFn, got {aggs!r}")
         partials = self._dataset._then(table_step("aggregate", aggregate.reduce_block, self._keys, aggs))
@@ -52,19 +53,25 @@ class GroupedData:
         return self.aggregate(*(kind(name, **options) for name in names))
 
     def count(self) -> Dataset:
+        """Returns the number of rows in each group."""
         return self.aggregate(aggregate.Count())
 
     def sum(self, on: Columns = None, ignore_nulls: bool = True) -> Dataset:
+        """Returns each group's sum of the columns `on` (default: all but the keys)."""
         return self._of_columns(aggregate.Sum, on, ignore_nulls=ignore_nulls)
 
     def min(self, on: Columns = None, ignore_nulls: bool = True) -> Dataset:
+        """Returns each group's minimum of the columns `on` (default: all but the keys)."""
         return self._of_columns(aggregate.Min, on, ignore_nulls=ignore_nulls)
 
     def max(self, on: Columns = None, ignore_nulls: bool = True) -> Dataset:
+        """Returns each group's maximum of the columns `on` (default: all but the keys)."""
         return self._of_columns(aggregate.Max, on, ignore_nulls=ignore_nulls)
 
     def mean(self, on: Columns = None, ignore_nulls: bool = True) -> Dataset:
+        """Returns each group's mean of the columns `on` (default: all but the keys)."""
         return self._of_columns(aggregate.Mean, on, ignore_nulls=ignore_nulls)
 
     def std(self, on: Columns = None, ddof: int = 1, ignore_nulls: bool = True) -> Dataset:
+        """Returns each group's standard deviation of the columns `on` (default: all but the keys)."""
         return self._of_columns(aggregate.Std, on, ddof=ddof, ignore_nulls=ignore_nulls)

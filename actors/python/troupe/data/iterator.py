@@ -26,16 +26,20 @@ QUIET_WAIT_SECONDS, EPOCH_TIMEOUT_SECONDS = 30, 3600
 
 
 class NumpyBatchCollateFn:
-    """The base class of a collate_fn, which names the format of the batches that it gets."""
+    """The base class of a collate_fn that takes a dict of NumPy arrays."""
 
     batch_format = "numpy"
 
 
 class ArrowBatchCollateFn:
+    """The base class of a collate_fn that takes a pyarrow Table."""
+
     batch_format = "pyarrow"
 
 
 class PandasBatchCollateFn:
+    """The base class of a collate_fn that takes a pandas DataFrame."""
+
     batch_format = "pandas"
 
 
@@ -103,7 +107,9 @@ def _moved(torch: Any, device: Any, pin_memory: bool, value: Any) -> Any:
 
 
 class DataIterator(abc.ABC):
-    """It can be passed to other processes, and each loop over it runs the dataset again."""
+    """Iterates over the rows of a dataset, or over one rank's share of them.
+
+    It can be passed to other processes, and each loop over it runs the dataset again."""
 
     @abc.abstractmethod
     def _selections(self) -> Iterator[Selection]: ...
@@ -112,12 +118,15 @@ class DataIterator(abc.ABC):
     def _source(self) -> Dataset: ...
 
     def stats(self) -> str:
+        """Returns the stats() of the dataset."""
         return self._source().stats()
 
     def schema(self) -> Schema | None:
+        """Returns the schema() of the dataset."""
         return self._source().schema()
 
     def materialize(self) -> MaterializedDataset:
+        """Runs one epoch, and keeps its rows in the object stores."""
         return self._source()._of_blocks(self._selections())
 
     def _batches(self, batch_size: int | None, batch_format: str, drop_last: bool, buffer_size: int | None, seed: int | None) -> Iterator[Any]:
@@ -132,11 +141,14 @@ class DataIterator(abc.ABC):
 
     def iter_batches(self, *, prefetch_batches: int = 1, batch_size: int | None = 256, batch_format: str | None = "default", drop_last: bool = False,
                      local_shuffle_buffer_size: int | None = None, local_shuffle_seed: int | None = None) -> Iterable[Any]:
-        """A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
+        """Yields the rows in batches.
+
+        A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
         size = None if batch_size is None else check_count("batch_size", batch_size)
         return _Repeatable(functools.partial(self._batches, size, check_batch_format(batch_format), drop_last, local_shuffle_buffer_size, local_shuffle_seed))
 
     def iter_rows(self) -> Iterable[dict[str, Any]]:
+        """Yields each row as a dict."""
         return _Repeatable(lambda: (row for table in map(open_selection, self._selections()) for start in range(0, len(table), ROWS_AT_ONCE)
                                     for row in columns.records_of(table[start : start + ROWS_AT_ONCE], False)))
 

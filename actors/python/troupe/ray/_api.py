@@ -40,15 +40,17 @@ def remote(target: Any = None, /, **options: Any) -> Any:
 
 
 def get(object_refs: Any, *, timeout: float | None = None) -> Any:
+    """Like troupe.get(), with Ray's name for the parameter."""
     return _objects.get(object_refs, timeout=timeout)
 
 
 def put(value: Any, *, _owner: object = None) -> _native.ObjectRef[Any]:
-    """An object needs no owner, because it outlives the process that has created it."""
+    """Like troupe.put(). An object needs no owner, because it outlives the process that has created it."""
     return _objects.put(value)
 
 
 def wait(ray_waitables: list[Any], *, num_returns: int = 1, timeout: float | None = None, fetch_local: bool = True) -> tuple[list[Any], list[Any]]:
+    """Like troupe.wait(), with Ray's name for the parameter."""
     return _objects.wait(ray_waitables, num_returns=num_returns, timeout=timeout, fetch_local=fetch_local)
 
 
@@ -60,7 +62,7 @@ def as_completed(refs: Sequence[Any], *, chunk_size: int = 10, yield_obj_refs: b
 
 
 def nodes() -> list[dict[str, Any]]:
-    """As in Ray, a node's name is its address, it has the resource node:ADDRESS, and labels are no resources."""
+    """Like troupe.nodes(). As in Ray, a node's name is its address, it has the resource node:ADDRESS, and labels are no resources."""
     described = _cluster.nodes()
     for node in described:
         address = node["NodeManagerAddress"]
@@ -71,10 +73,12 @@ def nodes() -> list[dict[str, Any]]:
 
 
 def cluster_resources() -> dict[str, float]:
+    """Like troupe.cluster_resources(), with the resources that nodes() of this module reports."""
     return _cluster.sum_over_nodes(nodes(), "Resources")
 
 
 def available_resources() -> dict[str, float]:
+    """Like troupe.available_resources(), with the resources that nodes() of this module reports."""
     return _cluster.sum_over_nodes(nodes(), "Available")
 
 
@@ -138,6 +142,7 @@ class RuntimeContext:
 
 
 def get_runtime_context() -> RuntimeContext:
+    """Like troupe.get_runtime_context(), with Ray's further names, such as `node_id` and get_worker_id()."""
     _runtime.connect()
     return RuntimeContext()
 

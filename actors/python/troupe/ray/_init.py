@@ -38,9 +38,11 @@ class RayContext(dict[str, Any]):
 
     @property
     def address_info(self) -> dict[str, Any]:
+        """The addresses of the head and of this machine."""
         return dict(self)
 
     def disconnect(self) -> None:
+        """Calls shutdown()."""
         shutdown()
 
     def __enter__(self) -> RayContext:
@@ -77,4 +79,5 @@ def init(address: str | None = None, *, num_cpus: float | None = None, num_gpus:
 
 
 def shutdown(_exiting_interpreter: bool = False, *, wait_for_processes: bool = False) -> None:
+    """Like troupe.shutdown(). The arguments have no effect."""
     _runtime.shutdown()

@@ -77,7 +77,7 @@ def _applications() -> dict[str, dict[str, Any]]:
 
 
 def delete(name: str) -> None:
-    """The replicas finish their requests, and then exit."""
+    """Deletes the application with this name, if there is one. The replicas finish their requests, and then exit."""
     if name in _applications():
         _command.change("delete", name)
 
@@ -94,12 +94,16 @@ def shutdown() -> None:
 
 @dataclasses.dataclass
 class DeploymentStatusOverview:
+    """The status of a deployment, which is HEALTHY, UPDATING or UNHEALTHY, and the number of its RUNNING replicas."""
+
     status: str
     replica_states: dict[str, int]
 
 
 @dataclasses.dataclass
 class ApplicationStatusOverview:
+    """The status of an application, which is RUNNING, DEPLOYING or UNHEALTHY, and that of each of its deployments."""
+
     status: str
     message: str
     deployments: dict[str, DeploymentStatusOverview]
@@ -107,10 +111,13 @@ class ApplicationStatusOverview:
 
 @dataclasses.dataclass
 class ServeStatus:
+    """The result of status()."""
+
     applications: dict[str, ApplicationStatusOverview]
 
 
 def status() -> ServeStatus:
+    """Returns the status of each application and of its deployments."""
     states = {"live": ("RUNNING", "HEALTHY"), "changing": ("DEPLOYING", "UPDATING"), "unavailable": ("UNHEALTHY", "UNHEALTHY")}
     applications = {}
     for name, one in _applications().items():
@@ -126,7 +133,9 @@ def get_app_handle(name: str) -> DeploymentHandle:
 
 
 def get_deployment_handle(deployment_name: str, app_name: str | None = None) -> DeploymentHandle:
-    """In a replica, the default application is its own, and a name that does not exist fails the first call."""
+    """Returns a handle to one deployment of an application.
+
+    In a replica, the default application is its own, and a name that does not exist fails the first call."""
     if _context.replica is None:
         members = _applications().get(app_name or "", {}).get("members")
         if members is None or (deployment_name and deployment_name not in members):

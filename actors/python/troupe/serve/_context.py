@@ -11,6 +11,8 @@ from .exceptions import RayServeException
 
 @dataclasses.dataclass
 class ReplicaContext:
+    """The result of get_replica_context()."""
+
     app_name: str
     deployment: str
     replica_tag: str
@@ -20,6 +22,7 @@ class ReplicaContext:
 
     @property
     def replica_id(self) -> ReplicaId:
+        """An object whose `unique_id` is the `replica_tag`."""
         return ReplicaId(self.replica_tag)
 
 
@@ -33,6 +36,7 @@ MODEL_ID = contextvars.ContextVar("MODEL_ID", default="")
 
 
 def get_replica_context() -> ReplicaContext:
+    """Returns a description of the calling replica. Raises RayServeException outside of a deployment."""
     if replica is None:
         raise RayServeException("get_replica_context() works only in the code of a deployment")
     return replica

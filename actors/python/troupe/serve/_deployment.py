@@ -119,7 +119,7 @@ def _with_items(value: Any, change: Callable[[Any], Any]) -> Any:
 
 @dataclasses.dataclass(eq=False)
 class Application:
-    """A deployment with the arguments of its constructor. The gateway's runner calls the methods whose names start with `troupe`."""
+    """A deployment with the arguments of its constructor. bind() returns it, and run() deploys it."""
 
     deployment: Deployment
     args: tuple[Any, ...]

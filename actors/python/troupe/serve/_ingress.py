@@ -8,7 +8,9 @@ from typing import Any
 
 
 def ingress(app: Any) -> Callable[..., Any]:
-    """`app` is an ASGI application, a router of FastAPI, or a function that each replica calls to build one."""
+    """Makes a deployment's class respond to HTTP requests through an application.
+
+    `app` is an ASGI application, a router of FastAPI, or a function that each replica calls to build one."""
 
     def decorate(cls: type | None = None) -> type:
         cls = type("ASGIIngressDeployment", (), {}) if cls is None else cls

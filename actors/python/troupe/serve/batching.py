@@ -151,7 +151,9 @@ def _batched(function: Callable[..., Any], settings: dict[str, Any]) -> Any:
 
 def batch(function: Callable[..., Any] | None = None, /, max_batch_size: int = 10, batch_wait_timeout_s: float = 0.01, max_concurrent_batches: int = 1,
           batch_size_fn: Callable[[list[Any]], int] | None = None) -> Any:
-    """The function takes a list for each argument, and returns or yields a list of results. Its callers pass single values.
+    """Combines concurrent calls of a function or method into batches.
+
+    The function takes a list for each argument, and returns or yields a list of results. Its callers pass single values.
 
     The deployment's max_ongoing_requests limits the size of a batch too."""
     check_count("max_batch_size", max_batch_size, 1)

@@ -10,7 +10,9 @@ from .._runs import check_count, refuse
 
 @dataclasses.dataclass
 class AutoscalingConfig:
-    """The defaults are Ray's. The gateway samples the load several times per second, whatever `metrics_interval_s` is."""
+    """Scales the replicas of a deployment by their load.
+
+    The defaults are Ray's. The gateway samples the load several times per second, whatever `metrics_interval_s` is."""
 
     min_replicas: int = 1
     initial_replicas: int | None = None
@@ -46,7 +48,9 @@ class AutoscalingConfig:
 
 @dataclasses.dataclass
 class HTTPOptions:
-    """Without a host and a port, a running gateway is used, or one starts at 127.0.0.1:8000. Another host requires a `key_file`."""
+    """The settings of the gateway.
+
+    Without a host and a port, a running gateway is used, or one starts at 127.0.0.1:8000. Another host requires a `key_file`."""
 
     host: str | None = None
     port: int | None = None

@@ -76,7 +76,7 @@ class _Pending:
             raise TimeoutError(f"the call has not finished within {timeout_s} s") from None
 
     def cancel(self) -> None:
-        """Also cancels the calls that this one has made."""
+        """Cancels the call, and the calls that it has made."""
         self._is_cancelled = True
         if isinstance(self._future, asyncio.Task):
             self._loop.call_soon_threadsafe(self._future.cancel)
@@ -84,6 +84,7 @@ class _Pending:
             self._future.cancel()
 
     def cancelled(self) -> bool:
+        """Returns whether cancel() has been called."""
         return self._is_cancelled
 
 
@@ -130,6 +131,7 @@ class DeploymentResponseGenerator:
         raise StopAsyncIteration
 
     def cancel(self) -> None:
+        """Cancels the call."""
         def cancel_call(opened: Any) -> None:
             if not opened.cancelled() and opened.exception() is None:
                 loop.call_soon_threadsafe(opened.result().cancel)
@@ -140,6 +142,7 @@ class DeploymentResponseGenerator:
             loop.call_soon_threadsafe(opening.add_done_callback, cancel_call)
 
     def cancelled(self) -> bool:
+        """Returns whether cancel() has been called."""
         return self._call.cancelled()
 
     __del__ = cancel
@@ -181,6 +184,7 @@ class DeploymentHandle:
 
     @property
     def app_name(self) -> str | None:
+        """The name of the deployment's application."""
         return self._app_name or (_context.replica and _context.replica.app_name)  # type: ignore[return-value]
 
     def __reduce__(self) -> Any:
@@ -195,6 +199,7 @@ class DeploymentHandle:
         return self.options(method_name=name)
 
     def options(self, *, method_name: str | None = None, stream: bool | None = None, multiplexed_model_id: str | None = None) -> DeploymentHandle:
+        """Returns a handle with these options. With `stream`, calls return the items of a generator."""
         options: Any = (old if new is None else new for old, new in zip(self._options, (method_name, stream, multiplexed_model_id), strict=True))
         return DeploymentHandle(self.deployment_name, self._app_name, *options)
 
@@ -216,6 +221,7 @@ class ModelHandle:
         self.deployment, self.model, self.stream = deployment, model, stream
 
     def options(self, *, stream: bool) -> ModelHandle:
+        """Returns a handle whose calls yield several responses if `stream` is set."""
         return ModelHandle(self.deployment, self.model, stream)
 
     def remote(self, inputs: Mapping[str, Any], parameters: Mapping[str, Any] | None = None) -> Any:

@@ -13,7 +13,9 @@ from .._runs import check_count
 
 
 def multiplexed(func: Callable[..., Any] | None = None, max_num_models_per_replica: int = 3) -> Any:
-    """The async function loads a model by its id. Each replica keeps those that it has used last. Requests are not routed by model."""
+    """Lets a replica serve many models.
+
+    The async function loads a model by its id. Each replica keeps those that it has used last. Requests are not routed by model."""
     if func is None:
         return functools.partial(multiplexed, max_num_models_per_replica=max_num_models_per_replica)
     if not inspect.iscoroutinefunction(func):

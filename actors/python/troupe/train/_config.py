@@ -18,7 +18,9 @@ def storage_place(name: str, path: str | os.PathLike[str]) -> str:
 
 @dataclasses.dataclass
 class ScalingConfig:
-    """With `num_workers=(min, max)`, further ranks use the resources that are free, and give way to any other work.
+    """The number of ranks, and their resources.
+
+    With `num_workers=(min, max)`, further ranks use the resources that are free, and give way to any other work.
 
     A rank has one GPU with `use_gpu`, and otherwise one CPU, unless `resources_per_worker` is set. `require_topology` and
     `prefer_topology` name a level of the cluster's topology, such as "rack"."""
@@ -43,22 +45,26 @@ class ScalingConfig:
 
     @property
     def min_workers(self) -> int:
+        """The minimum number of ranks."""
         return self.num_workers[0] if isinstance(self.num_workers, tuple) else self.num_workers
 
     @property
     def max_workers(self) -> int:
+        """The maximum number of ranks."""
         return self.num_workers[-1] if isinstance(self.num_workers, tuple) else self.num_workers
 
     @property
     def resources(self) -> dict[str, float]:
-        """Those of each rank."""
+        """The resources of each rank."""
         default = {"GPU": 1} if self.use_gpu else {"CPU": 1} if self.resources_per_worker is None else {}
         return {**default, **(self.resources_per_worker or {})}
 
 
 @dataclasses.dataclass
 class TorchConfig:
-    """`backend` defaults to NCCL with GPUs, and to Gloo. A rank counts as hung when others have waited `timeout_s` for it."""
+    """The settings of torch.distributed.
+
+    `backend` defaults to NCCL with GPUs, and to Gloo. A rank counts as hung when others have waited `timeout_s` for it."""
 
     backend: str | None = None
     init_method: str = "env"  # It has no effect.
@@ -71,7 +77,9 @@ class TorchConfig:
 
 @dataclasses.dataclass
 class DataConfig:
-    """Each rank gets an equal share of the `datasets_to_split`, and all rows of the other datasets."""
+    """Chooses the datasets that are divided among the ranks.
+
+    Each rank gets an equal share of the `datasets_to_split`, and all rows of the other datasets."""
 
     datasets_to_split: str | Sequence[str] = "all"
 
@@ -81,25 +89,29 @@ class DataConfig:
 
 
 class CheckpointUploadMode(enum.Enum):
-    """With ASYNC, report() returns at once, and moves the files out of the checkpoint's directory."""
+    """Chooses whether report() waits for the upload of its checkpoint.
+
+    With ASYNC, report() returns at once, and moves the files out of the checkpoint's directory."""
 
     SYNC = "SYNC"
     ASYNC = "ASYNC"
 
 
 class UserCallback:
-    """Its methods run in fit(), while the ranks continue."""
+    """The base class of the `callbacks` of a RunConfig. Its methods run in fit(), while the ranks continue."""
 
     def after_report(self, run_context: Any, metrics: list[Metrics], checkpoint: Checkpoint | None) -> None:
-        """`metrics` has those of each rank."""
+        """Is called when all ranks have reported. `metrics` has the report of each rank."""
 
     def after_exception(self, run_context: Any, worker_exceptions: dict[int, BaseException]) -> None:
-        """The first cause is the first entry."""
+        """Is called after a failure, with the exception of each rank at fault. The first cause is the first entry."""
 
 
 @dataclasses.dataclass
 class RunConfig(_runs.RunConfig):
-    """The checkpoints are in `storage_path`/`name`, which is a directory that all nodes share, or an s3:// URL. A run with the same
+    """The name, storage and fault tolerance of a training.
+
+    The checkpoints are in `storage_path`/`name`, which is a directory that all nodes share, or an s3:// URL. A run with the same
     path and name continues from the latest of them."""
 
     callbacks: Sequence[UserCallback] | None = None  # type: ignore[assignment]

@@ -21,7 +21,9 @@ class TrainingFailedError(TroupeError):
 
 
 class WorkerGroupError(TrainingFailedError):
-    """`worker_failures` has the exception of each rank at fault. The first cause is first, there and in the message."""
+    """The ranks have failed, and no retries are left.
+
+    `worker_failures` has the exception of each rank at fault. The first cause is first, there and in the message."""
 
     def __init__(self, message: str, worker_failures: dict[int, BaseException]) -> None:
         super().__init__(message)
@@ -59,7 +61,7 @@ def stored_checkpoint(path: str) -> Checkpoint:
 
 @dataclasses.dataclass(repr=False)
 class Result(_runs.Result):
-    """`metrics` are those of rank 0 at the latest checkpoint, or at the last report if there is no checkpoint."""
+    """The result of a training. `metrics` are those of rank 0 at the latest checkpoint, or at the last report if there is no checkpoint."""
 
     return_value: Any = None  # That of rank 0.
 

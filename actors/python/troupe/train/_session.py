@@ -82,21 +82,27 @@ class TrainContext:
         return datetime.timedelta(seconds=self.work.torch_config.timeout_s + 30)
 
     def get_experiment_name(self) -> str:
+        """Returns the name of the run."""
         return self.work.name
 
     def get_world_size(self) -> int:
+        """Returns the number of ranks."""
         return self.assignment.ranks
 
     def get_world_rank(self) -> int:
+        """Returns the index of this rank, from 0."""
         return self.assignment.rank
 
     def get_local_world_size(self) -> int:
+        """Returns the number of ranks on this node."""
         return self.assignment.local_ranks
 
     def get_local_rank(self) -> int:
+        """Returns the index of this rank among those on its node."""
         return self.assignment.local_rank
 
     def get_node_rank(self) -> int:
+        """Returns the index of this node among the nodes of the training."""
         return self.assignment.node_rank
 
     def finish_upload(self) -> None:
@@ -155,6 +161,7 @@ def _trial() -> Any:
 
 
 def get_context() -> TrainContext:
+    """Returns a description of the calling rank. Raises RuntimeError outside of a training loop or a trial."""
     if _trial():
         return _trial().get_context()  # type: ignore[no-any-return]
     if not running:
@@ -164,7 +171,9 @@ def get_context() -> TrainContext:
 
 def report(metrics: Mapping[str, Any], checkpoint: Checkpoint | None = None, checkpoint_dir_name: str | None = None,
            checkpoint_upload_mode: CheckpointUploadMode = CheckpointUploadMode.SYNC, delete_local_checkpoint_after_upload: bool | None = None) -> None:
-    """All ranks must call it equally often. The files that they pass are merged into one checkpoint, which exists only when all have
+    """Reports metrics, and optionally a checkpoint.
+
+    All ranks must call it equally often. The files that they pass are merged into one checkpoint, which exists only when all have
     reported. With files, it returns once that is so, unless the mode is ASYNC. Without files, it does not wait."""
     if _trial():
         return _trial().report(metrics, checkpoint=checkpoint)  # type: ignore[no-any-return]

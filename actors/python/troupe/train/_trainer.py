@@ -25,7 +25,9 @@ from ._session import Work
 
 
 class TorchTrainer:
-    """Calls `train_loop_per_worker` on each rank, with `train_loop_config` if it takes an argument. torch.distributed is initialized."""
+    """Runs a PyTorch training loop on several ranks.
+
+    Calls `train_loop_per_worker` on each rank, with `train_loop_config` if it takes an argument. torch.distributed is initialized."""
 
     def __init__(self, train_loop_per_worker: Callable[..., Any], *, train_loop_config: dict[str, Any] | None = None, torch_config: TorchConfig | None = None,
                  scaling_config: ScalingConfig | None = None, run_config: RunConfig | None = None, datasets: Mapping[str, Any] | None = None,
@@ -63,7 +65,9 @@ class TorchTrainer:
         return _native.LoopRun(options, functools.partial(self._make_work, name), variables)
 
     def fit(self) -> Result:
-        """Returns when the loop has returned on all ranks. Raises WorkerGroupError if it fails more often than is allowed."""
+        """Runs the training.
+
+        Returns when the loop has returned on all ranks. Raises WorkerGroupError if it fails more often than is allowed."""
         connect()
         name = self.run_config.name or f"train-{time.strftime('%Y-%m-%d_%H-%M-%S')}-{secrets.token_hex(2)}"
         default = os.path.expanduser("~/ray_results") if _ray_import.FINDER.answers_ray else os.path.abspath("trainings")

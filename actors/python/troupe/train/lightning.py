@@ -28,15 +28,15 @@ class _OnOwnDevice:
 
 
 class DDPStrategy(_OnOwnDevice, _lightning.strategies.DDPStrategy):  # type: ignore[misc]
-    pass
+    """Lightning's DDPStrategy, on the device of this rank."""
 
 
 class FSDPStrategy(_OnOwnDevice, _lightning.strategies.FSDPStrategy):  # type: ignore[misc]
-    pass
+    """Lightning's FSDPStrategy, on the device of this rank."""
 
 
 class DeepSpeedStrategy(_OnOwnDevice, _lightning.strategies.DeepSpeedStrategy):  # type: ignore[misc]
-    pass
+    """Lightning's DeepSpeedStrategy, on the device of this rank."""
 
 
 class Environment(_environments.LightningEnvironment):  # type: ignore[misc]

@@ -21,14 +21,17 @@ _LOADER_SETTINGS = "num_workers collate_fn pin_memory timeout worker_init_fn mul
 
 
 def get_devices() -> list[Any]:
+    """Returns the torch.device of each GPU of this rank, or else that of the CPU."""
     return [torch.device("cuda", index) for index in get_context().gpus] or [torch.device("cpu")]
 
 
 def get_device() -> Any:
+    """Returns the torch.device of this rank: its first GPU, or else the CPU."""
     return get_devices()[0]
 
 
 def enable_reproducibility(seed: int = 0) -> None:
+    """Seeds PyTorch, NumPy and `random`, and makes PyTorch use only deterministic algorithms."""
     os.environ["CUBLAS_WORKSPACE_CONFIG"] = ":4096:8"
     for set_seed in (torch.manual_seed, random.seed, numpy.random.seed):
         set_seed(seed)
@@ -98,7 +101,9 @@ def _moved(value: Any, device: Any) -> Any:
 
 
 class PreparedLoader:
-    """Has the attributes of its DataLoader. Each loop is another epoch, unless `sampler.set_epoch()` chooses them."""
+    """The result of prepare_data_loader().
+
+    Has the attributes of its DataLoader. Each loop is another epoch, unless `sampler.set_epoch()` chooses them."""
 
     def __init__(self, loader: Any, is_divided: bool, device: Any) -> None:
         self._loader, self._original, self._device = loader, loader, device
@@ -141,7 +146,7 @@ class PreparedLoader:
         return {"version": 1, "epoch": batches.epoch, "position": batches.position, "ranks": batches.ranks}
 
     def load_state_dict(self, state: Mapping[str, int]) -> None:
-        """The next loop yields the rest of that epoch, also with another number of ranks."""
+        """Restores a state_dict(). The next loop yields the rest of that epoch, also with another number of ranks."""
         batches = self._divided()
         batches.epoch, batches.position, self._is_restored = state["epoch"], state["position"], True
         batches.pads &= state["ranks"] == batches.ranks

@@ -21,7 +21,7 @@ class CLIReporter:
         pass
 
     def add_metric_column(self, *args: Any, **kwargs: Any) -> None:
-        pass
+        """Has no effect."""
 
 
 JupyterNotebookReporter = CLIReporter
@@ -35,6 +35,8 @@ class SyncConfig(dict[str, Any]):
 
 
 class Trial:
+    """One trial of an ExperimentAnalysis. It has `trial_id`, `config`, `last_result`, `checkpoint`, `path` and `status`."""
+
     def __init__(self, result: Result, evaluated_params: Metrics) -> None:
         self.result, self.evaluated_params = result, evaluated_params
         self.trial_id: str = result.metrics["trial_id"]
@@ -59,60 +61,74 @@ class ExperimentAnalysis:
         self.trials = [Trial(result, experiment.space.parameters_in(result.metrics["config"])) for result in self._results]
 
     def get_best_trial(self, metric: str | None = None, mode: str | None = None, scope: str = "last", filter_nan_and_inf: bool = True) -> Trial:
+        """Returns the best trial. The arguments are those of ResultGrid.get_best_result()."""
         best = self._results.get_best_result(metric, mode, scope, filter_nan_and_inf)
         return next(trial for trial in self.trials if trial.result is best)
 
     def get_best_config(self, metric: str | None = None, mode: str | None = None, scope: str = "last") -> dict[str, Any] | None:
+        """Returns the config of the best trial."""
         return self.get_best_trial(metric, mode, scope).config
 
     def get_best_checkpoint(self, trial: Trial, metric: str | None = None, mode: str | None = None) -> Checkpoint | None:
+        """Returns the trial's checkpoint with the best value of the metric, or None if it has no checkpoint."""
         return trial.checkpoint and trial.result.get_best_checkpoint(*self._results.objective(metric, mode))
 
     def get_last_checkpoint(self, trial: Trial | None = None, metric: str = "training_iteration", mode: str = "max") -> Checkpoint | None:
+        """Returns the latest checkpoint of the trial (default: the best one for the metric)."""
         return (trial or self.get_best_trial(metric, mode)).checkpoint
 
     def get_all_configs(self, prefix: bool = False) -> dict[str, Any]:
+        """Returns the config of each trial by its ID. With `prefix`, the keys are flattened, and start with "config/"."""
         return {trial.trial_id: flattened({"config": trial.config}) if prefix else trial.config for trial in self.trials}
 
     def dataframe(self, metric: str | None = None, mode: str | None = None) -> Any:
+        """Like ResultGrid.get_dataframe()."""
         return self._results.get_dataframe(metric, mode)
 
     @property
     def best_trial(self) -> Trial:
+        """The best trial for the sweep's metric and mode."""
         return self.get_best_trial()
 
     @property
     def best_config(self) -> dict[str, Any] | None:
+        """The config of the best trial."""
         return self.best_trial.config
 
     @property
     def best_result(self) -> Metrics:
+        """The last report of the best trial."""
         return self.best_trial.last_result
 
     @property
     def best_checkpoint(self) -> Checkpoint | None:
+        """The best checkpoint of the best trial."""
         return self.get_best_checkpoint(self.best_trial)
 
     @property
     def best_result_df(self) -> Any:
+        """A pandas data frame with the last report of the best trial."""
         return data_frame([self.best_result]).set_index("trial_id")
 
     @property
     def best_dataframe(self) -> Any:
+        """A pandas data frame with all reports of the best trial."""
         return self.best_trial.result.metrics_dataframe
 
     @property
     def results_df(self) -> Any:
+        """A pandas data frame with the last report of each trial, indexed by the trials' IDs."""
         return self.dataframe().set_index("trial_id")
 
     @property
     def trial_dataframes(self) -> dict[str, Any]:
+        """A pandas data frame with all reports of each trial, by the trial's ID."""
         return {trial.trial_id: trial.result.metrics_dataframe for trial in self.trials}
 
 
 def run(run_or_experiment: Any, *, config: dict[str, Any] | None = None, resources_per_trial: Any = None, max_failures: int = 0, fail_fast: bool = False,
         raise_on_failed_trial: bool = True, **settings: Any) -> ExperimentAnalysis:
-    """The other arguments are the fields of TuneConfig and RunConfig."""
+    """Runs a sweep through Ray Tune's older interface. The other arguments are the fields of TuneConfig and RunConfig."""
     of_tune, of_run = ({field.name: settings.pop(field.name) for field in dataclasses.fields(kind) if field.name in settings} for kind in (TuneConfig, RunConfig))
     if settings:
         raise TypeError(f"Troupe does not support these arguments of tune.run(): {', '.join(settings)}")

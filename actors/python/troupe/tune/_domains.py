@@ -106,56 +106,67 @@ class Integer(Float):
 
 
 def grid_search(values: Iterable[Any]) -> dict[str, list[Any]]:
-    """Each of the `num_samples` samples has a trial for each combination of such values."""
+    """Tries all of these values. Each of the `num_samples` samples has a trial for each combination of such values."""
     return {"grid_search": list(values)}
 
 
 def choice(categories: Iterable[Any]) -> Categorical:
+    """Samples one of these values, which can be any Python objects."""
     return Categorical(list(categories))
 
 
 def sample_from(func: Callable[..., Any]) -> Function:
-    """The driver calls the function for each trial before the sweep starts. Its optional argument is the trial's config."""
+    """Samples the result of a function.
+
+    The driver calls the function for each trial before the sweep starts. Its optional argument is the trial's config."""
     return Function(func)
 
 
 def uniform(lower: float, upper: float) -> Float:
+    """Samples a number from `lower` to `upper`, uniformly."""
     return Float("uniform", lower, upper)
 
 
 def quniform(lower: float, upper: float, q: float) -> Float:
+    """Like uniform(), rounded to a multiple of `q`."""
     return Float("uniform", lower, upper, q)
 
 
 def loguniform(lower: float, upper: float) -> Float:
+    """Samples a number from `lower` to `upper` whose logarithm is uniformly distributed."""
     return Float("log_uniform_values", lower, upper)
 
 
 def qloguniform(lower: float, upper: float, q: float) -> Float:
+    """Like loguniform(), rounded to a multiple of `q`."""
     return Float("log_uniform_values", lower, upper, q)
 
 
 def randn(mean: float = 0.0, sd: float = 1.0) -> Float:
+    """Samples a number from a normal distribution."""
     return Float("normal", mean, sd)
 
 
 def qrandn(mean: float, sd: float, q: float) -> Float:
+    """Like randn(), rounded to a multiple of `q`."""
     return Float("normal", mean, sd, q)
 
 
 def randint(lower: int, upper: int) -> Integer:
-    """`upper` is excluded."""
+    """Samples an integer from `lower` to `upper`, uniformly. `upper` is excluded."""
     return Integer("uniform", lower, upper, 1)
 
 
 def qrandint(lower: int, upper: int, q: int = 1) -> Integer:
+    """Like randint(), for multiples of `q`. `upper` is included, unless `q` is 1."""
     return Integer("uniform", lower, upper, q)
 
 
 def lograndint(lower: int, upper: int) -> Integer:
-    """`upper` is excluded."""
+    """Samples an integer from `lower` to `upper` on a logarithmic scale. `upper` is excluded."""
     return Integer("log_uniform_values", lower, upper, 1)
 
 
 def qlograndint(lower: int, upper: int, q: int) -> Integer:
+    """Like lograndint(), for multiples of `q`. `upper` is included, unless `q` is 1."""
     return Integer("log_uniform_values", lower, upper, q)

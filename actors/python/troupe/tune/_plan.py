@@ -20,7 +20,9 @@ _MAX_RETRIES, _MAX_KEPT, _UNLIMITED_STEPS = 1000, 1_000_000, 10**15
 
 @dataclasses.dataclass
 class TuneConfig:
-    """`search_alg` and `scheduler` are objects of troupe.tune.search and troupe.tune.schedulers, or their names.
+    """The objective, the search algorithm and the number of trials of a sweep.
+
+    `search_alg` and `scheduler` are objects of troupe.tune.search and troupe.tune.schedulers, or their names.
     `num_samples=-1` runs trials until `time_budget_s` has passed.
 
     Each trial has a new process. With `reuse_actors`, trials share processes, and with them the state of modules.

@@ -107,7 +107,9 @@ class ResultGrid(Sequence[Result]):
         return {point[0]: sum(scores[index] for index in point) / self._repeats for point in whole} or scores
 
     def get_best_result(self, metric: str | None = None, mode: str | None = None, scope: str = "last", filter_nan_and_inf: bool = True, *, allow_shared: bool = False) -> Result:
-        """`scope` is the value that ranks a trial: "last", its best one ("all"), or a mean ("avg", "last-5-avg" or "last-10-avg").
+        """Returns the result of the best trial.
+
+        `scope` is the value that ranks a trial: "last", its best one ("all"), or a mean ("avg", "last-5-avg" or "last-10-avg").
         With a Repeater, the result is the first repeat of the config for which that value has the best mean.
 
         Raises TuneError if a trial has read another one's file, unless `allow_shared` is set."""

@@ -31,19 +31,21 @@ class Trainable:
         self.setup(self.config, **parameters)
 
     def setup(self, config: dict[str, Any]) -> None:
-        pass
+        """Override it to prepare the trial. It also gets the arguments of with_parameters()."""
 
     def step(self) -> dict[str, Any]:
+        """Override it to run one iteration, and return a dict of metrics."""
         raise NotImplementedError(f"{type(self).__name__} must define step(), which returns a dict of metrics")
 
     def save_checkpoint(self, checkpoint_dir: str) -> Any:
         """Writes files to the directory, or returns a dict. load_checkpoint() gets the directory or that dict."""
 
     def load_checkpoint(self, checkpoint: Any) -> None:
+        """Override it to restore what save_checkpoint() has saved."""
         raise NotImplementedError(f"{type(self).__name__} has saved a checkpoint, so it must define load_checkpoint()")
 
     def cleanup(self) -> None:
-        pass
+        """Override it to release resources when the trial stops or pauses."""
 
     @property
     def iteration(self) -> int:
@@ -54,10 +56,12 @@ class Trainable:
 
     @property
     def trial_id(self) -> str:
+        """The ID of the trial."""
         return get_context().get_trial_id()
 
     @property
     def logdir(self) -> str:
+        """The directory of the trial's files."""
         return get_context().get_trial_dir()
 
 
@@ -92,7 +96,9 @@ def _run_steps(trainable: Trainable) -> None:
 
 @dataclasses.dataclass
 class PlacementGroupFactory:
-    """A trial reserves the first bundle. The sweep runs so few trials at a time that the other bundles, which are for
+    """The resources of a trial that starts actors or functions.
+
+    A trial reserves the first bundle. The sweep runs so few trials at a time that the other bundles, which are for
     their actors and functions, fit in the cluster too."""
 
     bundles: Sequence[Mapping[str, float]]
@@ -106,6 +112,7 @@ class PlacementGroupFactory:
 
     @property
     def required_resources(self) -> dict[str, float]:
+        """The sum of all bundles."""
         return {name: sum(bundle.get(name, 0) for bundle in self.bundles) for one in self.bundles for name in one}
 
 

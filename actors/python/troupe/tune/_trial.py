@@ -48,18 +48,23 @@ class TuneContext:
         self._earlier_reports = len(files.reports)
 
     def get_trial_id(self) -> str:
+        """Returns the ID of the trial."""
         return self.experiment.trial_id(self._number)
 
     def get_trial_name(self) -> str:
+        """Returns the name of the sweep, followed by the ID of the trial."""
         return f"{self.experiment.name}_{self.get_trial_id()}"
 
     def get_trial_dir(self) -> str:
+        """Returns the directory of the trial's files."""
         return str(self.files.directory)
 
     def get_experiment_name(self) -> str:
+        """Returns the name of the sweep."""
         return self.experiment.name
 
     def get_trial_resources(self) -> Any:
+        """Returns what the trial has reserved, as a PlacementGroupFactory."""
         from ._trainable import PlacementGroupFactory
 
         return PlacementGroupFactory([self.experiment.resources])

@@ -67,6 +67,7 @@ class Tuner:
 
     @classmethod
     def can_restore(cls, path: str | os.PathLike[str]) -> bool:
+        """Returns whether restore() finds a sweep at this path."""
         return bool(_sweeps_named(Path(local_path("path", path))))
 
     @classmethod
@@ -94,7 +95,9 @@ class Tuner:
         return ResultGrid(self._directory, self._experiment)
 
     def fit(self) -> ResultGrid:
-        """Returns when all trials have ended, also if some have failed. After KeyboardInterrupt, or the TuneError that
+        """Runs the sweep.
+
+        Returns when all trials have ended, also if some have failed. After KeyboardInterrupt, or the TuneError that
         `troupe sweep stop` causes, another call continues the sweep. After its end, another call starts a new sweep,
         unless this Tuner was restored."""
         connect()

@@ -40,7 +40,10 @@ class TrialScheduler:
 
 @dataclasses.dataclass
 class AsyncHyperBandScheduler(TrialScheduler):
-    """At `grace_period` steps, and at each `reduction_factor` times as many, only that share of the trials continues."""
+    """Asynchronous successive halving (ASHA), which stops bad trials early.
+
+    With grace_period=1 and reduction_factor=4, the best quarter of the trials continues after step 1, a quarter of those after step 4,
+    and so on up to `max_t`."""
 
     max_t: int = 100
     grace_period: int = 1

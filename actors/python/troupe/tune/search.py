@@ -17,7 +17,9 @@ BY_NAME = {name: name for name in ("random", "sobol", "tpe", "bayes", "cma-es")}
 
 @dataclasses.dataclass
 class Searcher:
-    """`algorithm` is random, sobol, tpe, bayes or cma-es. Lists of metrics and modes give several objectives."""
+    """The base class of the searchers.
+
+    `algorithm` is random, sobol, tpe, bayes or cma-es. Lists of metrics and modes give several objectives."""
 
     algorithm: str
     space: dict[str, Any] | None = None
@@ -66,6 +68,8 @@ class BayesOptSearch(Searcher):
 
 
 class ConcurrencyLimiter(Searcher):
+    """Makes a searcher run at most `max_concurrent` trials at a time."""
+
     def __init__(self, searcher: Searcher, max_concurrent: int) -> None:
         check_count("max_concurrent", max_concurrent, 1)
         super().__init__(**vars(searcher))
