@@ -105,6 +105,7 @@ RULES = {
     "examples/autoscale/": "autoscaler",
     "examples/conv/": "",
     "examples/digits/": "",
+    "examples/end_to_end/": "manual",
     "examples/finetune/": "cli finetune",
     "examples/hello/": "package",
     "examples/plan/": "cli",
@@ -161,7 +162,7 @@ RULES = {
 PAGE_RULES = {
     "": "",
     "docs/": "manual",
-    "docs/concepts/": "guides manual",
+    "docs/concepts/": "manual python",
     "docs/guides/": "cli guides manual",
     "docs/operations/": "manual package",
     "docs/start/": "cli guides manual",
