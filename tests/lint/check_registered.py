@@ -13,6 +13,7 @@ from checks.suites import read_ctest_tests
 
 # The prefixes of the files that something other than the main build and ctest uses.
 USED_ELSEWHERE = (
+    "examples/end_to_end/",  # tools/test --ecosystem
     "runtime/device/cuda/absent.cpp",  # builds without CUDA
     "runtime/group/cuda/absent.cpp",
     "runtime/group/gloo_absent.cpp",  # builds without Gloo

@@ -211,6 +211,14 @@ class Data(unittest.TestCase):
             self.assertEqual((list(map(len, epoch)), len(set().union(*epoch))), ([33] * 3, 99))
         self.assertNotEqual(*ranks[0])
 
+    def test_the_rows_that_equal_splits_leave_out_are_reported_once(self):
+        script = """if True:
+            import troupe.data
+            train = troupe.remote(lambda split: [len(list(split.iter_rows())) for _ in range(3)])
+            assert troupe.get([train.remote(split) for split in troupe.data.range(7).streaming_split(2, equal=True)]) == [[3] * 3] * 2"""
+        done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=TIMEOUT, check=True)
+        self.assertEqual(done.stderr.count("leaves out the last row of an epoch"), 1, done.stderr)
+
     def test_files(self):
         Path("in.csv").write_text("\ufeffid;name;score\r\n1;a;0.5\r\n2;;1\r\n")
         rows = [{"id": 1, "name": "a", "score": 0.5}, {"id": 2, "name": "", "score": 1.0}]

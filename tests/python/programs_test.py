@@ -50,6 +50,9 @@ class OwnCluster(ProgramCase):
         pid = output.partition("result 42 pid ")[2].split()[0]
         wait_until(lambda: self.call("sh", "-c", f"grep -qs . /proc/{pid}/cmdline || echo gone"))
 
+    def test_each_library_is_an_attribute_of_the_package(self):
+        self.call(sys.executable, "-c", "import troupe; troupe.serve.deployment, troupe.train.report, troupe.tune.Tuner")
+
     def test_code_without_a_file_reaches_the_workers(self):
         process = self.start(sys.executable, "-")
         process.stdin.write(b"import troupe\nclass Shift:\n by = 2\n def __call__(self, x): return x + self.by\nprint(troupe.remote(Shift()).remote(40).get())")

@@ -129,7 +129,9 @@ def remote(target: Callable[..., T], /, **options: Any) -> RemoteFunction[T]: ..
 @overload
 def remote(**options: Any) -> _Decorator: ...
 def remote(target: Any = None, /, **options: Any) -> Any:
-    """Turns a class into an actor class, or a function into a remote function. Use it as @remote or @remote(**options)."""
+    """Turns a class into an actor class, or a function into a remote function. Use it as @remote or @remote(**options).
+
+    The options, such as `cpus`, `gpus` and `max_restarts`, are listed in docs/reference/python.md."""
     if target is None:
         return functools.partial(remote, **options)
     if isinstance(target, type):

@@ -29,7 +29,8 @@ class TaskError(TroupeError):
     `cause` is the exception itself, or None if it is from C++ or cannot be unpickled here."""
 
     cause: BaseException | None = None
-    type_name = remote_traceback = _troupe_text = ""
+    type_name = remote_traceback = ""
+    _troupe_text = ""
     _troupe_packed: tuple[str, str, list[str], bytes] | None = None
 
     @property

@@ -172,8 +172,8 @@ class DataIterator(abc.ABC):
 class _Epoch:
     """Deals the rows of one run in rounds, so that what a rank gets does not depend on the speed of the others."""
 
-    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool) -> None:
-        self._selections, self._is_equal = selections, is_equal
+    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool, on_left_out: Callable[[int], None]) -> None:
+        self._selections, self._is_equal, self._on_left_out = selections, is_equal, on_left_out
         self._rest: list[Selection] = []
         self._error: Exception | None = None
         self.queues: dict[int, collections.deque[Selection]] = {rank: collections.deque() for rank in range(count)}
@@ -184,7 +184,7 @@ class _Epoch:
         rows = sum(map(count_rows, self._rest + pulled))
         if not pulled and self._is_equal:
             if rows:
-                print(f"data: streaming_split(equal=True) leaves out the last {rows} rows", file=sys.stderr)
+                self._on_left_out(rows)
             self._rest = []
             return False
         counts = [rows // self._count if pulled else int(rank < rows) for rank in range(self._count)]
@@ -209,9 +209,20 @@ class _Dealer:
 
     def __init__(self, dataset: Dataset, count: int, is_equal: bool) -> None:
         self._dataset, self._count, self._is_equal = dataset, count, is_equal
-        self._epoch = _Epoch(dataset._selections(), count, is_equal)
+        self._reported_counts: set[int] = set()
+        self._epoch = self._new_epoch()
         self._loops = [0] * count  # How many each rank has begun.
         self._number = 1
+
+    def _new_epoch(self) -> _Epoch:
+        return _Epoch(self._dataset._selections(), self._count, self._is_equal, self._report_left_out)
+
+    def _report_left_out(self, rows: int) -> None:
+        """Most datasets leave the same number in every epoch."""
+        if rows not in self._reported_counts:
+            self._reported_counts.add(rows)
+            last = "row" if rows == 1 else f"{rows} rows"
+            print(f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits have the same size", file=sys.stderr)
 
     def join(self, rank: int) -> int:
         """Ends the rank's part in an earlier epoch, and returns the number of its next one."""
@@ -219,7 +230,7 @@ class _Dealer:
             del self._epoch.queues[rank]
         self._loops[rank] = min(self._loops[rank], self._number) + 1
         if min(self._loops) > self._number:
-            self._epoch, self._number = _Epoch(self._dataset._selections(), self._count, self._is_equal), self._number + 1
+            self._epoch, self._number = self._new_epoch(), self._number + 1
         return self._loops[rank]
 
     def absent_from(self, number: int) -> list[int]:

@@ -94,7 +94,10 @@ def deployment(func_or_class: Callable[..., Any], /, **options: Any) -> Deployme
 @overload
 def deployment(**options: Any) -> Callable[[Callable[..., Any]], Deployment]: ...
 def deployment(func_or_class: Any = None, /, **options: Any) -> Any:
-    """Turns a class or a function into a deployment. Without `ray_actor_options`, its replicas run on the gateway's node."""
+    """Turns a class or a function into a deployment. Without `ray_actor_options`, its replicas run on the gateway's node.
+
+    The options include `name`, `num_replicas`, `autoscaling_config`, `ray_actor_options`, `user_config`, `max_ongoing_requests` and
+    `max_queued_requests`. See docs/guides/python-services.md."""
     return (lambda target: Deployment(target, options)) if func_or_class is None else Deployment(func_or_class, options)
 
 

@@ -186,7 +186,7 @@ class Tuner:
         shown, shown_at = "", time.monotonic()
         if is_verbose:
             print(f"running the sweep in {self._directory}", flush=True)
-            print("files that only native libraries or child processes open are not observed; keep them in the trial's directory", flush=True)
+            print("note: Troupe cannot tell if trials share a file that only a native library or a child process opens; keep such files in the trial's directory", flush=True)
         while True:
             view = driver.turn()
             for message in view.update:

@@ -1,0 +1,5 @@
+cmake_minimum_required(VERSION 3.25)
+project(augmenter CXX)
+find_package(Troupe REQUIRED)
+add_executable(augmenter augmenter.cpp)
+target_link_libraries(augmenter PRIVATE troupe::troupe)
