@@ -76,7 +76,6 @@ print(f"test accuracy {accuracy:.3f}")
 if accuracy < 0.9:
     raise SystemExit("the model is not good enough to serve")
 
-@serve.deployment
 class Service:
     def __init__(self) -> None:
         self.classifier = Classifier()
@@ -84,7 +83,7 @@ class Service:
     async def __call__(self, request: Any) -> Any:
         return self.classifier({"image": await request.json()})["digit"].tolist()
 
-serve.run(Service.bind(), name="digits")
+serve.run(serve.deployment(Service).bind(), name="digits")
 sample = test.take_batch(10)
 with urllib.request.urlopen("http://127.0.0.1:8000/", json.dumps(sample["image"].tolist()).encode()) as response:
     print(f"served {json.load(response)} for {sample['label'].tolist()}")

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from manual import TOP, ManualError
 from manual.api import comment_as_markdown, prose
 from manual.markdown import code_block, escape
-from manual.python_source import Definition, Function, Module, Package, assignments, names_of
+from manual.python_source import FUNCTIONS, Definition, Function, Module, Package, assignments, names_of
 
 MAX_SIGNATURE_WIDTH = 100
 # Modules that get no page, because their package exports all of their public names, or because they have none.
@@ -187,8 +187,8 @@ class Reference:
             yield f"It derives from {' and '.join(named)}."
         inherited = self._inherited_names(definition)
         for key, member in public.items():
-            is_silent_override = key in inherited and member.node in node.body and isinstance(member.node, Function) and not docstring_of(member.node)
-            if isinstance(member.node, Function) and not is_silent_override:
+            is_silent_override = key in inherited and member.node in node.body and isinstance(member.node, FUNCTIONS) and not docstring_of(member.node)
+            if isinstance(member.node, FUNCTIONS) and not is_silent_override:
                 yield f"### {escape(name)}.{escape(key)}"
                 yield code_block(signature(member.node, key, True), "python")
                 yield self._docstring(member.node, f"{module}.{name}.{key}")
@@ -201,7 +201,7 @@ class Reference:
             yield code_block(variable(definition), "python")
         elif self._homes[definition.node] != (module, name):
             yield f"This is the same as {self._link(definition.node)}."
-        elif isinstance(definition.node, Function):
+        elif isinstance(definition.node, FUNCTIONS):
             yield code_block(signature(definition.node, name), "python")
             yield self._docstring(definition.node, f"{module}.{name}")
         else:

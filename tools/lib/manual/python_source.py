@@ -9,6 +9,7 @@ from pathlib import Path
 from manual import ManualError
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
+FUNCTIONS = ast.FunctionDef, ast.AsyncFunctionDef
 
 
 @dataclasses.dataclass(frozen=True)
@@ -39,8 +40,9 @@ def assignments(node: ast.stmt) -> Iterator[tuple[str, ast.expr | None]]:
     """Yields each name that the statement binds, with its value."""
     if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Name):
         yield node.target.id, node.value
-    for target in node.targets if isinstance(node, ast.Assign) else ():
-        assert isinstance(node, ast.Assign)
+    if not isinstance(node, ast.Assign):
+        return
+    for target in node.targets:
         if isinstance(target, ast.Name):
             yield target.id, node.value
         elif isinstance(target, ast.Tuple) and isinstance(node.value, ast.Tuple):
