@@ -59,6 +59,9 @@ class Site(unittest.TestCase):
         self.assertNotIn("finish_upload", self.text_of("reference/python/troupe.train.html"))
         self.assertIn("troupe.serve.handle", self.text_of("reference/python.html"))
 
+    def test_no_page_shows_a_placeholder_of_the_markdown_parser(self):
+        self.assertEqual([page.name for page in self.site.rglob("*.html") if "\x02" in page.read_text()], [])
+
     def test_a_tab_switches_an_example_to_python(self):
         self.assertNotIn("class Statistics:", self.text_of("concepts/actors.html"))
         self.browser.execute_script("arguments[0].click()", self.browser.find_element("xpath", "//article//label[text()='Python']"))

@@ -10,8 +10,10 @@ BOTH_LANGUAGES = re.compile(r"(?m)^(?P<cpp>(?:```cpp\n(?:(?!```).*\n)*```\n\n+)+
 
 
 def escape(text: str) -> str:
-    """Returns Markdown that displays the text unchanged, also in a table."""
-    return re.sub(r"([\\*_\[\]|`#])", r"\\\1", html.escape(text, quote=False))
+    """Returns Markdown that displays the text unchanged, also in a table.
+
+    An underscore inside a word needs no backslash, and Python-Markdown would garble one in the table of contents."""
+    return re.sub(r"([\\*\[\]|`#]|(?<![^\W_])_|_(?![^\W_]))", r"\\\1", html.escape(text, quote=False))
 
 
 def replace_links(text: str, replace: Callable[[str], str]) -> str:
