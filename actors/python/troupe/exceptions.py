@@ -18,6 +18,8 @@ from . import _native
 
 
 class TroupeError(Exception):
+    """The base class of Troupe's exceptions."""
+
     kind = 0
 
 
@@ -27,11 +29,13 @@ class TaskError(TroupeError):
     `cause` is the exception itself, or None if it is from C++ or cannot be unpickled here."""
 
     cause: BaseException | None = None
-    type_name = remote_traceback = _troupe_text = ""
+    type_name = remote_traceback = ""
+    _troupe_text = ""
     _troupe_packed: tuple[str, str, list[str], bytes] | None = None
 
     @property
     def traceback_str(self) -> str:
+        """The traceback of the exception in the worker."""
         return self.remote_traceback
 
     def as_instanceof_cause(self) -> TaskError:

@@ -41,7 +41,8 @@ INNER_HEADERS = {
 SETTINGS = {
     "QUIET": "YES", "WARN_IF_UNDOCUMENTED": "NO", "EXTRACT_ALL": "YES", "GENERATE_HTML": "NO", "GENERATE_LATEX": "NO",
     "GENERATE_XML": "YES", "XML_PROGRAMLISTING": "NO", "HAVE_DOT": "NO", "MARKDOWN_SUPPORT": "NO", "AUTOLINK_SUPPORT": "NO",
-    "EXCLUDE_SYMBOLS": "detail", "PREDEFINED": "TROUPE_API_LEVEL=4 __cplusplus=202002L", "SEARCH_INCLUDES": "NO",
+    "EXCLUDE_SYMBOLS": "detail", "PREDEFINED": "TROUPE_API_LEVEL=4 __cplusplus=202002L __attribute__(x)=", "SEARCH_INCLUDES": "NO",
+    "MACRO_EXPANSION": "YES", "EXPAND_ONLY_PREDEF": "YES",
 }  # fmt: skip
 
 
@@ -72,13 +73,13 @@ def run_doxygen(headers: list[str], directory: Path) -> Iterator[Element]:
         yield from ElementTree.parse(path).iterfind("compounddef")
 
 
-def comment_as_markdown(comment: str) -> str:
+def comment_as_markdown(comment: str, language: str = "cpp") -> str:
     """Indented paragraphs are examples, and all others are plain text."""
     paragraphs = [part for part in re.split(r"\n\s*\n", comment.strip("\n")) if part.strip()]
     blocks = []
     for is_code, group in itertools.groupby(paragraphs, lambda part: part.startswith("   ")):
         if is_code:
-            blocks.append(code_block(textwrap.dedent("\n\n".join(group)), "cpp"))
+            blocks.append(code_block(textwrap.dedent("\n\n".join(group)), language))
         else:
             blocks += [prose(" ".join(part.split())) for part in group]
     return "\n\n".join(blocks)

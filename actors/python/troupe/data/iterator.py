@@ -26,16 +26,20 @@ QUIET_WAIT_SECONDS, EPOCH_TIMEOUT_SECONDS = 30, 3600
 
 
 class NumpyBatchCollateFn:
-    """The base class of a collate_fn, which names the format of the batches that it gets."""
+    """The base class of a collate_fn that takes a dict of NumPy arrays."""
 
     batch_format = "numpy"
 
 
 class ArrowBatchCollateFn:
+    """The base class of a collate_fn that takes a pyarrow Table."""
+
     batch_format = "pyarrow"
 
 
 class PandasBatchCollateFn:
+    """The base class of a collate_fn that takes a pandas DataFrame."""
+
     batch_format = "pandas"
 
 
@@ -103,7 +107,9 @@ def _moved(torch: Any, device: Any, pin_memory: bool, value: Any) -> Any:
 
 
 class DataIterator(abc.ABC):
-    """It can be passed to other processes, and each loop over it runs the dataset again."""
+    """Iterates over the rows of a dataset, or over one rank's share of them.
+
+    It can be passed to other processes, and each loop over it runs the dataset again."""
 
     @abc.abstractmethod
     def _selections(self) -> Iterator[Selection]: ...
@@ -112,12 +118,15 @@ class DataIterator(abc.ABC):
     def _source(self) -> Dataset: ...
 
     def stats(self) -> str:
+        """Returns the stats() of the dataset."""
         return self._source().stats()
 
     def schema(self) -> Schema | None:
+        """Returns the schema() of the dataset."""
         return self._source().schema()
 
     def materialize(self) -> MaterializedDataset:
+        """Runs one epoch, and keeps its rows in the object stores."""
         return self._source()._of_blocks(self._selections())
 
     def _batches(self, batch_size: int | None, batch_format: str, drop_last: bool, buffer_size: int | None, seed: int | None) -> Iterator[Any]:
@@ -132,11 +141,14 @@ class DataIterator(abc.ABC):
 
     def iter_batches(self, *, prefetch_batches: int = 1, batch_size: int | None = 256, batch_format: str | None = "default", drop_last: bool = False,
                      local_shuffle_buffer_size: int | None = None, local_shuffle_seed: int | None = None) -> Iterable[Any]:
-        """A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
+        """Yields the rows in batches.
+
+        A batch is a dict of NumPy arrays, a pandas DataFrame or a pyarrow Table. Tasks always work ahead, whatever `prefetch_batches` is."""
         size = None if batch_size is None else check_count("batch_size", batch_size)
         return _Repeatable(functools.partial(self._batches, size, check_batch_format(batch_format), drop_last, local_shuffle_buffer_size, local_shuffle_seed))
 
     def iter_rows(self) -> Iterable[dict[str, Any]]:
+        """Yields each row as a dict."""
         return _Repeatable(lambda: (row for table in map(open_selection, self._selections()) for start in range(0, len(table), ROWS_AT_ONCE)
                                     for row in columns.records_of(table[start : start + ROWS_AT_ONCE], False)))
 
@@ -160,8 +172,8 @@ class DataIterator(abc.ABC):
 class _Epoch:
     """Deals the rows of one run in rounds, so that what a rank gets does not depend on the speed of the others."""
 
-    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool) -> None:
-        self._selections, self._is_equal = selections, is_equal
+    def __init__(self, selections: Iterator[Selection], count: int, is_equal: bool, on_left_out: Callable[[int], None]) -> None:
+        self._selections, self._is_equal, self._on_left_out = selections, is_equal, on_left_out
         self._rest: list[Selection] = []
         self._error: Exception | None = None
         self.queues: dict[int, collections.deque[Selection]] = {rank: collections.deque() for rank in range(count)}
@@ -172,7 +184,7 @@ class _Epoch:
         rows = sum(map(count_rows, self._rest + pulled))
         if not pulled and self._is_equal:
             if rows:
-                print(f"data: streaming_split(equal=True) leaves out the last {rows} rows", file=sys.stderr)
+                self._on_left_out(rows)
             self._rest = []
             return False
         counts = [rows // self._count if pulled else int(rank < rows) for rank in range(self._count)]
@@ -197,9 +209,20 @@ class _Dealer:
 
     def __init__(self, dataset: Dataset, count: int, is_equal: bool) -> None:
         self._dataset, self._count, self._is_equal = dataset, count, is_equal
-        self._epoch = _Epoch(dataset._selections(), count, is_equal)
+        self._reported_counts: set[int] = set()
+        self._epoch = self._new_epoch()
         self._loops = [0] * count  # How many each rank has begun.
         self._number = 1
+
+    def _new_epoch(self) -> _Epoch:
+        return _Epoch(self._dataset._selections(), self._count, self._is_equal, self._report_left_out)
+
+    def _report_left_out(self, rows: int) -> None:
+        """Most datasets leave the same number in every epoch."""
+        if rows not in self._reported_counts:
+            self._reported_counts.add(rows)
+            last = "row" if rows == 1 else f"{rows} rows"
+            print(f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits have the same size", file=sys.stderr)
 
     def join(self, rank: int) -> int:
         """Ends the rank's part in an earlier epoch, and returns the number of its next one."""
@@ -207,7 +230,7 @@ class _Dealer:
             del self._epoch.queues[rank]
         self._loops[rank] = min(self._loops[rank], self._number) + 1
         if min(self._loops) > self._number:
-            self._epoch, self._number = _Epoch(self._dataset._selections(), self._count, self._is_equal), self._number + 1
+            self._epoch, self._number = self._new_epoch(), self._number + 1
         return self._loops[rank]
 
     def absent_from(self, number: int) -> list[int]:

@@ -67,6 +67,7 @@ class Tuner:
 
     @classmethod
     def can_restore(cls, path: str | os.PathLike[str]) -> bool:
+        """Returns whether restore() finds a sweep at this path."""
         return bool(_sweeps_named(Path(local_path("path", path))))
 
     @classmethod
@@ -94,7 +95,9 @@ class Tuner:
         return ResultGrid(self._directory, self._experiment)
 
     def fit(self) -> ResultGrid:
-        """Returns when all trials have ended, also if some have failed. After KeyboardInterrupt, or the TuneError that
+        """Runs the sweep.
+
+        Returns when all trials have ended, also if some have failed. After KeyboardInterrupt, or the TuneError that
         `troupe sweep stop` causes, another call continues the sweep. After its end, another call starts a new sweep,
         unless this Tuner was restored."""
         connect()
@@ -183,7 +186,7 @@ class Tuner:
         shown, shown_at = "", time.monotonic()
         if is_verbose:
             print(f"running the sweep in {self._directory}", flush=True)
-            print("files that only native libraries or child processes open are not observed; keep them in the trial's directory", flush=True)
+            print("note: Troupe cannot tell if trials share a file that only a native library or a child process opens; keep such files in the trial's directory", flush=True)
         while True:
             view = driver.turn()
             for message in view.update:
