@@ -6,6 +6,7 @@
 
 #include "core/control/connect_to_any.h"
 #include "core/control/kj_error.h"
+#include "core/control/periods.h"
 
 namespace troupe {
 
@@ -53,7 +54,7 @@ void RpcListener::serve(kj::Own<SocketStream> stream) {
 }
 
 kj::Promise<void> RpcListener::drop_revoked_peers() {
-  return loop_.timer().afterDelay(1 * kj::SECONDS).then([this] {
+  return after_period(loop_.timer(), 1 * kj::SECONDS).then([this] {
     for (auto& [claim, canceler] : peers_) {
       if (!admits_(claim)) canceler.cancel("the token is no longer valid");
     }

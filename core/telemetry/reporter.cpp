@@ -2,6 +2,7 @@
 
 #include <bit>
 
+#include "core/control/periods.h"
 #include "core/telemetry/notes.h"
 #include "core/telemetry/series.h"
 #include "core/telemetry/spans.h"
@@ -30,11 +31,10 @@ Reporter::Reporter(Executor& loop, std::function<Head()> head, std::function<voi
 
 // Only one report is in flight, so a hanging head gets no more.
 kj::Promise<void> Reporter::run() {
-  return loop_.timer()
-      .afterDelay(is_recording() ? kWhileRecording : kRound)
+  return after_period(loop_.timer(), is_recording() ? kWhileRecording : kRound)
       .then([this] {
         kj::TimePoint now = loop_.timer().now();
-        if (now - round_ >= kRound) {
+        if (now - round_ >= kRound - kWhileRecording / 2) {
           round_ = now;
           Sampler::next_round();
         }

@@ -7,6 +7,7 @@
 
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
+#include "core/control/periods.h"
 #include "gcs/head/head_state.h"
 #include "gcs/observer/observer.h"
 
@@ -34,7 +35,7 @@ Connections::Connections(HeadState& head) : head_(head), outages_(head.options()
 kj::Promise<void> Connections::watch_nodes() {
   kj::TimePoint before = head_.timer().now();
   kj::Duration step = head_.options().heartbeat_timeout / 10;
-  return head_.timer().afterDelay(step).then([this, before, step]() -> kj::Promise<void> {
+  return after_period(head_.timer(), step).then([this, before, step]() -> kj::Promise<void> {
     kj::TimePoint now = head_.timer().now();
     if (kj::Duration late = now - before - step; late > step) {
       for (auto& [id, peer] : nodes_) peer->silence.forgive(late);

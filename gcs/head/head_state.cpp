@@ -8,6 +8,7 @@
 #include "core/base/log.h"
 #include "core/blobs/blob_servant.h"
 #include "core/control/kj_error.h"
+#include "core/control/periods.h"
 #include "gcs/head/hand_over.h"
 #include "gcs/head/job_migration.h"
 #include "gcs/head/record_codec.h"
@@ -195,7 +196,7 @@ void HeadState::end_turn() {
 }
 
 kj::Promise<void> HeadState::tick_observer() {
-  return timer_.afterDelay(1 * kj::SECONDS).then([this] {
+  return after_period(timer_, 1 * kj::SECONDS).then([this] {
     observer_->tick(now());
     return tick_observer();
   });

@@ -5,6 +5,7 @@
 
 #include "core/base/fault_point.h"
 #include "core/base/log.h"
+#include "core/control/periods.h"
 #include "gcs/head/head_state.h"
 #include "gcs/head/record_codec.h"
 #include "gcs/observer/observer.h"
@@ -167,7 +168,7 @@ bool Turns::sure() const {
 
 // An idle head must poll the store to detect that it was replaced.
 kj::Promise<void> Turns::watch_ownership() {
-  return head_.timer().afterDelay(head_.options().ownership_check).then([this] {
+  return after_period(head_.timer(), head_.options().ownership_check).then([this] {
     if (!writing_) {
       store_.write({},
                    [this, alive = head_.weak_from_this(), sent = head_.timer().now()](Result<void> result) {

@@ -1,13 +1,14 @@
 #include "runtime/agent/memory_monitor.h"
 
 #include "core/base/log.h"
+#include "core/control/periods.h"
 
 namespace troupe {
 
 void MemoryMonitor::start() {
   if (!probe_.machine) return;
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("watching memory", loop_.timer().afterDelay(kPeriod).then([this, alive] {
+  loop_.spawn("watching memory", after_period(loop_.timer(), kPeriod).then([this, alive] {
     if (alive.expired()) return;
     if (!workers_.empty()) look();
     start();

@@ -10,6 +10,7 @@
 #include "core/base/log.h"
 #include "core/config/host_id.h"
 #include "core/control/kj_error.h"
+#include "core/control/periods.h"
 #include "core/control/release_wire.h"
 #include "core/os/memory_meter.h"
 #include "core/os/memory_use.h"
@@ -367,7 +368,7 @@ void NodeAgent::look_for_head(const Error& why, kj::TimePoint until) {
 
 kj::Promise<void> NodeAgent::beat() {
   std::weak_ptr<int> alive = alive_;
-  return loop_.timer().afterDelay(beat_interval_).then([this, alive]() -> kj::Promise<void> {
+  return after_period(loop_.timer(), beat_interval_).then([this, alive]() -> kj::Promise<void> {
     if (alive.expired() || is_ending_) return kj::READY_NOW;
     state_->tell_of_dropped_lines();
     // It may hang before it has answered the join.

@@ -4,6 +4,7 @@
 
 #include <ctime>
 
+#include "core/control/periods.h"
 #include "runtime/agent/agent_state.h"
 #include "runtime/agent/tasks/task_host.h"
 #include "runtime/objects/object_service.h"
@@ -75,7 +76,7 @@ kj::Promise<void> NodeReports::run() {
     auto pause =
         std::clamp<kj::Duration>(kPauseForWork * std::min(found.second, std::exchange(took_, found.second)),
                                  kSampleInterval, kMaxSampleInterval);
-    return loop_.timer().afterDelay(pause).then([this] { return run(); });
+    return after_period(loop_.timer(), pause).then([this] { return run(); });
   });
 }
 

@@ -5,13 +5,14 @@
 #include <vector>
 
 #include "core/base/log.h"
+#include "core/control/periods.h"
 #include "core/os/process.h"
 
 namespace troupe {
 
 void WorkerWatch::start() {
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("watching workers", loop_.timer().afterDelay(round_).then([this, alive] {
+  loop_.spawn("watching workers", after_period(loop_.timer(), round_).then([this, alive] {
     if (alive.expired()) return;
     look();
     start();

@@ -4,6 +4,7 @@
 
 #include "core/base/log.h"
 #include "core/control/kj_error.h"
+#include "core/control/periods.h"
 #include "core/control/release_wire.h"
 
 namespace troupe {
@@ -86,7 +87,7 @@ void DriverSession::leave() {
 // A head that hangs keeps its connections; asking it something shows.
 kj::Promise<void> DriverSession::beat() {
   std::weak_ptr<int> alive = alive_;
-  return loop_.timer().afterDelay(kBeat).then([this, alive]() -> kj::Promise<void> {
+  return after_period(loop_.timer(), kBeat).then([this, alive]() -> kj::Promise<void> {
     if (alive.expired()) return kj::READY_NOW;
     KJ_IF_MAYBE (bootstrap, bootstrap_) watch_.ask(*bootstrap);
     return beat();

@@ -12,6 +12,7 @@
 
 #include "core/base/clock.h"
 #include "core/base/log.h"
+#include "core/control/periods.h"
 #include "core/os/job_cgroup.h"
 #include "core/os/network_interface.h"
 #include "core/os/port.h"
@@ -57,7 +58,7 @@ TaskHost::TaskHost(ControlLoop& loop, std::unique_ptr<TaskStore> store, Options 
 }
 
 kj::Promise<void> TaskHost::tick() {
-  return loop_.timer().afterDelay(1 * kj::SECONDS).then([this] {
+  return after_period(loop_.timer(), 1 * kj::SECONDS).then([this] {
     reporter_.tick();
     starter_.reap_orphans();
     sessions_.tick();
