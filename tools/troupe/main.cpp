@@ -42,7 +42,7 @@ const Command kClusterCommands[] = {
     {"node", "add this machine to a cluster as a node", add_node, true},
     {"down", "shut down the cluster", add_down},
     {"drain", "stop scheduling work on a node, and optionally evict its work", add_drain},
-    {"kill", "terminate an actor, a job or a node", add_kill},
+    {"kill", "terminate an actor, a program, a job or a node", add_kill},
 };
 const Command kJobCommands[] = {
     {"run", "run a program on the current cluster or on a temporary one", add_run},
@@ -64,9 +64,9 @@ const Command kLearningCommands[] = {
 };
 const Command kMonitoringCommands[] = {
     {"status", "show the state of the cluster", add_status},
-    {"list", "list nodes, actors, jobs or objects", add_list},
+    {"list", "list nodes, actors, programs or objects", add_list},
     {"top", "show the live resource usage of nodes, batch jobs and actors", add_top},
-    {"logs", "show the output of an actor or a job", add_logs},
+    {"logs", "show the output of an actor, a program or a job", add_logs},
     {"events", "show exits, failures and restarts with their causes", add_events},
     {"memory", "show the object store usage of each node", add_memory},
     {"stack", "show the stack traces of an actor or a driver", add_stack},

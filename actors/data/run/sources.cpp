@@ -14,7 +14,7 @@
 namespace troupe::data {
 namespace {
 
-constexpr std::size_t kMaxLanes = 64;  // The limit on open files.
+constexpr std::size_t kMaxOpenFiles = 64;
 constexpr std::uint64_t kTablePieceBytes = 16 << 20;
 // Decoding makes media files ten or more times larger.
 constexpr std::uint64_t kGroupBytes = 1 << 20;
@@ -94,44 +94,48 @@ std::uint64_t Sources::bytes() const {
                          [](std::uint64_t sum, const Input& input) { return sum + input.file.size; });
 }
 
-void Sources::ask(Lane& lane) {
-  std::size_t ahead = &lane == &lanes_.front() ? Pace::kAheadInCurrentFile : Pace::kAheadInLaterFile;
-  while (lane.coming.size() < ahead)
-    lane.coming.push_back(lane.reader.with(CallOptions().retries(kMaxRetries).recompute(kMaxRetries))
-                              .call<&Reader::read>(lane.input->file, settings_, lane.next_request++));
+void Sources::ask(OpenFile& open_file) {
+  std::size_t ahead =
+      &open_file == &open_files_.front() ? Pace::kAheadInCurrentFile : Pace::kAheadInLaterFile;
+  while (open_file.coming.size() < ahead)
+    open_file.coming.push_back(
+        open_file.reader.with(CallOptions().retries(kMaxRetries).recompute(kMaxRetries))
+            .call<&Reader::read>(open_file.input->file, settings_, open_file.next_request++));
 }
 
 void Sources::read_ahead() {
-  auto busy = static_cast<std::size_t>(std::ranges::count_if(lanes_, &Lane::has_reader));
-  while (opened_ < inputs_.size() && (lanes_.empty() || (busy < readers() && lanes_.size() < kMaxLanes))) {
-    Lane& lane = lanes_.emplace_back();
-    lane.input = &inputs_[opened_++];
+  auto busy = static_cast<std::size_t>(std::ranges::count_if(open_files_, &OpenFile::has_reader));
+  while (opened_ < inputs_.size() &&
+         (open_files_.empty() || (busy < readers() && open_files_.size() < kMaxOpenFiles))) {
+    OpenFile& open_file = open_files_.emplace_back();
+    open_file.input = &inputs_[opened_++];
     // The pieces of a table have no fixed size, so they cannot be skipped by their number.
-    if (lane.input->source != Piece::Source::table) lane.progress = progress_of_(lane.input->file);
-    lane.next_request = lane.progress.pieces;
-    lane.has_reader = lane.input->source == Piece::Source::part && !lane.progress.is_complete;
-    if (!lane.has_reader) continue;
+    if (open_file.input->source != Piece::Source::table)
+      open_file.progress = progress_of_(open_file.input->file);
+    open_file.next_request = open_file.progress.pieces;
+    open_file.has_reader = open_file.input->source == Piece::Source::part && !open_file.progress.is_complete;
+    if (!open_file.has_reader) continue;
     ++busy;
     if (idle_.empty()) {
       readers_.push_back(spawn<Reader>(ActorOptions().max_restarts(-1)));
       idle_.push_back(readers_.back());
     }
-    lane.reader = idle_.back();
+    open_file.reader = idle_.back();
     idle_.pop_back();
-    ask(lane);
+    ask(open_file);
   }
 }
 
 void Sources::end_first() {
-  if (lanes_.front().has_reader) idle_.push_back(lanes_.front().reader);
-  lanes_.pop_front();
+  if (open_files_.front().has_reader) idle_.push_back(open_files_.front().reader);
+  open_files_.pop_front();
 }
 
-void Sources::cut(const Lane& lane, Next& next) const {
+void Sources::cut(const OpenFile& open_file, Next& next) const {
   next.piece.begin = next.number * kPart;
   next.piece.end = std::min<std::uint64_t>(next.piece.begin + kPart, next.file->size);
-  if (lane.input->source == Piece::Source::files) {
-    next.piece.files = lane.input->group;
+  if (open_file.input->source == Piece::Source::files) {
+    next.piece.files = open_file.input->group;
     next.piece.end = next.file->size;
   }
   next.bytes = next.piece.end - next.piece.begin;
@@ -139,65 +143,66 @@ void Sources::cut(const Lane& lane, Next& next) const {
 }
 
 // A table that is not a local file is one piece without a range.
-void Sources::cut_table(Lane& lane, Next& next) {
+void Sources::cut_table(OpenFile& open_file, Next& next) {
   try {
-    if (lane.input->is_local && next.number == 0)
+    if (open_file.input->is_local && next.number == 0)
       PythonWorker::shared()
-          .exchange("list_units", table_request(*next.file, lane.input->layout.format))
+          .exchange("list_units", table_request(*next.file, open_file.input->layout.format))
           .fields.at("sizes")
-          .get_to(lane.unit_bytes);
+          .get_to(open_file.unit_bytes);
   } catch (const InvalidArgument& error) {
     skip_damaged(error);
     next.is_damaged = true;
     next.piece.source = Piece::Source::part;
     next.piece.part.layout.format = Format::json_lines;
   }
-  next.piece.begin = lane.next_unit;
-  while (lane.next_unit < lane.unit_bytes.size() && next.piece.bytes < kTablePieceBytes)
-    next.piece.bytes += static_cast<double>(lane.unit_bytes[lane.next_unit++]);
-  next.piece.end = lane.next_unit;
-  next.ends_file = lane.next_unit == lane.unit_bytes.size();
+  next.piece.begin = open_file.next_unit;
+  while (open_file.next_unit < open_file.unit_bytes.size() && next.piece.bytes < kTablePieceBytes)
+    next.piece.bytes += static_cast<double>(open_file.unit_bytes[open_file.next_unit++]);
+  next.piece.end = open_file.next_unit;
+  next.ends_file = open_file.next_unit == open_file.unit_bytes.size();
   std::uint64_t done =
-      next.ends_file ? next.file->size : next.file->size / lane.unit_bytes.size() * lane.next_unit;
-  next.bytes = done - std::exchange(lane.progress.bytes, done);
+      next.ends_file ? next.file->size : next.file->size / open_file.unit_bytes.size() * open_file.next_unit;
+  next.bytes = done - std::exchange(open_file.progress.bytes, done);
 }
 
-void Sources::take(Lane& lane, std::size_t max, Next& next) {
-  bool has_waited = !lane.coming.front().ready();
-  StoredPart stored{{{}, lane.input->layout, 0, true}};  // An empty last part ends a damaged file.
+void Sources::take(OpenFile& open_file, std::size_t max, Next& next) {
+  bool has_waited = !open_file.coming.front().ready();
+  StoredPart stored{{{}, open_file.input->layout, 0, true}};  // An empty last part ends a damaged file.
   const Part& part = stored.part;
   try {
-    stored = outcome_of(lane.coming.front(), [&] { return next.file->path; });
+    stored = outcome_of(open_file.coming.front(), [&] { return next.file->path; });
   } catch (const InvalidArgument& error) {
     skip_damaged(error);
     next.is_damaged = true;
   }
-  lane.coming.pop_front();
+  open_file.coming.pop_front();
   pace_.took_part(has_waited, max);
   std::uint64_t done = part.is_last ? next.file->size : std::min(part.read, next.file->size);
-  next.bytes = done - std::min(std::exchange(lane.progress.bytes, done), done);
+  next.bytes = done - std::min(std::exchange(open_file.progress.bytes, done), done);
   next.ends_file = part.is_last;
   next.piece.part = part;
   next.piece.text = stored.text;
-  if (!next.ends_file) ask(lane);
+  if (!next.ends_file) ask(open_file);
 }
 
 std::optional<Sources::Next> Sources::next(std::size_t max) {
   read_ahead();
-  if (lanes_.empty()) return std::nullopt;
-  Lane& lane = lanes_.front();
-  Next next{&lane.input->file, &lane.input->group, lane.next_piece++};
-  next.piece = {.source = lane.input->source, .files = {*next.file}, .part = {{}, lane.input->layout}};
+  if (open_files_.empty()) return std::nullopt;
+  OpenFile& open_file = open_files_.front();
+  Next next{&open_file.input->file, &open_file.input->group, open_file.next_piece++};
+  next.piece = {
+      .source = open_file.input->source, .files = {*next.file}, .part = {{}, open_file.input->layout}};
   next.piece.id = std::hash<std::string>()(Hash().add(next.file->path).add(next.number).end());
-  next.is_done = next.number < lane.progress.pieces;
+  next.is_done = next.number < open_file.progress.pieces;
   if (next.is_done)
-    next.ends_file = lane.progress.is_complete && lane.next_piece == lane.progress.pieces;
-  else if (lane.has_reader)
-    take(lane, max, next);
-  else if (lane.input->source == Piece::Source::table)
-    cut_table(lane, next);
+    next.ends_file = open_file.progress.is_complete && open_file.next_piece == open_file.progress.pieces;
+  else if (open_file.has_reader)
+    take(open_file, max, next);
+  else if (open_file.input->source == Piece::Source::table)
+    cut_table(open_file, next);
   else
-    cut(lane, next);
+    cut(open_file, next);
   if (next.ends_file) end_first();
   return next;
 }

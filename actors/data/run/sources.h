@@ -67,7 +67,7 @@ class Sources {
     bool is_local = false;
     std::vector<File> group = {};
   };
-  struct Lane {  // An open file.
+  struct OpenFile {
     const Input* input = nullptr;
     Progress progress;
     bool has_reader = false;
@@ -82,10 +82,10 @@ class Sources {
   void skip_damaged(const InvalidArgument& error);
   void add_group(std::vector<File> group);
   void read_ahead();
-  void ask(Lane& lane);
-  void cut(const Lane& lane, Next& next) const;
-  void cut_table(Lane& lane, Next& next);
-  void take(Lane& lane, std::size_t max, Next& next);
+  void ask(OpenFile& open_file);
+  void cut(const OpenFile& open_file, Next& next) const;
+  void cut_table(OpenFile& open_file, Next& next);
+  void take(OpenFile& open_file, std::size_t max, Next& next);
   void end_first();
 
   std::vector<Input> inputs_;
@@ -94,7 +94,7 @@ class Sources {
   std::map<Format, std::size_t> files_by_format_;
   detail::Settings settings_;
   std::size_t opened_ = 0;
-  std::deque<Lane> lanes_;
+  std::deque<OpenFile> open_files_;
   std::vector<Handle<Reader>> readers_, idle_;
   Pace pace_;
 };

@@ -60,7 +60,7 @@ Run add_events(App& app) {
   app.add_flag("--failed", options->failed, "show only failures");
   add_duration(app, options->since,
                {"--since", "DURATION", "maximum age of the events, such as 30m, 12h or 2d", "no limit"});
-  add_integer(app, options->wanted.job, {"--job", "JOB", "job whose events are shown", "all jobs"}, 0);
+  add_integer(app, options->wanted.job, {"--job", "JOB", "program or job whose events are shown", "all"}, 0);
   add_value(app, options->wanted.node, {"--node", "NAME", "node whose events are shown", "all nodes"});
   add_integer(app, options->wanted.limit, {"--limit", "N", "number of recent events to show; 0 shows all"},
               0);

@@ -196,13 +196,13 @@ Run add_list(App& app) {
   add_integer(app, options->limit,
               {"--limit", "N", "maximum number of actors, or of objects per node; 0 lists all"}, 0,
               UINT32_MAX);
-  add_integer(app, options->job, {"--job", "JOB", "job filter for actors and jobs", "all jobs"}, 0);
+  add_integer(app, options->job, {"--job", "JOB", "program whose actors or row are shown", "all"}, 0);
   add_value(app, options->state, {"--state", "STATE", "state filter", "all states"});
   add_value(app, options->node, {"--node", "NAME", "node filter for nodes, actors and objects", "all nodes"});
   limit_to(add_value(app, options->sort, {"--sort", "KEY", "sort key for actors, highest first", "none"}),
            {"cpu", "memory", "restarts"});
   set_help(app, {.notes = {"The states of a node are alive and gone.",
-                           "The states of a job are waiting, running, detached and ended.",
+                           "`jobs` lists programs, whose states are waiting, running, detached and ended.",
                            "The states of an actor are pending, starting, alive, restarting and dead."},
                  .examples = {"troupe list nodes", "troupe list actors --state alive --sort memory"}});
   return [options] { return list(*options); };

@@ -52,7 +52,7 @@ int show_timeline(const TimelineOptions& options) {
 Run add_timeline(App& app) {
   auto options = std::make_shared<TimelineOptions>();
   add_head_option(app, options->head);
-  add_value(app, options->job, {"JOB", "", "number of the job to export", "all jobs"});
+  add_value(app, options->job, {"JOB", "", "number of the program to export", "all"});
   add_value(app, options->out, {"-o,--out", "FILE", "output file"});
   add_duration(app, options->record,
                {"--record", "DURATION", "length of a new recording of all running processes, at most 1h",

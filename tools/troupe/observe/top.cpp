@@ -105,8 +105,8 @@ Run add_top(App& app) {
   limit_to(add_value(app, options->wanted.sort,
                      {"--sort", "KEY", "sort key for batch jobs and actors, highest first"}),
            {"cpu", "memory", "restarts"});
-  add_integer(app, options->wanted.job, {"--job", "JOB", "job that is shown, with its actors", "all jobs"},
-              0);
+  add_integer(app, options->wanted.job,
+              {"--job", "JOB", "program or job that is shown, with its actors", "all"}, 0);
   add_value(app, options->wanted.node, {"--node", "NAME", "node to show", "all nodes"});
   app.add_flag("--once", options->once, "print one snapshot instead of refreshing until Ctrl-C");
   app.add_flag("--json", options->json, "print one snapshot as JSON");
