@@ -45,6 +45,8 @@ class Link {
 
   // Hands up to `max_frames` frames to `sink` and returns how many. Never blocks. Moves backlog on as well.
   virtual std::size_t receive(Sink& sink, std::size_t max_frames) = 0;
+  // Whether receive() would cost a system call, and find only what the descriptor is going to announce.
+  virtual bool is_drained() const { return false; }
 
   // Before its lane sleeps: flushes, and asks the peer to ring. False when frames have arrived meanwhile, or
   // when the backlog found space, so that who was refused may try again: do not sleep, nothing stays asked.
@@ -55,7 +57,8 @@ class Link {
   // The descriptor the lane adds to its epoll set (edge-triggered, EPOLLIN | EPOLLOUT | EPOLLRDHUP): the data
   // socket of a TCP link, the liveness socket of a ring link. After an event on it the lane calls on_ready.
   virtual int descriptor() const = 0;
-  virtual void on_ready() = 0;
+  // `may_have_ended` is false only if the event reported neither a hang-up nor an error.
+  virtual void on_ready(bool may_have_ended) = 0;
 
   virtual bool closed() const = 0;  // and nothing is left to receive
   virtual std::string close_reason() const = 0;

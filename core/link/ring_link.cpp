@@ -164,7 +164,7 @@ void RingLink::cancel_sleep() {
   writer_.cancel_wait();
 }
 
-void RingLink::on_ready() {
+void RingLink::on_ready(bool) {
   if (closed_ || peer_died_) return;
   std::byte stray[8];
   ssize_t n;

@@ -47,7 +47,7 @@ class RingLink final : public Link {
   bool prepare_sleep() override;
   void cancel_sleep() override;
   int descriptor() const override { return liveness_.get(); }
-  void on_ready() override;
+  void on_ready(bool may_have_ended) override;
   bool closed() const override;
   std::string close_reason() const override { return reason_; }
   std::size_t backlog() const override { return queue_.bytes(); }

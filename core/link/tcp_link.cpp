@@ -100,12 +100,15 @@ void TcpLink::fill() {
   do n = socket_.view().receive(input_.end(), input_.room(), MSG_DONTWAIT);
   while (n < 0 && errno == EINTR);
   if (n > 0) {
+    // A read that leaves room has emptied the socket, except with TLS, which returns one record at a time.
+    bool is_short = static_cast<std::size_t>(n) < input_.room() && !socket_.view().is_encrypted();
     input_.grow(static_cast<std::size_t>(n));
-    drained_ = false;
+    drained_ = is_short && !may_have_ended_ && !write_failed_;
     return;
   }
   drained_ = true;
   if (n < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) {
+    may_have_ended_ = false;
     if (write_failed_) shut(reason_);
     return;
   }
@@ -123,12 +126,13 @@ std::size_t TcpLink::receive(Sink& sink, std::size_t max_frames) {
   if (!queue_.empty()) send();
   std::size_t frames = 0;
   std::size_t bytes = 0;
+  bool has_read = false;
   while (!closed_ && frames < max_frames) {
     if (!whole_frame()) {
-      if (closed_ || bytes >= kBytesPerTurn) break;
+      if (closed_ || bytes >= kBytesPerTurn || (has_read && drained_)) break;
       std::size_t before = input_.size();
       fill();
-      if (drained_) break;
+      has_read = true;
       bytes += input_.size() - before;
       continue;
     }
@@ -143,17 +147,21 @@ std::size_t TcpLink::receive(Sink& sink, std::size_t max_frames) {
   return frames;
 }
 
+bool TcpLink::is_drained() const {
+  return drained_ && input_.size() == 0 && queue_.empty() && !write_failed_;
+}
+
 bool TcpLink::prepare_sleep() {
   if (closed_) return true;
   bool waited = blocked_;
   send();
   if (waited && !blocked_ && !write_failed_) return false;
-  if (whole_frame()) return false;
-  if (!closed_ && !drained_) fill();
-  return closed_ || drained_;
+  if (!whole_frame() && !closed_ && !drained_) fill();
+  return !whole_frame() && (closed_ || drained_);
 }
 
-void TcpLink::on_ready() {
+void TcpLink::on_ready(bool may_have_ended) {
+  may_have_ended_ |= may_have_ended;
   blocked_ = false;
   drained_ = false;
   send();

@@ -33,10 +33,11 @@ class TcpLink final : public Link {
   void end_frame() override {}
   void flush() override;
   std::size_t receive(Sink& sink, std::size_t max_frames) override;
+  bool is_drained() const override;
   bool prepare_sleep() override;
   void cancel_sleep() override {}
   int descriptor() const override { return socket_.get(); }
-  void on_ready() override;
+  void on_ready(bool may_have_ended) override;
   bool closed() const override { return closed_; }
   std::string close_reason() const override { return reason_; }
   std::size_t backlog() const override { return queue_.bytes(); }
@@ -57,7 +58,8 @@ class TcpLink final : public Link {
   FrameBuffer input_;
   std::vector<FrameBuffer> retired_;  // hold frames that an outer receive() is still handing out
   int depth_ = 0;                     // of receive() inside on_frame
-  bool drained_ = false;              // the last read found nothing
+  bool drained_ = false;              // the last read left nothing in the socket
+  bool may_have_ended_ = true;        // The end of the input may follow the data without a further event.
   bool write_failed_ = false;
   bool input_ended_ = false;
   bool closed_ = false;

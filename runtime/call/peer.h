@@ -55,7 +55,10 @@ class Peer final : private Link::Sink {
   void flush() { link_->flush(); }
   bool prepare_sleep() { return link_->prepare_sleep(); }
   void cancel_sleep() { link_->cancel_sleep(); }
-  void on_ready() { link_->on_ready(); }
+  void on_ready(bool may_have_ended) { link_->on_ready(may_have_ended); }
+  bool is_drained() const {
+    return !cheap_ && link_->is_drained() && unsaid_.empty() && uncancelled_.empty();
+  }
   bool closed() const { return link_->closed(); }
   // Something may lie there that woke nobody. A socket wakes its lane.
   bool is_unread() const { return !listed && cheap_; }

@@ -144,7 +144,7 @@ void RouteTable::catch_up(Route& route) {
 }
 
 void RouteTable::read(Peer& peer, bool behind) {
-  if (behind) peer.on_ready();
+  if (behind) peer.on_ready(true);
   peer.receive_all();
 }
 

@@ -28,6 +28,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t kDoorbellKey = 0;
+// A caller that writes to more sockets than this without waiting is fanning out, so its calls are batched.
+constexpr int kEagerWrites = 4;
 constexpr std::size_t kBatchBytes = 32 << 10;  // of calls that a stream link gathers before it writes
 
 }  // namespace
@@ -229,9 +231,11 @@ void Lane::leave() {
   bool call = false;
   for (std::size_t i = 0; i < dirty_.size();) {
     Peer& peer = *dirty_[i];
+    bool is_batch = peer.in_flight() > 1 || (peer.in_flight() == 1 && writes_since_turn_ >= kEagerWrites);
     // A thread that has several calls under way will be back for them: light sleep suits it.
-    if (peer.in_flight() > 1) quick_drives_ = std::max(quick_drives_, kQuickDrives);
-    if (peer.flush_is_cheap() || peer.in_flight() <= 1 || peer.backlog() >= kBatchBytes) {
+    if (is_batch) quick_drives_ = std::max(quick_drives_, kQuickDrives);
+    if (peer.flush_is_cheap() || !is_batch || peer.backlog() >= kBatchBytes) {
+      if (!peer.flush_is_cheap()) writes_since_turn_ = std::min(writes_since_turn_ + 1, kEagerWrites);
       peer.flush();
       peer.dirty = false;
       dirty_[i] = dirty_.back();
@@ -259,9 +263,12 @@ void Lane::leave() {
 bool Lane::turn() {
   turned_ = cpu_ticks();
   read_ahead_ = 0;
+  writes_since_turn_ = 0;
   if (turned_ - watched_ > kLongTurn) watch();
   bool progress = tasks_.run_all() > 0;
-  progress |= receive();
+  bool has_just_slept = turns_after_sleep_ < kTurnsThatTrustEpoll;
+  if (has_just_slept) ++turns_after_sleep_;
+  progress |= receive(has_just_slept ? Reading::announced : Reading::all);
   if (!deadlines_.empty()) fire_deadlines();
   if (!doubts_.empty()) ask_doubtful();
   if (probe_at_ != 0 || !blocked_.empty()) probe_blocked();
@@ -300,18 +307,21 @@ void Lane::watch() {
     if (events[i].data.u64 == kDoorbellKey)
       watch_doorbell(EPOLL_CTL_MOD);  // it rang for a thread that sleeps: once more
     else
-      on_peers |= on_event(events[i].data.u64);
+      on_peers |= on_event(events[i]);
   }
   if (on_peers && read_ahead_ < kMostReadAhead) receive();
 }
 
-bool Lane::receive() {
+bool Lane::receive(Reading reading) {
   bool progress = false;
   backlogged_ = false;
   std::size_t frames = Peer::kFramesPerRead * (std::exchange(reads_on_, false) ? 8 : 1);
   for (std::size_t i = 0; i < busy_.size(); ++i) {
     Peer* peer = busy_[i];
-    progress |= peer->receive(frames) > 0;
+    std::size_t received = reading == Reading::all || !peer->is_drained() ? peer->receive(frames) : 0;
+    progress |= received > 0;
+    // The first reply to a batch of calls waits for others, as later replies do (write_dirty).
+    if (received > 1 && peer->serves() && !peer->flush_is_cheap()) looked_ = cpu_ticks();
     if (peer->backlog() > 0) backlogged_ = true;
     if (peer->closed()) {
       closing_ = true;
@@ -419,6 +429,8 @@ void Lane::write_dirty() {
       peer->dirty = false;
   }
   dirty_.resize(kept);
+  // A write may wake a peer that takes over this CPU, which must not make the next write due.
+  if (all) looked_ = cpu_ticks();
   if (kept > 0) hurried_ = true;
 }
 
@@ -512,36 +524,30 @@ std::int64_t Lane::wake_time(std::int64_t limit) {
   return first;
 }
 
-bool Lane::sleep(int timeout_ms) {
+// The doorbell is not read, because each write to an eventfd is an edge, whatever its count.
+void Lane::sleep(int timeout_ms) {
   epoll_event events[kEvents];
-  int n = ::epoll_wait(epoll_.get(), events, kEvents, timeout_ms);
-  bool on_peers = false;
-  for (int i = 0; i < n; ++i) {
-    if (events[i].data.u64 == kDoorbellKey) {
-      std::uint64_t count;
-      [[maybe_unused]] ssize_t got = ::read(doorbell_.get(), &count, sizeof count);
-    } else {
-      on_peers = true;
-    }
-  }
-  kicked_.store(false);
-  if (!on_peers) return n > 0;
-  take_baton();
-  for (int i = 0; i < n; ++i) on_event(events[i].data.u64);
   drop_baton();
-  return true;
+  int n = ::epoll_wait(epoll_.get(), events, kEvents, timeout_ms);
+  kicked_.store(false);
+  take_baton();
+  for (int i = 0; i < n; ++i) {
+    if (events[i].data.u64 != kDoorbellKey) on_event(events[i]);
+  }
+  turns_after_sleep_ = 0;
+  watched_ = cpu_ticks();
 }
 
-bool Lane::on_event(std::uint64_t serial) {
-  auto at = peers_.find(serial);
+bool Lane::on_event(const epoll_event& event) {
+  auto at = peers_.find(std::uint64_t{event.data.u64});
   if (at == peers_.end()) return false;
   at->second->armed = false;  // it tells once
-  on_readiness(*at->second);
+  on_readiness(*at->second, (event.events & ~(EPOLLIN | EPOLLOUT)) != 0);
   return true;
 }
 
-void Lane::on_readiness(Peer& peer) {
-  peer.on_ready();
+void Lane::on_readiness(Peer& peer, bool may_have_ended) {
+  peer.on_ready(may_have_ended);
   peer_busy(peer);
 }
 
@@ -550,7 +556,7 @@ Lane::Next Lane::step(const std::function<bool(int descriptor)>& ready) {
   current_lane = this;
   kicked_.store(false);
   for (auto& [serial, peer] : peers_) {
-    if (ready(peer->descriptor())) on_readiness(*peer);
+    if (ready(peer->descriptor())) on_readiness(*peer, true);
   }
   rings_.store(false, std::memory_order_relaxed);
   disarm();

@@ -36,6 +36,8 @@
 #include "runtime/lane/runnable.h"
 #include "runtime/lane/task.h"
 
+struct epoll_event;
+
 namespace troupe {
 
 class ActorCell;
@@ -71,6 +73,9 @@ class Lane {
   static constexpr std::uint64_t kLongTurn = 3'000'000;    // ticks: a millisecond, on ARM up to a hundred
   static constexpr std::size_t kMostReadAhead = 64 << 20;  // bytes of calls, for a method that takes long
   static constexpr int kQuickDrives = 64;  // before the background thread takes to light sleep
+  // One turn handles what has woken the lane, and the next finds that nothing is left. A lane that takes more
+  // turns is busy or polling, and may not ask epoll for a long time, so it reads all of its sockets.
+  static constexpr int kTurnsThatTrustEpoll = 2;
 
   Lane(LaneOptions options, Directory& directory);
   ~Lane();
@@ -196,7 +201,8 @@ class Lane {
   [[gnu::cold, gnu::noinline]] void wait_for_attendant() const;
   [[gnu::cold, gnu::noinline]] void call_attendant(bool known, bool hurry);
   bool run_ready();
-  bool receive();
+  enum class Reading { all, announced };  // The latter skips the sockets for which epoll has had no event.
+  bool receive(Reading reading = Reading::all);
   void watch();
   void watch_doorbell(int how);
   void fire_deadlines();
@@ -209,7 +215,7 @@ class Lane {
   // Asks the busy links' peers to ring; false when something has arrived meanwhile.
   bool arm();
   void disarm();
-  bool sleep(int timeout_ms);  // in epoll; without the baton; true when rung
+  void sleep(int timeout_ms);  // in epoll; it lets go of the baton meanwhile
   void loop();                 // a worker's thread
   void park();                 // until a blocked actor needs a spare
   void background();           // the driver's
@@ -231,8 +237,8 @@ class Lane {
   void kick();                                 // makes a thread that sleeps in epoll look; any thread
   std::int64_t wake_time(std::int64_t limit);  // the limit, the first deadline or probe; 0: none
 
-  bool on_event(std::uint64_t serial);  // false: of no peer
-  void on_readiness(Peer& peer);        // of its descriptor
+  bool on_event(const epoll_event& event);             // false: of no peer
+  void on_readiness(Peer& peer, bool may_have_ended);  // of its descriptor
 
   LaneOptions options_;
   const bool stepped_, lends_;
@@ -269,6 +275,8 @@ class Lane {
   std::unordered_map<ActorId, ActorCell*> actors_;
   std::uint64_t call_number_ = 0;
   bool armed_ = false;
+  int writes_since_turn_ = 0;  // To sockets, by threads that are on no lane.
+  int turns_after_sleep_ = kTurnsThatTrustEpoll;
 
   // Of the thread that is outside.
   std::atomic<bool> outside_{false}, visited_{false};  // the baton is lent; the attendant has it

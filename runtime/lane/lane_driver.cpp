@@ -52,10 +52,7 @@ bool Lane::drive(CallState& state, std::int64_t limit) {
     driver_naps_.fetch_add(1);
     // Another thread may have finished it while this one had yielded.
     if (arm() && !state.done() && !stopping_) {
-      int timeout = timeout_until(wake_time(limit));
-      drop_baton();
-      sleep(timeout);
-      take_baton();
+      sleep(timeout_until(wake_time(limit)));
     }
     driver_sleeps_on_ = nullptr;
     driver_naps_.fetch_add(1);
@@ -160,14 +157,13 @@ void Lane::background() {
       continue;
     }
     next_wake_ = wake_time(0);
-    int timeout = timeout_until(next_wake_);
-    drop_baton();
     if (light) {
+      drop_baton();
       doze(seen, kicks);
+      take_baton();
     } else {
-      sleep(timeout);
+      sleep(timeout_until(next_wake_));
     }
-    take_baton();
   }
   light_.store(false);
   current_lane = nullptr;

@@ -37,10 +37,7 @@ void Lane::loop() {
     bool quiet = arm();
     if (quiet && !stopping_) {
       next_wake_ = wake_time(0);
-      int timeout = timeout_until(next_wake_);
-      drop_baton();
-      sleep(timeout);
-      take_baton();
+      sleep(timeout_until(next_wake_));
     }
     rings_.store(false, std::memory_order_relaxed);
     disarm();
@@ -135,9 +132,7 @@ bool Lane::drive_nested(CallState& state, std::int64_t limit) {
       int timeout = timeout_until(at);
       // A state of another lane rings nobody here, and in the driver another thread may take the ring.
       if (&state.lane() != this || options_.drivable) timeout = 1;
-      drop_baton();
       sleep(timeout);
-      take_baton();
     }
     rings_.store(options_.drivable, std::memory_order_relaxed);
     disarm();

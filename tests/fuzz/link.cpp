@@ -60,7 +60,7 @@ void play(Script script) {
         if (victim.prepare_sleep()) victim.cancel_sleep();
         break;
       case 9:
-        victim.on_ready();
+        victim.on_ready(true);
         break;
       case 10:
         if (script.byte() == 0) raw.vanish();
@@ -79,7 +79,7 @@ void play(Script script) {
   raw.vanish();
   // Whatever it was: with the peer gone the link ends, in a bounded number of turns.
   for (int turn = 0; turn < 100'000 && !victim.closed(); ++turn) {
-    victim.on_ready();
+    victim.on_ready(true);
     victim.receive(reader, 1000);
   }
   require(victim.closed(), "a link without its peer ends");

@@ -82,7 +82,7 @@ bool SimLink::prepare_sleep() {
   return true;
 }
 
-void SimLink::on_ready() {
+void SimLink::on_ready(bool) {
   if (closed_ || peer_gone_ || !wire_->over()) return;
   peer_gone_ = true;
   reason_ = "the peer closed the link or died";

@@ -28,7 +28,7 @@ class SimLink final : public Link {
   bool prepare_sleep() override;
   void cancel_sleep() override { asked_ = false; }
   int descriptor() const override { return descriptor_; }
-  void on_ready() override;
+  void on_ready(bool may_have_ended) override;
   bool closed() const override;
   std::string close_reason() const override { return reason_; }
   std::size_t backlog() const override { return shared_ ? 0 : out_.size(); }

@@ -253,6 +253,10 @@ void World::connect(std::shared_ptr<const Endpoint> place, Lane& lane) {
         RingLink::open({copy(memory), RingSide::creator, UniqueFd(pair[0]), bell(far)}, options_.backlog));
     theirs = must(RingLink::open({std::move(memory), RingSide::joiner, UniqueFd(pair[1]), bell(lane)}));
   }
+  if (wrap_link) {
+    ours = wrap_link(std::move(ours), true);
+    theirs = wrap_link(std::move(theirs), false);
+  }
   {
     std::lock_guard lock(mutex_);
     wires_.emplace_back(index, std::move(wire));

@@ -73,6 +73,8 @@ class World final : public Directory {
 
   std::atomic<int> questions{0}, connects{0}, observations{0};
   std::function<Result<void>()> refuse_connect;  // set before use
+  // Replaces each end of a new link. Set it before use.
+  std::function<std::unique_ptr<Link>(std::unique_ptr<Link>, bool is_callers)> wrap_link;
 
   void resolve(ActorId actor, std::uint32_t after, Lane& lane) override;
   void connect(std::shared_ptr<const Endpoint> place, Lane& lane) override;

@@ -57,7 +57,7 @@ struct LinkEnd {
         while (::read(doorbell.get(), &count, sizeof count) < 0 && errno == EINTR) {
         }
       } else {
-        link->on_ready();
+        link->on_ready((events[i].events & ~(EPOLLIN | EPOLLOUT)) != 0);
       }
     }
     return n > 0;
