@@ -6,19 +6,16 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <mutex>
 
 #include "actors/api/internal/built_in.h"
 #include "actors/api/internal/one_shot_timer.h"
-#include "actors/api/internal/reservation.h"
 #include "actors/api/workers/boundaries.h"
 #include "actors/api/workers/function_pools.h"
 #include "actors/api/workers/lending.h"
+#include "actors/api/workers/worker_spawn.h"
 #include "core/base/clock.h"
 #include "core/base/log.h"
 #include "core/base/pool_trim.h"
-#include "core/os/process.h"
-#include "core/text/strings.h"
 #include "runtime/call/route.h"
 #include "runtime/objects/fingerprint.h"
 #include "runtime/process/process.h"
@@ -47,61 +44,6 @@ using Amounts = std::vector<std::pair<std::string, std::int64_t>>;
 std::atomic<ActorId> process_worker;
 std::atomic<ActorId> process_parent;
 std::atomic<int> in_process_workers;
-
-struct Gpus {
-  std::vector<std::uint16_t> slots;
-  std::string devices;  // CUDA_VISIBLE_DEVICES before any function has run.
-};
-std::mutex process_gpus_mutex;
-
-Gpus& process_gpus() {
-  static auto* const gpus = new Gpus;  // Threads may outlive main.
-  return *gpus;
-}
-
-// Returns as many of this worker's GPUs as a stand-in with these resources needs.
-Gpus gpus_to_lend(const Resources& resources) {
-  std::lock_guard lock(process_gpus_mutex);
-  auto count = static_cast<std::size_t>((resources.units("gpu") + Resources::kOne - 1) / Resources::kOne);
-  std::vector<std::uint16_t> slots = process_gpus().slots;
-  auto devices = text::split(process_gpus().devices, ',');
-  slots.resize(std::min(count, slots.size()));
-  devices.resize(std::min(count, devices.size()));
-  return {std::move(slots), fmt::format("{}", fmt::join(devices, ","))};
-}
-
-// With a depth, the worker is a stand-in. It tells its `parent`, if any, when it waits.
-ActorId spawn_worker(const Resources& resources, const std::string& node, const GangSeat& seat, ActorId owner,
-                     int depth, ActorId parent, const std::vector<std::string>& variables = {}) {
-  SpawnRequest request;
-  auto all_variables = variables_of_child(variables);
-  if (!all_variables) throw_failure(all_variables.error());
-  request.variables = std::move(*all_variables);
-  Gpus lent = parent ? gpus_to_lend(resources) : Gpus();
-  if (!lent.slots.empty()) replace_variable(request.variables, kDevicesVariable, lent.devices);
-  if (std::string modules = preloaded_for_functions(); !modules.empty())
-    replace_variable(request.variables, kPreloadVariable, modules);
-  request.class_name = function_table().name;
-  Writer args;
-  encode(args, resources.all());
-  encode(args, parent.value);
-  encode(args, depth);
-  encode(args, owner || Process::get().program());
-  encode(args, std::pair(seat.gang.value, seat.bundle));
-  encode(args, lent.slots);
-  request.args.assign(args.bytes().begin(), args.bytes().end());
-  if (depth == 0) {
-    request.resources = resources;
-    request.seat = seat;
-  }
-  if (depth > 0 && resources.units("cpu") > 0)
-    request.threads = std::max(1, static_cast<int>(resources.amount("cpu")));
-  request.node = node;
-  request.on_failure = [](const ActorFailure&) {};  // The pool retries its functions.
-  request.owner = owner;
-  use_reservation(request);
-  return Process::get().spawn(std::move(request));
-}
 
 // Only the worker with the reservation can lend it, so a stand-in reports to its parent.
 void lend_cpus(ActorId worker, ActorId parent, bool lends) {
@@ -182,11 +124,8 @@ void* FunctionWorker::construct(Reader& args) {
   auto [amounts, parent, depth, is_owned] = decode_tuple<std::tuple<Amounts, std::uint64_t, int, bool>>(args);
   auto [gang, bundle] = decode_one<std::pair<std::uint64_t, std::uint32_t>>(args);
   auto lent_gpus = decode_one<std::vector<std::uint16_t>>(args);
-  if (!Process::get().program()) {
-    std::lock_guard lock(process_gpus_mutex);
-    process_gpus() = {parent != 0 ? lent_gpus : current().cell->identity().gpus,
-                      environment_value(kDevicesVariable)};
-  }
+  if (!Process::get().program())
+    record_process_gpus(parent != 0 ? lent_gpus : current().cell->identity().gpus);
   Resources resources;
   for (const auto& [name, units] : amounts) resources.set_units(name, units);
   Inside inside;
@@ -209,10 +148,7 @@ ActorId FunctionWorker::spawn_stand_in_for(const ActorIdentity& actor, const Res
 
 bool FunctionWorker::is_in_this_process() { return static_cast<bool>(process_worker.load()); }
 
-std::vector<std::uint16_t> FunctionWorker::gpus_of_this_process() {
-  std::lock_guard lock(process_gpus_mutex);
-  return process_gpus().slots;
-}
+std::vector<std::uint16_t> FunctionWorker::gpus_of_this_process() { return process_gpu_slots(); }
 
 FunctionWorker* FunctionWorker::of(const ActorCell* cell) {
   bool runs_functions = cell != nullptr && &cell->table() == &function_table();
