@@ -5,10 +5,11 @@
 
 namespace troupe {
 
-// Returns the first multiple of the period that is more than half a period away. The period must be positive.
+// Returns when a check with this positive period is due next: after more than half a period, and after one
+// period at most. That is a multiple of the period, or a time from which the following checks reach one.
 inline kj::TimePoint next_period(kj::TimePoint now, kj::Duration period) {
-  kj::TimePoint origin = kj::origin<kj::TimePoint>();
-  return origin + ((now - origin + period / 2) / period + 1) * period;
+  kj::Duration until_multiple = period - (now - kj::origin<kj::TimePoint>()) % period;
+  return now + (until_multiple > period / 2 ? until_multiple : period * 3 / 4);
 }
 
 // Waking an idle CPU costs more than most checks do. All processes of a machine have the same monotonic

@@ -34,7 +34,7 @@ kj::Promise<void> Reporter::run() {
   return after_period(loop_.timer(), is_recording() ? kWhileRecording : kRound)
       .then([this] {
         kj::TimePoint now = loop_.timer().now();
-        if (now - round_ >= kRound - kWhileRecording / 2) {
+        if (now >= next_period(round_, kRound)) {
           round_ = now;
           Sampler::next_round();
         }

@@ -37,7 +37,7 @@ kj::Promise<void> Connections::watch_nodes() {
   kj::Duration step = head_.options().heartbeat_timeout / 10;
   return after_period(head_.timer(), step).then([this, before, step]() -> kj::Promise<void> {
     kj::TimePoint now = head_.timer().now();
-    if (kj::Duration late = now - before - step; late > step) {
+    if (kj::Duration late = now - next_period(before, step); late > step) {
       for (auto& [id, peer] : nodes_) peer->silence.forgive(late);
     }
     if (head_.turns().nothing_waits()) {
