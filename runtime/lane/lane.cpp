@@ -28,7 +28,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 constexpr std::uint64_t kDoorbellKey = 0;
-// A caller that writes to more sockets than this without waiting is fanning out, so its calls are batched.
+// A thread that has written to sockets this often since the lane's last turn is fanning out, so its further
+// calls are batched.
 constexpr int kEagerWrites = 4;
 constexpr std::size_t kBatchBytes = 32 << 10;  // of calls that a stream link gathers before it writes
 
@@ -249,7 +250,8 @@ void Lane::leave() {
   if (!ready_.empty()) call = true;
   if (driver_sleeps_on_ != nullptr && driver_sleeps_on_->done()) call = true;
   if (options_.drivable) {
-    if (!light_.load(std::memory_order_relaxed) && !arm()) call = true;
+    // Arming would write the batches. A thread that is kicked arms the links before it sleeps again.
+    if (!call && !light_.load(std::memory_order_relaxed) && !arm()) call = true;
   } else if (rings_.load(std::memory_order_relaxed)) {
     if (!arm()) call = true;  // the loop sleeps: links that became busy must ring it
   }
@@ -268,7 +270,9 @@ bool Lane::turn() {
   bool progress = tasks_.run_all() > 0;
   bool has_just_slept = turns_after_sleep_ < kTurnsThatTrustEpoll;
   if (has_just_slept) ++turns_after_sleep_;
-  progress |= receive(has_just_slept ? Reading::announced : Reading::all);
+  // An interrupted epoll_wait announces nothing, and a reply that has arrived must precede its deadline.
+  bool trusts_epoll = has_just_slept && (deadlines_.empty() || deadlines_.next() > steady_ns());
+  progress |= receive(trusts_epoll ? Reading::announced : Reading::all);
   if (!deadlines_.empty()) fire_deadlines();
   if (!doubts_.empty()) ask_doubtful();
   if (probe_at_ != 0 || !blocked_.empty()) probe_blocked();
@@ -429,8 +433,9 @@ void Lane::write_dirty() {
       peer->dirty = false;
   }
   dirty_.resize(kept);
-  // A write may wake a peer that takes over this CPU, which must not make the next write due.
-  if (all) looked_ = cpu_ticks();
+  // A write may wake a peer that takes over this CPU, which must not make the next write due. A driver's lane
+  // is the exception, because no monitor sends what its continuations leave behind.
+  if (all && !options_.drivable) looked_ = cpu_ticks();
   if (kept > 0) hurried_ = true;
 }
 
@@ -524,7 +529,8 @@ std::int64_t Lane::wake_time(std::int64_t limit) {
   return first;
 }
 
-// The doorbell is not read, because each write to an eventfd is an edge, whatever its count.
+// The doorbell is not read, because each write to an eventfd is an edge, whatever its count. The count thus
+// never returns to zero, so watch() can repeat an edge by modifying the registration.
 void Lane::sleep(int timeout_ms) {
   epoll_event events[kEvents];
   drop_baton();

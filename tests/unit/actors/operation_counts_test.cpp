@@ -22,7 +22,7 @@ inline constexpr auto troupe::actor<troupe::test::Mirror> =
 namespace troupe::test {
 namespace {
 
-thread_local int flushes_of_this_thread = 0;
+thread_local int writes_of_this_thread = 0;
 
 class CountingLink final : public Link {
  public:
@@ -30,7 +30,7 @@ class CountingLink final : public Link {
       : link_(std::move(link)), receives_(receives) {}
 
   void flush() override {
-    ++flushes_of_this_thread;
+    if (backlog() > 0) ++writes_of_this_thread;
     link_->flush();
   }
   std::size_t receive(Sink& sink, std::size_t max_frames) override {
@@ -40,7 +40,10 @@ class CountingLink final : public Link {
   std::byte* begin_frame(std::size_t size) override { return link_->begin_frame(size); }
   void end_frame() override { link_->end_frame(); }
   bool is_drained() const override { return link_->is_drained(); }
-  bool prepare_sleep() override { return link_->prepare_sleep(); }
+  bool prepare_sleep() override {
+    if (backlog() > 0) ++writes_of_this_thread;
+    return link_->prepare_sleep();
+  }
   void cancel_sleep() override { link_->cancel_sleep(); }
   int descriptor() const override { return link_->descriptor(); }
   void on_ready(bool may_have_ended) override { link_->on_ready(may_have_ended); }
@@ -93,7 +96,7 @@ TEST_F(OperationCounts, ALaneDoesNotReadItsDoorbell) {
   EXPECT_GE(count, rings);
 }
 
-TEST_F(OperationCounts, AFanOutFlushesOnlyItsFirstLinksAtOnce) {
+TEST_F(OperationCounts, AFanOutWritesOnlyItsFirstLinksAtOnce) {
   std::vector<Caller<Mirror>> actors;
   actors.reserve(kWorkers);
   for (int worker = 0; worker < kWorkers; ++worker) actors.push_back(connected_actor(worker));
@@ -101,9 +104,9 @@ TEST_F(OperationCounts, AFanOutFlushesOnlyItsFirstLinksAtOnce) {
   replies.reserve(kWorkers);
   while (!world_.driver().try_enter()) std::this_thread::yield();
   for (const Caller<Mirror>& actor : actors) replies.push_back(actor.call<&Mirror::reflect>(7));
-  flushes_of_this_thread = 0;
+  writes_of_this_thread = 0;
   world_.driver().leave();
-  EXPECT_LE(flushes_of_this_thread, 4);
+  EXPECT_EQ(writes_of_this_thread, 4);
   for (Future<int>& reply : replies) EXPECT_EQ(reply.get(), 7);
 }
 
