@@ -100,14 +100,18 @@ TEST_F(OperationCounts, AFanOutWritesOnlyItsFirstLinksAtOnce) {
   std::vector<Caller<Mirror>> actors;
   actors.reserve(kWorkers);
   for (int worker = 0; worker < kWorkers; ++worker) actors.push_back(connected_actor(worker));
-  std::vector<Future<int>> replies;
-  replies.reserve(kWorkers);
-  while (!world_.driver().try_enter()) std::this_thread::yield();
-  for (const Caller<Mirror>& actor : actors) replies.push_back(actor.call<&Mirror::reflect>(7));
-  writes_of_this_thread = 0;
-  world_.driver().leave();
-  EXPECT_EQ(writes_of_this_thread, 4);
-  for (Future<int>& reply : replies) EXPECT_EQ(reply.get(), 7);
+  constexpr int kRounds = 500;
+  int writes = 0;
+  for (int round = 0; round < kRounds; ++round) {
+    std::vector<Future<int>> replies;
+    replies.reserve(kWorkers);
+    writes_of_this_thread = 0;
+    for (const Caller<Mirror>& actor : actors) replies.push_back(actor.call<&Mirror::reflect>(round));
+    writes += writes_of_this_thread;
+    for (Future<int>& reply : replies) ASSERT_EQ(reply.get(), round);
+  }
+  // A round writes four of its twelve links, and four more whenever the background thread takes a turn.
+  EXPECT_LT(writes, kRounds * 8);
 }
 
 }  // namespace

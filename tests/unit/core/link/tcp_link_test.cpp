@@ -23,7 +23,7 @@ struct CallbackSink final : Link::Sink {
   std::function<void()> callback = [] {};
 };
 
-TEST(TcpLinkReads, EndWithTheFirstThatLeavesRoom) {
+TEST(TcpLinkReads, EndWithTheFirstShortRead) {
   Ends ends = TcpKind::make();
   Link& link = *ends.second.link;
   CallbackSink sink;
