@@ -169,7 +169,7 @@ int trials(const InspectOptions& options) {
         text::format_duration(trial.took), sweep::show(all.plan().parameters(trial.number, trial.at))};
     if (all.plan().has_repeats())
       row.insert(row.begin() + 3, {cell(trial.value), cell(all.state().repeats(trial).standard_error)});
-    table.add(std::move(row));
+    table.add(row);
   }
   if (!options.json) std::fputs(table.text().c_str(), stdout);
   return kOk;

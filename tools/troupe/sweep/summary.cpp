@@ -90,7 +90,7 @@ std::string pareto_table(const sweep::JournalReader& all) {
     std::vector<std::string> row = {std::to_string(number)};
     for (double value : all.state().objectives(trial)) row.push_back(sweep::show_number(value));
     row.push_back(sweep::show(all.plan().parameters(number, trial.at)));
-    table.add(std::move(row));
+    table.add(row);
   }
   return table.text();
 }
