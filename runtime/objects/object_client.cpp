@@ -499,7 +499,8 @@ Ref<ObjectHandle> ObjectClient::receive(const Traveller& from) {
     std::lock_guard lock(found->mutex_);
     first = !std::exchange(found->claimed_, true);
     if (found->session_ != session) first = true;  // of a store that has ended; its reader fails anyhow
-    if (found->pins_ == 0) found->slot_ = from.slot;
+    // A slot of another node would replace the one that this process has asked its store for.
+    if (found->pins_ == 0 && from.transit.node == session->node) found->slot_ = from.slot;
   }
   if (!first) push(*session, {Op::drop, from.id});
   return Ref<ObjectHandle>::adopt(found);

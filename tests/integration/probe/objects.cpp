@@ -13,6 +13,7 @@
 #include <thread>
 
 #include "check.h"
+#include "runtime/objects/object_client.h"
 
 namespace probe {
 
@@ -369,6 +370,12 @@ void objects_two_nodes() {
     auto again = far.call<&Keeper::kept>().get();
     check(add(*again.get()) == 1000, "kept on another node");
     far.call<&Keeper::forget>().get();
+  }
+  for (int i = 0; i < 4; ++i) {
+    auto made = far.call<&Keeper::make>(1, 1000).get();
+    check(add(*made.get()) == 1000, "fetched from another node");
+    auto again = far.call<&Keeper::pass>(made).get();
+    check(troupe::ObjectClient::get().try_open(*again.handle()).has_value(), "read again without a request");
   }
   // From there to here, and on to another process before this node's store has heard of it.
   for (const auto& here : troupe::nodes()) {
