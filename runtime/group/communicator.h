@@ -212,6 +212,7 @@ class Communicator {
   struct Launched {
     Item item;
     StreamFence finished;
+    std::vector<int> joined_peers;  // Of the messages that share its kernel, which needs all of them.
   };
   void record_producer(Operation& operation) const;
   bool may_wait(const char* timeout_message);
@@ -219,13 +220,14 @@ class Communicator {
   bool wait_for_nccl(const std::function<bool()>& must_stop = {});
   bool wait_for_gpu(const Item& item);
   bool wait_for_launched(bool until_deadline);
-  Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out);
+  Outcome launch(Item& item, const std::function<bool()>& queue, const Tensor& packed_out,
+                 std::vector<int> joined_peers = {});
   Outcome launch_message(std::span<Messages::Ended> ended);
   Outcome launch_self_copy(Item& item);
   // communicator_completion.cpp
   void watch_launched();
   std::optional<Error> await_kernel(const Launched& launched);
-  std::optional<Error> lost_peer(const Operation& operation);
+  std::optional<Error> lost_peer(const Operation& operation, const std::vector<int>& joined_peers);
   std::optional<Error> await_peers(const Item& item);
   std::optional<Error> reason_to_stop(const Item& item, std::int64_t& doomed_since, std::int64_t patience_ns);
   // communicator_messages.cpp

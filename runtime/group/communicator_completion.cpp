@@ -84,19 +84,26 @@ std::optional<Error> Communicator::await_kernel(const Launched& launched) {
     if (auto reason = reason_to_stop(launched.item, doomed_since, 0)) return reason;
     if (steady_ns() < next_peer_check) continue;
     next_peer_check = steady_ns() + kPeerCheckIntervalNs;
-    if (auto lost = lost_peer(operation)) return lost;
+    if (auto lost = lost_peer(operation, launched.joined_peers)) return lost;
   }
 }
 
 // Returns why a rank that an unfinished operation needs is gone. A rank that gives up closes its connections.
-std::optional<Error> Communicator::lost_peer(const Operation& operation) {
+std::optional<Error> Communicator::lost_peer(const Operation& operation,
+                                             const std::vector<int>& joined_peers) {
   int needed = is_collective(operation.kind) ? kEveryRank : operation.root;
   std::vector<int> closed = completion_->mesh().closed_peers();
-  std::erase_if(closed, [&](int rank) { return needed != kEveryRank && rank != needed; });
+  std::erase_if(closed, [&](int rank) {
+    return needed != kEveryRank && rank != needed && std::ranges::count(joined_peers, rank) == 0;
+  });
   {
     std::lock_guard lock(mutex_);
     if (!closed.empty() && broken_ && !leaving_) return broken_;
-    if (const Error* loss = lost_to(needed)) return has_left_in_order(*loss) ? *likely_cause() : *loss;
+    const Error* loss = lost_to(needed);
+    for (int peer : joined_peers) {
+      if (loss == nullptr) loss = lost_to(peer);
+    }
+    if (loss != nullptr) return has_left_in_order(*loss) ? *likely_cause() : *loss;
   }
   if (closed.empty()) return std::nullopt;
   return explain_lost_connection(

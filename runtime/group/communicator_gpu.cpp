@@ -90,9 +90,10 @@ bool Communicator::wait_for_gpu(const Item& item) {
 
 // `queue` calls NCCL. `packed_out` receives the result, if there is any.
 Communicator::Outcome Communicator::launch(Item& item, const std::function<bool()>& queue,
-                                           const Tensor& packed_out) {
+                                           const Tensor& packed_out, std::vector<int> joined_peers) {
   CollectiveStream& stream = gpu_->stream();
   Launched launched;
+  launched.joined_peers = std::move(joined_peers);
   auto give_up = [this](Outcome outcome) {
     abort(*outcome.error);  // Before stop(), whose effects would otherwise be reported as the reason.
     gpu_->stop();
@@ -100,7 +101,7 @@ Communicator::Outcome Communicator::launch(Item& item, const std::function<bool(
   };
   // NCCL connects two ranks when both launch their first message, and does not notice if one never will.
   std::optional<Error> lost;
-  auto is_peer_lost = [&] { return (lost = lost_peer(item.operation)).has_value(); };
+  auto is_peer_lost = [&] { return (lost = lost_peer(item.operation, launched.joined_peers)).has_value(); };
   if (!queue() || !wait_for_nccl(is_peer_lost))
     return give_up(lost ? Outcome{lost, true} : path_failure(item));
   const Tensor& out = item.operation.out;
@@ -126,12 +127,15 @@ Communicator::Outcome Communicator::launch_message(std::span<Messages::Ended> en
   if (auto why = broken()) return {*why, true};
   Messages::Ended& first = ended.front();
   std::vector<StreamPath::Transfer> transfers;
+  std::vector<int> joined_peers;
   for (const Messages::Ended& one : ended) {
     if (one.joins_previous == transfers.empty()) break;
+    if (one.joins_previous) joined_peers.push_back(one.what.operation.root);
     transfers.push_back({one.what.operation.kind == OpKind::send, one.what.operation.root, one.to_launch});
   }
   auto queue = [&] { return first.joins_previous || gpu_->transfer(transfers); };
-  return launch(first.what, queue, first.what.operation.kind == OpKind::send ? Tensor() : first.to_launch);
+  return launch(first.what, queue, first.what.operation.kind == OpKind::send ? Tensor() : first.to_launch,
+                std::move(joined_peers));
 }
 
 Communicator::Outcome Communicator::launch_self_copy(Item& item) {
