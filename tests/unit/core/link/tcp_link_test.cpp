@@ -23,12 +23,19 @@ struct CallbackSink final : Link::Sink {
   std::function<void()> callback = [] {};
 };
 
-TEST(TcpLinkReads, EndWithTheFirstShortRead) {
+// A frame has arrived on a link that was drained before.
+struct TcpLinkReads : ::testing::Test {
+  void SetUp() override {
+    ASSERT_EQ(link.receive(sink, 64), 0U);
+    send_and_await(ends.first, ends.second);
+  }
+
   Ends ends = TcpKind::make();
   Link& link = *ends.second.link;
   CallbackSink sink;
-  ASSERT_EQ(link.receive(sink, 64), 0U);
-  send_and_await(ends.first, ends.second);
+};
+
+TEST_F(TcpLinkReads, EndWithTheFirstShortRead) {
   ASSERT_TRUE(ends.second.wait(30'000));
   EXPECT_FALSE(link.is_drained());
   sink.callback = [&] { send_and_await(ends.first, ends.second); };  // A second read would find this frame.
@@ -38,12 +45,7 @@ TEST(TcpLinkReads, EndWithTheFirstShortRead) {
   EXPECT_FALSE(link.is_drained());
 }
 
-TEST(TcpLinkReads, FindAnEndThatWasAnnouncedWithTheLastFrame) {
-  Ends ends = TcpKind::make();
-  Link& link = *ends.second.link;
-  CallbackSink sink;
-  ASSERT_EQ(link.receive(sink, 64), 0U);
-  send_and_await(ends.first, ends.second);
+TEST_F(TcpLinkReads, FindAnEndThatWasAnnouncedWithTheLastFrame) {
   ends.first.link->close("it has finished");
   await_socket(ends.second, POLLRDHUP);
   ASSERT_TRUE(ends.second.wait(30'000));
