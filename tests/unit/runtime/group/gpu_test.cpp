@@ -297,6 +297,28 @@ TEST_F(GpuGroup, ADeadRankAbortsAKernelThatWaitsForIt) {
   EXPECT_TRUE(becomes_true([] { return emulator().host_wide_memory_in_use() == 0; }));
 }
 
+TEST_F(GpuGroup, ADeadPeerOfEitherHalfAbortsTheKernelOfAnExchange) {
+  for (int victim : {1, 2}) {
+    std::atomic<bool> has_failed = false;
+    run_on_gpus(3, [&](Communicator& group) {
+      Tensor own = filled(group, 1);
+      Tensor received = filled(group, 0);
+      std::optional<BlockedKernel> stuck;
+      if (group.rank() == victim) stuck.emplace(victim);
+      Work work = group.send_recv(own, (group.rank() + 1) % 3, received, (group.rank() + 2) % 3);
+      expect_success(group.launched());
+      if (group.rank() != 0) {
+        EXPECT_TRUE(becomes_true([&] { return has_failed.load(); }));
+        group.abort(Error(ErrorKind::cancelled, "the test is over"));
+        return;
+      }
+      group.lose(victim, Error(ErrorKind::actor_died, "the peer was killed"));
+      expect_failure(work, ErrorKind::actor_died, "the peer was killed");
+      has_failed = true;
+    });
+  }
+}
+
 // Rank 0 combines the inputs in the emulator. Its aborted kernel sends rank 1 a result without rank 2's
 // input.
 TEST_F(GpuGroup, AnOperationThatAPeerAbortedFailsAlthoughItsKernelFinishes) {
