@@ -105,6 +105,7 @@ class Lane {
   bool hands_off() const { return options_.hand_off; }
   bool drivable() const { return options_.drivable; }  // it hosts no actors
   bool stopping() const { return stopping_.load(std::memory_order_relaxed); }
+  std::chrono::microseconds poll_budget() const { return options_.poll; }
   int doorbell() const { return doorbell_.get(); }
   Directory& directory() { return directory_; }
 
@@ -177,6 +178,7 @@ class Lane {
   // posted.
   bool behind() const { return !stepped_ && cpu_ticks() - turned_ > kLongTurn; }
   bool catch_up();
+  std::uint64_t turn_stamp() const { return turned_; }  // It is different in each turn.
   // Counts the timers that have expired. An actor yields when it changes, so that their work runs first.
   std::uint32_t expired_timers() const { return expired_timers_; }
   void note_expired_timer() { expired_timers_ += stepped_ ? 0 : 1; }

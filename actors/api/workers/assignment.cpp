@@ -87,6 +87,19 @@ void Assignment::ended(PlanMember& member, WorkItem& item, std::int64_t now, boo
 
 Assignment::Turn Assignment::give(WorkItem& item, PlanMember& member, std::int64_t now) {
   take_out(item);
+  return assign(item, member, now);
+}
+
+// The piece starts when its predecessor has finished, so the present time does not matter.
+PlanMember* Assignment::add_to_busy_member(WorkItem& item) {
+  std::int64_t ns = item.kind->ns.load(std::memory_order_relaxed);
+  bool is_tiny = ns != 0 && ns < kTiny;
+  if (!is_tiny || item.alone || item.node != 0 || first_ != nullptr || lent_ > 0) return nullptr;
+  PlanMember* member = with_capacity(ns, kWake);
+  return member != nullptr ? assign(item, *member, member->last).member : nullptr;
+}
+
+Assignment::Turn Assignment::assign(WorkItem& item, PlanMember& member, std::int64_t now) {
   std::int64_t ns = item.kind->ns.load(std::memory_order_relaxed);
   item.since = now;
   item.expected = ns != 0 ? ns : kAhead;

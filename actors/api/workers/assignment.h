@@ -84,6 +84,9 @@ class Assignment {
   WorkItem* local_candidate() const { return self_.pieces < lent_ ? newest() : nullptr; }
   Turn next_local(std::int64_t now) { return give(*newest(), self_, now); }
   std::optional<Turn> next(std::int64_t now, std::size_t look_ahead = kLookAhead);
+  // Does what add() and next() would, if that sends a tiny piece to a busy member. Otherwise, it returns
+  // null.
+  PlanMember* add_to_busy_member(WorkItem& item);
   std::size_t to_request(std::int64_t now) const;
   std::uint64_t node_to_request(
       std::int64_t now) const;  // For a piece that is held back; 0 if there is none.
@@ -109,6 +112,7 @@ class Assignment {
   void insert(WorkItem& item, WorkItem* before, WorkItem* after, std::int64_t now);
   void take_out(WorkItem& item);
   Turn give(WorkItem& item, PlanMember& member, std::int64_t now);
+  Turn assign(WorkItem& item, PlanMember& member, std::int64_t now);
   PlanMember* with_capacity(std::int64_t ns, std::int64_t max, std::uint64_t node = 0);
   std::optional<Turn> next_beside_input(std::int64_t now, std::size_t look_ahead);
   WorkItem* first_not_held(std::int64_t now, std::size_t look_ahead = kLookAhead) const;

@@ -67,6 +67,10 @@ void WorkerPool::submit(Piece* piece, bool consumes_results) {
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
   if (!piece->inputs.empty() || piece->node != 0) choose_node(*piece);
+  if (broadcasts_.empty() && !lane_.is_disconnected()) {
+    if (PlanMember* busy = plan_.add_to_busy_member(*piece))
+      return send(*piece, static_cast<PoolWorker&>(*busy));
+  }
   std::int64_t now = steady_ns();
   if (!broadcasts_.empty())
     broadcasts_.back().later.push_back(piece);
@@ -260,6 +264,14 @@ void WorkerPool::send(Piece& piece, PoolWorker& member) {
   piece.tried->set_continuation(&piece);
 }
 
+// The replies of a batch arrive together, so the pieces that one turn finishes share a reading of the clock.
+std::int64_t WorkerPool::time_of_end(const Piece& piece) {
+  bool is_in_batch = piece.expected < Assignment::kTiny && piece.member->pieces > 1;
+  bool is_same_turn = std::exchange(turn_of_last_end_, lane_.turn_stamp()) == lane_.turn_stamp();
+  if (!is_in_batch || !is_same_turn) last_end_ = steady_ns();
+  return last_end_;
+}
+
 void WorkerPool::ended(Piece& piece) {
   auto keep = shared_from_this();
   bool here = piece.member == self_.get();
@@ -268,7 +280,7 @@ void WorkerPool::ended(Piece& piece) {
   Ref<CallState> tried = std::move(piece.tried);
   piece.tried = nullptr;
   const Error* why = tried->status() == CallState::kFailed ? &tried->error() : nullptr;
-  std::int64_t now = steady_ns();
+  std::int64_t now = time_of_end(piece);
   account_for_end(member, piece, why == nullptr, now);
   ++member.ended;
   end_call();

@@ -124,6 +124,7 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   void send_pieces(std::int64_t now);
   bool may_send(const WorkItem& item);
   PoolWorker* local_member_for(const Piece& piece);
+  std::int64_t time_of_end(const Piece& piece);
   void account_for_end(PoolWorker& member, Piece& piece, bool is_good, std::int64_t now);
   bool admits_member(std::int64_t now);  // worker_pool_limit.cpp. If it returns true, one must be requested.
   QueuedWork describe_stalled_queue() const;
@@ -187,6 +188,8 @@ class WorkerPool final : public std::enable_shared_from_this<WorkerPool> {
   std::int64_t request_at_ = 0;        // The earliest time for the next request.
   std::int64_t needed_ = 0;            // When the pool last needed all of its pending members.
   std::int64_t turned_ = 0;            // When the pool last checked whether another program is waiting.
+  std::int64_t last_end_ = 0;
+  std::uint64_t turn_of_last_end_ = 0;
   bool closed_ = false, has_scheduled_check_ = false;
   Declaration declared_queue_ = declare_queue(lane_, [this] { return describe_stalled_queue(); });
 };

@@ -52,6 +52,35 @@ TEST_F(AssignmentTest, PrefersIdleWorkersAndTheMostRecentlyUsed) {
   EXPECT_EQ(next(), &a);
 }
 
+TEST_F(AssignmentTest, TinyPiecesSkipTheQueueUntilTheBusyWorkerIsFull) {
+  PlanMember worker;
+  join(worker);
+  Piece first(tiny);
+  EXPECT_EQ(plan.add_to_busy_member(first), nullptr) << "the worker is idle";
+  plan.add(first, now);
+  ASSERT_EQ(next(), &worker);
+  std::deque<Piece> pieces;
+  while (plan.add_to_busy_member(pieces.emplace_back(tiny)) == &worker) EXPECT_EQ(plan.waiting(), 0U);
+  EXPECT_EQ(worker.pieces, Assignment::kWake / tiny.ns);
+}
+
+TEST_F(AssignmentTest, NoPieceSkipsTheQueueIfThatWouldChangeItsTurnOrItsWorker) {
+  PlanMember worker;
+  join(worker);
+  Piece running(tiny), larger(small), unmeasured(unknown), alone(tiny), placed(tiny), ordinary(tiny);
+  plan.add(running, now);
+  ASSERT_EQ(next(), &worker);
+  alone.alone = true;
+  placed.node = 2;
+  for (Piece* piece : {&larger, &unmeasured, &alone, &placed})
+    EXPECT_EQ(plan.add_to_busy_member(*piece), nullptr);
+  plan.lend(1);
+  EXPECT_EQ(plan.add_to_busy_member(ordinary), nullptr) << "a local slot is free";
+  plan.lend(-1);
+  plan.add(alone, now);
+  EXPECT_EQ(plan.add_to_busy_member(ordinary), nullptr) << "another piece is waiting";
+}
+
 TEST_F(AssignmentTest, APieceWaitsForItsNodeOnlyWhileThatHasCapacity) {
   PlanMember far, near;
   far.node = 1;
