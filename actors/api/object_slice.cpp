@@ -43,8 +43,7 @@ class SliceReader {
 
  private:
   // Every store on the way buffers a request, and its heap keeps that size afterwards.
-  static constexpr std::size_t kMaxInFlight = 2, kRequestBytes = 64 << 10;
-  static_assert(kRequestBytes <= ObjectRange::kMaxRequestBytes);
+  static constexpr std::size_t kMaxInFlight = 2, kRequestBytes = ObjectRange::kMaxRequestBytes;
   using Parts = ObjectClient::Parts;
 
   struct Target {
