@@ -4,7 +4,8 @@
 
 namespace troupe {
 
-JournalThread::JournalThread() : thread_(thread_without_signals([this] { loop(); })) {}
+JournalThread::JournalThread(Linger linger)
+    : linger_(std::move(linger)), thread_(thread_without_signals([this] { loop(); })) {}
 
 JournalThread::~JournalThread() {
   {
@@ -21,6 +22,7 @@ void JournalThread::post(Job job) {
     std::lock_guard lock(mutex_);
     wake = jobs_.empty();
     jobs_.push_back(std::move(job));
+    has_new_job_ = true;
   }
   if (wake) posted_.notify_one();
 }
@@ -41,9 +43,11 @@ void JournalThread::loop() {
     }
     Job job = std::move(jobs_.front());
     jobs_.pop_front();
+    has_new_job_ = !jobs_.empty();
     lock.unlock();
     Again again = job();
     if (!again) job = nullptr;  // what it holds goes outside the lock
+    if (linger_) linger_(has_new_job_);
     lock.lock();
     if (again) later_.emplace(Clock::now() + *again, std::move(job));
   }

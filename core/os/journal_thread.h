@@ -4,6 +4,7 @@
 // the thread after the job that runs; jobs that wait are dropped.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <deque>
@@ -21,7 +22,10 @@ class JournalThread {
   using Again = std::optional<std::chrono::milliseconds>;
   using Job = std::function<Again()>;
 
-  JournalThread();
+  // It runs on the thread after each job, and may poll for the next one before the thread sleeps.
+  using Linger = std::function<void(const std::atomic<bool>& has_job)>;
+
+  explicit JournalThread(Linger linger = {});
   ~JournalThread();
   JournalThread(const JournalThread&) = delete;
 
@@ -36,6 +40,8 @@ class JournalThread {
   std::deque<Job> jobs_;
   std::multimap<Clock::time_point, Job> later_;
   bool stopping_ = false;
+  std::atomic<bool> has_new_job_ = false;
+  Linger linger_;
   std::thread thread_;
 };
 

@@ -4,10 +4,25 @@
 #include <sys/stat.h>
 
 #include "core/config/home.h"
+#include "core/link/polling.h"
 #include "core/os/files.h"
 #include "runtime/process/store_journal.h"
 
 namespace troupe {
+namespace {
+
+// It yields, because the threads that lead to the next job may be waiting for this CPU.
+JournalThread::Linger polling_for(std::chrono::microseconds full_budget) {
+  return [policy = PollingPolicy(full_budget)](const std::atomic<bool>& has_job) mutable {
+    std::chrono::microseconds budget = policy.next_wait();
+    if (budget.count() == 0) return;
+    auto end = std::chrono::steady_clock::now() + budget;
+    while (!has_job && std::chrono::steady_clock::now() < end) std::this_thread::yield();
+    policy.polled(has_job);
+  };
+}
+
+}  // namespace
 
 // The folder of the actor's files. One that other nodes see is noted in the node's own, so that the agent
 // removes it when the actor is dead for good.
@@ -46,7 +61,8 @@ void Journals::open(const Durability& plan, const JournalOwner& owner, Done done
     done(folder.error());
     return;
   }
-  if (!thread_) thread_ = std::make_unique<JournalThread>();
+  // Before the next record of a sequential caller arrives, both the lane and the caller must wake up.
+  if (!thread_) thread_ = std::make_unique<JournalThread>(polling_for(2 * lane_poll_));
   FileJournal::open(*thread_, *folder, owner, [this, done = std::move(done)](Result<OpenedJournal> opened) {
     loop_.post([done, opened = std::make_shared<Result<OpenedJournal>>(std::move(opened))] {
       done(std::move(*opened));

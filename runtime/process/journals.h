@@ -20,8 +20,8 @@ class Journals {
   using Done = std::function<void(Result<OpenedJournal>)>;
 
   // `folder`: the node agent's, for journals of the node and for notes of shared ones.
-  Journals(Executor& loop, ControlPlane& plane, std::string folder)
-      : loop_(loop), plane_(plane), folder_(std::move(folder)) {}
+  Journals(Executor& loop, ControlPlane& plane, std::string folder, std::chrono::microseconds lane_poll)
+      : loop_(loop), plane_(plane), folder_(std::move(folder)), lane_poll_(lane_poll) {}
 
   void open(const Durability& plan, const JournalOwner& owner, Done done);
   void remove(const Durability& plan, ActorId actor);  // The head removes a journal in the store.
@@ -32,6 +32,7 @@ class Journals {
   Executor& loop_;
   ControlPlane& plane_;
   std::string folder_;
+  std::chrono::microseconds lane_poll_;
   std::unique_ptr<JournalThread> thread_;  // when the first is opened
 };
 

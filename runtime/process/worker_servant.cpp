@@ -114,7 +114,8 @@ WorkerServant::WorkerServant(Executor& loop, Participant& participant, const Wor
       supervisor_(participant.supervisor()),
       lanes_(participant.lanes()),
       start_(start),
-      journals_(loop, plane_, start.journals) {
+      journals_(loop, plane_, start.journals,
+                lanes_.empty() ? std::chrono::microseconds() : lanes_.front()->poll_budget()) {
   participant.host_on(this);
 }
 
