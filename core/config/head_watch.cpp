@@ -23,14 +23,16 @@ void HeadWatch::ask(wire::Head::Client& head) {
     asking_ = false;
     answered(sure, head);
   };
-  loop_.spawn("checking the head's health", head.aliveRequest().send().then(
-                                                [answer](capnp::Response<wire::Head::AliveResults> result) {
-                                                  answer(result.getSure(), result.getHead());
-                                                },
-                                                [answer](kj::Exception&& failure) {
-                                                  if (error_of(failure).kind != ErrorKind::unavailable)
-                                                    answer(true, 0);
-                                                }));
+  auto on_reply = [this, alive = std::weak_ptr<int>(alive_),
+                   answer](capnp::Response<wire::Head::AliveResults> result) {
+    answer(result.getSure(), result.getHead());
+    if (!alive.expired()) last_reply_.keep(kj::mv(result));
+  };
+  auto on_failure = [answer](kj::Exception&& failure) {
+    if (error_of(failure).kind != ErrorKind::unavailable) answer(true, 0);
+  };
+  loop_.spawn("checking the head's health",
+              last_reply_.send(head.aliveRequest()).then(kj::mv(on_reply), kj::mv(on_failure)));
 }
 
 void HeadWatch::asked() {

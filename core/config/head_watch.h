@@ -14,6 +14,7 @@
 #include <memory>
 
 #include "core/control/executor.h"
+#include "core/control/last_reply.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
 
@@ -52,6 +53,7 @@ class HeadWatch {
   bool waits_ = false;      // for a sure answer, since:
   kj::TimePoint since_ = kj::origin<kj::TimePoint>();
   bool searching_ = false;
+  LastReply<wire::Head::AliveResults> last_reply_;
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

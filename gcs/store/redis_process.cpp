@@ -129,7 +129,7 @@ Result<void> RedisProcess::launch() {
       config,
       "port 0\nunixsocket " + quoted(socket) + "\nunixsocketperm 700\ndir " + quoted(directory) +
           "\nrequirepass " + address_.password +
-          "\nappendonly yes\nappendfsync always\nhz 2\nsave \"\"\ndaemonize no\nloglevel warning\nlogfile " +
+          "\nappendonly yes\nappendfsync always\nhz 1\nsave \"\"\ndaemonize no\nloglevel warning\nlogfile " +
           quoted(log) + "\nstop-writes-on-bgsave-error no\n" + program->settings);
   if (!ok) return ok;
   UniqueFd null(::open("/dev/null", O_RDWR | O_CLOEXEC));

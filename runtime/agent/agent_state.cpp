@@ -247,6 +247,7 @@ void AgentState::place(capnp::List<wire::Placement>::Reader placements) {
   std::set<std::uint64_t> changed_jobs;
   for (auto& [worker, list] : groups) {
     worker->place(list);
+    memory_.end_rest();
     changed_jobs.insert(worker->job);
   }
   for (std::uint64_t job : changed_jobs) confine_job(job);

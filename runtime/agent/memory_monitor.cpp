@@ -1,17 +1,27 @@
 #include "runtime/agent/memory_monitor.h"
 
+#include <algorithm>
+
 #include "core/base/log.h"
 #include "core/control/periods.h"
 
 namespace troupe {
 
 void MemoryMonitor::start() {
-  if (!probe_.machine) return;
+  if (probe_.machine) look_after(kPeriod);
+}
+
+void MemoryMonitor::end_rest() {
+  if (is_resting_) look_after(kPeriod);
+}
+
+void MemoryMonitor::look_after(kj::Duration period) {
+  is_resting_ = period != kPeriod;
   std::weak_ptr<int> alive = alive_;
-  loop_.spawn("watching memory", after_period(loop_.timer(), kPeriod).then([this, alive] {
-    if (alive.expired()) return;
-    if (!workers_.empty()) look();
-    start();
+  loop_.spawn("watching memory", after_period(loop_.timer(), period).then([this, alive, timer = ++timers_] {
+    if (alive.expired() || timer != timers_) return;
+    bool may_rest = look();
+    look_after(may_rest ? kRestPeriod : kPeriod);
   }));
 }
 
@@ -33,14 +43,19 @@ MemoryReading MemoryMonitor::read() const {
   return out;
 }
 
-void MemoryMonitor::look() {
-  for (auto& verdict : policy_.judge(read())) {
+bool MemoryMonitor::look() {
+  if (workers_.empty()) return true;
+  MemoryReading reading = read();
+  for (auto& verdict : policy_.judge(reading)) {
     auto at = workers_.find(verdict.process);
     if (at == workers_.end()) continue;
     log(Level::warning, verdict.why.message);
     auto worker = at->second;  // kill() may take it out of the map
     worker->kill(std::move(verdict.why));
   }
+  bool has_starting_worker =
+      std::ranges::any_of(workers_, [](const auto& one) { return one.second->pid() <= 0; });
+  return !has_starting_worker && MemoryPolicy::may_rest(reading);
 }
 
 }  // namespace troupe

@@ -1,4 +1,5 @@
 // Ends workers that use too much memory (memory_policy.h says which), four times a second.
+// While the policy allows it to rest, it looks only once a second.
 //
 // Owner: AgentState. Thread: the control thread. Without a probe (the simulator) it does nothing.
 #pragma once
@@ -22,21 +23,25 @@ struct MemoryProbe {
 class MemoryMonitor {
  public:
   using Workers = std::unordered_map<std::uint64_t, std::shared_ptr<WorkerProcess>>;
-  static constexpr auto kPeriod = 250 * kj::MILLISECONDS;
+  static constexpr auto kPeriod = 250 * kj::MILLISECONDS, kRestPeriod = 1 * kj::SECONDS;
 
   MemoryMonitor(Executor& loop, MemoryProbe probe, const Workers& workers)
       : loop_(loop), probe_(std::move(probe)), workers_(workers) {}
 
-  void start();  // once
+  void start();     // once
+  void end_rest();  // Call it when an actor was placed, because the actor may have a limit.
 
  private:
-  void look();
+  void look_after(kj::Duration period);
+  bool look();  // Returns whether the monitor may rest.
   MemoryReading read() const;
 
   Executor& loop_;
   MemoryProbe probe_;
   const Workers& workers_;
   MemoryPolicy policy_;
+  bool is_resting_ = false;
+  std::uint64_t timers_ = 0;                              // Only the latest timer counts.
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires with this, for tasks on the loop
 };
 

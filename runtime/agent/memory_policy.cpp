@@ -39,6 +39,13 @@ std::uint64_t MemoryPolicy::reserve(std::uint64_t total) {
   return std::clamp<std::uint64_t>(total / 50, 64 << 20, 512 << 20);
 }
 
+// A program that fills memory faster than this also uses up the reserve between two ordinary readings.
+bool MemoryPolicy::may_rest(const MemoryReading& reading) {
+  constexpr std::uint64_t kMaxBytesPerSecond = std::uint64_t{8} << 30;
+  return reading.machine.available > 2 * reserve(reading.machine.total) + kMaxBytesPerSecond &&
+         std::ranges::none_of(reading.workers, &MemoryReading::Worker::limited);
+}
+
 std::vector<MemoryPolicy::Verdict> MemoryPolicy::judge(const MemoryReading& reading) {
   std::vector<Verdict> out;
   const MemoryReading::Worker* worst = nullptr;

@@ -43,6 +43,10 @@ class MemoryPolicy {
   // All workers above their own limit, or one when the machine runs out.
   std::vector<Verdict> judge(const MemoryReading& reading);
 
+  // Returns whether no verdict can become due within a second: no worker has a limit, and memory is
+  // plentiful.
+  static bool may_rest(const MemoryReading& reading);
+
   // Less than this left of `total` is too little: 2 %, at least 64 MiB, at most 512 MiB.
   static std::uint64_t reserve(std::uint64_t total);
 

@@ -392,14 +392,17 @@ kj::Promise<void> NodeAgent::beat() {
             head_lost(Error(ErrorKind::unavailable, "the head has declared this node lost"), true);
           }
         };
-        loop_.spawn("heartbeat",
-                    membership->heartbeatRequest().send().then(
-                        [this, alive, answered](capnp::Response<wire::Membership::HeartbeatResults> result) {
-                          if (!alive.expired())
-                            beat_interval_ = std::max(kHeartbeat, result.getIntervalMs() * kj::MILLISECONDS);
-                          answered(result.getSure(), result.getHead());
-                        },
-                        kj::mv(refused)));
+        loop_.spawn(
+            "heartbeat",
+            last_beat_.send(membership->heartbeatRequest())
+                .then(
+                    [this, alive, answered](capnp::Response<wire::Membership::HeartbeatResults> result) {
+                      if (alive.expired()) return;
+                      beat_interval_ = std::max(kHeartbeat, result.getIntervalMs() * kj::MILLISECONDS);
+                      answered(result.getSure(), result.getHead());
+                      last_beat_.keep(kj::mv(result));
+                    },
+                    kj::mv(refused)));
       }
     }
     return beat();

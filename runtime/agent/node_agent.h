@@ -21,6 +21,7 @@
 #include "core/auth/token.h"
 #include "core/base/resources.h"
 #include "core/config/head_watch.h"
+#include "core/control/last_reply.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
 #include "runtime/agent/gpu_topology.h"
@@ -153,6 +154,7 @@ class NodeAgent {
   std::string refusal_;                    // The last logged reason why a head could not be authenticated.
   int beats_ = 0;                          // not yet answered
   kj::Duration beat_interval_ = kHeartbeat;
+  LastReply<wire::Membership::HeartbeatResults> last_beat_;
   bool is_stopping_ = false;                              // The node is stopping its tasks, or has done so.
   bool finishing_ = false;                                // It joins no more heads.
   bool is_ending_ = false;                                // It is killing its workers.

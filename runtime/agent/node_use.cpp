@@ -124,8 +124,11 @@ std::vector<telemetry::Use> NodeUse::sample(const NodeSnapshot& snapshot) {
   std::vector<telemetry::Use> out;
   auto before = std::exchange(seconds_, {});
   for (const auto& [process, pid] : snapshot.workers) {
-    double seconds = seconds_[process] = cpu_seconds_of(process_tree(pid));
-    out.push_back({process, std::max(seconds - before[process], 0.0) / passed.count(), private_memory(pid)});
+    std::vector<pid_t> tree = process_tree(pid);
+    double seconds = seconds_[process] = cpu_seconds_of(tree);
+    std::uint64_t bytes = 0;
+    for (pid_t member : tree) bytes += anonymous_bytes(member);
+    out.push_back({process, std::max(seconds - before[process], 0.0) / passed.count(), bytes});
   }
   auto [busy, ticks] = machine_ticks();
   double cpu = (busy - std::exchange(busy_, busy)) / std::max(ticks - std::exchange(ticks_, ticks), 1.0);

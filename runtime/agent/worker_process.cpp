@@ -124,8 +124,14 @@ int WorkerProcess::ask_for_life() {
       if (auto self = weak.lock()) self->unanswered_ = 0;
     };
     // A refusal is a sign of life too, and the end of the channel is seen elsewhere.
-    loop_.spawn("pinging a worker", worker->pingRequest().send().ignoreResult().then(
-                                        kj::cp(answered), [answered](kj::Exception&&) { answered(); }));
+    auto on_reply = [weak, answered](capnp::Response<wire::Worker::PingResults> reply) {
+      answered();
+      if (auto self = weak.lock()) self->last_ping_.keep(kj::mv(reply));
+    };
+    loop_.spawn("pinging a worker",
+                last_ping_.send(worker->pingRequest()).then(kj::mv(on_reply), [answered](kj::Exception&&) {
+                  answered();
+                }));
   }
   return 0;
 }

@@ -16,6 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "core/control/last_reply.h"
 #include "core/control/rpc.h"
 #include "core/protocol/cluster.capnp.h"
 #include "runtime/agent/error_excerpt.h"
@@ -122,6 +123,7 @@ class WorkerProcess : public std::enable_shared_from_this<WorkerProcess> {
   int open_streams_ = 0;                                              // channel, out, err
   std::vector<std::unique_ptr<capnp::MallocMessageBuilder>> unsent_;  // placements
   int unanswered_ = 0;
+  LastReply<wire::Worker::PingResults> last_ping_;
   std::uint64_t ran_ = 0;  // its main thread, in nanoseconds, when it was last looked at
   ErrorExcerpt last_errors_;
   std::optional<Error> ending_;

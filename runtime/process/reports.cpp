@@ -14,13 +14,15 @@ bool variable_is(const char* name, std::string_view value) {
   return given != nullptr && given == value;
 }
 
-// Counts whole milliseconds, so an idle process rarely reports. A busy process reports even during one long
-// call, and so learns when to record a timeline.
-void count_processor_time() {
+// Sending a report uses CPU time itself, so the counter advances in steps that an idle process rarely
+// reaches. A busy process reports even during one long call, and so learns when to record a timeline.
+void count_processor_time(bool is_last_report) {
+  constexpr std::clock_t kStepMs = 10;
   static telemetry::Series& seconds = **find_series(telemetry::Kind::counter, "troupe_cpu_seconds_total",
                                                     "CPU time used by drivers and workers.");
   static std::clock_t counted = 0;
   std::clock_t now = std::clock() / (CLOCKS_PER_SEC / 1000);
+  if (now - counted < kStepMs && !is_last_report) return;
   seconds.add(static_cast<double>(now - std::exchange(counted, now)) / 1000);
 }
 
@@ -38,9 +40,9 @@ std::unique_ptr<telemetry::Reporter> report_through(Executor& loop, ControlPlane
   };
   return std::make_unique<telemetry::Reporter>(
       loop, head,
-      [](telemetry::Report&) {
+      [](telemetry::Report& report) {
         CallMeter::update_series();
-        count_processor_time();
+        count_processor_time(report.last);
       },
       variable_is("TROUPE_TIMELINE", "1"));
 }

@@ -72,6 +72,13 @@ TEST(MemoryPolicy, WithoutAReadingOfTheMachineOnlyLimitsCount) {
   for (int i = 0; i < 20; ++i) EXPECT_TRUE(policy.judge({{}, {worker(1, 4 * kGiB, 0)}}).empty());
 }
 
+TEST(MemoryPolicy, RestsOnlyWithPlentyOfMemoryAndNoLimits) {
+  EXPECT_TRUE(MemoryPolicy::may_rest({roomy(), {worker(1, kGiB, 0)}}));
+  EXPECT_FALSE(MemoryPolicy::may_rest({roomy(), {worker(1, kMiB, kGiB)}}));
+  EXPECT_FALSE(MemoryPolicy::may_rest({{64 * kGiB, 8 * kGiB}, {}}));
+  EXPECT_FALSE(MemoryPolicy::may_rest({})) << "the machine's memory is unknown";
+}
+
 TEST(MemoryUse, CountsWhatAProcessAndItsChildrenTouched) {
   std::uint64_t before = private_memory(::getpid());
   constexpr std::size_t kBytes = 96 * kMiB;
