@@ -297,21 +297,33 @@ TEST_F(GpuGroup, ADeadRankAbortsAKernelThatWaitsForIt) {
   EXPECT_TRUE(becomes_true([] { return emulator().host_wide_memory_in_use() == 0; }));
 }
 
+// The ranks form a line, so the middle rank can learn of a death only by watching the victim itself.
 TEST_F(GpuGroup, ADeadPeerOfEitherHalfAbortsTheKernelOfAnExchange) {
-  for (int victim : {1, 2}) {
+  constexpr int kRanks = 5, kMiddle = 2;
+  for (int round = 0; round < 12; ++round) {  // The order of the halves in their kernel varies.
+    int victim = round % 2 == 0 ? kMiddle - 1 : kMiddle + 1;
     std::atomic<bool> has_failed = false;
-    run_on_gpus(3, [&](Communicator& group) {
+    std::latch all_are_ready(kRanks);
+    run_on_gpus(kRanks, [&](Communicator& group) {
+      int rank = group.rank();
       Tensor own = filled(group, 1);
       Tensor received = filled(group, 0);
+      auto pass_on = [&] {
+        if (rank == 0) return group.send(own, 1);
+        if (rank == kRanks - 1) return group.recv(received, rank - 1);
+        return group.send_recv(own, rank + 1, received, rank - 1);
+      };
+      expect_success(pass_on());  // The first messages of two ranks never share a kernel.
       std::optional<BlockedKernel> stuck;
-      if (group.rank() == victim) stuck.emplace(victim);
-      Work work = group.send_recv(own, (group.rank() + 1) % 3, received, (group.rank() + 2) % 3);
-      expect_success(group.launched());
-      if (group.rank() != 0) {
+      if (rank == victim) stuck.emplace(victim);
+      all_are_ready.arrive_and_wait();
+      Work work = pass_on();
+      if (rank != kMiddle) {
         EXPECT_TRUE(becomes_true([&] { return has_failed.load(); }));
         group.abort(Error(ErrorKind::cancelled, "the test is over"));
         return;
       }
+      expect_success(group.launched());
       group.lose(victim, Error(ErrorKind::actor_died, "the peer was killed"));
       expect_failure(work, ErrorKind::actor_died, "the peer was killed");
       has_failed = true;
