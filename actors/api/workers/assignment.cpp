@@ -73,10 +73,13 @@ void Assignment::ended(PlanMember& member, WorkItem& item, std::int64_t now, boo
   std::int64_t took = std::max<std::int64_t>(now - std::max(member.last, item.since), 1);
   std::int64_t known = item.kind->ns.load(std::memory_order_relaxed);
   // The estimate rises quickly and falls slowly, because an underestimate delays the pieces behind it.
+  // But tiny pieces finish in batches, whose first piece seems to have taken the time of all.
+  constexpr int kQuickly = 2, kSlowly = 64;
+  int rise = item.expected < kTiny ? std::clamp(member.pieces, kQuickly, kSlowly) : kQuickly;
   if (good) {
-    item.kind->ns.store(known == 0 ? std::max(took, kAhead)
-                                   : known + (took > known ? (took - known) / 2 : (took - known) / 64),
-                        std::memory_order_relaxed);
+    item.kind->ns.store(
+        known == 0 ? std::max(took, kAhead) : known + (took - known) / (took > known ? rise : kSlowly),
+        std::memory_order_relaxed);
   }
   member.last = now;
   member.expected -= item.expected;
@@ -106,7 +109,10 @@ Assignment::Turn Assignment::assign(WorkItem& item, PlanMember& member, std::int
   member.expected += item.expected;
   member.reserved |= item.alone;
   ++member.pieces;
-  if (member.where == PlanMember::idle) become(member, PlanMember::busy);
+  if (member.where == PlanMember::idle) {
+    member.last = now;
+    become(member, PlanMember::busy);
+  }
   return {&item, &member};
 }
 

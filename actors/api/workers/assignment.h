@@ -30,7 +30,7 @@ struct PlanMember {
   enum Where : std::uint8_t { away, idle, busy } where = away;
   int pieces = 0;
   std::int64_t expected = 0;  // The estimated nanoseconds of its assigned work.
-  std::int64_t last = 0;      // When it joined or last finished a piece.
+  std::int64_t last = 0;      // When it joined, became busy or last finished a piece.
   std::uint64_t node = 0;     // It is 0 until the member has joined.
   bool reserved = false;      // It has a piece that must run alone.
   bool leaving = false;       // It gets no more pieces, and is released when it has finished.

@@ -67,7 +67,7 @@ void WorkerPool::submit(Piece* piece, bool consumes_results) {
   if (piece->deadline != 0 && piece->member == nullptr) lane_.set_deadline(piece->result(), piece->deadline);
   piece->alone |= piece->retries == 0;
   if (!piece->inputs.empty() || piece->node != 0) choose_node(*piece);
-  if (broadcasts_.empty() && !lane_.is_disconnected()) {
+  if (broadcasts_.empty() && !lane_.is_disconnected() && !is_monitor_thread()) {
     if (PlanMember* busy = plan_.add_to_busy_member(*piece))
       return send(*piece, static_cast<PoolWorker&>(*busy));
   }

@@ -81,6 +81,34 @@ TEST_F(AssignmentTest, NoPieceSkipsTheQueueIfThatWouldChangeItsTurnOrItsWorker) 
   EXPECT_EQ(plan.add_to_busy_member(ordinary), nullptr) << "another piece is waiting";
 }
 
+TEST_F(AssignmentTest, RepliesThatArriveInBatchesWakeNoSecondWorker) {
+  constexpr int kBatch = 200;
+  constexpr std::int64_t kCallerNs = 400;  // For each piece. The worker is much faster.
+  PlanMember spare, worker;
+  join(spare);
+  join(worker);
+  for (int batch = 0; batch < 20; ++batch) {
+    std::vector<Piece> pieces(kBatch, Piece(tiny));
+    for (Piece& piece : pieces) {
+      plan.add(piece, now += kCallerNs);
+      ASSERT_EQ(next(), &worker) << "in batch " << batch;
+    }
+    for (Piece& piece : pieces) plan.ended(worker, piece, now, true);
+  }
+}
+
+TEST_F(AssignmentTest, TinyPiecesThatBecomeSlowAreNoticedWithinABatch) {
+  PlanMember worker;
+  join(worker);
+  std::vector<Piece> pieces(200, Piece(tiny));
+  for (Piece& piece : pieces) {
+    plan.add(piece, now);
+    ASSERT_EQ(next(), &worker);
+  }
+  for (int i = 0; i < 20; ++i) plan.ended(worker, pieces[i], now += 50'000, true);
+  EXPECT_GE(tiny.ns, Assignment::kTiny);
+}
+
 TEST_F(AssignmentTest, APieceWaitsForItsNodeOnlyWhileThatHasCapacity) {
   PlanMember far, near;
   far.node = 1;
