@@ -12,6 +12,8 @@ namespace troupe {
 
 using namespace lane_internal;
 
+constexpr std::int64_t kDozeNs = 1'000'000;
+
 bool Lane::wait(CallState& state, std::int64_t limit) {
   if (state.done()) return true;
   if (current_lane != nullptr) {
@@ -122,7 +124,7 @@ void Lane::leave_driving() {
 // themselves; a kick does, and so does a millisecond in which none of them came.
 void Lane::doze(std::uint64_t seen, std::uint32_t kicks) {
   for (;;) {
-    futex_wait(kicks_, kicks, 1'000'000);
+    futex_wait(kicks_, kicks, kDozeNs);
     std::uint32_t now = kicks_.load();
     kicked_.store(false);
     std::uint64_t attended = attended_.load(std::memory_order_relaxed);
@@ -135,6 +137,7 @@ void Lane::background() {
   LaneThreads::Member member(live_threads_);
   take_baton();
   std::uint64_t seen = 0;
+  std::int64_t seen_at = 0;
   while (!stopping_) {
     current_lane = this;
     std::uint32_t kicks = kicks_.load();  // one that comes after this is not slept through
@@ -145,7 +148,11 @@ void Lane::background() {
     if (stopping_) break;
     if (wake_driver()) continue;
     std::uint64_t attended = attended_.load(std::memory_order_relaxed);
-    bool light = attended != seen && quick_drives_ >= kQuickDrives && sleepers_.load() == 0;
+    // This thread may have done all the work since the last takeover, and so have made the next one
+    // unnecessary.
+    std::int64_t now = steady_ns();
+    if (attended != seen) seen_at = now;
+    bool light = now - seen_at < kDozeNs && quick_drives_ >= kQuickDrives && sleepers_.load() == 0;
     if (!light) quick_drives_ = 0;
     seen = attended;
     light_.store(light, std::memory_order_relaxed);
