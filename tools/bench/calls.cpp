@@ -176,6 +176,8 @@ double copied_fanout_us() {
 
 }  // namespace
 
+double actor_calls_per_second() { return async(); }
+
 // The second driver of actor_n_n.
 int second_driver() {
   async_rate(echo(), 100'000, 1000);

@@ -70,7 +70,8 @@ std::vector<Case> function_cases() {
   Case map{"pool_map", "s", "10,000 tasks of 1 ms on a pool of two actors", map_s, ideal_s};
   map.runs = 3;
   return {{"function_sync", "µs", "sequential remote function latency", sync_us, raw_socket_us},
-          {"function_async", "1/s", "remote function throughput, 1,000 in flight", async, {}},
+          {"function_async", "1/s", "remote function throughput, 1,000 in flight; floor: actor_async", async,
+           actor_calls_per_second},
           map};
 }
 

@@ -56,8 +56,9 @@ class Burners {
 double durable_upgrade_ms();  // The longest call while another build takes over 100 MB of state.
 double save_and_load_ms();    // That state is saved to a synced file, and loaded from it.
 
-double raw_socket_us();  // 64-byte round trip between two processes over a Unix socket
-double raw_tcp_us();     // the same over TCP: to the second host's echo (TROUPE_BENCH_ECHO), else loopback
+double actor_calls_per_second();  // The case actor_async.
+double raw_socket_us();           // 64-byte round trip between two processes over a Unix socket
+double raw_tcp_us();  // the same over TCP: to the second host's echo (TROUPE_BENCH_ECHO), else loopback
 
 // The executable of this process, and how long it takes to start and reap it when it ends at once: starts a
 // second.

@@ -88,6 +88,8 @@ std::vector<Case> all_cases() {
   return out;
 }
 
+std::string polling_of(const Case& one) { return one.poll_us != nullptr ? one.poll_us : ""; }
+
 void print_text(const nlohmann::json& result) {
   std::printf("%-20s %12.4g %-4s", result["case"].get<std::string>().c_str(), result["value"].get<double>(),
               result["unit"].get<std::string>().c_str());
@@ -176,6 +178,12 @@ int main(int argc, char** argv) {
   }
   bool cluster = second || cold || upgrades || held > 0;
   for (const Case* one : chosen) {
+    if (polling_of(*one) != polling_of(*chosen.front())) {
+      std::fprintf(stderr,
+                   "troupe-bench: %s and %s need different settings of polling; run them separately\n",
+                   chosen.front()->name, one->name);
+      return 2;
+    }
     cluster |= one->cluster;
     if (one->poll_us != nullptr) ::setenv("TROUPE_POLL_US", one->poll_us, 1);
   }

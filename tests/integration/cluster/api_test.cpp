@@ -122,6 +122,8 @@ TEST(CommandLine, BenchMeasuresACase) {
   EXPECT_EQ(outcome.status, 0) << outcome.output;
   EXPECT_NE(outcome.output.find("\"case\":\"actor_sync\""), std::string::npos) << outcome.output;
   EXPECT_NE(scene.run({bin("troupe"), "bench", "--list"}).output.find("durable_async"), std::string::npos);
+  auto mixed = scene.run({bin("troupe"), "bench", "actor_sync", "actor_sync_sleeping"});
+  EXPECT_EQ(mixed.status, 2) << "the second case would turn polling off for the first: " << mixed.output;
 }
 
 TEST(CommandLine, HeadNodeListStatusDown) {

@@ -38,7 +38,7 @@ ROWS = [
     Row("actor_fanout", "One call to each of 1,000 light actors on 8 hosts, and all replies", "1,000 calls to one remote actor"),
     Row("actor_fanout_shared", "The same with an argument of 64 KiB, stored with `put()`", "a copy in each call"),
     Row("function_sync", "Latency of a remote function", "Unix socket round trip"),
-    Row("function_async", "Remote functions, 1,000 in flight"),
+    Row("function_async", "Remote functions, 1,000 in flight", "`actor_async`"),
     Row("python_sync", "Sequential calls to a Python actor", "Ray"),
     Row("python_async", "The same, 1,000 in flight", "Ray"),
     Row("python_array", "A 1 MiB array to a Python actor and back", "Ray"),
