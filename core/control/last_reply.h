@@ -1,7 +1,7 @@
 // Keeps the reply to a periodic call until the next call is sent.
 //
-// Cap'n Proto sends a `Finish` message when a reply is dropped. Sent alone, it wakes the callee a second
-// time. Sent with the next call, it shares that call's write and wake-up.
+// Cap'n Proto 0.9 sends a `Finish` message when a reply is dropped. Sent alone, it wakes the callee a second
+// time. Sent with the next call, it shares that call's write and wake-up. Later versions omit the message.
 //
 // Owner: the caller. Thread: the control thread. It may outlive the connection.
 #pragma once

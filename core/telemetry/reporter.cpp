@@ -16,8 +16,7 @@ constexpr auto kRound = 1 * kj::SECONDS, kWhileRecording = 100 * kj::MILLISECOND
 
 }  // namespace
 
-Reporter::Reporter(Executor& loop, std::function<Head()> head, std::function<void(Report&)> prepare,
-                   bool records)
+Reporter::Reporter(Executor& loop, std::function<Head()> head, Prepare prepare, bool records)
     : loop_(loop),
       head_(std::move(head)),
       prepare_(std::move(prepare)),
@@ -39,13 +38,13 @@ kj::Promise<void> Reporter::run() {
           Sampler::next_round();
         }
         recording = records_ || now < record_until_;
-        return send(false);
+        return send(false, false);
       })
       .then([this] { return run(); });
 }
 
 kj::Promise<void> Reporter::flush(bool last) {
-  return send(last).exclusiveJoin(loop_.timer().afterDelay(kRound));
+  return send(true, last).exclusiveJoin(loop_.timer().afterDelay(kRound));
 }
 
 void Reporter::add_samples(Report& to, bool is_new_head) {
@@ -66,14 +65,14 @@ void Reporter::add_samples(Report& to, bool is_new_head) {
   reported = std::move(all);
 }
 
-kj::Promise<void> Reporter::send(bool last) {
+kj::Promise<void> Reporter::send(bool is_flush, bool last) {
   Head head = head_();
   KJ_IF_MAYBE (observed, head.observed) {
     bool is_new_head = std::exchange(reported_head_, head.number) != head.number;
     if (is_new_head) repeat_notes();
     Report report;
     report.last = last;
-    prepare_(report);
+    prepare_(report, is_flush);
     add_samples(report, is_new_head);
     report.slices = take_slices();
     take_notes(report);

@@ -20,8 +20,9 @@ class Reporter {
     kj::Maybe<capnp::Capability::Client> observed;  // A wire::Observed, or null while disconnected.
     std::uint64_t number;                           // It is different for each connection.
   };
+  using Prepare = std::function<void(Report&, bool is_flush)>;
   // `prepare` runs before the series are read. With `records`, a timeline is recorded unconditionally.
-  Reporter(Executor& loop, std::function<Head()> head, std::function<void(Report&)> prepare, bool records);
+  Reporter(Executor& loop, std::function<Head()> head, Prepare prepare, bool records);
   Reporter(const Reporter&) = delete;
 
   // Sends a report now. Resolves when the head has it or after a short timeout. It is never rejected.
@@ -29,12 +30,12 @@ class Reporter {
 
  private:
   kj::Promise<void> run();
-  kj::Promise<void> send(bool last);
+  kj::Promise<void> send(bool is_flush, bool last);
   void add_samples(Report& to, bool is_new_head);
 
   Executor& loop_;
   std::function<Head()> head_;
-  std::function<void(Report&)> prepare_;
+  Prepare prepare_;
   const bool records_;
   std::uint64_t reported_head_ = 0;
   kj::TimePoint round_, record_until_;

@@ -279,6 +279,7 @@ kj::Promise<void> AgentState::destroy(const std::vector<WorkerProcess::Placed>& 
     }
   }
   for (auto& [process, actors] : light) done.add(workers_[process]->destroy(actors));
+  memory_.end_rest();
   return kj::joinPromises(done.releaseAsArray());
 }
 

@@ -29,7 +29,7 @@ class MemoryMonitor {
       : loop_(loop), probe_(std::move(probe)), workers_(workers) {}
 
   void start();     // once
-  void end_rest();  // Call it when an actor was placed, because the actor may have a limit.
+  void end_rest();  // Call it when the actors of a worker change, which may give it a limit.
 
  private:
   void look_after(kj::Duration period);

@@ -30,7 +30,7 @@ NodeReports::NodeReports(Executor& loop, const AgentState& state, ObjectService*
       objects_(objects),
       reporter_(
           loop, std::move(head),
-          [this](telemetry::Report& report) {
+          [this](telemetry::Report& report, bool) {
             report.uses = std::exchange(uses_, {});
             report.price = state_.options().price;
           },

@@ -18,7 +18,8 @@ JournalThread::Linger polling_for(std::chrono::microseconds full_budget) {
     if (budget.count() == 0) return;
     auto end = std::chrono::steady_clock::now() + budget;
     while (!has_job && std::chrono::steady_clock::now() < end) std::this_thread::yield();
-    policy.polled(has_job);
+    // A job that is seen late has waited for a thread that this one has yielded to.
+    policy.polled(std::chrono::steady_clock::now() < end);
   };
 }
 
@@ -61,7 +62,7 @@ void Journals::open(const Durability& plan, const JournalOwner& owner, Done done
     done(folder.error());
     return;
   }
-  // Before the next record of a sequential caller arrives, both the lane and the caller must wake up.
+  // The budget is doubled, because both the lane and a sequential caller must wake up before the next record.
   if (!thread_) thread_ = std::make_unique<JournalThread>(polling_for(2 * lane_poll_));
   FileJournal::open(*thread_, *folder, owner, [this, done = std::move(done)](Result<OpenedJournal> opened) {
     loop_.post([done, opened = std::make_shared<Result<OpenedJournal>>(std::move(opened))] {

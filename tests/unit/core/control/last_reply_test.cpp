@@ -51,7 +51,7 @@ class RelayedPings : public testing::Test {
 TEST_F(RelayedPings, APeriodicCallWakesTheCalleeOnceInsteadOfTwice) {
   deliveries_until_quiet();
   loop.spawn("pinging", worker.pingRequest().send().ignoreResult());
-  EXPECT_EQ(deliveries_until_quiet(), 2);
+  EXPECT_EQ(deliveries_until_quiet(), CAPNP_VERSION < 1000000 ? 2 : 1);
 
   LastReply<wire::Worker::PingResults> last;
   int replies = 0;
