@@ -13,7 +13,8 @@
 namespace troupe {
 namespace {
 
-constexpr const char* kStart = "start one with `troupe head`, or run the program with `troupe run`";
+constexpr const char* kStart =
+    "start one with `troupe local` or `troupe head`, or run your program with `troupe run`";
 constexpr const char* kNameHead = "with a user's token, set TROUPE_HEAD to the address of the head";
 
 struct Named {

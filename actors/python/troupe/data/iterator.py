@@ -222,7 +222,7 @@ class _Dealer:
         if rows not in self._reported_counts:
             self._reported_counts.add(rows)
             last = "row" if rows == 1 else f"{rows} rows"
-            print(f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits have the same size", file=sys.stderr)
+            print(f"data: streaming_split(equal=True) leaves out the last {last} of an epoch, so that all splits or training ranks get equally many", file=sys.stderr)
 
     def join(self, rank: int) -> int:
         """Ends the rank's part in an earlier epoch, and returns the number of its next one."""

@@ -57,8 +57,9 @@ TEST_F(ConfigTest, WithoutAClusterTheErrorSaysWhatToDo) {
   auto found = find_cluster();
   ASSERT_FALSE(found);
   EXPECT_EQ(found.error().kind, ErrorKind::not_found);
-  EXPECT_EQ(found.error().message,
-            "no cluster: start one with `troupe head`, or run the program with `troupe run`");
+  EXPECT_EQ(
+      found.error().message,
+      "no cluster: start one with `troupe local` or `troupe head`, or run your program with `troupe run`");
 }
 
 TEST_F(ConfigTest, ClusterFileIsFoundAndRemovedByItsHeadOnly) {
