@@ -89,8 +89,10 @@ struct Sender final : Runnable {
     *writes += route->peer->dirty ? 0 : 1;
     detail::TypedSource<Sleeper, &Sleeper::quick> source(std::tuple(1));
     Lane::current()->routes().submit(*route, source, CallRequest(), nullptr);
+    has_run = true;
   }
   void discard() override {}
+  std::atomic<bool> has_run = false;
   Route* route = nullptr;
   int* writes = nullptr;
 };
@@ -113,7 +115,7 @@ TEST_F(LaneTest, WritesBetweenItemsOnlyBeforeUserCode) {
         lane.schedule(&sender);
       }
     });
-    World::on(lane, [] {});  // This runs in a later turn.
+    while (!senders.back().has_run) std::this_thread::yield();
     EXPECT_EQ(writes, runs_user_code ? 100 : 1);
   }
 }
