@@ -226,7 +226,7 @@ void ControlStore::enqueue(ActorRecord& record) {
   const GangRecord* gang = this->gang(seat.gang);
   seat.queued = seat.elsewhere && gang != nullptr && node.empty() && !record.spec->resources.empty();
   seat.queued |= record.queued || waits_in_queue(*record.spec);
-  if (!record.spec->resources.empty()) jobs_.at(record.job).queue = queue_of(*record.spec);
+  if (!record.spec->resources.empty()) jobs_.at(record.job).note_request(queue_of(*record.spec));
   placement_.wait(record.spec->actor, record.spec->resources, node, record.avoided, seat, filter_of(record));
   if (seat.queued) beyond_.push_back(record.spec->actor);
   offer_parent_reservation(record);

@@ -55,7 +55,7 @@ void ControlStore::open_allocation(const ActorRecord& record, std::optional<Allo
   }
   JobRecord& job = jobs_.at(record.job);
   ++job.holders;
-  job.queue = queue_of(*record.spec);
+  job.note_request(queue_of(*record.spec));
   bool is_in_gang = record.bundle != kAnyBundle;
   std::uint64_t holder = is_in_gang ? record.spec->seat.gang.value : record.spec->actor.value;
   if (!is_in_gang) {

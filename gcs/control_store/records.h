@@ -283,6 +283,11 @@ struct JobRecord {
       queue;  // That of its latest request for resources, if any. It is stored once the job has ended.
   std::uint32_t heirs = 0;  // Claims of actors that may need its program: heirs, upgrades and stopped ones.
   std::set<HolderKind> worker_kinds;  // Those that have reported a boundary. The next head learns this again.
+
+  // Detached actors can request resources after the job has ended, when its stored record is final.
+  void note_request(std::string in_queue) {
+    if (!ended) queue = std::move(in_queue);
+  }
 };
 
 // What the store gives back at the start.

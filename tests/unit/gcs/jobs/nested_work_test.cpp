@@ -83,6 +83,21 @@ TEST_F(NestedWork, OnlyTheChildOfAWaitingFunctionGetsItsCpuAtTheLimit) {
   EXPECT_FALSE(is_alive(second) || is_alive(sibling));
 }
 
+TEST_F(NestedWork, ARequestOfADetachedActorLeavesTheRecordOfItsEndedProgramUnchanged) {
+  ProcessId program = open();
+  auto spec = std::make_shared<ActorSpec>();
+  spec->actor = actor_of(program, ++last_id_);
+  spec->detached = true;
+  cluster_.apply(Spawn{1, program, {spec}});
+  answer_orders();
+  JobId job = actor(spec->actor).job;
+  cluster_.apply(JobEnd{0, job, "its driver exited"});
+  answer_orders();
+
+  ASSERT_TRUE(is_alive(spawn(actor(spec->actor).process, 1)));
+  EXPECT_EQ(cluster_.core().job(job)->queue, "");
+}
+
 TEST_F(NestedWork, ALimitBlocksOnlyRequestsForItsResource) {
   set_queue({.limit = spec_of(0, 1).resources});
   spawn(open(), 0, 0.5);
