@@ -47,6 +47,8 @@ Result<std::shared_ptr<const Bucket>> Bucket::open(const std::string& address) {
   if (!client) return client.error();
   std::shared_ptr<const Bucket> out(new Bucket(*client));
   auto format = out->text_of("format");
+  // A gateway to a file system can show an empty object while another process writes it.
+  if (format && format->empty()) format = Error(ErrorKind::not_found, "the format has not been written");
   if (format && *format != kBucketFormat)
     return Error(ErrorKind::mismatch, address + " was written by another version of Troupe: " + *format);
   if (format) return out;

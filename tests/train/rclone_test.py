@@ -100,6 +100,14 @@ class InADirectory(InMemory):
         (self.directory / "buckets").mkdir(exist_ok=True)
         return str(self.directory / "buckets")
 
+    def test_a_format_that_is_still_being_written_does_not_count_as_another_version(self) -> None:
+        marker = self.directory / "buckets/runs/x/format"
+        marker.parent.mkdir()
+        marker.touch()
+        self.start_gateway()
+        self.call("digits", "--steps", "1", "--checkpoint", "s3://runs/x")
+        self.assertEqual(marker.read_text(), "troupe blobs 1\n")
+
     def test_an_old_blob_is_not_uploaded_again_because_an_interruption_would_delete_it(self) -> None:
         command = ("digits", "--steps", "20", "--checkpoint", "s3://runs/x")
         self.call(*command)
