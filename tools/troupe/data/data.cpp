@@ -40,7 +40,7 @@ int list_datasets(bool json) {
     std::vector<std::string> cells;
     for (const char* key : {"name", "rows", "length", "tokens", "size", "tokenizer"})
       cells.push_back(cell_of(facts, key));
-    table.add(std::move(cells));
+    table.add(cells);
   }
   if (!json) fmt::print("{}", table.text());
   return kOk;
