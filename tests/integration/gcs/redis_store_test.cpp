@@ -20,6 +20,10 @@
 namespace troupe::gcs {
 namespace {
 
+// The store gives WAIT half of this time. An idle Redis checks that timeout only every 100 ms, so with a much
+// shorter time the store would give up the connection before Redis reports the missing replicas.
+constexpr std::chrono::milliseconds kSilenceLongerThanWait{1'000};
+
 class RedisStoreTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -291,7 +295,7 @@ TEST_F(RedisStoreTest, NothingIsAcknowledgedThatNoReplicaHolds) {
   replicated.replicas = 1;
   RedisStore::Options options;
   options.timeout = std::chrono::milliseconds(300);
-  options.silence = std::chrono::milliseconds(200);
+  options.silence = kSilenceLongerThanWait;
   RedisStore store(io_, replicated, options);
   Result<void> result = write(store, {{StoreTable::actors, "1", "x"}});
   ASSERT_FALSE(result);
@@ -306,7 +310,7 @@ TEST_F(RedisStoreTest, ALoadWithoutReplicasFailsAfterTheFailoverTimeout) {
   RedisStore::Options options;
   options.timeout = std::chrono::milliseconds(100);
   options.failover_timeout = std::chrono::milliseconds(300);
-  options.silence = std::chrono::milliseconds(200);
+  options.silence = kSilenceLongerThanWait;
   RedisStore store(io_, replicated, options);
   run_until([&] { return store.state().find("0 of the 1 required replicas") != std::string::npos; });
   std::optional<Result<Tables>> loaded;
