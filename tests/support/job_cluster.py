@@ -12,7 +12,7 @@ from pathlib import Path
 
 from support.cluster import Cluster
 from support.processes import prints, processes_with, send, troupe, with_descendants
-from support.sanitizers import SLOWDOWN
+from support.sanitizers import SANITIZER_VARIABLES, SLOWDOWN
 from support.waiting import wait_until
 
 TIMEOUT_SECONDS = 60 * SLOWDOWN
@@ -46,7 +46,7 @@ class JobCluster(Cluster):
     def __init__(self, *head_options):
         super().__init__()
         self.head_options = head_options
-        self.env = {name: value for name, value in os.environ.items() if name.endswith(("SAN_OPTIONS", "PATH", "TMPDIR"))}
+        self.env = {name: value for name, value in os.environ.items() if name.endswith(("PATH", "TMPDIR", *SANITIZER_VARIABLES))}
         self.env |= {"HOME": str(self.directory), "TROUPE_HOME": str(self.directory / "home"), "TEST_CLUSTER": str(self.directory)}
         self.head = None
         self.nodes = {}
