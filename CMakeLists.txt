@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 3.25...4.4)  # Debian 12 has CMake 3.25 and GCC 12.
 project(troupe VERSION 0.5.0 LANGUAGES CXX)
 
 # In another project only the library and the command are built, and nothing there is changed.
@@ -10,6 +10,7 @@ set(TROUPE_SANITIZE "" CACHE STRING "empty, address or thread")
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)  # There are no modules, and the scan would preprocess every file again.
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${troupe_BINARY_DIR}/bin)
 if(PROJECT_IS_TOP_LEVEL)
   set(CMAKE_EXPORT_COMPILE_COMMANDS ON)

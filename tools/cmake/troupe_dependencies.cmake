@@ -11,6 +11,10 @@ else()
   find_package(ZLIB REQUIRED)
   # Not find_package(CapnProto): Debian's configuration asks for a libatomic that g++ does not need here.
   pkg_check_modules(CAPNP REQUIRED IMPORTED_TARGET capnp-rpc)
+  if(CAPNP_VERSION VERSION_LESS 1.0.1)  # include/kj/string.h gives the reason.
+    set(TROUPE_CAPNP_OVERRIDES ${CMAKE_CURRENT_LIST_DIR}/include)
+    target_include_directories(PkgConfig::CAPNP BEFORE INTERFACE ${TROUPE_CAPNP_OVERRIDES})
+  endif()
   set(DW_LIBRARY dw elf)
   find_library(YAML_LIBRARY yaml REQUIRED)
   find_library(ZSTD_LIBRARY zstd REQUIRED)

@@ -17,6 +17,9 @@ if(TROUPE_TOOLCHAIN)
   endforeach()
   install(FILES ${ASIO_INCLUDE}/asio.hpp ${XXHASH_INCLUDE}/xxhash.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
 endif()
+if(TROUPE_CAPNP_OVERRIDES)  # A user's compiler may be newer than the one of this build.
+  install(DIRECTORY ${TROUPE_CAPNP_OVERRIDES}/kj DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe)
+endif()
 install(EXPORT TroupeTargets NAMESPACE troupe:: DESTINATION ${folder})
 foreach(layer core runtime)
   install(DIRECTORY ${troupe_SOURCE_DIR}/${layer} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/troupe FILES_MATCHING
