@@ -151,7 +151,14 @@ inline constexpr bool is_weak_pointer = false;
 template <class T>
 inline constexpr bool is_weak_pointer<std::weak_ptr<T>> = true;
 
-// Initializes any field. An anonymous union cannot be initialized from a reference.
+#if __has_builtin(__builtin_structured_binding_size)
+// Only an anonymous union prevents the structured binding of an aggregate without base classes.
+template <class T>
+constexpr bool has_anonymous_union() {
+  return !requires { __builtin_structured_binding_size(T); };
+}
+#else
+// Initializes any field. Older compilers cannot initialize an anonymous union from a reference.
 struct AnyOrUnion {
   template <class T>
   requires(!std::is_union_v<T>) operator T&() const noexcept;
@@ -169,6 +176,7 @@ constexpr bool has_anonymous_union() {
   else
     return false;
 }
+#endif
 
 // What prevents the enumeration of a plain struct's fields.
 enum class Obstacle { none, base_class, too_many_fields, union_member, bit_field };
