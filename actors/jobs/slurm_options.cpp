@@ -66,7 +66,8 @@ class OptionReader {
 
   void read_letters(const std::string& word) {
     for (std::size_t at = 1; at < word.size(); ++at) {
-      const SlurmOption& option = find_slurm_option({'-', word[at]}, known_);
+      const std::string name{'-', word[at]};
+      const SlurmOption& option = find_slurm_option(name, known_);
       if (option.value != SlurmOption::Value::none && at + 1 < word.size())
         return add(option, word.substr(at + 1));
       add(option, std::nullopt);

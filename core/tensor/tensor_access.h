@@ -24,7 +24,7 @@ class TensorAccess {
   T& operator()(Index... index) const {
     static_assert(sizeof...(Index) == Rank, "the number of indices must equal the number of dimensions");
     std::int64_t offset = 0;
-    std::size_t dim = 0;
+    [[maybe_unused]] std::size_t dim = 0;
     ((offset += static_cast<std::int64_t>(index) * strides_[dim++]), ...);
     return data_[offset];
   }

@@ -5,6 +5,8 @@ add_compile_options(-Wall -Wextra -Wno-missing-field-initializers -Wno-maybe-uni
 # to for all that it may hold.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_compile_options(-Wno-array-bounds -Wno-stringop-overflow -Wno-stringop-overread)
+  # g++ 16 reports paths that cannot occur: for temporaries in one arm of `?:`, and for an insertion into a vector.
+  add_compile_options(-Wno-dangling-pointer -Wno-free-nonheap-object)
 endif()
 # What another project wants to be warned of, or to fail for, is in its own files.
 if(NOT PROJECT_IS_TOP_LEVEL)

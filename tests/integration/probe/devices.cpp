@@ -297,7 +297,6 @@ void devices_churn() {
     auto stays = troupe::spawn<Gpu>(ActorOptions().cpus(0).gpus(0.25));
     Tensor shared = on_gpu(500, 1);
     stays.call<&Gpu::keep>(shared).get();
-    int lost = 0, read = 0;
     for (int i = 0; i < kills; ++i) {
       auto options = ActorOptions().cpus(0).gpus(0.25).on_failure([](const troupe::ActorFailure&) {});
       auto one = troupe::spawn<Gpu>(options);
@@ -320,9 +319,7 @@ void devices_churn() {
       // The maker is dead: its memory can be read, or is a typed error, also when it is passed on.
       try {
         check(stays.call<&Gpu::sum>(theirs).get() == 300, "what is read is right");
-        ++read;
       } catch (const troupe::ObjectLost&) {
-        ++lost;
       }
     }
     check(stays.call<&Gpu::sum_kept>().get() == 500 && add(shared) == 500, "what was shared is whole");

@@ -138,13 +138,10 @@ TEST(ObjectTable, ProcessesThatPinNeverSeeMemoryThatWasTaken) {
     }
     children.push_back(child);
   }
-  int taken = 0, refused = 0;
+  int taken = 0;
   for (std::uint32_t i = 0; taken < 60'000; ++i) {
     std::uint32_t slot = i % kSlots;
-    if (!agent.seize(slot)) {
-      ++refused;
-      continue;
-    }
+    if (!agent.seize(slot)) continue;
     ++taken;
     newest[slot] += kSlots;
     fill(slot, newest[slot]);
