@@ -64,7 +64,7 @@ def clang_flags(unit: Unit) -> list[str]:
     for flag in unit.flags:
         if flag.endswith("cmake_pch.hxx"):
             kept.pop()  # -include
-        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(("--param", "-fno-")):
+        elif flag not in ("-fpch-preprocess", "-Winvalid-pch") and not flag.startswith(("--param", "-fno-", "-munroll-")):
             kept.append(flag)
     return kept
 

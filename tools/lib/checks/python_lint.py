@@ -8,8 +8,8 @@ from pathlib import Path
 
 from checks import CACHE, TOP
 
-RUFF = "ruff==0.8.4"
-CONFIGURATION = {"tools/lib/mypy.ini", "tools/lib/checks/python_lint.py"}
+RUFF = "ruff==0.17.8"
+CONFIGURATION = {"pyproject.toml", "tools/lib/mypy.ini", "tools/lib/checks/python_lint.py"}
 
 
 def is_python(name: str) -> bool:
