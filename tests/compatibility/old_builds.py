@@ -17,6 +17,8 @@ OPTIONS = {
     "0.3": ["-DCMAKE_BUILD_TYPE=RelWithDebInfo", "-DTROUPE_TESTS=OFF"],
     "0.4": ["-DCMAKE_BUILD_TYPE=Release", "-DTROUPE_TESTS=OFF"],
 }
+# The releases do not compile with Debian 12's Cap'n Proto and a newer GCC than Debian 12's.
+DEBIAN_COMPILER = "/usr/bin/c++"
 # Release 0.1 compiles each file separately. It borrows the unity build of 0.2 for these targets.
 BATCHED = {"core": "troupe_core", "gcs": "troupe_gcs", "runtime": "troupe_runtime", "actors": "troupe_actors", "tools": "troupe"}
 
@@ -64,6 +66,7 @@ def build(release, current, targets=("troupe", "compatibility_programs")):
         extract(release, source)
     binaries = source / "build" / "release"
     options = [*OPTIONS[release], f"-DPFR_INCLUDE={cached(current, 'PFR_INCLUDE')}", f"-DCOMPATIBILITY_PROGRAMS={HERE}/programs.cmake"]
+    options.append(f"-DCMAKE_CXX_COMPILER={DEBIAN_COMPILER}")
     run("cmake", "-GNinja", "-S", source, "-B", binaries, *options, stdout=subprocess.DEVNULL)
     run("ninja", "-C", binaries, "-j", os.environ.get("TROUPE_JOBS", os.cpu_count()), *targets)
     return binaries / "bin"

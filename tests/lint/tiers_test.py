@@ -126,7 +126,8 @@ class Components(unittest.TestCase):
             output = BUILD / title.split(":")[0]
             if sources in batches and output.exists() and all((TOP / name).stat().st_mtime < output.stat().st_mtime for name in read):
                 precompiled = ["core/codec/json_instances.h", "actors/troupe/troupe.h"]
-                self.assertLessEqual(read, DEPENDENCIES.with_dependencies([*sources, *precompiled]), title)
+                overrides = ["tools/cmake/include/kj/string.h"]  # Cap'n Proto includes it. A change selects every component.
+                self.assertLessEqual(read, DEPENDENCIES.with_dependencies([*sources, *precompiled, *overrides]), title)
                 compared += 1
         self.assertGreater(compared, 0)
 

@@ -95,7 +95,7 @@ class Containers(AccountsCase):
     def pack_image(self, workers):
         programs = [f"/bin/{name}" for name in ("sh", "cat", "grep", "head", "tail", "nproc", "sleep")]
         with tarfile.open(self.directory / "files.tar", "w", dereference=True) as image:
-            for file in {*programs, *re.findall(r"(/\S+) \(0x", run("ldd", *programs, *workers).stdout), "/etc/passwd", "/etc/group"}:
+            for file in {*programs, *re.findall(r"(/\S+) \(0x", run("ldd", *programs, *workers).stdout), "/etc/passwd", "/etc/group", "/etc/ld.so.cache"}:
                 image.add(file)
 
     def publish_programs(self):
