@@ -4,6 +4,7 @@
 // Owner: the peer that holds the capability. Thread: the control thread.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
