@@ -1,6 +1,7 @@
 // An HTTP client for tests that sends exactly the given bytes.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
