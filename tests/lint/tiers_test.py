@@ -13,7 +13,7 @@ from pathlib import Path
 
 from checks import components, results, tiers
 from checks.build_graph import Dependencies, read_units
-from checks.changes import LAST_PASSED, VERIFIED_COMMIT, Repository
+from checks.changes import LAST_PASSED, LINTED_COMMIT, VERIFIED_COMMIT, Repository
 from checks.cpp_lint import regrouped_targets
 from checks.selection import Filters, affected_components, components_for_ci, neighbors, select_suites
 from checks.suites import EXTENDED, SLOW, Test, gtest_names, read_ctest_tests, read_suites, read_tests
@@ -63,7 +63,10 @@ class Changes(unittest.TestCase):
         return Repository(Path(directory))
 
     def unverified(self, repository):
-        return repository.changed(repository.verified_commit(), repository.snapshot()) - {VERIFIED_COMMIT}
+        return repository.changed(repository.verified_commit(), repository.snapshot()) - {VERIFIED_COMMIT, LINTED_COMMIT}
+
+    def unlinted(self, repository):
+        return repository.changed(repository.linted_commit(), repository.snapshot()) - {VERIFIED_COMMIT, LINTED_COMMIT}
 
     def test_random_histories_report_exactly_the_files_that_differ_from_the_verified_commit(self):
         for seed in range(int(os.environ.get("TROUPE_SEEDS", "4"))):
@@ -91,6 +94,21 @@ class Changes(unittest.TestCase):
                 self.assertEqual(self.unverified(repository), expected, (seed, history))
             self.commit(repository)
             self.assertEqual(self.unverified(self.clone(repository)), expected, (seed, history))
+
+    def test_linting_advances_only_the_linted_commit_and_verifying_advances_both(self):
+        repository = self.create("origin")
+        self.assertTrue(repository.record_verified(repository.snapshot()))
+        (repository.top / "a.cpp").write_text("a")
+        self.assertFalse(repository.record_linted(repository.snapshot()))
+        self.commit(repository)
+        self.assertEqual(self.unlinted(repository), {"a.cpp"})
+        self.assertTrue(repository.record_linted(repository.snapshot()))
+        (repository.top / "b.cpp").write_text("b")
+        self.commit(repository)
+        clone = self.clone(repository)
+        self.assertEqual((self.unlinted(clone), self.unverified(clone)), ({"b.cpp"}, {"a.cpp", "b.cpp"}))
+        self.assertTrue(clone.record_verified(clone.snapshot()))
+        self.assertEqual((self.unlinted(clone), self.unverified(clone)), (set(), set()))
 
     def test_a_clone_without_the_verified_commit_checks_every_file(self):
         repository = self.create("origin")

@@ -9,6 +9,8 @@ from pathlib import Path
 
 # The last commit at which `tools/test --all` passed.
 VERIFIED_COMMIT = "tools/lib/verified_commit"
+# The last commit at which all files passed the linters. It is the verified commit or a later one.
+LINTED_COMMIT = "tools/lib/linted_commit"
 # In a build directory: the snapshot of the files with which the tests last passed.
 LAST_PASSED = "last_passed"
 # The same for the quick tier alone.
@@ -55,6 +57,10 @@ class Repository:
         """Returns None if the clone lacks that commit, for example because it is shallow."""
         return self.read_revision(self.top / VERIFIED_COMMIT)
 
+    def linted_commit(self) -> str | None:
+        """Returns None if the clone lacks that commit."""
+        return self.read_revision(self.top / LINTED_COMMIT)
+
     def read_revision(self, path: Path) -> str | None:
         revision = path.read_text().strip() if path.exists() else ""
         return revision if revision and self.resolve(revision) else None
@@ -69,9 +75,16 @@ class Repository:
             return verified, f"commit {verified[:8]}"
         return None, "the first commit"
 
-    def record_verified(self, tree: str) -> bool:
-        """Records HEAD as verified. Returns false if HEAD does not consist of exactly the tested files."""
-        if self.changed("HEAD", tree) - {VERIFIED_COMMIT}:
+    def record_linted(self, tree: str) -> bool:
+        """Records HEAD as linted. Returns false if HEAD does not consist of exactly the checked files."""
+        if self.changed("HEAD", tree) - {VERIFIED_COMMIT, LINTED_COMMIT}:
             return False
-        (self.top / VERIFIED_COMMIT).write_text(self.git("rev-parse", "HEAD"))
+        (self.top / LINTED_COMMIT).write_text(self.git("rev-parse", "HEAD"))
+        return True
+
+    def record_verified(self, tree: str) -> bool:
+        """Records HEAD as linted and verified. Returns false if HEAD does not consist of exactly the tested files."""
+        if not self.record_linted(tree):
+            return False
+        shutil.copyfile(self.top / LINTED_COMMIT, self.top / VERIFIED_COMMIT)
         return True

@@ -75,6 +75,7 @@ RULES = {
     "tools/lib/checks/": "scripts",
     "tools/lib/conda_programs": "security train",
     "tools/lib/lint_": "scripts",
+    "tools/lib/linted_commit": "",
     "tools/lib/manual/": "cli manual package",
     "tools/lib/mypy.ini": "",
     "tools/lib/verified_commit": "",

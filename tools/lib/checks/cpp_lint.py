@@ -151,11 +151,23 @@ class CppLint:
         path.write_text(f'#include "{header}"\n' * 2)
         return path
 
+    def has_target(self, target: str) -> bool:
+        return any(unit.target == target for unit in self.units)
+
+    def missing_prerequisites(self) -> list[str]:
+        """Returns what this machine lacks for checking all files."""
+        is_present = {
+            f"clang-tidy {CLANG_TIDY_VERSION}": bool(self.version),
+            "the CUDA headers": self.has_target("emulated_cuda"),
+            "nanobind": self.has_target("troupe_python"),
+        }
+        return [name for name, present in is_present.items() if not present]
+
     def can_compile_alone(self, header: str) -> bool:
-        has_cuda = any(unit.target == "emulated_cuda" for unit in self.units)
+        has_cuda = self.has_target("emulated_cuda")
         used = self.dependencies.with_dependencies([header])
         needs_cuda = any("/cuda/" in name or name.startswith(("tests/gpu/", "tools/gpu_emulator/")) for name in used)
-        if header.startswith("actors/python/") and not any(unit.target == "troupe_python" for unit in self.units):
+        if header.startswith("actors/python/") and not self.has_target("troupe_python"):
             return False
         return not any("/torch/" in name or "/language_model/" in name for name in used) and (has_cuda or not needs_cuda)
 

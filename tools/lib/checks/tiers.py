@@ -17,7 +17,7 @@ from pathlib import Path
 
 from checks import TOP, report_not_run
 from checks.build_graph import Dependencies, Unit, read_units
-from checks.changes import LAST_PASSED, QUICK_PASSED, VERIFIED_COMMIT, Repository
+from checks.changes import LAST_PASSED, LINTED_COMMIT, QUICK_PASSED, VERIFIED_COMMIT, Repository
 from checks.proofs import proof_tests
 from checks.selection import Filters, affected_components, affected_files, affected_targets, components_for_ci, select_suites
 from checks.suites import NOT_BUILT, Suite, gtest_names, read_suites, read_tests
@@ -111,7 +111,8 @@ def scope_of_changes(options: argparse.Namespace, tree: str, units: list[Unit], 
     else:
         components = affected_components(affected, units, suites)
     print(f"== files changed since {description}: {len(changed)}; components: {', '.join(sorted(components))}")
-    write_lines(options.scratch / "lint_options", ["--since", base] if base else ["--all"])
+    lint_base = repository.linted_commit() if options.tier == "remaining" and not options.since else base
+    write_lines(options.scratch / "lint_options", ["--since", lint_base] if lint_base else ["--all"])
     is_everything = components >= {suite.labels[0] for suite in suites}
     return components, {"all"} if is_everything else affected_targets(affected, units)
 
@@ -163,7 +164,7 @@ def passed(options: argparse.Namespace) -> None:
     if options.tier != "all":
         return
     if repository.record_verified(tree):
-        print(f"== {VERIFIED_COMMIT} now names HEAD; commit that file")
+        print(f"== {VERIFIED_COMMIT} and {LINTED_COMMIT} now name HEAD; commit these files")
     else:
         print(f"== {VERIFIED_COMMIT} is unchanged, because the tested files differ from HEAD")
 
