@@ -3,6 +3,7 @@
 import json
 import os
 import shutil
+import subprocess
 import sys
 import unittest
 from pathlib import Path
@@ -39,7 +40,7 @@ class Emulated(ClusterCase):
             shutil.copy(EMULATOR / name, directory)
         return directory
 
-    def install_torch(self, cuda="13.2", needs=None):
+    def install_torch(self, cuda="13.2", needs="libm.so.6"):
         """Makes a stand-in for PyTorch's wheel visible to Python, and returns its site-packages. Its libtorch needs a library by name."""
         packages = self.directory / "site-packages"
         libraries = packages / "torch/lib"
@@ -47,8 +48,11 @@ class Emulated(ClusterCase):
         (packages / "torch/__init__.py").write_text("raise ImportError('it must not be imported')")
         (packages / "torch/version.py").write_text(f"__version__ = '2.16.0+test'\ncuda = {cuda!r}\n")
         (libraries / "libtorch_cuda.so").touch()
-        content = (EMULATOR / "libnvidia-ml.so.1").read_bytes()
-        (libraries / "libtorch.so").write_bytes(content.replace(b"libcuda.so.1", needs or b"libcuda.so.1"))
+        # A library of this build would not do, because Python cannot load one that is linked with a sanitizer.
+        empty_library = ["cc", "-shared", "-x", "c", os.devnull, "-x", "none", "-Wl,--no-as-needed"]
+        dependency = self.directory / "dependency.so"
+        subprocess.run([*empty_library, f"-Wl,-soname,{needs}", "-o", dependency], check=True)
+        subprocess.run([*empty_library, dependency, "-o", libraries / "libtorch.so"], check=True)
         self.env["PYTHONPATH"] = str(packages)
         return packages
 
@@ -260,7 +264,7 @@ class Doctor(Emulated):
         self.assertIn("2.16.0+test", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
         found = self.doctor("troupe", "doctor", status=1, TROUPE_EMULATOR_DRIVER="12080")["PyTorch"]
         self.assertIn("uses CUDA 13.2, which needs driver 580 or later, but this driver supports only CUDA 12.8", found["detail"])
-        self.install_torch(needs=b"libgone.so.9")
+        self.install_torch(needs="libgone.so.9")
         self.assertIn("libgone.so.9: cannot open", self.doctor("troupe", "doctor", status=1)["PyTorch"]["detail"])
         self.install_torch(cuda=None)
         self.assertIn("built without CUDA", self.doctor("troupe", "doctor")["PyTorch"]["detail"])
