@@ -18,6 +18,7 @@ from checks.cpp_lint import regrouped_targets
 from checks.selection import Filters, affected_components, components_for_ci, neighbors, select_suites
 from checks.suites import EXTENDED, SLOW, Test, gtest_names, read_ctest_tests, read_suites, read_tests
 from support import TOP
+from support.sanitizers import SANITIZER
 
 BUILD = Path(sys.argv.pop(1)).resolve()
 FILES = Repository(TOP).files(Repository(TOP).snapshot())
@@ -200,7 +201,8 @@ class Components(unittest.TestCase):
 class Tiers(unittest.TestCase):
     def test_the_quick_tier_has_every_component_and_all_unit_tests(self):
         quick = suites_of("quick")
-        self.assertEqual({suite.labels[0] for suite in quick}, COMPONENTS)
+        unregistered = {"package"} if SANITIZER else set()  # Its quick test is not registered in a build with a sanitizer.
+        self.assertEqual({suite.labels[0] for suite in quick} | unregistered, COMPONENTS)
         # A suite with a prefix repeats unit tests in another environment.
         self.assertLessEqual({suite for suite in SUITES if suite.is_gtest and suite.needs[0].startswith("test_unit_") and not suite.name}, quick)
         self.assertTrue(any(suite.needs[:1] == ("test_sim",) and suite.has_gtest("Sim/Seeds.Hold/0") for suite in quick))
