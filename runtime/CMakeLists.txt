@@ -15,6 +15,8 @@ troupe_library(troupe_runtime SOURCES ${sources} ${CMAKE_CURRENT_BINARY_DIR}/req
                DEPENDS troupe_core PRIVATE ${DW_LIBRARY} dl ${GLOO_LIBRARY} ZLIB::ZLIB)
 # Otherwise each forked worker would look up the same symbols again.
 target_link_options(troupe_runtime INTERFACE LINKER:-z,now)
+# Not every compiler adds a build ID. A program without one hashes its whole executable whenever it starts.
+target_link_options(troupe_runtime INTERFACE LINKER:--build-id)
 # Loops over elements are worth it.
 if(NOT TROUPE_SANITIZE)  # g++ 12 fails on these loops when they are instrumented
   set_source_files_properties(group/reduce_op.cpp PROPERTIES COMPILE_OPTIONS "-O3")

@@ -65,6 +65,12 @@ elseif(TROUPE_SANITIZE STREQUAL "thread")
 elseif(NOT TROUPE_SANITIZE STREQUAL "")
   message(FATAL_ERROR "TROUPE_SANITIZE is '${TROUPE_SANITIZE}': use address or thread, or leave it empty")
 endif()
+# Debian's g++ passes these options by default, and other builds of GCC do not. Each process would otherwise hash its files
+# at startup to identify them, and load libraries that it does not use.
+add_link_options(-Wl,--build-id)
+if(NOT TROUPE_SANITIZE)
+  add_link_options(-Wl,--as-needed)
+endif()
 # A change of the library links some sixty programs again.
 find_program(TROUPE_MOLD mold)
 if(TROUPE_MOLD AND PROJECT_IS_TOP_LEVEL AND NOT TROUPE_SANITIZE AND NOT TROUPE_TOOLCHAIN)

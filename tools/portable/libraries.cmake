@@ -5,8 +5,6 @@ set(TROUPE_PRIVATE_LIBDIR lib/troupe)
 include_directories(SYSTEM ${CMAKE_CURRENT_LIST_DIR}/include)
 # From glibc 2.34 on, these are part of the C library, so the other builds need not name them.
 string(APPEND CMAKE_CXX_STANDARD_LIBRARIES " -ldl -lpthread -lrt -lutil")
-# As in the distributions' compilers. Nodes identify a program by its build ID.
-add_link_options(LINKER:--build-id LINKER:--as-needed)
 
 # The build directory and a plain installation have links where the packages have copies.
 file(MAKE_DIRECTORY ${troupe_BINARY_DIR}/${TROUPE_PRIVATE_LIBDIR})

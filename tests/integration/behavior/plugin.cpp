@@ -1,6 +1,10 @@
 // A shared library that contains Troupe, as a Python extension would.
 #include <troupe/troupe.h>
 
+#include <iostream>
+
+#include "runtime/process/fingerprint.h"
+
 struct Doubler {
   int twice(int value) const { return 2 * value; }
 };
@@ -10,5 +14,6 @@ inline constexpr auto troupe::actor<Doubler> =
 
 extern "C" int double_remotely(int argc, char** argv, int value) {
   troupe::Runtime runtime(argc, argv, troupe::classes<Doubler>);
+  std::cout << "fingerprint: " << troupe::fingerprint() << '\n';
   return troupe::spawn<Doubler>().call<&Doubler::twice>(value).get();
 }

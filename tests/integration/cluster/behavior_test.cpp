@@ -94,5 +94,21 @@ TEST(Plugin, TroupeRunsInASharedLibrary) {
   EXPECT_THAT(output_on_cluster({bin("plugin_host"), bin("libplugin.so")}), HasSubstr("result: 42\n"));
 }
 
+TEST(Plugin, BuildsWithoutABuildIdHaveDifferentFingerprints) {
+  Scene scene;
+  auto fingerprint_of_build = [&](const std::string& name) {
+    std::string plugin = scene.folder() + "/" + name + ".so";
+    auto copied =
+        scene.run({"/usr/bin/env", "objcopy", "--strip-debug", "--remove-section=.note.gnu.build-id",
+                   "--add-symbol", name + "=0", bin("libplugin.so"), plugin});
+    EXPECT_EQ(copied.status, 0) << copied.output;
+    std::string output = output_on_cluster({bin("plugin_host"), plugin});
+    EXPECT_THAT(output, HasSubstr("result: 42\n"));
+    std::size_t start = output.find("fingerprint: ");
+    return output.substr(start, output.find('\n', start) - start);
+  };
+  EXPECT_NE(fingerprint_of_build("first"), fingerprint_of_build("second"));
+}
+
 }  // namespace
 }  // namespace troupe::test
