@@ -49,7 +49,8 @@ class Podman(SharedClusterCase):
         with tarfile.open(root / "image.tar", "w", dereference=True) as image:
             programs = [f"/bin/{name}" for name in ("sh", "nproc", "sleep")]
             libraries = subprocess.run(["ldd", *programs, shutil.which("worker_variables")], stdout=subprocess.PIPE, text=True, check=True).stdout
-            for file in {*programs, *re.findall(r"(/\S+) \(0x", libraries), "/etc/ld.so.cache"}:
+            suppressions = re.findall(r"suppressions=([^\s:]+)", os.environ.get("TSAN_OPTIONS", ""))
+            for file in {*programs, *re.findall(r"(/\S+) \(0x", libraries), *suppressions, "/etc/ld.so.cache"}:
                 image.add(file)
         cls.cluster.call("podman", "import", root / "image.tar", IMAGE)
         probe = cls.cluster.start("podman", "run", "--rm", "--network=host", IMAGE, "/bin/sh", "-c", ":")
