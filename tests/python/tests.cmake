@@ -14,6 +14,8 @@ endif()
 troupe_script_tests(Python python LABELS python data NEEDS troupe_python TESTS Data)
 troupe_test_needs(Python.Cpp python_peer)
 troupe_test_needs(Python.Table python_table_peer)
+troupe_test_needs(Serve.Applications troupe_python)
+troupe_test_needs(Serve.Groups troupe_python)
 if(TROUPE_SANITIZE)
   # The interpreter is not linked with the sanitizer, and does not free its memory when it exits.
   set(preload "")
@@ -23,7 +25,7 @@ if(TROUPE_SANITIZE)
   endforeach()
   set_property(TEST Python.Calls Python.Concepts Python.Cpp Python.Data Python.Deadlocks Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
                     Python.Reservations Python.Stalls Python.Table Python.WorkerPools
-                    Python.Ray Python.Utilities
+                    Python.Ray Python.Utilities Serve.Applications Serve.Groups
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)
 else()
   troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON

@@ -12,7 +12,6 @@ from support import serving
 from support.processes import troupe
 from support.waiting import wait_until
 
-PACKAGE = Path(shutil.which("troupe")).parents[1] / "python"
 ECHO = """
 import json
 async def app(scope, receive, send):
@@ -128,13 +127,13 @@ class Applications(unittest.TestCase):
         ):
             self.assertIn(message, serving.deploy_error(self.config("wrong", code, *settings)))
 
-    @unittest.skipUnless(PACKAGE.exists(), "the Python package was not built")
     def test_classes_call_a_program_and_each_other_until_their_end(self):
+        settings = [f"python: {sys.executable}", serving.package_setting()]
         troupe("model", "push", "scale", shutil.which("snippet_model"))
         serving.deploy("scale", "--port", "0")
         self.addCleanup(troupe, "serve", "delete", "scale")
         farewell = serving.temporary_directory() / "farewell"
-        code, settings = f"FAREWELL = {str(farewell)!r}\n{CLASSES}", [f"python: {sys.executable}", f"env: {{PYTHONPATH: {PACKAGE}}}"]
+        code = f"FAREWELL = {str(farewell)!r}\n{CLASSES}"
         root = self.deploy("classes", code, *settings, "members: {Front: {cpus: 1}, Notes: {replicas: 2, user_config: {factor: 5}}}")
         self.assertEqual(serving.fetch(root + "/"), (200, "[[10.0, 10.0, 10.0, 10.0]]"))
         self.assertEqual(serving.fetch(root + "/find")[0], 500)  # StopIteration must not leave the call unanswered.

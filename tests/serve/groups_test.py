@@ -11,14 +11,12 @@ import http.client
 import itertools
 import json
 import os
-import shutil
 import signal
 import socket
 import struct
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 from random import Random
 from urllib.parse import urlsplit
 
@@ -26,8 +24,6 @@ import generated_groups as generated
 from support import serving
 from support.processes import troupe
 from support.waiting import TIMEOUT_SECONDS, wait_until
-
-PACKAGE = Path(shutil.which("troupe")).parents[1] / "python"
 
 
 class Scenario:
@@ -49,7 +45,7 @@ class Scenario:
         troupe("model", "push", self.name, self.files)
         settings = ["timeout: 10m", "replay: none", "rollback: false", *(["cpus: 4"] * self.fills_cluster)]
         if self.is_application:
-            settings += ["application: main:app", f"route_prefix: /{self.name}", f"env: {{PYTHONPATH: {PACKAGE}}}"]
+            settings += ["application: main:app", f"route_prefix: /{self.name}", serving.package_setting()]
         self.address = urlsplit(serving.deploy(serving.python_config(self.name, *settings), "--port", "0"))
 
     def open(self, name, request):
@@ -198,8 +194,6 @@ class Groups(unittest.TestCase):
         seeds = [int(os.environ["TROUPE_SEED"])] if "TROUPE_SEED" in os.environ else range(1, int(os.environ.get("TROUPE_SEEDS", "2")) + 1)
         for seed in seeds:
             with self.subTest(seed=seed):
-                if seed % 2 == 0 and not PACKAGE.exists():
-                    self.skipTest("the Python package was not built")
                 Scenario(self, seed).run()
 
 

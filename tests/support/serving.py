@@ -2,14 +2,17 @@
 
 import atexit
 import json
+import shutil
 import sys
 import tempfile
+import unittest
 import urllib.error
 import urllib.request
 from pathlib import Path
 
 from support.packages import import_file
 from support.processes import run, troupe
+from support.sanitizers import SANITIZER
 
 Load = import_file("examples/serve_digits/load.py").Load
 SCRATCH = tempfile.TemporaryDirectory(ignore_cleanup_errors=True)
@@ -19,6 +22,16 @@ atexit.register(SCRATCH.cleanup)
 def temporary_directory():
     """Returns a new directory, which is removed when this process exits."""
     return Path(tempfile.mkdtemp(dir=SCRATCH.name))
+
+
+def package_setting():
+    """Returns the setting with which replicas import this build's Python package. Skips the test if they cannot."""
+    package = Path(shutil.which("troupe")).parents[1] / "python"
+    if SANITIZER == "thread":
+        raise unittest.SkipTest("the interpreter has no ThreadSanitizer")
+    if not package.exists():
+        raise unittest.SkipTest("the Python package was not built")
+    return f"env: {{PYTHONPATH: {package}}}"
 
 
 def push(name, files):
