@@ -25,8 +25,10 @@ if(TROUPE_SANITIZE)
   endforeach()
   set_property(TEST Python.Calls Python.Concepts Python.Cpp Python.Data Python.Deadlocks Python.Generated Python.GeneratedLosses Python.Library Python.Programs Python.RemoteDriver
                     Python.Reservations Python.Stalls Python.Table Python.WorkerPools
-                    Python.Ray Python.Utilities Serve.Applications Serve.Groups
+                    Python.Ray Python.Utilities
                APPEND PROPERTY ENVIRONMENT "LD_PRELOAD=${preload}" ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc)
+  # These tests preload it only in their replicas, so that the cluster's processes are still checked for leaks.
+  set_property(TEST Serve.Applications Serve.Groups APPEND PROPERTY ENVIRONMENT "TROUPE_TEST_PRELOAD=${preload}")
 else()
   troupe_test(Chaos.Python LABELS chaos python slow NEEDS troupe chaos_load troupe_python TIMEOUT ${chaos_limit} PROPERTIES RUN_SERIAL ON
               COMMAND ${troupe_SOURCE_DIR}/tools/chaos --python --kills 200 --seed 1 --bin ${troupe_BINARY_DIR}/bin)

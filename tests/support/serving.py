@@ -2,6 +2,7 @@
 
 import atexit
 import json
+import os
 import shutil
 import sys
 import tempfile
@@ -31,7 +32,10 @@ def package_setting():
         raise unittest.SkipTest("the interpreter has no ThreadSanitizer")
     if not package.exists():
         raise unittest.SkipTest("the Python package was not built")
-    return f"env: {{PYTHONPATH: {package}}}"
+    variables = {"PYTHONPATH": str(package)}
+    if preload := os.environ.get("TROUPE_TEST_PRELOAD"):
+        variables |= {"LD_PRELOAD": preload, "ASAN_OPTIONS": "detect_leaks=0", "PYTHONMALLOC": "malloc"}
+    return f"env: {json.dumps(variables)}"
 
 
 def push(name, files):
