@@ -66,7 +66,8 @@ elseif(NOT TROUPE_SANITIZE STREQUAL "")
   message(FATAL_ERROR "TROUPE_SANITIZE is '${TROUPE_SANITIZE}': use address or thread, or leave it empty")
 endif()
 # Debian's g++ passes these options by default, and other builds of GCC do not. Each process would otherwise hash its files
-# at startup to identify them, and load libraries that it does not use.
+# at startup to identify them, and load libraries that it does not use. Debian's g++ also omits the second one with a sanitizer,
+# whose interceptors would make the linker drop libraries that they call.
 add_link_options(-Wl,--build-id)
 if(NOT TROUPE_SANITIZE)
   add_link_options(-Wl,--as-needed)
