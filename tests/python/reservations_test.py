@@ -89,7 +89,7 @@ class WideJob(JobsCase):
 
     def assert_function_gets_actor_behind_job(self, function):
         self.cluster.run("drain", "a")
-        self.submit_behind_program(f"""
+        program = self.submit_behind_program(f"""
             from concurrent.futures import ThreadPoolExecutor
 
             def use_actor(path=os.path.abspath("submitted")):
@@ -100,9 +100,11 @@ class WideJob(JobsCase):
         """, gpus=1)
         (self.cluster.work / "submitted").touch()
         self.cluster.wait_for_state(self.wide, "succeeded")
+        self.cluster.finish(program)
 
     def test_a_nested_function_gets_an_actor_that_is_behind_the_job(self):
-        self.assert_function_gets_actor_behind_job("lambda: on_gpu.remote(use_actor).get()")
+        # If it requested a GPU, the nested function could take the free one before its parent begins to wait.
+        self.assert_function_gets_actor_behind_job("lambda: troupe.remote(use_actor).remote().get()")
 
     def test_a_thread_gets_an_actor_that_is_behind_the_job(self):
         self.assert_function_gets_actor_behind_job("lambda: ThreadPoolExecutor().submit(use_actor).result()")
