@@ -11,6 +11,8 @@ from support.job_cluster import UNTIL_GO
 from support.waiting import wait_until
 
 RECORDING = Path(__file__).with_suffix(".json")
+# The memory of the jobs that run srun, which needs more than 100 MB with AddressSanitizer.
+SRUN_MEGABYTES = 400
 STEP = f"trap 'echo step >> signaled' USR1; echo >> started; {UNTIL_GO}"
 SCRIPTS = {
     "script.sh": '#!/bin/bash\n#SBATCH -J inner --time=3 --mem=50 -o %x.out\necho "$SLURM_JOB_NAME $# $1 $SLURM_MEM_PER_NODE"\n',
@@ -69,7 +71,7 @@ class Session:
     def listings(self):
         self.submit("GOOD", "-J ok -w n1 --mem=100 --comment=hello --wrap true", "COMPLETED")
         self.submit("FAIL", "-J a_very_long_name -w n1 --mem=1G --wrap 'exit 3'", "FAILED")
-        self.submit("BUSY", f"-J busy -w n[1-2] -N2 --mem=100 -t 5 --wrap '{UNTIL_GO}'", "RUNNING")
+        self.submit("BUSY", f"-J busy -w n[1-2] -N2 --mem={SRUN_MEGABYTES} -t 5 --wrap '{UNTIL_GO}'", "RUNNING")
         self.submit("GPUS", f"-J gpu --gres=gpu:1 -c2 --mem=300 --wrap '{UNTIL_GO}'", "RUNNING")
         self.submit("MANY", "-J array --hold --array=0-5%2 --mem=100 --wrap true")
         self.submit("NEXT", "-J next --dependency=afterok:{BUSY} --mem=100 --wrap true")
@@ -103,7 +105,7 @@ class Session:
         ):
             self.note(command)
         self.site.wait_for_state(self.jobs["GPUS"], "CANCELLED")
-        self.submit("SIGS", "--mem=100 signals.sh")
+        self.submit("SIGS", f"--mem={SRUN_MEGABYTES} signals.sh")
         self.wait_for_lines("started", 1)
         for count, options in enumerate(("--signal USR1", "--batch -s SIGUSR1"), 1):
             self.note(f"scancel SIGS {options}")
