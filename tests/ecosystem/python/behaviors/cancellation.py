@@ -17,11 +17,18 @@ class Cancellation(Behaviors):
     def assert_canceled(self, ref):
         self.assert_fails(ref, api.exceptions.TaskCancelledError)
 
+    def cancel_waiting_call(self, ref):
+        """Cancels a call of a function whose argument is not ready."""
+        if ON_RAY:
+            # Ray's driver aborts later if cancel() overtakes the submission, which another thread handles. Submissions keep their order.
+            get(self.task(identity, None))
+        api.cancel(ref)
+
     def test_call_that_has_not_started_never_runs(self):
         gate, runs = self.gate(), self.events()
         argument = self.task(gate.hold)
         ref = self.task(lambda _: runs.add(), argument)
-        api.cancel(ref)
+        self.cancel_waiting_call(ref)
         self.assert_canceled(ref)
         gate.open()
         get(self.task(identity, argument))
@@ -59,7 +66,7 @@ class Cancellation(Behaviors):
     def test_call_that_depends_on_a_canceled_one_fails(self):
         ref = self.task(identity, self.task(self.gate().hold))
         dependent = self.task(identity, ref)
-        api.cancel(ref)
+        self.cancel_waiting_call(ref)
         self.assert_canceled(dependent)
 
     def test_nested_calls_are_canceled_too(self):
